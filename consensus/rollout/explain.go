@@ -77,6 +77,9 @@ func describeRunning(r *order.Rollout, stage string) string {
 
 func describeActive(o *order.Order, component string) string {
 	if c := o.Component(component); c != nil && !c.Active.IsZero() {
+		if component == fleetConfigComponent {
+			return "settings version " + c.Active.Version + " is active"
+		}
 		return "the active release is " + c.Active.Version
 	}
 	return "no release is active"

@@ -136,7 +136,7 @@ func isSwitching(r *member.Health) bool {
 // describeReport describes the health report r as a sentence without a subject. The caller puts the
 // robot's name in front.
 func (s *swarm) describeReport(r *member.Health) string {
-	text := "runs " + s.version(r.Running)
+	text, release := "runs "+s.version(r.Running), s.nameRelease(r.Component, r.Release)
 	switch state := programOf(r); {
 	case r.Component == fleetconfig.Component && r.Running == update.Packaged.Digest:
 		text = "has no settings"
@@ -154,21 +154,21 @@ func (s *swarm) describeReport(r *member.Health) string {
 	case r.Leaving:
 		return "is shutting down, and " + text
 	case isSwitching(r) && r.Phase == member.Trial:
-		text = "is switching from " + s.versionOf(r.Component, r.Running) + " to " + s.version(r.Release)
+		text = "is switching from " + s.nameRelease(r.Component, r.Running) + " to " + release
 	case r.Phase == member.Trial:
 		text += ", in trial"
 	case r.Phase == member.Committed && r.Component == fleetconfig.Component && r.Running == update.Packaged.Digest:
 	case r.Phase == member.Committed:
 		text += ", which has passed its trial"
 	case r.Phase == member.Reverting:
-		text += ", and is rolling back from " + s.version(r.Release)
+		text += ", and is rolling back from " + release
 	case r.Phase == member.Reverted:
-		text += " after rolling back from " + s.version(r.Release)
+		text += " after rolling back from " + release
 	case r.Phase != member.Idle:
-		text += ", and is preparing to install " + s.version(r.Release)
+		text += ", and is preparing to install " + release
 	}
 	if r.Result == member.Failed || r.Result == member.Deferred {
-		text += "; " + s.version(r.Release) + " " + r.Result.String()
+		text += "; " + release + " " + r.Result.String()
 	}
 	if r.Crashes > 0 && r.Component != fleetconfig.Component {
 		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
@@ -196,6 +196,16 @@ func (s *swarm) versionOf(component string, d manifest.Digest) string {
 		return "no settings"
 	}
 	return s.version(d)
+}
+
+// nameRelease is like versionOf, for a sentence. A version of the settings is a small number, which
+// needs a noun.
+func (s *swarm) nameRelease(component string, d manifest.Digest) string {
+	version := s.versionOf(component, d)
+	if component == fleetconfig.Component && s.version(d) != unreleased(d) {
+		return "settings version " + version
+	}
+	return version
 }
 
 // unreleased describes a digest that is not a signed release.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -93,7 +94,11 @@ func describeRollout(r *order.Rollout, roster *member.Roster) string {
 	} else if !ok {
 		stage = r.Stage.String()
 	}
-	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, r.Release.Version, statusName(r.Status))
+	release := r.Release.Version
+	if r.Component == fleetconfig.Component {
+		release = "settings version " + release
+	}
+	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, release, statusName(r.Status))
 	if !r.Status.Final() {
 		text += " in " + stage
 	}
@@ -117,7 +122,7 @@ func (s *history) order(e entry) {
 		}
 	}
 	if c := o.Component(s.component); c != nil && c.Active != s.active {
-		news, s.active = append(news, "the swarm's active release is "+s.version(c.Active.Digest)), c.Active
+		news, s.active = append(news, "the swarm's active release is "+s.nameRelease(c.Name, c.Active.Digest)), c.Active
 	}
 	if len(news) > 0 {
 		s.add(e, s.evidence(e), "%s", strings.Join(news, "; "))

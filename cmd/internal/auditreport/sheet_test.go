@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/update"
@@ -255,6 +256,8 @@ func TestSettingsAreNotShownAsAProgram(t *testing.T) {
 	require.Contains(t, s.Text(), "fleet-config: no settings, since")
 	require.NotContains(t, s.Text(), "NOT RUNNING")
 	require.Equal(t, "has no settings", s.Components[1].LastReport.Text)
+	r := &order.Rollout{ID: 2, Component: fleetconfig.Component, Release: manifest.Ref{Version: "1"}, Status: order.Finished}
+	require.Equal(t, "rollout 2 of settings version 1: completed", describeRollout(r, nil))
 }
 
 func TestKeysAppearByName(t *testing.T) {

@@ -228,6 +228,6 @@ func TestSettingsDescribeARobotOnlyWhileTheyChange(t *testing.T) {
 	require.Equal(t, [][]any{
 		{Done, "runs 1.1", "3", "has settings version 3"},
 		{Done, "runs 1.1", "", "has no settings"},
-		{Busy, "fleet-config: has 4 on trial", "4", "has 4 on trial"},
+		{Busy, "fleet-config: has settings version 4 on trial", "4", "has settings version 4 on trial"},
 	}, got)
 }

@@ -29,3 +29,12 @@ func (p *Program) describeSettings() {
 		p.Text = "has settings version " + p.Runs
 	}
 }
+
+// nameRelease names a release of the component in a sentence. A version of the settings is a small
+// number, which needs a noun.
+func nameRelease(component string, r *node.ReleaseName) string {
+	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
+		return "settings version " + r.String()
+	}
+	return r.String()
+}

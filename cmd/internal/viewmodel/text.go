@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -129,6 +130,7 @@ func DescribeReport(rep *node.ReportView) string {
 	if rep.Reason != "" {
 		why = ": " + rollout.Named(rep.Reason, nil)
 	}
+	release, running := nameRelease(rep.Component, rep.Release), nameRelease(rep.Component, rep.Running)
 	switch {
 	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.Phase != member.Trial.String() && rep.Phase != member.Reverting.String(),
 		rep.Program == member.ProgramUnhealthy && rep.Phase == member.Reverted.String():
@@ -136,18 +138,21 @@ func DescribeReport(rep *node.ReportView) string {
 	case rep.Release == nil, rep.Stale && rep.Release.Ref() == rep.Running.Ref():
 		return rep.Describe() + why
 	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest && !rep.Program.NotRunning():
-		return fmt.Sprintf("runs %s, which is unhealthy%s", rep.Running, why)
+		if rep.Component == fleetconfig.Component {
+			return rep.Describe() + ", with which a program is unhealthy" + why
+		}
+		return fmt.Sprintf("runs %s, which is unhealthy%s", running, why)
 	case rep.Result == member.Failed.String():
-		return fmt.Sprintf("failed to update to %s and %s%s", rep.Release, rep.Describe(), why)
+		return fmt.Sprintf("failed to update to %s and %s%s", release, rep.Describe(), why)
 	case rep.Phase == member.Committed.String():
 		return rep.Describe()
 	case rep.Phase == member.Idle.String():
-		return fmt.Sprintf("stays on %s%s", rep.Running, why)
+		return fmt.Sprintf("stays on %s%s", running, why)
 	}
 	if p, ok := phases[rep.Phase]; ok {
-		return fmt.Sprintf(p.format, rep.Release) + why
+		return fmt.Sprintf(p.format, release) + why
 	}
-	return fmt.Sprintf("is in phase %s of %s%s", rep.Phase, rep.Release, why)
+	return fmt.Sprintf("is in phase %s of %s%s", rep.Phase, release, why)
 }
 
 // FormatRunning returns a short count of the robots that run a release, such as "3/4 updated". Robots

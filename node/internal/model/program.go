@@ -52,7 +52,7 @@ func (r *ReportView) DescribeProblem() string {
 	if r.Result != member.Failed.String() || r.Release == nil || r.Release.Digest == r.Running.Digest {
 		return withCause(r.Describe(), r.ProgramCause)
 	}
-	failed := "failed to update to " + r.Release.String()
+	failed := "failed to update to " + DescribeRelease(r.Component, r.Release)
 	if r.Reason != "" {
 		failed += " (" + DisplayReason(r.Reason) + ")"
 	}

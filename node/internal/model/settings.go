@@ -8,9 +8,18 @@ import (
 // FixHint returns the next step after a release of the component has turned out to be bad.
 func FixHint(component string) string {
 	if component == fleetconfig.Component {
-		return "correct the settings: starling config apply"
+		return "correct the source file of the settings; if it then differs from the active version, run: starling config apply"
 	}
 	return "ship a fix: starling ship PATH --version V"
+}
+
+// DescribeRelease names a release of the component in a sentence. A version of the settings is a small
+// number, which needs a noun.
+func DescribeRelease(component string, r *ReleaseName) string {
+	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
+		return "settings version " + r.String()
+	}
+	return r.String()
 }
 
 // describeSettings is describeProgram for the fleet configuration.

@@ -211,7 +211,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {
-		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, rep.Running, p)
+		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, model.DescribeRelease(name, rep.Running), p)
 		return
 	}
 	if why := sn.noVariant(w, name, t); why != "" {
@@ -223,7 +223,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		recovered.Result, recovered.Reason = member.Good.String(), ""
 		rep = &recovered
 	}
-	to := model.ReleaseByRef(name, t.Release).String()
+	to, release := model.DescribeRelease(name, model.ReleaseByRef(name, t.Release)), model.DescribeRelease(name, rep.Release)
 	gate := sn.describeGate(w, name)
 	var open uint64
 	if r := plans.OpenRollout(v); r != nil && r.Status != order.RollingOff && rep.Release.Ref().Digest == r.Release.Digest {
@@ -248,20 +248,20 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case phase == member.Reverting.String() && gate != "":
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
-		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
-		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, rep.Release, rep.Describe(), because)
+		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
 	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
 	case phase == member.Reverting.String():
-		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, rep.Release, because)
+		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, release, because)
 	case rep.TrialWaits():
 		explainAs(x, "deferred", "if the problem persists, fix it on the robot, which retries automatically and then continues its trial; to roll back, run: starling rollback",
-			"%s cannot start %s%s", w.ID, rep.Release, because)
+			"%s cannot start %s%s", w.ID, release, because)
 	case phase == member.Trial.String() && rep.Program.NotRunning():
 		explainAs(x, "trial", wait, "%s is in its trial (health check period) and %s", w.ID, rep.DescribeProblem())
 	case phase == member.Trial.String():
-		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, rep.Release)
+		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, release)
 	case rollout.BlockedByWindow(rep.Reason):
 		explainWindow(x, w.ID, rep)
 	case gate != "" && t.Cause != rollout.Stay:
@@ -284,18 +284,18 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "deferred", fmt.Sprintf("if the problem persists, fix it on the robot, which retries %s; to continue without this robot, run: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
 		explainAs(x, "fetch_waits", "switch on a member that has the release, such as the laptop that shipped it, or copy the release to the robot and run there: starling release import FILE.star",
-			"%s has downloaded %s of %s; %s", w.ID, progress, rep.Release, model.DisplayReason(rep.Reason))
+			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
 	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
 		explainAs(x, "fetch_waits", "wait until the download conditions of the plan and of robot.yaml are met (on the robot: starling condition show), or copy the release to the robot and run there: starling release import FILE.star",
-			"%s has downloaded %s of %s; %s", w.ID, progress, rep.Release, model.DisplayReason(rep.Reason))
+			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
 	case phase == member.Fetching.String():
-		explainAs(x, "fetching", wait, "%s is downloading %s (%s)", w.ID, rep.Release, progress)
+		explainAs(x, "fetching", wait, "%s is downloading %s (%s)", w.ID, release, progress)
 	case phase == member.Armed.String() && len(sn.unreadyPeers(v, w)) > 0:
 		others := sn.unreadyPeers(v, w)
 		explainAs(x, "gathering", fmt.Sprintf("wait until all robots of the group are ready or the install deadline has passed; to continue without %s, run: starling rollout skip %[1]s", others[0]),
-			"%s is ready to activate %s and is waiting for the rest of its group (%s)", w.ID, rep.Release, strings.Join(others, ", "))
+			"%s is ready to activate %s and is waiting for the rest of its group (%s)", w.ID, release, strings.Join(others, ", "))
 	case phase == member.Armed.String():
-		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, rep.Release, because)
+		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, release, because)
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", "nothing", "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:

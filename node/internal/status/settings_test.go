@@ -83,3 +83,9 @@ func TestARobotWithoutTheBuiltInComponentNeedsANewerStarling(t *testing.T) {
 	f.explainNode(f.View, w, &x)
 	require.Equal(t, "update Starling on r01", x.Next)
 }
+
+func TestAVersionOfTheSettingsIsNotABareNumber(t *testing.T) {
+	f := configuredFleet()
+	f.reportOn(fleetconfig.Component, member.ProgramRunning, member.Health{Release: settings3.Digest, Running: update.Packaged.Digest, Phase: member.Fetching})
+	require.Contains(t, f.explain(t, "r01").Text, "r01 is downloading settings version ")
+}

@@ -61,7 +61,7 @@ func rotateCommand(c *localCheck, e *fleetconfig.Entry) string {
 
 func warnUnsealedSecrets(c *localCheck) {
 	if _, names, robots := c.staleSecrets(missingRobots); len(names) > 0 {
-		c.warn(true, "secrets_unsealed", c.applyHint("seal them again: starling config apply"),
+		c.warn(true, "secrets_unsealed", c.applyHint("seal them: starling config apply"),
 			"these secrets are not sealed for %s, so the programs there lack them: %s", robotList(robots), robotList(names))
 	}
 }

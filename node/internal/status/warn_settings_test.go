@@ -28,7 +28,7 @@ func TestStatusNamesTheSecretsToSealOrRotate(t *testing.T) {
 		"change each secret at the service that accepts it, then run: starling secret set NTRIP --only site=north && starling config apply",
 	}, only("secrets_exposed"))
 	require.Equal(t, [2]string{
-		"these secrets are not sealed for r02, so the programs there lack them: NTRIP (label site=north)", "seal them again: starling config apply",
+		"these secrets are not sealed for r02, so the programs there lack them: NTRIP (label site=north)", "seal them: starling config apply",
 	}, only("secrets_unsealed"))
 	require.Equal(t, "the settings on r01 are those for an earlier name or earlier labels", only("settings_outdated")[0])
 

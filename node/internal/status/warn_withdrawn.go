@@ -71,9 +71,14 @@ func findRolloutRollback(c *check) {
 		if len(failed) > 0 {
 			text += " after it failed on " + robotList(failed)
 		}
+		next := "read starling rollout show " + id + ", then " + model.FixHint(r.Component)
+		if r.Component == fleetconfig.Component { // a corrected file may equal the active version, which leaves nothing to apply
+			next = "the robots return to the earlier settings automatically; find the cause (starling rollout show " + id +
+				"), and correct the source file before the next starling config apply; this notice ends after 24 hours, or when the next version is rolled out"
+		}
 		c.holds("", id, alert.Description{
 			Text: withCause(text, c.rollbackReason(r, name)), Robots: failed,
-			Next: "read starling rollout show " + id + ", then " + model.FixHint(r.Component),
+			Next: next,
 			Over: "the rollback of " + name + " is no longer reported: a newer rollout has started, or 24 hours have passed",
 		})
 	}
@@ -165,7 +170,7 @@ func findAbandonedRelease(c *check) {
 			next = "to roll back: starling rollback --to " + component.Name + "/" + component.Active.Version + "; or " + next
 		}
 		c.holds(robot, r.Component, alert.Description{
-			Text: fmt.Sprintf("%s is still on %s %s from rollout %d, which did not complete; the active release is %s", robot, r.Component, r.Running, of.ID, model.ReleaseByRef(r.Component, component.Active)),
+			Text: fmt.Sprintf("%s is still on %s %s from rollout %d, which did not complete; the active release is %s", robot, r.Component, r.Running, of.ID, model.DescribeRelease(r.Component, model.ReleaseByRef(r.Component, component.Active))),
 			Next: next, Over: leftRelease(robot, r),
 		})
 	})
