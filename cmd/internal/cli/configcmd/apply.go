@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -96,19 +97,26 @@ func (s *session) apply(ctx context.Context, k *planflags.Flags, detach bool) er
 		if r == nil && s.outdated(p.file) != nil { // the file has the values of the newer version
 			s.recordVersion(ctx, p.file, s.latest().Counter)
 		}
+		hint, err := s.rollbackHint(ctx)
+		if err != nil {
+			return err
+		}
 		return c.Result(&p.DiffResult, func() {
 			if p.print(c); r != nil {
 				c.Hint("rollout %d is installing version %s; to stop it, run: starling rollback %[1]d", r.ID, &r.Release)
+			} else if hint != "" {
+				c.Hint("%s", hint)
 			}
 		})
 	}
 	if err := cmp.Or(v.CheckBootstrapped(), v.CheckCanStart(fleetconfig.Component, k.Replace), v.CheckLevel(k.Selection, k.Metrics != "")); err != nil {
 		return err
 	}
-	h, err := s.readHistory(ctx, p)
+	h, err := s.readHistory(ctx, p.active, p.next)
 	if err != nil {
 		return err
 	}
+	p.Warnings = append(p.Warnings, slices.Concat(h.gaps, h.repeats)...)
 	if c.JSON {
 		s.warn(p.Warnings)
 	} else {

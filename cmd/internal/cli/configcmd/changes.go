@@ -132,11 +132,7 @@ func printChanges(c *cli.Env, changes []Change) {
 				value = fmt.Sprintf("%s: %s, %s: %s, …, %s: %s", first.Robot, value, group[1].Robot, group[1].values(false), last.Robot, last.values(false))
 			}
 		}
-		action := string(first.Action)
-		if first.Action == Removed {
-			action = strings.ToUpper(action)
-		}
-		rows = append(rows, []string{"  " + action, first.Name, scope, value})
+		rows = append(rows, []string{"  " + string(first.Action), first.Name, scope, value})
 	}
 	c.Table(rows)
 	if shortened {

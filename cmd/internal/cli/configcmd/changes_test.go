@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 func TestDifferenceOfALargeFleetIsShort(t *testing.T) {
@@ -26,7 +27,7 @@ func TestDifferenceOfALargeFleetIsShort(t *testing.T) {
   added     ID         100 robots   r001: 1, r002: 2, …, r100: 100
   added     LOG        100 robots   info
   changed   MAP        fleet        hall1 → hall2
-  REMOVED   OLD        fleet        ""
+  removed   OLD        fleet        ""
   changed   TOKEN      fleet        (secret)
   (shortened; to see every value, run: starling config diff -v)
 `, short.String())
@@ -45,4 +46,43 @@ func TestSecretOfOneLineLosesItsLineBreak(t *testing.T) {
 	}
 	_, err := readSecret(&cli.Env{In: strings.NewReader("\n")}, "TOKEN")
 	require.ErrorContains(t, err, "is empty")
+}
+
+func TestDifferenceShowsWhatARelabelledRobotGainsAndLoses(t *testing.T) {
+	north, south := map[string]string{"site": "north"}, map[string]string{"site": "south"}
+	entries := []fleetconfig.Entry{
+		{Name: "SPEED", Value: "1"}, {Name: "DOCK", Value: "7", Scope: fleetconfig.Scope{Labels: south}},
+		{Name: "MAP", Value: "yard"}, {Name: "MAP", Value: "hall", Scope: fleetconfig.Scope{Labels: north}},
+		{Name: "KEY", Secret: &fleetconfig.Secret{ID: "a", ForOwners: []byte{1}}, Scope: fleetconfig.Scope{Labels: north}},
+	}
+	p := &proposal{DiffResult: DiffResult{File: "f.yaml", Active: "1", Pending: true, Restarts: []string{"r03"}}}
+	robots := []member.Member{{ID: "r03", Labels: north}}
+	var err error
+	p.active, err = fleetconfig.New(entries, []member.Member{{ID: "r03", Labels: south}})
+	require.NoError(t, err)
+	p.next, err = fleetconfig.New(entries, robots)
+	require.NoError(t, err)
+	p.compareRobots(robots)
+	var out strings.Builder
+	p.print(&cli.Env{Out: &out})
+	require.Equal(t, `Changes in f.yaml since the active version 1:
+Updates the name or labels of 1 robot: r03
+Values that change on these robots:
+  CHANGE    VARIABLE   FOR         VALUE
+  removed   DOCK       robot r03   7
+  added     KEY        robot r03   (secret)
+  changed   MAP        robot r03   yard → hall
+Restarts programs on 1 robot: r03
+`, out.String())
+}
+
+func TestAnUnrelatedEditDoesNotCorrectAFailedVersion(t *testing.T) {
+	values := func(speed, log string) []fleetconfig.Entry {
+		return []fleetconfig.Entry{{Name: "SPEED", Value: speed}, {Name: "LOG", Value: log}}
+	}
+	active, failed := values("1", "info"), values("99", "info")
+	require.True(t, keepsChanges(active, failed, failed))
+	require.True(t, keepsChanges(active, failed, values("99", "debug")))
+	require.False(t, keepsChanges(active, failed, values("2", "info")))
+	require.False(t, keepsChanges(active, active, failed), "the failed version changed only labels")
 }

@@ -37,11 +37,18 @@ The values of one variable for many robots share a row. To see them all, add -v.
 		if err != nil {
 			return err
 		}
+		h := &history{}
+		if p.Pending {
+			if h, err = s.readHistory(ctx, p.active, p.next); err != nil {
+				return err
+			}
+		}
+		p.Warnings = append(p.Warnings, h.repeats...)
 		return c.Result(&p.DiffResult, func() {
 			p.print(c)
 			if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
 				c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
-			} else if p.Pending && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
+			} else if p.Pending && len(h.repeats) == 0 && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
 				c.Hint("to roll out the changes, run: %s", s.command("config apply"))
 			}
 		})
@@ -75,6 +82,8 @@ type proposal struct {
 	active, next *fleetconfig.Document
 	differences  []configfile.Difference
 	components   robotComponents
+	// robotChanges are the values that change on the robots in Joined and Modified.
+	robotChanges []Change
 }
 
 // propose checks the source file, and compares it with the active version.
@@ -110,7 +119,7 @@ func (s *session) propose(ctx context.Context) (p *proposal, err error) {
 	p.differences = configfile.Compare(entriesOf(p.active), p.next.Entries)
 	p.Changes, p.Restarts = changesOf(p.differences), append([]string{}, s.v.Roster.Names(p.affected(p.active, robots))...)
 	if p.active != nil {
-		p.compareRobots()
+		p.compareRobots(robots)
 	}
 	if p.Pending = len(p.Changes)+len(p.Joined)+len(p.Modified)+len(p.Left) > 0; len(p.Changes) > 0 {
 		p.Warnings = append(p.Warnings, s.outdated(p.file)...)
@@ -136,8 +145,8 @@ func (p *proposal) affected(from *fleetconfig.Document, robots []member.Member) 
 	return set
 }
 
-// compareRobots fills in Joined, Modified and Left.
-func (p *proposal) compareRobots() {
+// compareRobots fills in Joined, Modified, Left and robotChanges.
+func (p *proposal) compareRobots(robots []member.Member) {
 	find := func(doc *fleetconfig.Document, r fleetconfig.Robot) int {
 		return slices.IndexFunc(doc.Robots, func(o fleetconfig.Robot) bool { return o.Key == r.Key })
 	}
@@ -153,6 +162,21 @@ func (p *proposal) compareRobots() {
 			p.Left = append(p.Left, r.Name)
 		}
 	}
+	for _, m := range robots {
+		if name := string(m.ID); slices.Contains(p.Joined, name) || slices.Contains(p.Modified, name) {
+			p.robotChanges = append(p.robotChanges, changesFor(p.active, p.next, m)...)
+		}
+	}
+}
+
+// changesFor returns the values that change on one robot, with that robot as their scope.
+func changesFor(from, to *fleetconfig.Document, m member.Member) (all []Change) {
+	for _, d := range fleetconfig.Changes(from, to, []member.Member{m}) {
+		c := changesOf([]configfile.Difference{{Old: d.Old, New: d.New}})[0]
+		c.Robot, c.Labels, c.Component = string(m.ID), nil, d.Component
+		all = append(all, c)
+	}
+	return all
 }
 
 func sameRobot(a, b fleetconfig.Robot) bool {
@@ -174,32 +198,36 @@ func (p *proposal) removals() []string {
 		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), maxNames, ", "))}
 }
 
-func (d *DiffResult) print(c *cli.Env) {
+func (p *proposal) print(c *cli.Env) {
 	switch {
-	case !d.Pending && d.Active == "":
-		c.Print("Nothing to change: %s has no values, and the swarm has no configuration", d.File)
-	case !d.Pending:
-		c.Print("Nothing to change: %s equals the active version %s", d.File, d.Active)
-	case d.Active == "":
-		c.Print("Changes in %s:", d.File)
+	case !p.Pending && p.Active == "":
+		c.Print("Nothing to change: %s has no values, and the swarm has no configuration", p.File)
+	case !p.Pending:
+		c.Print("Nothing to change: %s equals the active version %s", p.File, p.Active)
+	case p.Active == "":
+		c.Print("Changes in %s:", p.File)
 	default:
-		c.Print("Changes in %s since the active version %s:", d.File, d.Active)
+		c.Print("Changes in %s since the active version %s:", p.File, p.Active)
 	}
-	if len(d.Changes) > 0 {
-		printChanges(c, d.Changes)
+	if len(p.Changes) > 0 {
+		printChanges(c, p.Changes)
 	}
 	list := func(label string, robots []string) {
 		if len(robots) > 0 {
 			c.Print("%s %s: %s", label, cli.Plural(len(robots), "robot"), human.JoinFirst(robots, maxNames, " "))
 		}
 	}
-	list("Adds", d.Joined)
-	list("Updates the name or labels of", d.Modified)
-	list("Drops", d.Left)
-	if list("Restarts programs on", d.Restarts); d.Pending && len(d.Restarts) == 0 {
+	list("Adds", p.Joined)
+	list("Updates the name or labels of", p.Modified)
+	if len(p.robotChanges) > 0 {
+		c.Print("Values that change on these robots:")
+		printChanges(c, p.robotChanges)
+	}
+	list("Drops", p.Left)
+	if list("Restarts programs on", p.Restarts); p.Pending && len(p.Restarts) == 0 {
 		c.Print("No program restarts")
 	}
-	for _, w := range d.Warnings {
+	for _, w := range p.Warnings {
 		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), w)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -22,15 +23,19 @@ type history struct {
 	open   *fleetconfig.Document // the version that is being rolled out, or nil
 	// earlier are the active version and the newer ones that robots may have received.
 	earlier []*fleetconfig.Document
+	// repeats has a warning for each version that was rolled back and whose values the file still has.
+	repeats []string
+	// gaps has a warning for each version that may have delivered secrets and cannot be read.
+	gaps []string
 }
 
-// readHistory reads the versions since the active one. It warns if p repeats one that was rolled back.
-func (s *session) readHistory(ctx context.Context, p *proposal) (*history, error) {
+// readHistory reads the versions since the active one. It compares them with the next document.
+func (s *session) readHistory(ctx context.Context, current, next *fleetconfig.Document) (*history, error) {
 	rollouts, err := s.v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	h, active := &history{earlier: []*fleetconfig.Document{p.active}}, s.v.Swarm().Active(fleetconfig.Component)
+	h, active := &history{earlier: []*fleetconfig.Document{current}}, s.v.Swarm().Active(fleetconfig.Component)
 	limited, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	for _, l := range slices.Backward(s.v.Trust.Releases()) {
@@ -50,17 +55,45 @@ func (s *session) readHistory(ctx context.Context, p *proposal) (*history, error
 		}
 		doc, err := s.v.FetchConfig(limited, l.Ref)
 		if err != nil {
-			if slices.ContainsFunc(p.next.Entries, func(e fleetconfig.Entry) bool { return e.Secret != nil }) {
-				p.Warnings = append(p.Warnings, fmt.Sprintf("version %s is not available, so robots that received a secret only from it are not recorded: %s", l.Ref.Version, problem.Of(err).Reason))
+			if slices.ContainsFunc(next.Entries, func(e fleetconfig.Entry) bool { return e.Secret != nil }) {
+				h.gaps = append(h.gaps, fmt.Sprintf("cannot read the earlier version %s (%s). Some robots may have received secrets from it. "+
+					"If you revoke such a robot later, starling status may not list those secrets for rotation. "+
+					"To avoid this, switch on a robot or laptop that has version %[1]s before you apply; otherwise rotate all secrets after a revocation", l.Ref.Version, problem.Of(err).Reason))
 			}
 			continue
 		}
 		if h.earlier = append(h.earlier, doc); l.Ref == s.latest() {
 			h.open = doc
 		}
-		if blocked && len(configfile.Compare(doc.Entries, p.next.Entries)) == 0 {
-			p.Warnings = append(p.Warnings, "these are the values of version "+l.Ref.Version+", which WAS ROLLED BACK")
+		if blocked && keepsChanges(entriesOf(current), doc.Entries, next.Entries) {
+			h.repeats = append(h.repeats, fmt.Sprintf("%s still has the values of version %s, which was rolled back; if a value was the cause, correct it before you apply the file", s.path, l.Ref.Version))
 		}
 	}
 	return h, nil
+}
+
+// keepsChanges reports whether next has all the changes that lead from active to failed.
+func keepsChanges(active, failed, next []fleetconfig.Entry) bool {
+	variable := func(d configfile.Difference) [2]string { return [2]string{d.Entry().Name, d.Entry().Scope.String()} }
+	changed := map[[2]string]bool{}
+	for _, d := range configfile.Compare(active, failed) {
+		changed[variable(d)] = true
+	}
+	corrects := func(d configfile.Difference) bool { return len(changed) == 0 || changed[variable(d)] && !d.Resealed() }
+	return !slices.ContainsFunc(configfile.Compare(failed, next), corrects)
+}
+
+// rollbackHint returns the hint for a file that equals the active version, if the last rollout of the
+// settings was rolled back. Otherwise it returns "".
+func (s *session) rollbackHint(ctx context.Context) (string, error) {
+	all, err := s.v.Client.Rollouts(ctx)
+	if err != nil {
+		return "", err
+	}
+	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Component == fleetconfig.Component }) // newest first
+	if i < 0 || all.Rollouts[i].Status != order.Reverted.String() {
+		return "", nil
+	}
+	return fmt.Sprintf("version %s was rolled back, and the file no longer has its changes, so there is nothing to apply; "+
+		"starling status reports an automatic rollback for 24 hours, or until the next version is rolled out", &all.Rollouts[i].Release), nil
 }

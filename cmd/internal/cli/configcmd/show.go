@@ -68,6 +68,8 @@ type ShowResult struct {
 	// Pending lists what the source file would change in the robot's values of the active version.
 	Pending  []Change `json:"pending"`
 	Warnings []string `json:"warnings"`
+
+	repeats bool // the source file still has the values of a version that was rolled back
 }
 
 func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, error) {
@@ -96,7 +98,7 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 		out.Version, out.Programs = active.Version, explain(doc, m)
 	}
 	if err == nil {
-		out.Pending, err = s.pendingFor(ctx, doc, m)
+		err = s.addPending(ctx, out, doc, m)
 	}
 	if err != nil {
 		out.Warnings = append(out.Warnings, "cannot tell what the next apply would change: "+problem.Of(err).Reason)
@@ -128,25 +130,32 @@ func explain(doc *fleetconfig.Document, m *member.Member) (all []node.ProgramVar
 	return all
 }
 
-// pendingFor compares a robot's values in the active version with those in the source file.
-func (s *session) pendingFor(ctx context.Context, active *fleetconfig.Document, m *member.Member) ([]Change, error) {
-	changes := []Change{}
+// addPending compares a robot's values in the active version with those in the source file.
+func (s *session) addPending(ctx context.Context, out *ShowResult, active *fleetconfig.Document, m *member.Member) error {
 	if s.named && safefile.Missing(s.path) {
-		return changes, fmt.Errorf("%s does not exist", s.path)
+		return fmt.Errorf("%s does not exist", s.path)
 	}
 	f, err := s.read(ctx)
 	if err != nil {
-		return changes, err
+		return err
 	}
 	next, problems := f.Document(s.v.Roster.Robots())
 	if len(problems) > 0 {
-		return changes, problems
+		return problems
 	}
 	var differences []configfile.Difference
 	for _, c := range fleetconfig.Changes(active, next, []member.Member{*m}) {
 		differences = append(differences, configfile.Difference{Old: c.Old, New: c.New})
 	}
-	return changesOf(differences), nil
+	if out.Pending = changesOf(differences); len(differences) == 0 {
+		return nil
+	}
+	h, err := s.readHistory(ctx, active, next)
+	if err != nil {
+		return err
+	}
+	out.Warnings, out.repeats = append(out.Warnings, h.repeats...), len(h.repeats) > 0
+	return nil
 }
 
 // print writes the result as text. The parameter apply is the command that applies the source file.
@@ -183,6 +192,7 @@ func (r *ShowResult) print(c *cli.Env, apply string) {
 		c.Note("warning: %s", w)
 	}
 	switch {
+	case r.repeats: // the warning names the next step
 	case len(unsealed) > 0:
 		c.Hint("to seal %s for %s, run on the operator's laptop: %s", strings.Join(unsealed, ", "), r.Robot, apply)
 	case len(r.Pending) > 0:

@@ -68,7 +68,7 @@ func (s *session) outdated(f *configfile.File) []string {
 	if f.BasedOn == 0 {
 		base = "is based on no version"
 	}
-	return []string{fmt.Sprintf("%s IS OUT OF DATE: it %s, but the swarm has version %s. Applying it undoes the changes that were made elsewhere. "+
+	return []string{fmt.Sprintf("%s is out of date: it %s, but the swarm has version %s. Applying it undoes the changes that were made elsewhere. "+
 		"Get the current file, for example with git pull, or move this file away to start from the swarm's values", s.path, base, latest.Version)}
 }
 

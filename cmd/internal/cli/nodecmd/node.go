@@ -231,9 +231,17 @@ func nodeLabel(c *cli.Env) *cobra.Command {
 			if err != nil {
 				return problem.Usage(err.Error())
 			}
+			hasSettings := false
 			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
+				if s, err := cl.Status(ctx); err == nil { // otherwise SetLabels reports the problem
+					hasSettings = slices.ContainsFunc(s.Components, func(o node.SwarmComponent) bool { return o.Name == fleetconfig.Component && o.Active != nil })
+				}
 				return cl.SetLabels(ctx, member.ID(args[0]), labels)
-			}, func(out *api.Outcome) { c.Print("%s", out.Text) })
+			}, func(out *api.Outcome) {
+				if c.Print("%s", out.Text); hasSettings {
+					c.Hint("a robot gets the settings and secrets for its new labels when you run: starling config apply")
+				}
+			})
 		},
 	}
 }
