@@ -167,6 +167,9 @@ func (s *swarm) describeReport(r *member.Health) string {
 	case r.Phase != member.Idle:
 		text += ", and is preparing to install " + release
 	}
+	if r.Component == fleetconfig.Component && r.Result == member.Deferred && r.Program() == member.ProgramStopped {
+		return text // the stopped program has its own report
+	}
 	if r.Result == member.Failed || r.Result == member.Deferred {
 		text += "; " + release + " " + r.Result.String()
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -64,7 +65,11 @@ func (w *recorderLog) remoteCommand(e entry, m *member.Member, at time.Time) (*r
 	if c.Robot != m.Key {
 		return nil, fmt.Errorf("the command is for key %s", c.Robot.Short())
 	}
-	result := string(r.Outcome) + ": " + r.Text
+	text := r.Text
+	if _, cause, ok := strings.Cut(text, fmt.Sprintf(" refused to %s %s: ", c.Action, c.Component)); ok && r.Outcome == control.Refused {
+		text = cause // the line already has the rest
+	}
+	result := string(r.Outcome) + ": " + text
 	if r.Outcome == control.Pending {
 		result = "no result was recorded"
 	}

@@ -5,8 +5,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/control"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 func TestRemoteCommandsAreMergedAndVerified(t *testing.T) {
@@ -14,6 +17,9 @@ func TestRemoteCommandsAreMergedAndVerified(t *testing.T) {
 		e, err := (&control.Command{Action: a, Robot: public("r07")[0], Component: "app", Created: minute(at).Unix()}).Seal("orchard")
 		require.NoError(t, err)
 		r := control.Receipt{Command: e.Sign(keyOf(operator)).Encode(), Outcome: outcome, Text: "details"}
+		if outcome == control.Refused {
+			r.Text = "r07 refused to stop app: details"
+		}
 		return audit.Record{Kind: audit.Receipt, Time: minute(at), Name: "0", Data: r.Seal("orchard").Sign(keyOf(robot)).Encode()}
 	}
 	o := newOrchard(t)
@@ -33,4 +39,10 @@ func TestRemoteCommandsAreMergedAndVerified(t *testing.T) {
 		by + " requests a start of app; no result was recorded",
 	}, texts)
 	require.Contains(t, notes, "audit log of c: a receipt attributed to r07 failed verification")
+}
+
+func TestAStopIsNotRepeatedForTheSettings(t *testing.T) {
+	h := member.Health{Component: fleetconfig.Component, Running: update.Packaged.Digest, Phase: member.Committed, Result: member.Deferred, Reason: "stopped remotely by alice"}
+	h.SetProgram(member.ProgramStopped)
+	require.Equal(t, "has no settings", new(swarm).describeReport(&h))
 }

@@ -251,8 +251,10 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
 	case rep.Result == member.Failed.String():
 		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
+	case rep.Reason == settingsAwaitStart:
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not change its settings", "%s %s; %s", w.ID, rep.Describe(), rep.Reason)
 	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
-		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, rep.Reason)
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, model.DescribeStop(rep.Reason))
 	case phase == member.Reverting.String():
 		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, release, because)
 	case rep.TrialWaits():

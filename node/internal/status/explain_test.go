@@ -50,7 +50,7 @@ func TestExplainNode(t *testing.T) {
 		{"deferred", canary, func(w *model.NodeView) { w.Reports = runs("idle", "deferred", "disk full", 0) }, "deferred", "r01 is deferred: disk full"},
 		{"stopped by hand", canary, func(w *model.NodeView) {
 			w.Reports = runs("trial", "deferred", "stopped by hand: systemctl start nav", 0)
-		}, "stopped", "r01 is not running app: the program was stopped by hand: systemctl start nav"},
+		}, "stopped", "r01 is not running app: the program was stopped by hand; to start it, run on the robot: sudo systemctl start nav"},
 		{"fetching", canary, func(w *model.NodeView) { w.Reports = runs("fetching", "unknown", "", 614) }, "fetching", "r01 is downloading 1.1.0 (61.4%)"},
 		{"no quorum", canary, func(w *model.NodeView) {
 			w.Reports = runs("staged", "deferred", model.WaitsForQuorum+"3 of 4 voters needed (r02, r03 unreachable)", 0)

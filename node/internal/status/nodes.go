@@ -102,9 +102,18 @@ func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportVi
 	}
 	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
 		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
+		if r.Program() == member.ProgramStopped && r.Result == member.Deferred {
+			view.Reason = settingsAwaitStart
+			if r.Phase == member.Committed { // nothing waits
+				view.Result, view.Reason = member.Unknown.String(), ""
+			}
+		}
 	}
 	return view
 }
+
+// settingsAwaitStart replaces the reason of a stopped program in a report on the fleet configuration.
+const settingsAwaitStart = "the update of the settings waits for a stopped program"
 
 // releaseOf names a release that a robot has reported for a component.
 func releaseOf(v *verified.View, component string, d manifest.Digest) *model.ReleaseName {

@@ -49,6 +49,25 @@ func TestSettingsAreNotAProgram(t *testing.T) {
 	require.Contains(t, f.explain(t, "r01").Text, "a program that must restart is stopped or is being updated")
 }
 
+func TestAStoppedProgramIsReportedOnce(t *testing.T) {
+	f := configuredFleet()
+	stop := func(component string, h member.Health) {
+		h.Result, h.Reason = member.Deferred, "stopped by hand: starling program start"
+		f.reportOn(component, member.ProgramStopped, h)
+	}
+	settings := committedOn(settings3.Digest)
+	stop("app", committedOn(release10))
+	stop(fleetconfig.Component, settings)
+	w, err := f.NodeByID("r01")
+	require.NoError(t, err)
+	require.Contains(t, w.Reports[0].DescribeProblem(), "the program is stopped by hand; to start it, run on the robot: sudo starling program start")
+	require.NotContains(t, f.explain(t, "r01").Details[0], "stopped")
+
+	settings.Phase = member.Trial
+	stop(fleetconfig.Component, settings)
+	require.Contains(t, f.explain(t, "r01").Details[0], settingsAwaitStart)
+}
+
 func TestAFailingProgramIsReportedOnce(t *testing.T) {
 	for code, state := range map[string]member.ProgramState{"keeps_ending": member.ProgramCrashLooping, "ill": member.ProgramUnhealthy} {
 		f := configuredFleet()

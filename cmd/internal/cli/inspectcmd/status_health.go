@@ -1,6 +1,7 @@
 package inspectcmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -27,6 +28,8 @@ type swarmHealth struct {
 
 	online int      // the number of robots that are online
 	absent []string // the other robots, such as "offline: r4, r5"
+	// stopped describes each program on another robot that a person has stopped.
+	stopped []string
 }
 
 // assess combines a status with the node's list of members.
@@ -183,6 +186,9 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 		for j := range m.Reports {
 			r := &m.Reports[j]
 			add(m.ID, programFailure{r.Component, r.Program, r.ProgramCause})
+			if r.Program == member.ProgramStopped {
+				h.stopped = append(h.stopped, fmt.Sprintf("%s: %s %s", r.Component, m.ID, cmp.Or(r.DescribeProblem(), r.Describe())))
+			}
 		}
 		if slices.ContainsFunc(m.Reports, func(r node.ReportView) bool { return r.Phase == member.Trial.String() }) {
 			updating = append(updating, string(m.ID))

@@ -65,6 +65,11 @@ func swarmRows(h *swarmHealth) [][]string {
 		voters = "none yet"
 	}
 	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", voters), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
+	stopped := h.stopped
+	if more := len(stopped) - maxNamed; more > 0 {
+		stopped = append(stopped[:maxNamed:maxNamed], fmt.Sprintf("and %d more; see: starling node ls", more))
+	}
+	rows = append(rows, labelled("Stopped", stopped...)...)
 	rollouts := s.Beside
 	if s.Rollout != nil {
 		rollouts = append([]node.RolloutView{*s.Rollout}, rollouts...)

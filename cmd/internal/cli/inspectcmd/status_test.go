@@ -142,6 +142,13 @@ func TestStatusNamesEachBrokenRobotOnce(t *testing.T) {
 	require.Equal(t, []string{"! " + silent, "! r2 is offline"}, problems(s))
 }
 
+func TestStatusShowsAStoppedProgramBesideWarnings(t *testing.T) {
+	s := healthySwarm()
+	s.warn("clock")
+	s.nodes[2].Reports[0] = node.ReportView{Component: "app", Running: release("1.1"), Program: member.ProgramStopped, ProgramCause: "remotely by alice: starling program start r2"}
+	require.Contains(t, s.output(&cli.Env{}), "\nStopped   app: r2 has 1.1 installed, but the program is stopped remotely by alice; to start it, run: starling program start r2\n")
+}
+
 func TestStatusLayout(t *testing.T) {
 	s := healthySwarm()
 	s.warn("clock")
