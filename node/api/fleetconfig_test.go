@@ -31,7 +31,7 @@ func (l *laptop) configStar() (string, *manifest.Release) {
 	return path, rel
 }
 
-func TestLaptopDownloadsTheFleetConfigurationFromARobot(t *testing.T) {
+func TestLaptopDownloadsSettings(t *testing.T) {
 	t.Parallel()
 	l := newLaptop(t, "")
 	path, rel := l.configStar()
