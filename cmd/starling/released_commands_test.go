@@ -25,7 +25,9 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	old := s.leader()
 	if !old.runsFirstRelease() {
 		s.usesEveryFeature()
+		s.defersSettings(old)
 		s.upgrades(old, 4)
+		old.until("catches up with the settings", runs("fleet-config", "1"))
 		return
 	}
 	others := slices.DeleteFunc(slices.Clone(s.robots), func(r *machine) bool { return r == old })
@@ -45,6 +47,22 @@ func (s *terminal) usesEveryFeature() {
 	s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --yes")
 	s.choosesRobots()
 	s.rollsOutBeside()
+}
+
+// defersSettings applies a setting while the leader runs a version without settings, windows and remote
+// commands.
+func (s *terminal) defersSettings(old *machine) {
+	s.types(0, "starling config set MAP=hall2 --component maps")
+	out := s.types(13, "starling config apply --plan quick.yaml --install-deadline 20s --yes")
+	require.Regexp(s.t, "supports settings, and defer the change until it does: [^;]*"+old.name, out)
+	for _, r := range s.robots {
+		if r != old {
+			r.until("has the settings", runs("fleet-config", "1"))
+		}
+	}
+	require.Contains(s.t, s.types(9, "starling program restart %s --component app", old.name), "older version")
+	s.source("2.3")
+	s.refuses(`starling ship ./2.3 --version 2.3 --plan quick.yaml --window "22:00-05:00 UTC" --yes`, "feature level 6", "starling swarm upgrade")
 }
 
 // keepsPinned pins one robot of each version. The current one stays on its release until it is
