@@ -32,7 +32,7 @@ const (
 //
 // A robot meets both conditions if gossip has reported it as alive for that whole time. That never
 // happens on an intermittent radio link, because gossip marks the robot as suspect at each dropout.
-// Such a robot qualifies by responding to a probe instead.
+// Such a robot qualifies by responding to a probe instead, even if gossip has declared it dead.
 //
 // founding does no I/O and is safe for concurrent use.
 type founding struct {
@@ -97,7 +97,7 @@ func (f *founding) candidates(now time.Time, v *verified.View, members map[membe
 	for _, m := range v.Roster.Members {
 		g, heard := members[m.Index]
 		p := f.robots[m.Index]
-		if !cluster.MayVote(&m) || !heard || g.State > gossip.Suspect || now.Sub(p.last) >= f.steady {
+		if !cluster.MayVote(&m) || !heard || g.State == gossip.Left || now.Sub(p.last) >= f.steady {
 			continue
 		}
 		c := candidate{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}

@@ -97,6 +97,19 @@ func TestFoundingSurvivesSuspicion(t *testing.T) {
 	require.Len(t, voters, 4)
 }
 
+func TestFoundingProbesARobotThatGossipHasDeclaredDead(t *testing.T) {
+	r := newFoundingRun()
+	r.pass(10)
+	r.set(4, gossip.Dead)
+	r.pass(8)
+	voters, probe := r.choose()
+	require.Empty(t, voters)
+	require.Len(t, probe, 4)
+	r.seen(r.now, 4, true)
+	voters, _ = r.choose()
+	require.Len(t, voters, 4)
+}
+
 func TestFoundingRestartsTheWaitAfterAnAbsence(t *testing.T) {
 	for state, seconds := range map[gossip.State]int{gossip.Dead: 18, gossip.Left: 1} {
 		r := newFoundingRun()
