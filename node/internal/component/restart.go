@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -61,15 +60,9 @@ func (r *Runner) Restart(ctx context.Context) error {
 	if err := r.Dispatch(ctx, update.RestartAsked{}); err != nil {
 		return err
 	}
-	tick := time.NewTicker(stopPollInterval)
-	defer tick.Stop()
-	s := r.current.Load()
-	for ; s.busy; s = r.current.Load() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("%s has not restarted yet: %w", r.cfg.Name, ctx.Err())
-		}
+	var s *Snapshot
+	if err := poll(ctx, func() bool { s = r.current.Load(); return !s.busy }); err != nil {
+		return fmt.Errorf("%s has not restarted yet: %w", r.cfg.Name, err)
 	}
 	if s.startError != "" {
 		return errors.New(r.cfg.Name + " did not start: " + s.startError)
