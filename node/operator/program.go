@@ -60,10 +60,8 @@ func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.
 
 func (v *Operator) unknownRobot(id member.ID) error {
 	var names []string
-	for _, m := range v.Roster.Members {
-		if !m.Revoked && m.Role == member.Robot {
-			names = append(names, string(m.ID))
-		}
+	for _, m := range v.Roster.Robots() {
+		names = append(names, string(m.ID))
 	}
 	text := fmt.Sprintf("swarm %s has no robot %q", v.Status.Swarm, id)
 	if near := human.Nearest(string(id), names); near != "" {
