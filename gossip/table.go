@@ -48,6 +48,9 @@ type Member struct {
 	State State
 	Meta  Meta
 	Since time.Time // when State last changed
+	// Relayed is set for a member that takes no part in gossip, and keeps connections to relays
+	// instead. Other members may be unable to dial it. Metered is set if its link is metered.
+	Relayed, Metered bool
 }
 
 // Addr returns the member's gossip address as "host:port".

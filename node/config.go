@@ -36,6 +36,9 @@ type Config struct {
 	// Advertise is the IP address at which other members reach this machine. If it is empty, the
 	// node detects the address, and detects it again whenever the machine's addresses change.
 	Advertise string
+	// OutboundOnly declares that other members cannot connect to this machine, for example because
+	// of NAT. The node then uses relays from the start. Otherwise it detects this within seconds.
+	OutboundOnly bool
 	// Warnings are warnings about the configuration. Status lists them first.
 	Warnings []Warning
 	// Amend, if not nil, is called with each Status, so that the embedding program can add its own

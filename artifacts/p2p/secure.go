@@ -49,6 +49,7 @@ const (
 type security struct {
 	// allow returns the budget for unread data on an incoming connection. Nil means no limit.
 	allow   func(peer envelope.Key, raw net.Conn) network.PeerScope
+	key     envelope.Key
 	tls     *libp2ptls.Identity
 	muxer   *yamux.Transport
 	propose func(*meteredConn) (net.Conn, error) // selects TLS on a dialed connection
@@ -75,9 +76,10 @@ func newSecurity(key ed25519.PrivateKey) (*security, error) {
 	config.MeasureRTTInterval = rttInterval
 	config.AcceptBacklog = acceptBacklog
 	muxer := (*yamux.Transport)(&config)
-	s := &security{tls: id, muxer: muxer, propose: proposeTLS, alpn: []string{directALPN, yamux.ID}}
+	s := &security{key: envelope.KeyOf(key), tls: id, muxer: muxer, propose: proposeTLS, alpn: []string{directALPN, yamux.ID}}
 	s.accept = multistream.NewMultistreamMuxer[protocol.ID]()
 	s.accept.AddHandler(libp2ptls.ID, nil)
+	s.accept.AddHandler(probeProtocol, nil)
 	return s, nil
 }
 
@@ -124,7 +126,11 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 		}
 		next, err = s.propose(raw)
 	} else {
-		_, _, err = s.accept.Negotiate(raw)
+		var chosen protocol.ID
+		if chosen, _, err = s.accept.Negotiate(raw); chosen == probeProtocol {
+			_, err = raw.Write(s.key[:])
+			return nil, envelope.Key{}, errors.Join(errProbed, err)
+		}
 		raw.startRecords()
 	}
 	if err != nil {

@@ -28,6 +28,7 @@ type State struct {
 	OperatorNode bool      // the node has an operator's key
 	Started      time.Time // the start time of in-memory counters
 	Leaving      atomic.Bool
+	Metered      atomic.Bool   // the link to the swarm is metered
 	Secrets      *redact.Known // the values that must not leave this machine
 
 	// Tests lower these limits.
