@@ -18,6 +18,7 @@
 // overlay on a shared Debian root file system. It boots in about two seconds.
 //
 // Lab.EmulatedSwitch adds delay, jitter, burst loss, fades and a shared channel.
+// Lab.NAT adds a router with a private network.
 //
 // # Running the tests
 //
