@@ -39,6 +39,11 @@ type Config struct {
 	// OutboundOnly declares that other members cannot connect to this machine, for example because
 	// of NAT. The node then uses relays from the start. Otherwise it detects this within seconds.
 	OutboundOnly bool
+	// Metered marks the link to the swarm as metered. The node then minimises its idle traffic, and
+	// other members avoid it as a source. With MeteredInterfaces instead, the link is metered only
+	// while the route to the swarm uses one of the named network interfaces.
+	Metered           bool
+	MeteredInterfaces []string
 	// Warnings are warnings about the configuration. Status lists them first.
 	Warnings []Warning
 	// Amend, if not nil, is called with each Status, so that the embedding program can add its own

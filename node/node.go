@@ -41,6 +41,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/enrol"
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/metered"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
@@ -66,6 +67,7 @@ type Node struct {
 	history   *history.Log
 	rpc       *rpc.Client
 	discovery *discovery.Service
+	link      *metered.Monitor
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
@@ -191,6 +193,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	if err := n.joiner.FirstPull(ctx); err != nil {
 		return err
 	}
+	n.link.Check()
 	if err := n.discovery.StartGossip(ctx, n.reports.GossipMeta, n.syncer.AdmitGossip); err != nil {
 		return err
 	}
@@ -199,7 +202,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	start(
 		n.records.Recorder.Run, c.Gossip.Run, n.joiner.MeetFounder,
 		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby,
-		n.joiner.KeepName,
+		n.joiner.KeepName, n.link.Run,
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },

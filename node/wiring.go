@@ -18,6 +18,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images"
 	"github.com/starling-swarm/starling/node/internal/logs"
 	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/metered"
+	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
@@ -53,6 +55,10 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Members and metadata.
 	n.discovery = discovery.New(discovery.Config{Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Advertise: cfg.Advertise, Log: log})
+	n.link = &metered.Monitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Addresses: netif.Addresses, Log: log}
+	if c.Metered.Store(cfg.Metered); !cfg.Metered {
+		n.link.Names = cfg.MeteredInterfaces
+	}
 	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: faults, Log: log})
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}

@@ -85,6 +85,10 @@ func (d *decoder) decode(n *node, v reflect.Value, f field) {
 	case t.Kind() == reflect.Pointer:
 		v.Set(reflect.New(t.Elem()))
 		d.decode(n, v.Elem(), field{})
+	case n.kind == list && f.tag.Get("list") == "joined":
+		var items []string
+		d.list(n, reflect.ValueOf(&items).Elem(), false)
+		v.SetString(strings.Join(items, ", "))
 	case isText(t):
 		d.scalar(n, v, f)
 	case isNumbers(t):

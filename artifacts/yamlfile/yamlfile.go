@@ -12,6 +12,7 @@
 //	                   ",inline" on an embedded struct inlines its fields
 //	default:"20MiB"    the YAML value of an absent key
 //	also:"watch"       an alternative key
+//	list:"joined"      a string may be written as a list, whose items are joined with commas
 //	unit:"rate"        an integer is bytes per second: 200KiB/s
 //	toggle:"enabled"   a section's boolean key: true unless set, and "section: false" sets it
 //	example:"a: 1"     other keys of that section, for errors

@@ -60,7 +60,7 @@ func (c *Config) faults() (all faults) {
 			all.bad("window", "window %v", err)
 		}
 	}
-	all = append(all, c.Measure.faults()...)
+	all = append(append(all, c.Measure.faults()...), c.Network.Metered.faults()...)
 	if err := c.Store.check(); err != nil {
 		all.bad("store", "store: %v", err)
 	}

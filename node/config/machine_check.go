@@ -117,10 +117,7 @@ func (m *machineCheck) checkListeners() {
 
 // checkInterfaces accepts a missing interface if another one exists, because it may be unplugged.
 func (m *machineCheck) checkInterfaces() {
-	missing := slices.DeleteFunc(slices.Clone(m.Transfer.Interfaces), func(name string) bool {
-		_, err := net.InterfaceByName(name)
-		return err == nil || name == ""
-	})
+	missing := missingInterfaces(m.Transfer.Interfaces)
 	report := m.warn
 	if len(missing) == len(m.Transfer.Interfaces) {
 		report = m.bad
@@ -128,6 +125,16 @@ func (m *machineCheck) checkInterfaces() {
 	if len(missing) > 0 {
 		report("transfer/interfaces", "this machine has no interface %s; \"ip link\" lists its interfaces", strings.Join(missing, " or "))
 	}
+	if missing := missingInterfaces(m.Network.Metered.Interfaces()); len(missing) > 0 { // a modem's interface may exist only while it is connected
+		m.warn("network/metered", "this machine has no interface %s now; \"ip link\" lists its interfaces", strings.Join(missing, " or "))
+	}
+}
+
+func missingInterfaces(names []string) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		_, err := net.InterfaceByName(name)
+		return err == nil || name == ""
+	})
 }
 
 func (m *machineCheck) checkAPI() {

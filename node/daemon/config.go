@@ -45,6 +45,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		UploadBytesPerSec: int64(c.Transfer.MaxRate.Up), DownloadBytesPerSec: int64(c.Transfer.MaxRate.Down),
 		PeerBytesPerSec: int64(c.Transfer.MaxRate.Peer), ControlBytesPerSec: int64(c.Transfer.MaxRate.Control), Interfaces: c.Transfer.Interfaces,
 		CongestionControl: c.Transfer.CongestionControl, FormerName: c.FormerName(),
+		OutboundOnly: c.Network.OutboundOnly, Metered: c.Network.Metered.Always(), MeteredInterfaces: c.Network.Metered.Interfaces(),
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
 	out.Measure, out.Window = measure(c, log), c.Window

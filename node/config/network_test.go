@@ -1,0 +1,42 @@
+package config
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMeteredIsABooleanOrAListOfInterfaces(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "robot.yaml")
+	write := func(value string) {
+		require.NoError(t, os.WriteFile(file, []byte("dir: state\nnetwork:\n  metered: "+value+"\n"), 0o600))
+	}
+	for value, want := range map[string]struct {
+		always     bool
+		interfaces []string
+	}{
+		"true": {always: true}, "Yes": {always: true}, "always": {always: true}, "false": {}, "": {}, "[]": {},
+		"wwan0":         {interfaces: []string{"wwan0"}},
+		"[wwan0, usb0]": {interfaces: []string{"wwan0", "usb0"}},
+		"wwan0,usb0":    {interfaces: []string{"wwan0", "usb0"}},
+	} {
+		write(value)
+		c, err := Load(file, nil)
+		require.NoError(t, err, value)
+		require.Equal(t, want.always, c.Network.Metered.Always(), value)
+		require.Equal(t, want.interfaces, c.Network.Metered.Interfaces(), value)
+	}
+	for _, value := range []string{"[true, wwan0]", "wwan*", "/dev/cdc-wdm0"} {
+		write(value)
+		_, err := Load(file, nil)
+		require.ErrorContains(t, err, "expected true, false, or a list of interface names", value)
+	}
+
+	write("[wwan99]")
+	_, notes, err := Check(file, nil)
+	require.NoError(t, err)
+	require.Contains(t, strings.Join(notes, "\n"), "network.metered: this machine has no interface wwan99 now")
+}

@@ -1,0 +1,69 @@
+package metered
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/discovery"
+	"github.com/starling-swarm/starling/node/internal/netif"
+	"github.com/starling-swarm/starling/node/internal/network"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const wifi, lte, voter = "10.0.0.7", "100.64.0.9", "10.0.0.1"
+
+// machine has one route, which leads to the voter.
+type machine struct {
+	network.Network
+	source atomic.Value // the local address of the route, or ""
+}
+
+func (m *machine) Host(addr string) (string, error) {
+	if from := m.source.Load().(string); from != "" && addr == voter+":7948" {
+		return from, nil
+	}
+	return "", errors.New("network is unreachable")
+}
+
+func TestTheLinkIsMeteredWhileTheRouteUsesAListedInterface(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, net := clustertest.State(t, clustertest.FourVoters(5)), &machine{}
+		m := &Monitor{
+			Cluster: c, Discovery: &discovery.Service{Book: &discovery.AddressBook{}}, History: clustertest.History(t),
+			Network: net, Names: []string{"wwan0"}, Log: clustertest.Log,
+			Addresses: func() ([]netif.Address, error) {
+				return []netif.Address{{IP: netip.MustParseAddr(wifi), Interface: "wlan0"}, {IP: netip.MustParseAddr(lte), Interface: "wwan0"}}, nil
+			},
+		}
+		m.Discovery.Book.Learn(join.Address{Member: 1, Host: voter, Bulk: 7947, Control: 7948}, false)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error)
+		net.source.Store(wifi)
+		go func() { done <- m.Run(ctx) }()
+		meteredAfter := func(source string, d time.Duration) bool {
+			net.source.Store(source)
+			time.Sleep(d)
+			synctest.Wait()
+			return c.Metered.Load()
+		}
+
+		require.False(t, meteredAfter(wifi, time.Minute), "the modem is up, but carries no route to the swarm")
+		changed := m.History.Changed()
+		require.True(t, meteredAfter(lte, c.Timing.Report))
+		<-changed
+		require.True(t, meteredAfter(wifi, c.Timing.Pull/2), "a short contact with the dock changes nothing")
+		require.True(t, meteredAfter("", time.Hour), "neither does the loss of all links")
+		require.True(t, meteredAfter(wifi, c.Timing.Pull/2))
+		require.False(t, meteredAfter(wifi, c.Timing.Pull))
+		cancel()
+		require.NoError(t, <-done)
+	})
+}
