@@ -156,7 +156,7 @@ func (s *Store) remove(name, keep string) {
 		path := filepath.Join(dir, name)
 		err := durable.Sweep(filepath.Dir(path))
 		if path != keep && !fsutil.Missing(path) {
-			err = errors.Join(err, os.Remove(path))
+			err = errors.Join(err, os.Remove(path), durable.SyncDir(filepath.Dir(path))) // the file may hold an old secret
 		}
 		if err != nil && !isAbsent(err) {
 			s.log.Warn("cannot remove a file with outdated settings", "err", err)
