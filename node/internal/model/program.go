@@ -2,7 +2,6 @@ package model
 
 import (
 	"fmt"
-	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -64,20 +63,6 @@ func (r *ReportView) DescribeProblem() string {
 		return withCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
 	return withCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
-}
-
-// DescribeStop rewords the reason for a manual stop for a reader who is not at the robot. The reason
-// ends with the command that ends the stop, as in "stopped by hand: systemctl start nav". Other
-// texts are returned unchanged.
-func DescribeStop(reason string) string {
-	how, command, _ := strings.Cut(reason, ": ")
-	switch {
-	case !strings.HasPrefix(command, "starling program start") && !strings.HasPrefix(command, "systemctl start"):
-		return reason
-	case strings.HasSuffix(how, "by hand"):
-		return how + "; to start it, run on the robot: sudo " + command
-	}
-	return how + "; to start it, run: " + command
 }
 
 func withCause(text, cause string) string {

@@ -83,7 +83,7 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 		case err == nil && a.Refusal != "":
 			return &control.Receipt{Outcome: control.Failed, Text: "the result is unknown: " + a.Refusal, Next: "starling node show " + string(m.ID)}, nil
 		case err == nil:
-			if r, err := cl.record(m, signed, a.Receipt); err != nil || r.Outcome != control.Pending {
+			if r, err := cl.record(m, c, signed, a.Receipt); err != nil || r.Outcome != control.Pending {
 				return r, err
 			}
 			lastResponse = time.Now()
@@ -96,8 +96,9 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 	}
 }
 
-// record verifies the receipt for a command, and adds it to this node's audit log.
-func (cl *Client) record(m *member.Member, command, receipt []byte) (*control.Receipt, error) {
+// record verifies the receipt for a command, and adds it to this node's audit log. It returns the
+// receipt with this node's own hint.
+func (cl *Client) record(m *member.Member, c *control.Command, command, receipt []byte) (*control.Receipt, error) {
 	r, err := control.OpenReceipt(receipt, cl.Cluster.View().Swarm, m.Key)
 	if err == nil && !bytes.Equal(r.Command, command) {
 		err = errors.New("it is about another command")
@@ -106,6 +107,7 @@ func (cl *Client) record(m *member.Member, command, receipt []byte) (*control.Re
 		return nil, fmt.Errorf("%s sent an invalid receipt: %s", m.ID, human.OneLine(err.Error(), maxRefusalBytes))
 	}
 	cl.Auditor.Recorder.RecordReceipt(m.Index, receipt, true)
+	r.Next = deriveHint(c, string(m.ID), r)
 	return r, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
 )
 
@@ -47,10 +48,7 @@ var pastTense = map[control.Action]string{control.Restart: "restarted", control.
 // execute carries out a job on the named robot, and returns the unsigned receipt with the result.
 func execute(ctx context.Context, j *job, robot string) control.Receipt {
 	r := j.program
-	start := "starling program start " + robot
-	if !j.sole {
-		start += " --component " + j.Component
-	}
+	start := model.StartCommand(robot, j.Component, j.sole)
 	err := r.Control(ctx, j.Action, fmt.Sprintf("%s by %s: %s", component.RemoteStopPrefix, j.operator, start))
 	unchanged := errors.Is(err, component.ErrUnchanged)
 	if unchanged {
@@ -77,23 +75,4 @@ func execute(ctx context.Context, j *job, robot string) control.Receipt {
 		return receipt(control.Done, start, "%s has stopped %s", robot, release)
 	}
 	return receipt(control.Done, "", "%s has %s %s, and it is running", robot, pastTense[j.Action], release)
-}
-
-// hintFor returns the next step after a refusal. start is the command that starts the program.
-func hintFor(refusal component.Refusal, robot, start string) string {
-	switch refusal {
-	case component.ErrStoppedLocally:
-		return "only a person at the robot can start it again, with: sudo starling program start"
-	case component.ErrStoppedRemotely:
-		return start
-	case component.ErrSwitching:
-		return "try again when the update has finished; to cancel the update, run: starling rollback"
-	case component.ErrLocked:
-		return "try again when the robot has released its update lock"
-	case component.ErrNoPermit:
-		return "try again when the robot permits updates; if its program hangs, run on the robot: sudo starling program restart"
-	case component.ErrHook:
-		return "starling logs " + robot
-	}
-	return "starling node show " + robot
 }

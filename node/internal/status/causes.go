@@ -42,6 +42,8 @@ func (sn *Snapshot) addCauses(w *model.NodeView, h *member.Health, view *model.R
 		}
 	}
 	view.ProgramCause = strings.TrimPrefix(view.ProgramCause, "stopped ") // the state is shown in front of it
+	view.Reason = model.DeriveStopCommand(view.Reason, string(w.ID), h.Component)
+	view.ProgramCause = model.DeriveStopCommand(view.ProgramCause, string(w.ID), h.Component)
 }
 
 // fullCauseHint names the command that shows a robot's full cause. fetchable is false for an older

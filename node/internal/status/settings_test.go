@@ -49,6 +49,25 @@ func TestSettingsAreNotAProgram(t *testing.T) {
 	require.Contains(t, f.explain(t, "r01").Text, "a program that must restart is stopped or is being updated")
 }
 
+func TestARobotCannotWordTheCommandThatEndsAStop(t *testing.T) {
+	for reason, want := range map[string]string{
+		"stopped remotely by al: starling program start r01":          "run: starling program start r01",
+		"stopped remotely by al: starling program start r02":          "run: starling program start r01 --component app",
+		"stopped remotely by al: starling program start r01; echo hi": "run: starling program start r01 --component app",
+		"stopped by hand: systemctl start nav.service":                "run on the robot: sudo systemctl start nav.service",
+		"stopped by hand: systemctl start nav; echo hi":               "run on the robot: sudo starling program start app",
+	} {
+		f, h := configuredFleet(), committedOn(release10)
+		h.Result, h.Reason = member.Deferred, reason
+		f.reportOn("app", member.ProgramStopped, h)
+		w, err := f.NodeByID("r01")
+		require.NoError(t, err)
+		for _, text := range []string{w.Reports[0].DescribeProblem(), model.DescribeStop(w.Reports[0].Reason)} {
+			require.Regexp(t, "; to start it, "+want+"$", text)
+		}
+	}
+}
+
 func TestAStoppedProgramIsReportedOnce(t *testing.T) {
 	f := configuredFleet()
 	stop := func(component string, h member.Health) {
