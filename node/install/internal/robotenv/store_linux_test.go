@@ -11,30 +11,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
 )
 
-// On a full disk, the new files go to the spare directory, so nothing else syncs the removal.
+// The old and the new files are on different file systems, so writing the new ones syncs no removal.
 func TestAPowerCutDoesNotRestoreARemovedSecret(t *testing.T) {
-	dir, cut := durabletest.Battery(t)
-	s := Open(dir, t.TempDir(), slog.New(slog.DiscardHandler))
-	save := func(secret string) Config {
+	spare, cut := durabletest.Battery(t)
+	dir := t.TempDir()
+	s := Open(dir, spare, slog.New(slog.DiscardHandler))
+	save := func(secret string) string {
 		values := map[string]string{"TOKEN": secret}
-		return s.Save(Config{Robot: "r07", Values: values, Secrets: []string{"TOKEN"}}, values, Reader{})
+		return s.Save(Config{Robot: "r07", Values: values, Secrets: []string{"TOKEN"}}, values, Reader{}).File
 	}
-	old := save("old").File
-	require.Equal(t, filepath.Join(dir, Folder, hostFile), old)
+	obstacle := filepath.Join(dir, Folder)
+	require.NoError(t, os.WriteFile(obstacle, nil, 0o600))
+	require.Equal(t, filepath.Join(spare, hostFile), save("old"))
+	require.NoError(t, os.Remove(obstacle))
+	require.Equal(t, filepath.Join(dir, Folder, hostFile), save("new"))
 
-	filler, err := os.Create(filepath.Join(dir, "filler"))
+	left, err := os.ReadDir(cut())
 	require.NoError(t, err)
-	for part := make([]byte, 1<<20); len(part) > 0; {
-		if _, err := filler.Write(part); err != nil {
-			part = part[:len(part)/2]
-			require.NoError(t, filler.Sync())
-		}
-	}
-	require.NoError(t, filler.Close())
-	require.NotEqual(t, old, save("new").File)
-
-	after := cut()
-	require.FileExists(t, filepath.Join(after, "filler"))
-	require.NoFileExists(t, filepath.Join(after, Folder, hostFile))
-	require.NoFileExists(t, filepath.Join(after, Folder, lastFile))
+	require.Empty(t, left)
 }
