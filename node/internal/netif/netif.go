@@ -8,15 +8,20 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 )
 
 // An Address is a local IP address and its interface.
 type Address struct {
 	IP        netip.Addr // without a zone
+	Bits      int        // the length of the subnet's prefix
 	Interface string
+	MTU       int
+	flags     net.Flags
 }
+
+// Kind returns the kind of the address's interface.
+func (a Address) Kind() Kind { return kindOf(a.Interface, a.flags, deviceType(a.Interface)) }
 
 // Addresses returns the addresses at which other machines may reach this machine. The address most
 // likely to be reachable comes first. Loopback addresses, link-local IPv6 addresses and interfaces
@@ -37,7 +42,7 @@ func Addresses() ([]Address, error) {
 		}
 		for _, a := range list {
 			if p, err := netip.ParsePrefix(a.String()); err == nil && usable(p.Addr().Unmap()) {
-				out = append(out, Address{p.Addr().Unmap().WithZone(""), i.Name})
+				out = append(out, Address{IP: p.Addr().Unmap().WithZone(""), Bits: p.Bits(), Interface: i.Name, MTU: i.MTU, flags: i.Flags})
 			}
 		}
 	}
@@ -77,9 +82,7 @@ func sortByReachability(list []Address, gateways []string) {
 // virtual machines. The USB bridge of a Jetson (l4tbr0) counts too: it has the same address on
 // every board, and a default route.
 func isVirtual(name string) bool {
-	return slices.ContainsFunc([]string{"docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali", "l4tbr"}, func(p string) bool {
-		return strings.HasPrefix(name, p)
-	})
+	return hasPrefix(name, "docker", "br-", "veth", "virbr", "vnet", "lxc", "lxdbr", "podman", "cni", "flannel", "cali", "l4tbr")
 }
 
 // pollEvery is the polling interval on systems without change notifications.

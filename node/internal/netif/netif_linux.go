@@ -69,3 +69,18 @@ func gateways() []string {
 	}
 	return out
 }
+
+// deviceType returns an interface's DEVTYPE from sysfs, "ethernet" if it has none, or "" if sysfs
+// does not list the interface.
+func deviceType(name string) string {
+	data, err := os.ReadFile("/sys/class/net/" + name + "/uevent")
+	if err != nil {
+		return ""
+	}
+	for _, field := range strings.Fields(string(data)) {
+		if device, ok := strings.CutPrefix(field, "DEVTYPE="); ok {
+			return device
+		}
+	}
+	return "ethernet"
+}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestOrder(t *testing.T) {
-	at := func(ip, iface string) Address { return Address{netip.MustParseAddr(ip), iface} }
+	at := func(ip, iface string) Address { return Address{IP: netip.MustParseAddr(ip), Interface: iface} }
 	for name, c := range map[string]struct {
 		gateways []string
 		list     []Address
