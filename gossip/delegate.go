@@ -108,7 +108,7 @@ func (d *delegate) NotifyUpdate(n *memberlist.Node) {
 	meta, _ := DecodeMeta(n.Meta)
 	d.ifCurrent(func() {
 		d.m.table.joined(Member{Index: i, Host: hostOf(n), Port: n.Port, Meta: meta}, time.Now())
-		notify(d.m.changes)
+		d.m.membersChanged()
 	})
 }
 
@@ -153,6 +153,11 @@ func (d *delegate) NotifyMsg(b []byte) {
 		if a, err = decodeIdentityReply(b); err == nil {
 			enqueue(d.m, d.m.replies, a)
 		}
+	case b[0] == kindRecords:
+		var records []record
+		if records, err = decodeRecords(b); err == nil {
+			d.m.acceptRecords(records...)
+		}
 	default:
 		err = errMessage
 	}
@@ -171,10 +176,13 @@ func (d *delegate) received(b []byte, kind byte) {
 	}
 	now := time.Now()
 	if len(s.left) > 0 && d.m.table.markLeft(s.left, now) {
-		notify(d.m.changes)
+		d.m.membersChanged()
 	}
 	if _, known := d.m.table.lookup(s.heard.From); !known || s.heard.From == d.m.cfg.Self {
 		return // unknown sender, or an echo of our own message
+	}
+	if kind == kindState && !d.m.records.empty() {
+		enqueue(d.m, d.m.exchanged, s.heard.From)
 	}
 	if d.m.announcements.receive(s.heard, now) {
 		notify(d.m.announced)
@@ -211,7 +219,7 @@ func (d *delegate) NotifyPingComplete(n *memberlist.Node, rtt time.Duration, pay
 // LocalState returns the data to include in a full state exchange.
 func (d *delegate) LocalState(bool) []byte {
 	s := d.statement()
-	s.left = d.m.table.leftMembers()
+	s.left = leftMembers(d.m.Members())
 	return s.encode(kindState)
 }
 
@@ -251,8 +259,14 @@ type event struct {
 
 // changed signals Changes and queues a log line for a member's new state.
 func (m *Membership) changed(i member.Index, s State) {
-	notify(m.changes)
+	m.membersChanged()
 	enqueue(m, m.events, event{i, s})
+}
+
+// membersChanged signals Changes, and wakes the sessions.
+func (m *Membership) membersChanged() {
+	notify(m.changes)
+	m.watchers.wake()
 }
 
 // suspect marks a member as suspect. The log bridge calls it.

@@ -12,6 +12,9 @@
 // memberlist does not find members again after a long partition, so this package keeps retrying
 // members that are not alive.
 //
+// A member that others cannot reach, or whose link is metered, can be relayed instead. It leaves
+// memberlist and keeps sessions with other members, its relays; see Attach and Relay.
+//
 // All gossip data is only a hint. Anyone with the gossip key can forge data about any member, so
 // installation decisions must not rely on it.
 //
@@ -29,8 +32,10 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
@@ -52,7 +57,10 @@ type Membership struct {
 	advertise     atomic.Pointer[netip.AddrPort] // this node's advertised address; see Move
 	keyring       *memberlist.Keyring
 	instance      uint64 // random; distinguishes this instance from a clone
-	table         *table
+	table         *table // the members of memberlist; on a relayed node, as its relays see them
+	records       *recordTable
+	client        relayClient
+	watchers      watchers
 	announcements *announcements
 	queue         *memberlist.TransmitLimitedQueue // holds the pointer broadcast
 	count         counters
@@ -84,9 +92,10 @@ type Membership struct {
 	conflicts   chan Conflict      // to the caller; full: dropped and counted
 	leaving     chan chan error    // leave requests to sendMeta
 	moved       chan struct{}      // capacity 1, coalescing; read by runMemberlists
+	exchanged   chan member.Index  // to shareRecords; full: dropped and counted
 }
 
-// queueDepth bounds events, clashes, queries, replies and conflicts.
+// queueDepth bounds events, clashes, queries, replies, conflicts and exchanged.
 const queueDepth = 64
 
 // New checks cfg and returns a Membership that does nothing until Run. Errors
@@ -130,7 +139,7 @@ func build(cfg Config) (*Membership, error) {
 		heard: make(chan Heard), events: make(chan event, queueDepth), clashes: make(chan Conflict, queueDepth),
 		queries: make(chan identityQuery, queueDepth), replies: make(chan identityReply, queueDepth),
 		conflicts: make(chan Conflict, queueDepth), leaving: make(chan chan error), moved: make(chan struct{}, 1),
-		forward: make(chan struct{}, 1),
+		forward: make(chan struct{}, 1), exchanged: make(chan member.Index, queueDepth), records: newRecordTable(cfg.Self, cfg.Admit),
 	}
 	m.advertise.Store(&advertise)
 	m.meta.Store(&cfg.Meta)
@@ -200,10 +209,19 @@ func (m *Membership) Close() error {
 // Members returns every member seen during this run, in any state and including this node, sorted
 // by index. The slice is an immutable snapshot that the caller must not modify. It is empty before
 // Run.
-func (m *Membership) Members() []Member { return m.table.all() }
+func (m *Membership) Members() []Member { return m.records.overlay(m.table, time.Now()) }
 
 // Lookup returns the member with index i, if it is in Members.
-func (m *Membership) Lookup(i member.Index) (Member, bool) { return m.table.lookup(i) }
+func (m *Membership) Lookup(i member.Index) (Member, bool) {
+	if m.records.empty() {
+		return m.table.lookup(i)
+	}
+	all := m.Members()
+	if at, known := findMember(all, i); known {
+		return all[at], true
+	}
+	return Member{}, false
+}
 
 // Changes returns a channel that is signalled when Members changes. It is never closed.
 func (m *Membership) Changes() <-chan struct{} { return m.changes }
@@ -220,6 +238,7 @@ func (m *Membership) Announce(p Pointer) {
 	if m.announcements.announce(p) {
 		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.cfg.Self}}).encode(kindPointer)))
 		notify(m.announced)
+		m.watchers.wake()
 		if m.cfg.Profile.forwards() {
 			notify(m.forward)
 		}
@@ -235,7 +254,9 @@ func (m *Membership) Pointers() <-chan Heard { return m.heard }
 // Stats returns the counters.
 func (m *Membership) Stats() Stats {
 	s := m.count.stats()
-	s.Alive = m.table.alive()
+	if s.Alive = m.table.alive(); !m.records.empty() {
+		s.Alive = len(slices.DeleteFunc(slices.Clone(m.Members()), func(o Member) bool { return o.State > Suspect }))
+	}
 	if list := m.list.Load(); list != nil {
 		s.Health = list.GetHealthScore()
 	}

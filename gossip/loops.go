@@ -35,6 +35,7 @@ func (m *Membership) queueMeta(meta Meta) {
 		}
 	}
 	m.table.setOwnMeta(meta)
+	m.watchers.wake()
 }
 
 // Leave announces this node's departure, so that other members show it as left instead of dead. It
@@ -112,7 +113,12 @@ func (m *Membership) announceLeave(ctx context.Context, list *memberlist.Memberl
 	}
 	meta := *m.meta.Load()
 	meta.Flags |= FlagLeaving
+	relays := len(m.client.relays())
 	m.queueMeta(meta)
+	if relays > 0 {
+		m.left.Store(true)
+		return m.awaitDetached(ctx, relays)
+	}
 	// memberlist's callbacks do not distinguish leaving from dying, so spread the flag first.
 	again := leaveRounds * m.cfg.Profile.memberlist().GossipInterval
 	for end := time.Now().Add(leaveTimeout); !m.update(list, again) && time.Now().Before(end); {

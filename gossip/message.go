@@ -16,6 +16,7 @@ const (
 	kindState         = 2 // push/pull: a pointer, then the set of departed members
 	kindIdentityQuery = 3 // direct message: an identityQuery
 	kindIdentityReply = 4 // direct message: an identityReply
+	kindRecords       = 5 // user broadcast and stream: records of relayed members
 )
 
 var errMessage = errors.New("gossip: unreadable message")

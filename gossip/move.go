@@ -28,23 +28,27 @@ func (m *Membership) Move(addr string) error {
 	}
 	if old := m.advertise.Swap(&to); *old != to {
 		notify(m.moved)
+		m.watchers.wake()
 	}
 	return nil
 }
 
 // runMemberlists keeps a memberlist running, and replaces it after each Move. A memberlist cannot
 // change its address, and peers accept a new address only from a member that has left or is dead.
+// While this node is relayed, its memberlist is cut off from the network and has no other members.
 func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge, list *memberlist.Memberlist) error {
-	for at := *m.advertise.Load(); ; {
-		if err := m.runMemberlist(ctx, list, at); err != nil {
+	for at, relayed := *m.advertise.Load(), false; ; {
+		if err := m.runMemberlist(ctx, list, at, relayed); err != nil {
 			return errors.Join(err, list.Shutdown())
 		}
 		if ctx.Err() != nil {
 			b.mute.Store(true)
 			return list.Shutdown()
 		}
-		at = *m.advertise.Load()
-		m.log.Info("moves to another address", "addr", at)
+		if now := *m.advertise.Load(); now != at {
+			at = now
+			m.log.Info("moves to another address", "addr", at)
+		}
 		if !m.left.Load() {
 			// If this is lost, peers detect the old address as dead instead.
 			if err := list.Leave(moveLeaveRounds * m.cfg.Profile.memberlist().GossipInterval); err != nil {
@@ -52,37 +56,50 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 			}
 		}
 		err := list.Shutdown()
+		relayed = m.client.active()
+		t.muted.Store(relayed)
+		m.table.setRelayed(relayed, m.client.isMetered())
 		if err == nil {
 			list, err = m.create(t, b)
 		}
 		if err != nil {
 			return fmt.Errorf("gossip: restart memberlist: %w", err)
 		}
+		m.adoptRelayedRows() // the old memberlist may have changed the table
 	}
 }
 
 // runMemberlist runs the goroutines that use the given memberlist. It returns when ctx ends, or
-// when this node's address is no longer the address given as at.
-func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort) error {
+// when the given address or the given relayed state is outdated.
+func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort, relayed bool) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return m.sendMeta(ctx, list) })
-	g.Go(func() error { return m.forwardPointers(ctx, list) })
-	g.Go(func() error { return m.rejoin(ctx, list) })
-	g.Go(func() error { return m.meetNewcomers(ctx, list) })
-	g.Go(func() error { return m.resolveConflicts(ctx, list) })
-	g.Go(func() error { return m.answerQueries(ctx, list) })
+	if relayed {
+		g.Go(func() error { return m.sweepPeriodically(ctx) })
+	} else {
+		g.Go(func() error { return m.forwardPointers(ctx, list) })
+		g.Go(func() error { return m.rejoin(ctx, list) })
+		g.Go(func() error { return m.meetNewcomers(ctx, list) })
+		g.Go(func() error { return m.resolveConflicts(ctx, list) })
+		g.Go(func() error { return m.answerQueries(ctx, list) })
+		g.Go(func() error { return m.shareRecords(ctx, list) })
+	}
 	g.Go(func() error {
 		defer end()
-		for *m.advertise.Load() == at || m.left.Load() { // ignore moves after Leave
+		for {
+			holdEnds := m.client.holdEnds()
+			if !m.left.Load() && (*m.advertise.Load() != at || m.client.active() != relayed) { // ignore changes after Leave
+				return nil
+			}
 			select {
 			case <-m.moved:
+			case <-holdEnds:
 			case <-ctx.Done():
 				return nil
 			}
 		}
-		return nil
 	})
 	return g.Wait()
 }

@@ -59,17 +59,34 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 	}
 }
 
+// sweepPeriodically takes the place of rejoin while this node is relayed.
+func (m *Membership) sweepPeriodically(ctx context.Context) error {
+	tick := time.NewTicker(m.cfg.Profile.Rejoin())
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			m.sweep()
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
 // sweep forgets members that have been removed from the roster.
 func (m *Membership) sweep() {
 	if m.cfg.Admit == nil {
 		return
+	}
+	if m.records.sweep() {
+		m.membersChanged()
 	}
 	for _, row := range m.table.all() {
 		if row.Index != m.cfg.Self && !m.cfg.Admit(row.Index, row.Host) {
 			m.table.drop(row.Index)
 			m.announcements.drop(row.Index)
 			notify(m.announced) // deliverPointers may be offering that member's pointer
-			notify(m.changes)
+			m.membersChanged()
 		}
 	}
 }
@@ -164,7 +181,7 @@ func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist
 	present := func(row Member) bool { return row.State <= Suspect && (settled || there[row.Index]) }
 	var all []string
 	for _, row := range members {
-		if !present(row) {
+		if !present(row) && len(m.Relays(row.Index)) == 0 {
 			all = append(all, row.Addr())
 		}
 	}
@@ -179,6 +196,11 @@ func (m *Membership) candidates(ctx context.Context, list *memberlist.Memberlist
 	skip := map[string]bool{m.advertise.Load().String(): true}
 	for _, row := range members {
 		if present(row) {
+			skip[row.Addr()] = true
+		}
+	}
+	for _, row := range m.Members() {
+		if row.Relayed && row.State == Alive {
 			skip[row.Addr()] = true
 		}
 	}

@@ -73,6 +73,10 @@ type table struct {
 	rows   []Member // sorted by Index
 	shared bool     // a snapshot shares rows; copy before writing
 	living int      // number of alive or suspect members
+	// version counts the changes of rows.
+	version uint64
+
+	relayed, metered bool // of this node
 
 	departed manifest.Bitmap // members without a row that a peer reported as left
 }
@@ -81,10 +85,16 @@ func newTable(self member.Index) *table { return &table{self: self} }
 
 // all returns an immutable snapshot of the rows.
 func (t *table) all() []Member {
+	rows, _ := t.snapshot()
+	return rows
+}
+
+// snapshot is like all, but also returns the version of the rows.
+func (t *table) snapshot() ([]Member, uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.shared = true
-	return slices.Clip(t.rows)
+	return slices.Clip(t.rows), t.version
 }
 
 // find returns the position of a member's row, or the position at which to insert the row. Callers
@@ -97,8 +107,9 @@ func (t *table) find(i member.Index) (at int, known bool) {
 	return at, at < len(t.rows) && t.rows[at].Index == i
 }
 
-// unshare copies rows if a snapshot refers to them.
+// unshare prepares a change of rows. It copies them if a snapshot refers to them.
 func (t *table) unshare() {
+	t.version++
 	if t.shared {
 		t.rows, t.shared = append(make([]Member, 0, len(t.rows)+1), t.rows...), false
 	}
@@ -162,6 +173,9 @@ func (t *table) joined(m Member, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.State, m.Since = Alive, now
+	if m.Index == t.self {
+		m.Relayed, m.Metered = t.relayed, t.metered
+	}
 	at, known := t.find(m.Index)
 	if !known {
 		t.insert(at, m)
@@ -214,11 +228,9 @@ func (t *table) set(at int, s State, now time.Time) {
 }
 
 // leftMembers returns the set of members that have left.
-func (t *table) leftMembers() manifest.Bitmap {
-	t.mu.Lock()
-	defer t.mu.Unlock()
+func leftMembers(all []Member) manifest.Bitmap {
 	var left manifest.Bitmap
-	for _, m := range t.rows {
+	for _, m := range all {
 		if m.State == Left {
 			left = left.With(int(m.Index))
 		}
@@ -262,6 +274,45 @@ func (t *table) setOwnMeta(meta Meta) {
 		m.Meta = meta
 		t.replace(at, m)
 	}
+}
+
+// setRelayed updates this node's own row.
+func (t *table) setRelayed(relayed, metered bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.relayed, t.metered = relayed, relayed && metered
+	if at, known := t.find(t.self); known {
+		m := t.rows[at]
+		m.Relayed, m.Metered = t.relayed, t.metered
+		t.replace(at, m)
+	}
+}
+
+// adopt replaces the rows of other members with the given ones, and reports whether any has changed.
+// A member that is not among them becomes Dead.
+func (t *table) adopt(rows map[member.Index]Member, now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before := t.version
+	for at := range t.rows {
+		if m := t.rows[at]; m.Index != t.self && m.State <= Suspect && rows[m.Index] == (Member{}) {
+			t.set(at, Dead, now)
+		}
+	}
+	for i, m := range rows {
+		at, known := t.find(i)
+		if m.Since = now; known && t.rows[at].State == m.State {
+			m.Since = t.rows[at].Since
+		}
+		switch {
+		case i == t.self:
+		case !known:
+			t.insert(at, m)
+		case t.rows[at] != m:
+			t.replace(at, m)
+		}
+	}
+	return t.version != before
 }
 
 // drop forgets a member that is not admitted any more.

@@ -34,6 +34,7 @@ type transport struct {
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
 	dialed  func(addr string, err error) // called with the result of each dial
 	count   *counters
+	muted   atomic.Bool // this node is relayed: nothing is received or dialed
 
 	packetCh chan *memberlist.Packet // from readPackets; full: dropped
 	streamCh chan net.Conn           // from acceptStreams; full: closed
@@ -72,6 +73,9 @@ func (t *transport) WriteTo(b []byte, addr string) (time.Time, error) {
 
 // DialTimeout is part of memberlist.Transport. The timeout is capped at dialTimeout.
 func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, error) {
+	if t.muted.Load() {
+		return nil, errRelayed
+	}
 	ctx, cancel := context.WithTimeout(t.ctx, min(timeout, dialTimeout))
 	defer cancel()
 	conn, err := t.dial(ctx, addr)
@@ -146,7 +150,7 @@ func (t *transport) readPackets() error {
 		failures = 0
 		t.count.receivedPackets.Add(1)
 		t.count.receivedBytes.Add(uint64(n))
-		if n == 0 {
+		if n == 0 || t.muted.Load() {
 			continue
 		}
 		if oldPadding(buf[:n]) {
@@ -214,14 +218,14 @@ func (t *transport) ended(what string, err error) error {
 }
 
 // track wraps conn in a stream with a limited size and lifetime. The argument theirs is true for an
-// inbound connection. If the transport is closed or has too many inbound streams, track returns nil
+// inbound connection. If the transport is closed, is muted or has too many inbound streams, track returns nil
 // and the caller must close conn.
 func (t *transport) track(conn net.Conn, theirs bool) *stream {
 	s := &stream{Conn: conn, t: t, inbound: theirs}
 	s.left.Store(streamBytes)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.closed || (theirs && t.inbound >= maxStreams) {
+	if t.closed || t.muted.Load() || (theirs && t.inbound >= maxStreams) {
 		return nil
 	}
 	if theirs {
