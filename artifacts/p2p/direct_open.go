@@ -23,7 +23,8 @@ var errNoDirect = errors.New("no dedicated connection available")
 // OpenDirect is like Open, but dials a dedicated connection for the stream. That costs a handshake
 // and saves CPU time per byte, so it suits bulk transfers over fast links. If the peer is at its
 // limit or does not support direct connections, the stream uses the shared connection, which is
-// dialed if necessary. If the peer cannot be dialed, the stream uses an existing shared connection.
+// dialed if necessary. If the peer cannot be dialed, the stream uses an existing shared connection,
+// or a relay.
 //
 // A direct stream differs from other streams:
 //   - It fails with ErrReset after four minutes without traffic in either direction.
@@ -55,7 +56,13 @@ func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string
 	if h.directsFull() {
 		return h.tryOpen(ctx, "", peer, protocol, nil)
 	}
-	c, err := h.dialPeer(ctx, "", peer, alpn)
+	within, hasRelays := ctx, len(h.relaysTo(peer)) > 0
+	if hasRelays { // the dial will probably fail
+		var cancel context.CancelFunc
+		within, cancel = context.WithTimeout(ctx, h.cfg.DialTimeout/2)
+		defer cancel()
+	}
+	c, err := h.dialDirect(within, peer, alpn)
 	if err == nil {
 		var s *Stream
 		if s, err = h.openOn(ctx, c, protocol, nil); err == nil {
@@ -65,7 +72,7 @@ func (h *Host) tryDirect(ctx context.Context, peer envelope.Key, protocol string
 	switch {
 	case ctx.Err() != nil || errors.Is(err, ErrRefused) || errors.Is(err, ErrClosed):
 		return nil, err
-	case errors.Is(err, errNoDirect) || errors.Is(err, ErrBusy):
+	case errors.Is(err, errNoDirect) || errors.Is(err, ErrBusy) || hasRelays:
 		return h.tryOpen(ctx, "", peer, protocol, nil)
 	}
 	return h.openExisting(ctx, peer, protocol, err)

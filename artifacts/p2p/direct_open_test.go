@@ -201,7 +201,7 @@ func TestDirectWithoutAProposal(t *testing.T) {
 				b, n := newAddressBook(), newMemNet()
 				a, z := n.on(t, b, 1), n.on(t, b, 2)
 				require.NoError(t, a.ready(t.Context(), z.Key(), echoProtocol))
-				c, err := a.dialPeer(t.Context(), "", z.Key(), []string{directALPN})
+				c, err := a.dialDirect(t.Context(), z.Key(), []string{directALPN})
 				require.NoError(t, err)
 				s, err := c.mux.OpenStream(t.Context())
 				require.NoError(t, err)

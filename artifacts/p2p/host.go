@@ -38,6 +38,8 @@ type Host struct {
 	directs        []*conn                  // oldest first; at most MaxPeers
 	dials          map[envelope.Key]*dial   // dials in progress; one per peer
 	inbound        map[envelope.Key]int     // open incoming streams
+	circuits       map[envelope.Key]int     // open incoming streams of circuits, which inbound does not count
+	registered     chan struct{}            // see nextRegistration
 	lastGood       map[envelope.Key]string  // the last address that worked; at most MaxPeers entries
 	handshakesFrom map[string]int           // incoming handshakes in progress, by remote host
 	handshakes     int                      // sum of handshakesFrom
@@ -60,6 +62,11 @@ func New(cfg Config) (*Host, error) {
 		handlers: map[string]func(context.Context, *Stream){},
 		conns:    map[envelope.Key][]*conn{}, dials: map[envelope.Key]*dial{},
 		inbound: map[envelope.Key]int{}, lastGood: map[envelope.Key]string{}, handshakesFrom: map[string]int{},
+	}
+	h.circuits, h.registered = map[envelope.Key]int{}, make(chan struct{})
+	if cfg.Relay != nil {
+		h.Handle(CircuitProtocol, h.serveCircuit)
+		h.Handle(circuitEndProtocol, h.acceptCircuit)
 	}
 	sec.allow = h.allow
 	sec.alpn = slices.Concat(cfg.DirectProtocols, sec.alpn)

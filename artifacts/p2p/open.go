@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"time"
 
@@ -21,7 +22,7 @@ type dial struct {
 }
 
 // Open opens a stream to peer for protocol. It uses an existing connection, or dials the addresses
-// from Config.Resolve. ctx applies only to opening the stream. Errors wrap ErrNoAddress,
+// from Config.Resolve and then the relays from Config.Relay. ctx applies only to opening the stream. Errors wrap ErrNoAddress,
 // ErrUnreachable (possibly with ErrWrongKey), ErrRefused, ErrBusy, ErrClosed or ctx's error.
 func (h *Host) Open(ctx context.Context, peer envelope.Key, protocol string) (*Stream, error) {
 	return h.openAt(ctx, "", peer, protocol)
@@ -112,7 +113,7 @@ func (h *Host) openOn(ctx context.Context, c *conn, protocol string, early []byt
 	h.spawn(func() { c.closeIfSilent(ctx, h.cfg.DialTimeout) })
 	ms, err := c.mux.OpenStream(ctx)
 	if err != nil {
-		h.release(c, false)
+		h.release(&Stream{c: c})
 		return nil, openError(err)
 	}
 	s := &Stream{c: c, s: ms}
@@ -165,7 +166,7 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 		}
 		h.mu.Unlock()
 		if mine {
-			d.c, d.err = h.dialPeer(ctx, addr, peer, nil)
+			d.c, d.err = h.dialPeer(ctx, addr, peer)
 			h.mu.Lock()
 			delete(h.dials, peer)
 			h.mu.Unlock()
@@ -191,39 +192,65 @@ func (h *Host) connect(ctx context.Context, addr string, peer envelope.Key) (c *
 // errDialCanceled marks a dial whose caller gave up before the outcome was known.
 var errDialCanceled = errors.New("cancelled by the caller")
 
-// dialPeer tries the peer's addresses in order and registers the resulting connection. If direct is
-// nil, the connection is multiplexed. Otherwise the connection has no multiplexer, and direct lists
-// the ALPN protocol names to offer; see security.upgrade.
-func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
-	addrs := []string{addr}
-	if addr == "" {
-		addrs = h.addresses(peer)
+// dialPeer opens and registers a shared connection. It dials addr, or if that is empty, the peer's
+// addresses and then its relays.
+func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key) (*conn, error) {
+	if addr != "" {
+		return h.dialAt(ctx, addr, peer)
 	}
+	routes := h.directRoutes(peer)
+	if relays := h.relaysTo(peer); len(relays) > 0 {
+		routes = append(routes, h.routeThrough(relays, peer))
+	}
+	return h.dialShared(ctx, peer, routes)
+}
+
+func (h *Host) directRoutes(peer envelope.Key) (routes []route) {
+	for _, addr := range h.addresses(peer) {
+		routes = append(routes, h.routeTo(addr))
+	}
+	return routes
+}
+
+func (h *Host) dialShared(ctx context.Context, peer envelope.Key, routes []route) (*conn, error) {
+	if len(routes) == 0 {
+		return nil, ErrNoAddress
+	}
+	ctx, life, cancel := h.whileRunning(ctx)
+	defer cancel()
+	return h.race(ctx, life, peer, routes)
+}
+
+// dialDirect tries the peer's addresses in order, and registers a connection without a multiplexer. alpn
+// lists the protocol names to offer; see security.upgrade.
+func (h *Host) dialDirect(ctx context.Context, peer envelope.Key, alpn []string) (*conn, error) {
+	addrs := h.addresses(peer)
 	if len(addrs) == 0 {
 		return nil, ErrNoAddress
 	}
-	h.mu.Lock()
-	life := h.runCtx
-	h.mu.Unlock()
-	ctx, cancel := context.WithCancel(ctx)
+	ctx, life, cancel := h.whileRunning(ctx)
 	defer cancel()
-	defer context.AfterFunc(life, cancel)()
-	dial := h.dialOne
-	if direct != nil { // two shared connections at once would replace each other
-		dial = h.hedgeDial
-	}
 	var errs []error
 	for _, a := range addrs {
-		c, err := dial(ctx, a, peer, direct)
+		c, err := h.hedgeDial(ctx, a, peer, alpn)
 		if err == nil {
 			return c, h.adopt(life, c, a)
 		}
 		if errs = append(errs, fmt.Errorf("%s: %w", a, err)); ctx.Err() != nil {
-			errs = append(errs, errDialCanceled)
 			break
 		}
 	}
-	return nil, fmt.Errorf("%w: %w", ErrUnreachable, errors.Join(errs...))
+	return nil, dialFailed(ctx, errs)
+}
+
+// whileRunning returns a child of ctx that also ends with Run, and the context of Run.
+func (h *Host) whileRunning(ctx context.Context) (child, life context.Context, cancel func()) {
+	h.mu.Lock()
+	life = h.runCtx
+	h.mu.Unlock()
+	child, end := context.WithCancel(ctx)
+	stop := context.AfterFunc(life, end)
+	return child, life, func() { stop(); end() }
 }
 
 // addresses returns the result of Config.Resolve, with the address that last worked moved to the
@@ -241,12 +268,15 @@ func (h *Host) addresses(peer envelope.Key) []string {
 
 // dialOne connects to one address and authenticates the peer.
 func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, direct []string) (*conn, error) {
-	dctx, cancel := context.WithTimeout(ctx, h.cfg.DialTimeout)
-	defer cancel()
-	raw, err := h.cfg.Dial(dctx, addr)
+	raw, err := h.dialRaw(ctx, addr)
 	if err != nil {
 		return nil, err
 	}
+	return h.authenticate(ctx, raw, peer, direct)
+}
+
+// authenticate runs the handshake on a dialed connection, and closes the connection if that fails.
+func (h *Host) authenticate(ctx context.Context, raw net.Conn, peer envelope.Key, direct []string) (*conn, error) {
 	p := h.wrap(raw)
 	mux, key, err := h.sec.upgrade(ctx, p, &peer, direct)
 	if direct != nil && declined(err) {
@@ -258,7 +288,8 @@ func (h *Host) dialOne(ctx context.Context, addr string, peer envelope.Key, dire
 	return &conn{host: h, key: key, raw: p, mux: mux, outbound: true, since: time.Now()}, nil
 }
 
-// adopt registers a connection that was dialed at addr and starts to serve it.
+// adopt registers a connection that was dialed at addr, or through a relay if addr is empty, and
+// starts to serve it.
 func (h *Host) adopt(life context.Context, c *conn, addr string) error {
 	if err := h.register(c); err != nil {
 		c.close()
@@ -273,6 +304,8 @@ func (h *Host) adopt(life context.Context, c *conn, addr string) error {
 	if len(h.lastGood) >= h.cfg.MaxPeers {
 		clear(h.lastGood)
 	}
-	h.lastGood[c.key] = addr
+	if addr != "" {
+		h.lastGood[c.key] = addr
+	}
 	return nil
 }

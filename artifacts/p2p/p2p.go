@@ -10,6 +10,8 @@
 //	go h.Run(ctx)
 //	answer, err := h.Call(ctx, peer, "/starling/meta/1", request, 64<<10)
 //
+// A peer that cannot be dialed is reached through a relay, or asked to connect back; see RelayConfig.
+//
 // The wire format is libp2p's: multistream-select, TLS 1.3, yamux, and multistream-select again for
 // each stream. The libp2p swarm, resource manager and peer store are not used. A small connection
 // table is enough, because identities are known in advance and addresses are opaque strings for
@@ -113,6 +115,8 @@ type Config struct {
 	// Resolve returns the addresses to try for a peer, best first. Nil means that no addresses are
 	// known.
 	Resolve func(envelope.Key) []string
+	// Relay enables connections through other hosts. It may be nil.
+	Relay *RelayConfig
 	// Admit is called for every incoming stream before any response is sent. An error resets the
 	// stream. Nil admits all peers to all protocols.
 	Admit func(peer envelope.Key, protocol string) error

@@ -140,7 +140,11 @@ func (s *security) handshake(ctx context.Context, raw *meteredConn, want *envelo
 	if err != nil {
 		var mismatch sec.ErrPeerIDMismatch
 		if errors.As(err, &mismatch) {
-			return nil, envelope.Key{}, fmt.Errorf("%w: %s", ErrWrongKey, mismatch.Actual)
+			var actual wrongKeyError // stays zero for another type of key
+			if pub, err := mismatch.Actual.ExtractPublicKey(); err == nil {
+				actual.key, _ = keyOf(pub)
+			}
+			return nil, envelope.Key{}, actual
 		}
 		return nil, envelope.Key{}, fmt.Errorf("authenticate the peer: %w", err)
 	}

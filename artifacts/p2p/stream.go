@@ -23,8 +23,9 @@ type Stream struct {
 	c        *conn
 	s        network.MuxedStream
 	protocol string
-	inbound  bool
-	done     atomic.Bool // closed or reset locally
+	// countedIn is Host.inbound or Host.circuits for an open incoming stream. Host.mu guards it.
+	countedIn map[envelope.Key]int
+	done      atomic.Bool // closed or reset locally
 }
 
 var _ net.Conn = (*Stream)(nil)
@@ -85,7 +86,7 @@ func (s *Stream) Close() error {
 	if s.done.Swap(true) {
 		return nil
 	}
-	defer s.c.host.release(s.c, s.inbound)
+	defer s.c.host.release(s)
 	_ = s.s.Close() // an error only means that the stream has already ended
 	return nil
 }
@@ -97,7 +98,7 @@ func (s *Stream) reset(why network.StreamErrorCode) error {
 	if s.done.Swap(true) {
 		return nil
 	}
-	defer s.c.host.release(s.c, s.inbound)
+	defer s.c.host.release(s)
 	return s.s.ResetWithError(why)
 }
 

@@ -67,6 +67,8 @@ func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error
 	}
 	c.lastUse = time.Now()
 	h.conns[c.key] = append(h.conns[c.key], c)
+	close(h.registered)
+	h.registered = make(chan struct{})
 	return closes, nil
 }
 
@@ -118,7 +120,7 @@ func (h *Host) best(peer envelope.Key) (best *conn) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, c := range h.conns[peer] {
-		if best == nil || c.preferred() {
+		if best == nil || best.isRelayed() && !c.isRelayed() || best.isRelayed() == c.isRelayed() && c.preferred() {
 			best = c
 		}
 	}
@@ -151,19 +153,32 @@ func (h *Host) reserve(c *conn, known bool) bool {
 	return true
 }
 
-// release records that a stream on c has ended.
-func (h *Host) release(c *conn, inbound bool) {
+// release records that a stream has ended.
+func (h *Host) release(s *Stream) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if c.open--; c.open == 0 {
-		c.lastUse = time.Now()
+	if s.c.open--; s.c.open == 0 {
+		s.c.lastUse = time.Now()
 	}
-	if !inbound {
+	s.uncount()
+}
+
+// uncount removes an incoming stream from its peer's count. The caller holds Host.mu.
+func (s *Stream) uncount() {
+	if s.countedIn == nil {
 		return
 	}
-	if h.inbound[c.key]--; h.inbound[c.key] == 0 {
-		delete(h.inbound, c.key)
+	if s.countedIn[s.c.key]--; s.countedIn[s.c.key] == 0 {
+		delete(s.countedIn, s.c.key)
 	}
+	s.countedIn = nil
+}
+
+// nextRegistration returns a channel that is closed when the next shared connection is added.
+func (h *Host) nextRegistration() <-chan struct{} {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.registered
 }
 
 // sweep periodically closes idle connections, connections of non-members that are older than

@@ -59,6 +59,9 @@ func (s *Stream) AwaitSendable(bytes int) error {
 // only now, because an algorithm that is configured for the route would override a selection made
 // before connecting.
 func (h *Host) wrap(raw net.Conn) *meteredConn {
+	if _, relayed := raw.(circuitConn); relayed { // the connection to the relay is tuned, and counts the bytes
+		return newMeteredConn(raw, nil)
+	}
 	p := newMeteredConn(raw, h.cfg.Wrote)
 	socket := tcp.SocketOf(raw)
 	if socket == nil {

@@ -97,7 +97,7 @@ func TestUnreachableTakesOneTimeout(t *testing.T) {
 		require.ErrorIs(t, err, ErrUnreachable)
 		require.Equal(t, DefaultDialTimeout, time.Since(start))
 		b.write(lost, slices.Repeat([]string{"10.0.0.9:7000"}, 100)...)
-		inTime(t, maxAddrs*DefaultDialTimeout, func() {
+		inTime(t, DefaultDialTimeout+(maxAddrs-1)*DefaultDialTimeout/staggerDivisor, func() {
 			_, err := a.Open(t.Context(), lost, echoProtocol)
 			require.ErrorIs(t, err, ErrUnreachable)
 		})
@@ -119,7 +119,7 @@ func TestDialsAreShared(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)
 		b.write(z.Key(), "10.0.0.9:7000", "10.0.0.2:7000")
-		hasty, cancel := context.WithTimeout(t.Context(), time.Second)
+		hasty, cancel := context.WithTimeout(t.Context(), DefaultDialTimeout/staggerDivisor/2)
 		defer cancel()
 		first, second := make(chan error, 1), make(chan error, 1)
 		go func() { first <- roundTrip(hasty, a, z.Key(), 10) }()
