@@ -55,6 +55,16 @@ func (cl *State) MayBeOnline(peer envelope.Key) bool {
 	return known && g.State <= gossip.Suspect
 }
 
+// IsMetered reports whether a member has announced that its link is metered.
+func (cl *State) IsMetered(peer envelope.Key) bool {
+	m := cl.View().Member(peer)
+	if m == nil {
+		return false
+	}
+	g, _ := cl.Gossip.Lookup(m.Index)
+	return g.Metered
+}
+
 // MissesMembers reports whether other members of the roster are offline. If the parameter any is
 // false, all other members must be offline. If it is true, one offline member is enough.
 func (cl *State) MissesMembers(v *verified.View, any bool) bool {
@@ -79,7 +89,7 @@ func (cl *State) MissesMembers(v *verified.View, any bool) bool {
 // because they are the original source of releases. The other live members follow, nearest first.
 // Members that gossip marks as suspect come last. They are included because a node suspects healthy
 // members after an outage of its own link, and clearing the suspicion takes several probe
-// intervals.
+// intervals. Robots and base stations with a metered link are the last resort.
 func (cl *State) Candidates() []envelope.Key {
 	if !cl.IsReady() {
 		return nil // gossip has not started
@@ -88,7 +98,17 @@ func (cl *State) Candidates() []envelope.Key {
 	operators, others := cl.membersIn(v, gossip.Alive)
 	all := append(operators, ByRoundTrip(others)...)
 	operators, others = cl.membersIn(v, gossip.Suspect)
-	return append(append(all, operators...), ByRoundTrip(others)...)
+	all = append(append(all, operators...), ByRoundTrip(others)...)
+	var metered []Distance
+	for _, m := range cl.Gossip.Members() {
+		if !m.Metered || m.State > gossip.Suspect || m.Index == v.Self {
+			continue
+		}
+		if key := v.KeyOf(m.Index); !key.IsZero() && v.Roster.At(m.Index).Role != member.Operator {
+			metered = append(metered, Distance{Key: key})
+		}
+	}
+	return append(all, ByRoundTrip(metered)...)
 }
 
 // OnlineOperators lists the other operator nodes that are alive.
@@ -97,7 +117,8 @@ func (cl *State) OnlineOperators(v *verified.View) []envelope.Key {
 	return operators
 }
 
-// membersIn lists the other members that have the given gossip state.
+// membersIn lists the other members that have the given gossip state. The result others omits metered
+// members.
 func (cl *State) membersIn(v *verified.View, state gossip.State) (operators []envelope.Key, others []Distance) {
 	for _, m := range cl.Gossip.Members() {
 		if m.State != state || m.Index == v.Self {
@@ -107,7 +128,7 @@ func (cl *State) membersIn(v *verified.View, state gossip.State) (operators []en
 		case key.IsZero():
 		case v.Roster.At(m.Index).Role == member.Operator:
 			operators = append(operators, key)
-		default:
+		case !m.Metered:
 			others = append(others, Distance{key, cl.Gossip.RoundTrip(m.Index)})
 		}
 	}

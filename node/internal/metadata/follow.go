@@ -104,6 +104,7 @@ func (sy *Syncer) PullPeriodically(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	newcomer := sy.newcomer // nil while a pull for a newcomer is scheduled
+	var last time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -113,8 +114,11 @@ func (sy *Syncer) PullPeriodically(ctx context.Context) error {
 			timer.Reset(async.Jitter(sy.Cluster.Timing.Retry))
 		case <-timer.C:
 			newcomer = sy.newcomer
-			sy.catchUp(ctx)
-			sy.pullFromMissing(ctx)
+			if c := sy.Cluster; time.Since(last) >= meteredPull || !maySkipPull(c.View(), c.Metered.Load(), c.Gossip.Members()) {
+				last = time.Now()
+				sy.catchUp(ctx)
+				sy.pullFromMissing(ctx)
+			}
 			timer.Reset(async.Jitter(sy.Cluster.Timing.Pull))
 		}
 	}

@@ -116,7 +116,13 @@ const otherSourceInterval = 5
 // saturate the operators' links, so each robot pulls from a nearby member.
 func (sy *Syncer) Sources(v *verified.View) []envelope.Key {
 	all := sy.Cluster.Candidates()
-	if !sy.Cluster.IsLarge(v) || v.Order == nil {
+	if v.Order == nil {
+		return all
+	}
+	if !sy.Cluster.IsLarge(v) {
+		if len(all) > 0 && sy.Cluster.IsMetered(all[0]) { // an operator's node, or all members are metered
+			all = append(all[1:], all[0])
+		}
 		return all
 	}
 	isOperator := func(k envelope.Key) bool {
@@ -142,7 +148,7 @@ func (sy *Syncer) UsualSource(v *verified.View) envelope.Key {
 		if m == nil || m.Role == member.Operator {
 			continue
 		}
-		if g, heard := sy.Cluster.Gossip.Lookup(m.Index); heard && g.State == gossip.Alive {
+		if g, heard := sy.Cluster.Gossip.Lookup(m.Index); heard && g.State == gossip.Alive && !g.Metered {
 			connected = append(connected, cluster.Distance{Key: key, RoundTrip: sy.Cluster.Gossip.RoundTrip(m.Index)})
 		}
 	}
