@@ -5,14 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/agent"
 	"github.com/starling-swarm/starling/node/internal/component"
 	"github.com/starling-swarm/starling/node/internal/network"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/recorder"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 )
 
@@ -54,6 +57,12 @@ func (n *Node) open() (err error) {
 	audit := recorder.New(recorder.Config{
 		Dir: c.Dir.Path("audit"), Key: c.PrivateKey, View: c.View, Docs: c.Docs, Want: n.documents.Want, Image: n.images.Cache.At,
 		Batch: c.Timing.Retry, Silence: silentReports * max(c.Timing.Report, c.Timing.IdleReport), Log: cfg.Log,
+		ExtraSilence: func(i member.Index) time.Duration {
+			if m, _ := c.Gossip.Lookup(i); m.Metered {
+				return (silentReports - 1) * reports.MeteredInterval
+			}
+			return 0
+		},
 	})
 	n.records.Recorder, n.reports.Audit, n.voter.Audit, n.auditor.Recorder = audit, audit, audit, audit
 	return n.transfer.Open()

@@ -43,7 +43,9 @@ type Config struct {
 	Batch time.Duration
 	// Silence is how long a robot must send no report to be recorded as silent.
 	Silence time.Duration
-	Log     *slog.Logger
+	// ExtraSilence, if not nil, extends Silence for a robot that reports less often.
+	ExtraSilence func(member.Index) time.Duration
+	Log          *slog.Logger
 }
 
 // An event is a view, a health report, a receipt or a decision, with its arrival time.

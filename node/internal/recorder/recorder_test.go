@@ -32,6 +32,8 @@ type bench struct {
 	keys     []ed25519.PrivateKey
 	sequence uint64
 	stop     func()
+
+	extraSilence func(member.Index) time.Duration // for later runs
 }
 
 func newBench(t *testing.T, role member.Role, robots int) *bench {
@@ -61,6 +63,7 @@ func (b *bench) run(most, least int64) {
 		b.stop()
 	}
 	r := New(Config{Dir: b.dir, Key: b.keys[0], View: func() *verified.View { return b.view }, Batch: time.Second, Silence: 4 * time.Minute, Log: slog.New(slog.DiscardHandler)})
+	r.cfg.ExtraSilence = b.extraSilence
 	r.segments.maxBytes, r.segments.minGrowth = most, least
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
@@ -138,6 +141,20 @@ func TestARobotIsSilentAcrossARestart(t *testing.T) {
 		}
 		_, kinds, _ := b.at(time.Now())
 		require.Equal(t, 3, kinds[audit.Presence], "heard, silent, heard")
+	})
+}
+
+func TestARobotThatReportsRarelyIsSilentLater(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBench(t, member.Base, 1)
+		b.extraSilence = func(member.Index) time.Duration { return 5 * time.Minute }
+		b.run(audit.MaxBytes, minGrowth)
+		b.says(1, "1.0", member.Committed)
+		for want := 1; want <= 2; want++ {
+			time.Sleep(7 * time.Minute)
+			_, kinds, _ := b.at(time.Now())
+			require.Equal(t, want, kinds[audit.Presence])
+		}
 	})
 }
 

@@ -150,7 +150,8 @@ func (s *state) report(e event) {
 // recordSilences records the robots that have stopped reporting.
 func (r *Recorder) recordSilences(now time.Time) {
 	for i, b := range r.robots {
-		if !b.lastSeen.IsZero() && now.Sub(b.lastSeen) > r.cfg.Silence {
+		over := now.Sub(b.lastSeen) - r.cfg.Silence
+		if !b.lastSeen.IsZero() && over > 0 && (r.cfg.ExtraSilence == nil || over > r.cfg.ExtraSilence(member.Index(i))) {
 			r.contact(now, member.Index(i), audit.Contact{Silent: true, Last: b.lastSeen.UnixMilli(), Thinned: b.thinned})
 			b.lastSeen = time.Time{}
 		}

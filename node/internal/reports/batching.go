@@ -45,11 +45,17 @@ func (rs *Service) isIdle(v *verified.View) bool {
 func (rs *Service) awaitBatch(ctx context.Context) {
 	enough := time.NewTimer(rs.Cluster.Timing.IdleReport / idleRelayDivisor)
 	defer enough.Stop()
+	urgent := rs.Relay.Urgent // in a small swarm, only metered members send reports to forward
+	if rs.Cluster.IsLarge(rs.Cluster.View()) {
+		urgent = nil
+	}
 	for v := rs.Cluster.View(); rs.isIdle(v); v = rs.Cluster.View() {
 		select {
 		case <-ctx.Done():
 			return
 		case <-enough.C:
+			return
+		case <-urgent:
 			return
 		case <-v.Superseded:
 		}

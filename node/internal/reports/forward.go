@@ -25,7 +25,7 @@ import (
 // handleReports receives a batch of health reports. Reports that come directly from their own robot
 // are queued for forwarding. One invalid report does not cause the others to be rejected, because a
 // batch may include a robot that this node does not know yet.
-func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (rs *Service) handleReports(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	r, err := DecodeMessage(request)
 	if err != nil {
 		return nil, err
@@ -44,6 +44,8 @@ func (rs *Service) handleReports(_ context.Context, peer envelope.Key, request [
 		routine := own && rs.isRoutine(v, h)
 		if rs.accept(h, sealed, false) && own {
 			rs.Relay.Add(h, sealed, routine)
+		} else if own {
+			rs.sendNewerReport(ctx, peer, h)
 		}
 	}
 	if len(errs) == len(r.Sealed) {

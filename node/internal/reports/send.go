@@ -42,6 +42,8 @@ func (rs *Service) Send(ctx context.Context) error {
 	defer tick.Stop()
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rpc.MaxPushes)
+	metered, isMetered := &meteredSender{rs: rs}, false
+	var batch [][]byte // the reports of this round, if isMetered
 	send := func(report func() (*member.Health, component.Snapshot)) {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
 		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
@@ -61,8 +63,14 @@ func (rs *Service) Send(ctx context.Context) error {
 		rs.Causes.attach(h, reason, status.ProgramCause)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
 		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
+		direct := !isMetered || v.Order == nil || metered.isCritical(v, h)
 		rs.accept(h, sealed, false)
-		rs.deliver(ctx, g, h, sealed, routine)
+		if direct {
+			rs.deliver(ctx, g, h, sealed, routine)
+		}
+		if isMetered && !h.Leaving {
+			batch = append(batch, sealed)
+		}
 	}
 	for {
 		select {
@@ -73,7 +81,13 @@ func (rs *Service) Send(ctx context.Context) error {
 		case <-tick.C:
 			tick.Reset(async.Jitter(rs.Cluster.Timing.Report))
 			rs.Voter.PushAccusations(ctx, g)
-			if repeats--; repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(rs.Cluster.View()) {
+			repeats--
+			if v := rs.Cluster.View(); metered.applies(v) {
+				if wait := metered.interval(v) - time.Since(lastSent); wait > 0 {
+					tick.Reset(min(wait, rs.Cluster.Timing.Report))
+					continue
+				}
+			} else if repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(v) {
 				continue
 			}
 		case sealed := <-rs.failures:
@@ -82,11 +96,19 @@ func (rs *Service) Send(ctx context.Context) error {
 		}
 		round, lastSent = round+1, time.Now()
 		rs.rotateRecipient(round)
+		v := rs.Cluster.View()
+		isMetered, batch = metered.applies(v), nil
 		for _, r := range rs.Programs.Visible() {
 			send(r.Report)
 		}
 		if rs.reportsLevel(rs.Cluster.View()) {
 			send(levelReport)
+		}
+		if sealed := batch; len(sealed) > 0 {
+			g.TryGo(func() error {
+				metered.deliver(ctx, g, v, sealed)
+				return nil
+			})
 		}
 		if rs.Cluster.Leaving.Load() { // wait until the final report is delivered
 			return g.Wait()

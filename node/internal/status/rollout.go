@@ -112,7 +112,7 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 		}
 		h, _, heard := sn.Health.Newest(m.Index, r.Component)
 		switch {
-		case !heard && sn.Now.Sub(sn.Started) < firstReportGrace:
+		case !heard && sn.Now.Sub(sn.Started) < sn.reportGrace(m.Index):
 			return nil, false // its first report may still arrive
 		case rel.For(m.Labels) == nil:
 		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/history"
@@ -55,6 +56,10 @@ func TestDoneMeansOnAllRobots(t *testing.T) {
 		stands(head + "all stages completed") // r02's first report may still arrive
 		time.Sleep(firstReportGrace)
 		n.Now = time.Now()
+		members := n.Members
+		n.Members = map[member.Index]gossip.Member{2: {Index: 2, Metered: true}}
+		stands(head + "all stages completed") // a metered robot reports less often
+		n.Members = members
 		stands(head+"completed with 1 robot pending (r02: no report yet)", "r02")
 		says(2, manifest.Sum([]byte("1.0.0")), member.Staged)
 		stands(head+"completed with 1 robot pending (r02)", "r02")

@@ -115,7 +115,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	}
 	var silent []string
 	for _, g := range sn.Members {
-		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > firstReportGrace && !reported[g.Index] {
+		if m := v.Roster.At(g.Index); m != nil && m.Role == member.Robot && g.Index != v.Self && g.State == gossip.Alive && sn.Now.Sub(g.Since) > sn.reportGrace(g.Index) && !reported[g.Index] {
 			silent = append(silent, string(m.ID))
 		}
 	}
@@ -268,4 +268,12 @@ func warnMetrics(m *Machine, warn warnFunc) {
 		warn(true, "metrics_missing", "check the metric source, and \"measure\" in robot.yaml or in the release's starling-release.yaml",
 			"metrics are missing from %s: %s (for %s)", t.Name, t.Text, age(t))
 	}
+}
+
+// reportGrace returns how long a member's first report may take to arrive.
+func (sn *Snapshot) reportGrace(i member.Index) time.Duration {
+	if sn.Members[i].Metered {
+		return firstReportGrace + reports.MeteredInterval
+	}
+	return firstReportGrace
 }
