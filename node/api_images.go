@@ -84,3 +84,9 @@ func (n *Node) Works() *Works { return n.images.Works() }
 func (n *Node) FleetConfig(ctx context.Context, version string) ([]byte, error) {
 	return n.transfer.FleetConfig(ctx, version)
 }
+
+// Departure reports whether the swarm can continue without this node, which is usually an operator's.
+// It can if the voters have this node's metadata, and a base station or enough robots have each current
+// image that a robot needs from this node. Departure queries the base stations, which may take a few
+// seconds. Errors are ErrNotReady or ctx's error.
+func (n *Node) Departure(ctx context.Context) (*Departure, error) { return n.departure.Departure(ctx) }

@@ -42,6 +42,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/metered"
+	"github.com/starling-swarm/starling/node/internal/mirror"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
@@ -76,6 +77,8 @@ type Node struct {
 	reviewer  *robotconfig.Reviewer
 	images    *storage.Images
 	transfer  *transfer.Service
+	mirror    *mirror.Mirror
+	departure *mirror.Checker
 	voter     *voter.Voter
 	reports   *reports.Service
 	admin     *admin.Service
@@ -209,7 +212,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
-		n.discovery.WatchClones, n.freezes.Forward, n.commands.Run,
+		n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run, n.reviewer.Run)

@@ -68,7 +68,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	c, v := n.cluster, s.View
 	m := &status.Machine{
 		Key: c.Key(), Dir: n.cfg.Dir, Warnings: n.cfg.Warnings,
-		Components: n.programs.Views(), Transfer: n.transfer.View(),
+		Components: n.programs.Views(), Transfer: n.transfer.View(), Mirrored: n.mirror.View(),
 	}
 	if v == nil {
 		m.Joining = &status.Joining{Invite: n.cfg.Invite, WaitReason: n.joiner.WaitReason(), Queued: n.joiner.Queued.Load()}

@@ -34,6 +34,7 @@ type (
 	Condition         = model.Condition
 	CongestionControl = model.CongestionControl
 	CongestionReason  = model.CongestionReason
+	Departure         = model.Departure
 	Event             = model.Event
 	Explanation       = model.Explanation
 	GateView          = model.GateView
@@ -42,6 +43,7 @@ type (
 	LevelWait         = model.LevelWait
 	LinkRate          = model.LinkRate
 	MemberCounts      = model.MemberCounts
+	MirroredImage     = model.MirroredImage
 	NodeView          = model.NodeView
 	Nodes             = model.Nodes
 	OrderView         = model.OrderView
@@ -163,6 +165,7 @@ const (
 	CongestionFailed      = model.CongestionFailed
 	CongestionMissing     = model.CongestionMissing
 	CongestionUnsupported = model.CongestionUnsupported
+	DepartureSchema       = model.DepartureSchema
 	ExplainSchema         = model.ExplainSchema
 	GateSchema            = model.GateSchema
 	Idle                  = model.Idle

@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/logs"
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/metered"
+	"github.com/starling-swarm/starling/node/internal/mirror"
 	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
@@ -77,6 +78,9 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Limits:     artifacts.Limits{Up: cfg.UploadBytesPerSec, Down: cfg.DownloadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec},
 		Interfaces: cfg.Interfaces, OnlyWhen: cfg.OnlyWhen, CongestionControl: cfg.CongestionControl,
 	})
+	swarm := mirror.Swarm{Cluster: c, Plans: tracker, Health: health}
+	n.mirror = mirror.New(mirror.Config{Swarm: swarm, Documents: n.documents, Transfer: n.transfer, Images: n.images, History: n.history, Log: log})
+	n.departure = &mirror.Checker{Swarm: swarm, RPC: n.rpc, Transfer: n.transfer, Images: n.images, Log: log}
 
 	// Decisions and their inputs.
 	n.voter = voter.New(voter.Config{
@@ -143,7 +147,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
-		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(),
+		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.mirror.Protocols(),
 	)...)
 	return n
 }

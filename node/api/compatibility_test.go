@@ -36,7 +36,7 @@ func TestKeys(t *testing.T) {
 		node.RolloutsSchema: node.Rollouts{}, node.RolloutDetailSchema: node.RolloutDetail{}, node.ExplainSchema: node.Explanation{},
 		node.GateSchema: node.GateView{}, node.ConditionsSchema: node.Conditions{}, node.PacksSchema: node.Packs{},
 		node.StoreSchema: node.StoreView{}, node.StoreCheckSchema: node.StoreCheck{}, node.CollectedSchema: node.Collected{}, node.RoomSchema: node.Room{}, node.WorksSchema: node.Works{},
-		node.MetricsSchema: node.MetricsView{}, node.FactsSchema: node.Facts{}, "POST /v1/metrics": measured{},
+		node.MetricsSchema: node.MetricsView{}, node.FactsSchema: node.Facts{}, node.DepartureSchema: node.Departure{}, "POST /v1/metrics": measured{},
 		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{},
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		node.LogsSchema: node.Logs{}, "POST /v1/logs": node.LogsRequest{}, node.EvidenceSchema: node.EvidencePiece{}, "POST /v1/preserve": node.EvidenceRequest{},

@@ -437,6 +437,21 @@ paths:
                 $ref: '#/components/schemas/Facts'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/departure:
+    get:
+      operationId: getDeparture
+      tags: [look]
+      summary: Whether this node may go offline
+      description: Checks that other members have the images and metadata that robots need from this node. The node queries the base stations, which may take a few seconds.
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Departure'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/store:
     get:
       operationId: getStore
@@ -1795,6 +1810,25 @@ components:
           type: integer
           format: int64
           description: Each robot must be healthy for `soak_seconds`, and their healthy times must add up to `exposure_seconds`.
+    Departure:
+      type: object
+      description: A Departure reports whether the swarm can continue without this node.
+      required: [schema, safe, text, missing]
+      properties:
+        schema:
+          type: string
+          const: starling.departure/v1
+        safe:
+          type: boolean
+          description: '`safe` is true if other members have all images and metadata that the robots need from this node.'
+        text:
+          type: string
+          description: '`text` names the members that have the images or, if `safe` is false, summarizes `missing`.'
+        missing:
+          type: array
+          items:
+            type: string
+          description: '`missing` describes each thing that only this node has. It is empty if `safe` is true.'
     Event:
       type: object
       description: An Event is an entry in a node's history, for display and for the audit. Numbers increase by one, so a client can detect missed events.

@@ -78,6 +78,8 @@ var lookRoutes = []route{
 	{pattern: "GET /v1/metrics", id: "getMetrics", summary: "Metrics, facts and breached thresholds", out: node.MetricsView{}, text: "The metrics of another member are requested from that member.",
 		params: []param{{name: "node", kind: "string", text: "A member's name. The default is this machine."}, {name: "day", kind: "boolean", text: "Include the last 24 hours of each metric."}}},
 	{pattern: "GET /v1/facts", id: "listFacts", summary: "System, kernel, drivers and firmware of robots", out: node.Facts{}, text: "Covers all robots that respond within four seconds."},
+	{pattern: "GET /v1/departure", id: "getDeparture", summary: "Whether this node may go offline", out: node.Departure{},
+		text: "Checks that other members have the images and metadata that robots need from this node. The node queries the base stations, which may take a few seconds."},
 	{pattern: "GET /v1/store", id: "getStore", summary: "Cached images", out: node.StoreView{}, text: "Lists the images outside the slots, and why each is needed."},
 	{pattern: "GET /v1/work", id: "listWork", summary: "Operations in progress", out: node.Works{}, text: "Returns the progress of this node's imports, delta pack builds and checks, oldest first."},
 	{pattern: "POST /v1/room", id: "askRoom", summary: "Check which robots have disk space for a release", in: octets("The release's document, signed or not."), out: node.Room{},

@@ -38,7 +38,7 @@ var documents = map[string]string{
 	"Status": node.StatusSchema, "Health": "starling.health/v1", "Nodes": node.NodesSchema, "NodeDocument": "starling.node/v1", "OwnView": node.OwnSchema, "Links": node.LinksSchema,
 	"Releases": node.ReleasesSchema, "Rollouts": node.RolloutsSchema, "RolloutDetail": node.RolloutDetailSchema, "Course": node.CourseSchema,
 	"Variables": node.VariablesSchema, "Explanation": node.ExplainSchema, "Alerts": AlertsSchema, "AlertTest": AlertTestSchema, "MetricsView": node.MetricsSchema, "Facts": node.FactsSchema,
-	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema,
+	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema, "Departure": node.DepartureSchema,
 	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1",
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,

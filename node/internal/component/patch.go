@@ -54,7 +54,7 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 		r.log.Warn("pack not used", "pack", x.Pack.Short(), "err", err)
 		return false
 	}
-	a, err := applyPack(ctx, x, pack, old, img, func(done, total int64) {
+	a, err := images.ApplyPack(ctx, x, pack, old, img, func(done, total int64) {
 		share(patchShare + (1000-patchShare)*done/total)
 	})
 	if a.Chunks > 0 {
@@ -88,20 +88,6 @@ func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Ima
 	}
 	_, missing := img.Missing()
 	return missing >= images.MinPackBytes && x.Worth(missing)
-}
-
-// applyPack applies a downloaded pack.
-func applyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image, progress func(done, total int64)) (delta.Applied, error) {
-	p, err := delta.Open(delta.NewReader(pack), int64(x.Bytes))
-	if err != nil {
-		return delta.Applied{}, err
-	}
-	a, err := p.Apply(ctx, old, img, progress)
-	if err != nil {
-		return a, err
-	}
-	_, _, err = img.CopyFrom(img) // the pack produces each repeated chunk only once
-	return a, err
 }
 
 // fetchPack downloads the delta pack that the signed announcement x describes. It fails if no piece

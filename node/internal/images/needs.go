@@ -58,6 +58,11 @@ func (s *Cache) Needs(v *verified.View, known *verified.Releases, concurrent []*
 		}
 		n.keepPinned(v, c.Name)
 	}
+	for _, r := range open {
+		for d := range known.Intermediates(v, r.Release, s.want) {
+			n.keep(d, "intermediate step to the release being rolled out")
+		}
+	}
 	return n
 }
 

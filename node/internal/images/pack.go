@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -53,7 +54,7 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 	var out []Pack
 	for i := range to.Variants {
 		fresh := &to.Variants[i]
-		old := variantBefore(from, fresh)
+		old := VariantBefore(from, fresh)
 		if old == nil || old.Manifest == fresh.Manifest {
 			continue
 		}
@@ -67,9 +68,9 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 	return out, nil
 }
 
-// variantBefore returns the variant of the old release that corresponds to v. This is the variant
+// VariantBefore returns the variant of the old release that corresponds to v. This is the variant
 // with the same name as v or, if the old release has only one variant, that variant.
-func variantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant {
+func VariantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant {
 	for i := range old.Variants {
 		if old.Variants[i].Name == v.Name || len(old.Variants) == 1 {
 			return &old.Variants[i]
@@ -169,6 +170,20 @@ func (s *Cache) StorePack(ctx context.Context, v *verified.View, key ed25519.Pri
 		return fmt.Errorf("this node's operator key cannot sign delta packs for this swarm: %w", err)
 	}
 	return s.docs.Replace(join.DeltaDocument, sealed)
+}
+
+// ApplyPack writes the chunks of img that a downloaded pack produces from the image old.
+func ApplyPack(ctx context.Context, x *delta.Notice, pack, old, img *store.Image, progress func(done, total int64)) (delta.Applied, error) {
+	p, err := delta.Open(delta.NewReader(pack), int64(x.Bytes))
+	if err != nil {
+		return delta.Applied{}, err
+	}
+	a, err := p.Apply(ctx, old, img, progress)
+	if err != nil {
+		return a, err
+	}
+	_, _, err = img.CopyFrom(img) // the pack produces each repeated chunk only once
+	return a, err
 }
 
 // Notice returns the verified, locally stored notice of the pack between two images.

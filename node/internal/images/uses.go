@@ -90,7 +90,7 @@ func packUse(known *verified.Releases, needs *Needs, x *delta.Notice) *Use {
 				continue
 			}
 			for _, from := range slices.Backward(known.WithImage(x.From)) {
-				if old := variantBefore(from.Release, &variant); from.Component == to.Component && old != nil && old.Manifest == x.From {
+				if old := VariantBefore(from.Release, &variant); from.Component == to.Component && old != nil && old.Manifest == x.From {
 					u.Names = append(u.Names, "pack "+to.Component+" "+from.Version+" → "+to.Version+" "+variant.Name)
 					u.Reason = cmp.Or(needs.Of(to.Component, to.Ref).Reason, u.Reason)
 					break

@@ -67,6 +67,7 @@ type Machine struct {
 	Warnings   []model.Warning // about the configuration
 	Components []model.ComponentView
 	Transfer   model.Transfer
+	Mirrored   []model.MirroredImage
 
 	// Joining is set until the node takes part. The fields below it are empty until then.
 	Joining *Joining

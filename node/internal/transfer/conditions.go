@@ -83,9 +83,9 @@ func (c *conditions) unmet(need []model.Condition, now time.Time, closed string)
 	return strings.Join(out, ", ")
 }
 
-// blockedByConfig returns why the configuration currently forbids image downloads, or "" if it
+// BlockedByConfig returns why the configuration currently forbids image downloads, or "" if it
 // allows them. BlockedFor also considers the plan of a rollout.
-func (ts *Service) blockedByConfig() string {
+func (ts *Service) BlockedByConfig() string {
 	var out []string
 	if why := ts.interfaces.unavailable(); why != "" {
 		out = append(out, why)

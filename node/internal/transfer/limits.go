@@ -80,7 +80,7 @@ func planConditions(p *rollout.Plan) []model.Condition {
 // hold in addition to the configured ones.
 func (ts *Service) BlockedFor(release manifest.Digest) string {
 	var out []string
-	if why := ts.blockedByConfig(); why != "" {
+	if why := ts.BlockedByConfig(); why != "" {
 		out = append(out, why)
 	}
 	v := ts.Cluster.View()
@@ -104,7 +104,7 @@ func (ts *Service) blocked() string {
 	if r := plans.OpenRollout(ts.Cluster.ReadyView()); r != nil && len(ts.Programs.Components) > 0 {
 		return ts.BlockedFor(r.Release.Digest)
 	}
-	return ts.blockedByConfig()
+	return ts.BlockedByConfig()
 }
 
 // PlanLimits returns the transfer limits of the open rollout's plan, or nil if there are none.
