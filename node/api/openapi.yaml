@@ -2377,6 +2377,9 @@ components:
           type: integer
         unheard:
           type: integer
+        relayed:
+          type: integer
+          description: '`relayed` counts the members in `alive` that are online through relays.'
     MetricDay:
       type: object
       description: MetricDay summarises the last 24 hours of a metric, to seven significant digits.
@@ -2520,6 +2523,12 @@ components:
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
+        relayed:
+          type: boolean
+          description: '`relayed` reports that the member is online through relays, because other members cannot connect to it or because its link is metered. Such a member is not chosen as a voter.'
+        metered:
+          type: boolean
+          description: '`metered` reports that the member is online over a metered link.'
     NodeView:
       type: object
       description: A NodeView describes one member. `state` is its gossip state, or "unheard" if this node has had no contact with it since starting. Voters and operators' nodes receive the reports of all robots. On other nodes, `reports` is empty for every other member.
@@ -2571,6 +2580,12 @@ components:
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
+        relayed:
+          type: boolean
+          description: '`relayed` reports that the member is online through relays, because other members cannot connect to it or because its link is metered. Such a member is not chosen as a voter.'
+        metered:
+          type: boolean
+          description: '`metered` reports that the member is online over a metered link.'
     Nodes:
       type: object
       description: Nodes lists all members of the roster as one node sees them.
@@ -3502,6 +3517,9 @@ components:
           type: boolean
         leader:
           type: boolean
+        relayed:
+          type: boolean
+          description: '`relayed` reports that this node takes part in the swarm through relays.'
     Status:
       type: object
       description: Status is the state of a swarm as one node sees it. Ages are in seconds before `time`.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -56,13 +57,13 @@ func (ad *Service) awaitFounders(ctx context.Context, want int) {
 		if v == nil || v.Roster == nil || v.Order != nil {
 			return
 		}
-		may := 0
+		may, members := 0, ad.Cluster.Members()
 		for _, m := range v.Roster.Members {
-			if cluster.MayVote(&m) {
+			if cluster.MayVote(&m) && !members[m.Index].Relayed {
 				may++
 			}
 		}
-		if len(founders(v, ad.Cluster.Members(), want)) >= min(want, may) {
+		if len(founders(v, members, want)) >= min(want, may) {
 			return
 		}
 		select {
@@ -111,15 +112,19 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 
 // chooseVoters returns the voters for a manual bootstrap. It chooses the first eligible robots in
 // the roster that are online. If they are too few and also fewer than electorate.InitialVoters, it
-// adds this node.
+// adds this node, unless this node is relayed.
 func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, error) {
 	members := ad.Cluster.Members()
 	seats := founders(v, members, voters)
-	if me := v.Me(); me != nil && len(seats) < min(voters, electorate.InitialVoters) {
+	if me := v.Me(); me != nil && !members[me.Index].Relayed && len(seats) < min(voters, electorate.InitialVoters) {
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})
 	}
 	if len(seats) < voters {
-		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, including this node; %s", model.ErrRequest, voters, len(seats), describeMissingVoters(v, members))
+		self := "including this node"
+		if members[v.Self].Relayed {
+			self = "and this node cannot vote because it is relayed"
+		}
+		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", model.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members))
 	}
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil
@@ -144,13 +149,13 @@ func (ad *Service) probeFounder(ctx context.Context, seat order.Voter) {
 	async.Signal(ad.responses)
 }
 
-// founders returns the robots that may vote and that gossip reports as alive, in roster order. The
+// founders returns the robots that may vote, are alive and are not relayed, in roster order. The
 // parameter want limits their number. These robots become the voters of a generation that an
 // operator starts manually.
 func founders(v *verified.View, members map[member.Index]gossip.Member, want int) []order.Voter {
 	var out []order.Voter
 	for _, m := range v.Roster.Members {
-		if g, heard := members[m.Index]; cluster.MayVote(&m) && heard && g.State == gossip.Alive && len(out) < want {
+		if g, heard := members[m.Index]; cluster.MayVote(&m) && heard && g.State == gossip.Alive && !g.Relayed && len(out) < want {
 			out = append(out, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		}
 	}
@@ -203,11 +208,15 @@ func baseline(s *trust.Set) []order.Component {
 // describeMissingVoters describes which machines must join or come online before the first
 // generation can start.
 func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) string {
-	var off []string
+	var off, relayed []string
 	may := 0
 	if v.Roster != nil {
 		for _, m := range v.Roster.Members {
 			if !cluster.MayVote(&m) {
+				continue
+			}
+			if members[m.Index].Relayed {
+				relayed = append(relayed, string(m.ID))
 				continue
 			}
 			may++
@@ -226,6 +235,9 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 		return fmt.Sprintf("%s: waiting for %s to bootstrap the swarm; for details, run \"starling status\" on that node", model.EnoughRobots, v.NameOf(cluster.Founder))
 	case may >= electorate.InitialVoters:
 		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote are online (%d of %d online); start %d of these robots: %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
+	case len(relayed) > 0:
+		return fmt.Sprintf("the swarm bootstraps when %d robots or base stations that accept connections are online (%d so far); %s: %s",
+			electorate.InitialVoters, on, model.RelayedCannotVote, human.JoinFirst(relayed, model.MaxNamed, ", "))
 	case len(off) > 0:
 		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined and are online (%d joined; offline: %s)", electorate.InitialVoters, may, strings.Join(off, ", "))
 	}

@@ -89,7 +89,7 @@ func (f *founding) observe(now time.Time, members map[member.Index]gossip.Member
 	}
 }
 
-// candidates lists the robots that are online and may vote, in roster order.
+// candidates lists the robots that are online, may vote and are not relayed, in roster order.
 func (f *founding) candidates(now time.Time, v *verified.View, members map[member.Index]gossip.Member) []candidate {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -97,7 +97,7 @@ func (f *founding) candidates(now time.Time, v *verified.View, members map[membe
 	for _, m := range v.Roster.Members {
 		g, heard := members[m.Index]
 		p := f.robots[m.Index]
-		if !cluster.MayVote(&m) || !heard || g.State == gossip.Left || now.Sub(p.last) >= f.steady {
+		if !cluster.MayVote(&m) || !heard || g.Relayed || g.State == gossip.Left || now.Sub(p.last) >= f.steady {
 			continue
 		}
 		c := candidate{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}

@@ -160,6 +160,19 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined (0 joined so far)", describeMissingVoters(v, there))
 }
 
+func TestARelayedRobotIsNoFounder(t *testing.T) {
+	r := newFoundingRun()
+	r.there[3] = gossip.Member{Index: 3, State: gossip.Alive, Since: r.now, Relayed: true}
+	r.pass(60)
+	voters, probe := r.choose()
+	require.Empty(t, voters)
+	require.Empty(t, probe)
+	require.Empty(t, r.status())
+	require.Len(t, founders(r.v, r.there, electorate.InitialVoters), 3)
+	require.Equal(t, "the swarm bootstraps when 4 robots or base stations that accept connections are online (3 so far); "+
+		"relayed members (behind NAT or a firewall, or metered) cannot vote: r3", describeMissingVoters(r.v, r.there))
+}
+
 // Two operators' nodes that are not connected yet must not both write a genesis.
 func TestOnlyTheFounderStartsUnasked(t *testing.T) {
 	require.True(t, BootstrapsAutomatically(&verified.View{Self: cluster.Founder}))

@@ -18,6 +18,10 @@
 // themselves, or find it revoked in the roster. Candidates are ranked by a hash that changes with
 // each voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader
 // skip at most two candidates.
+//
+// A relayed member is never a candidate. A voter that becomes relayed keeps voting through its
+// relays, but responds to probes as if its replica were not running. Voters of any build therefore
+// replace it after the usual timeout, without having to trust gossip.
 package electorate
 
 import (
@@ -92,6 +96,7 @@ type Status struct {
 	LogLost     bool          // it reports that it has lost its log
 	Left        bool          // it announced its shutdown through gossip
 	Uptime      time.Duration // how long gossip has reported it alive; 0 if it is not alive
+	Relayed     bool          // it is online through relays
 }
 
 // Snapshot is the input from which one voter evaluates a change of voters. Its methods are pure.
@@ -146,6 +151,9 @@ func (s *Snapshot) Decide() (Change, bool) {
 			m := takers[0]
 			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotEligibleSoon(w.remove, w.why) {
 				continue // wait for the robot, because a laptop is often offline
+			}
+			if m.Role == member.Operator && w.why == becauseDead && s.Members[*w.remove].Relayed {
+				continue // the relayed voter still votes, and is online more often than a laptop
 			}
 			return Change{w.remove, s.voter(m), w.why}, true
 		}
@@ -239,7 +247,7 @@ func (s *Snapshot) candidates(remove *member.Index, why Cause) []*member.Member 
 		if why == becauseLost && m.Index == *remove {
 			least = 1 // it has been online all along, so any uptime is enough
 		}
-		if up >= least && up > 0 && !s.Excluded[m.Index] && s.checkEligible(s.voter(m), remove, why) == nil {
+		if up >= least && up > 0 && !s.Members[m.Index].Relayed && !s.Excluded[m.Index] && s.checkEligible(s.voter(m), remove, why) == nil {
 			out = append(out, m)
 		}
 	}

@@ -60,6 +60,10 @@ func (s *Snapshot) dead(i member.Index) {
 	s.set(i, func(b *Status) { b.Unreachable, b.Uptime = testDead, 0 })
 }
 
+func (s *Snapshot) relayed(i member.Index) {
+	s.set(i, func(b *Status) { b.Relayed, b.Uptime = true, time.Hour })
+}
+
 // rolling adds a rollout in progress.
 func (s *Snapshot) rolling() {
 	s.State.Rollout = &rollout.Rollout{ID: 7, Status: order.Running}
@@ -95,6 +99,15 @@ func TestDecide(t *testing.T) {
 			s.set(2, func(b *Status) { b.Left, b.Uptime, b.Unreachable = true, 0, cleanShutdownFactor*testDead })
 		}, want: "2>4", why: becauseDead},
 		{name: "nobody else is there: the seat stays", n: 4, seats: 4, change: func(s *Snapshot) { s.dead(2) }},
+		{name: "the only other robot is relayed", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.relayed(4) }},
+		{name: "a relayed base is passed over", n: 6, seats: 4, change: func(s *Snapshot) {
+			s.dead(2)
+			s.relayed(4)
+			s.Roster.Members[4].Role = member.Base
+		}, want: "2>5", why: becauseDead},
+		{name: "a relayed voter", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.relayed(2) }, want: "2>4", why: becauseDead},
+		{name: "a relayed voter is better than a laptop", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.relayed(2); s.asOperator(4) }},
+		{name: "gossip alone removes no voter", n: 5, seats: 4, change: func(s *Snapshot) { s.relayed(2) }},
 		{name: "nobody else may vote", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Roster.Members[4].NoVote = true }},
 		{name: "the other one has just come", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.set(4, func(b *Status) { b.Uptime = testUp - 1 }) }},
 		{name: "the other one is dead too", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.dead(4) }},

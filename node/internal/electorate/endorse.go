@@ -115,5 +115,8 @@ func (s *Snapshot) Describe(c *Change) string {
 	if int(*c.remove) < len(s.Roster.Members) {
 		name = string(s.Roster.Members[*c.remove].ID)
 	}
+	if c.why == becauseDead && s.Members[*c.remove].Relayed {
+		return fmt.Sprintf("%s replaces %s as a voter: the voter is online only through relays", in, name)
+	}
 	return fmt.Sprintf("%s replaces %s as a voter: %s", in, name, c.why)
 }

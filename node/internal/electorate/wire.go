@@ -31,7 +31,7 @@ type Request struct {
 type Response struct {
 	Format uint `cbor:"0,keyasint"`
 	// Server is the server ID of the running replica. Lost is the server ID of a replica whose log
-	// is lost. Each is empty if there is no such replica.
+	// is lost. Each is empty if there is no such replica. A relayed member leaves Server empty.
 	Server string `cbor:"1,keyasint"`
 	Lost   string `cbor:"2,keyasint"`
 	// Ready is true if the member is ready to become a voter.

@@ -59,6 +59,11 @@ type NodeView struct {
 	Reports      []ReportView      `json:"reports"`
 	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
 	Goodbye bool `json:"goodbye,omitempty"`
+	// Relayed reports that the member is online through relays, because other members cannot connect
+	// to it or because its link is metered. Such a member is not chosen as a voter.
+	Relayed bool `json:"relayed,omitempty"`
+	// Metered reports that the member is online over a metered link.
+	Metered bool `json:"metered,omitempty"`
 }
 
 // Online reports whether the member's gossip state is alive or suspect.

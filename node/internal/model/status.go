@@ -74,6 +74,8 @@ type Self struct {
 	Operator bool              `json:"operator"`          // this node signs rosters and admits robots
 	Voter    bool              `json:"voter"`
 	Leader   bool              `json:"leader"`
+	// Relayed reports that this node takes part in the swarm through relays.
+	Relayed bool `json:"relayed,omitempty"`
 }
 
 // An OrderView describes the newest order (the state signed by the voters) that the node has
@@ -150,6 +152,8 @@ type MemberCounts struct {
 	Dead    int `json:"dead"`
 	Left    int `json:"left"`
 	Unheard int `json:"unheard"`
+	// Relayed counts the members in Alive that are online through relays.
+	Relayed int `json:"relayed,omitempty"`
 }
 
 // A SwarmComponent holds the releases that the swarm has selected for one component.
@@ -262,6 +266,10 @@ type Explanation struct {
 
 // EnoughRobots is the prefix of Quorum.Text when enough robots have joined to bootstrap the swarm.
 const EnoughRobots = "enough robots have joined"
+
+// RelayedCannotVote is part of Quorum.Text when the swarm cannot bootstrap because too many of its
+// members are relayed.
+const RelayedCannotVote = "relayed members (behind NAT or a firewall, or metered) cannot vote"
 
 // RejoinHint returns the next step for a machine that was revoked.
 func RejoinHint(operator bool) string {

@@ -186,6 +186,12 @@ var Conditions = []Condition{
 		track:  trackQuorumAtRisk,
 	},
 	{
+		Code:   "voter_relayed",
+		Cause:  "A voter is online only through relays, and no other member has replaced it yet.",
+		Remedy: "Add a robot or base station that accepts connections. This warning raises no alert, because the voter still votes.",
+		warn:   warnRelayedVoters,
+	},
+	{
 		Code: "rollout_held", Rule: "held", Severity: Warning, Prometheus: "StarlingRolloutHeld",
 		Cause:  "A rollout has been held by a failed check, or paused by an operator, for at least `held_for`.",
 		Remedy: "Run `starling rollout explain`, then resume the rollout or roll it back.",

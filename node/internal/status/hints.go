@@ -42,6 +42,9 @@ func noVotersHint(text string) string {
 	if strings.HasPrefix(text, model.EnoughRobots) {
 		return "keep the robots switched on and within range of the operator's laptop; to bootstrap without waiting, run: starling bootstrap"
 	}
+	if strings.Contains(text, model.RelayedCannotVote) {
+		return "add base stations or robots that accept connections, or connect the robots with a VPN; to start with fewer voters, run: starling bootstrap --voters N"
+	}
 	return "switch on offline robots, or add robots (starling invite, then starling join FILE on each); to start with fewer robots, run: starling bootstrap"
 }
 

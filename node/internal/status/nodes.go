@@ -85,6 +85,7 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 		w.State, w.Host, w.Level = g.State.String(), g.Host, uint(g.Meta.Level)
 		w.SinceSeconds = max(0, int64(sn.Now.Sub(g.Since)/time.Second))
 		w.TooOld, w.Held, w.Halted, w.Leaving = has(gossip.FlagTooOld), has(gossip.FlagHeld), has(gossip.FlagHalted), has(gossip.FlagLeaving)
+		w.Relayed, w.Metered = g.Relayed && w.Online(), g.Metered && w.Online()
 	}
 	if w.Self {
 		w.State, w.Halted, w.Level = gossip.Alive.String(), v.Halted, sn.Level

@@ -41,7 +41,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
-	s.Self.Voter = v.IsVoter()
+	s.Self.Voter, s.Self.Relayed = v.IsVoter(), sn.Members[v.Self].Relayed
 	s.Self.Leader = s.Self.Voter && s.Quorum.Leader == v.ID
 	if o := v.Order; o != nil {
 		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel
@@ -106,7 +106,9 @@ func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.
 		g, heard := there[m.Index]
 		switch {
 		case m.Index == v.Self || (heard && g.State == gossip.Alive):
-			c.Alive++
+			if c.Alive++; g.Relayed {
+				c.Relayed++
+			}
 		case !heard:
 			c.Unheard++
 		case g.State == gossip.Suspect:

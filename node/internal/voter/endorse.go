@@ -42,7 +42,7 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) 
 	for _, g := range vt.Cluster.Gossip.Members() {
 		at := electorate.Status{Left: useLeft && g.State == gossip.Left}
 		if g.State == gossip.Alive {
-			at.Uptime = max(now.Sub(g.Since), 1)
+			at.Uptime, at.Relayed = max(now.Sub(g.Since), 1), g.Relayed
 		}
 		s.Members[g.Index] = at
 	}

@@ -76,8 +76,9 @@ func (vt *Voter) seatStatus(v *verified.View, generation uint32) electorate.Resp
 	if v.Generation() != generation || me == nil {
 		return a
 	}
-	a.Ready = !me.NoVote && v.Alarm == "" && !vt.Cluster.Leaving.Load()
-	if s := vt.Serving.Load(); s != nil {
+	relayed := vt.isRelayed(v) // see the documentation of package electorate
+	a.Ready = !me.NoVote && !relayed && v.Alarm == "" && !vt.Cluster.Leaving.Load()
+	if s := vt.Serving.Load(); s != nil && !relayed {
 		a.Server = *s
 	}
 	vt.seating.mu.Lock()
@@ -86,6 +87,15 @@ func (vt *Voter) seatStatus(v *verified.View, generation uint32) electorate.Resp
 		a.Lost = vt.seating.lost.server
 	}
 	return a
+}
+
+// isRelayed reports whether this node takes part in the swarm through relays.
+func (vt *Voter) isRelayed(v *verified.View) bool {
+	if !vt.Cluster.IsReady() {
+		return false
+	}
+	self, _ := vt.Cluster.Gossip.Lookup(v.Self)
+	return self.Relayed
 }
 
 // acceptInvitation starts a replica so that this node can become a voter, and returns when the

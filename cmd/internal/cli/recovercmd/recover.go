@@ -151,7 +151,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 		case !here:
 			r.Away = append(r.Away, n.ID)
 			continue
-		case m.Role == member.Operator || m.NoVote:
+		case m.Role == member.Operator || m.NoVote || n.Relayed:
 		case n.Voter:
 			current = append(current, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		default:
@@ -172,6 +172,8 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 		r.Ends = append(r.Ends, o.ID)
 	}
 	switch {
+	case len(r.voters) == 0 && slices.ContainsFunc(nodes, func(n node.NodeView) bool { return n.Relayed && !n.Self }):
+		return nil, problem.New(api.Refused, "switch on a robot or base station that accepts connections, and wait until it is online in: starling node ls", "cannot recover: the members that are online are relayed or not allowed to vote")
 	case len(r.voters) == 0:
 		return nil, problem.New(api.Refused, "power on some robots, and wait until they are online in: starling node ls", "cannot recover: no robot that is allowed to vote is online")
 	case !moved && v.Status.Quorum.OK && v.Status.Alarm == "":
