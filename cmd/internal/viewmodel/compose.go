@@ -131,7 +131,7 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 	name := string(w.ID)
 	m := &Member{
 		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: Role(w), Labels: w.Labels,
-		Presence: Presence(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
+		Presence: Presence(w), Link: Link(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
 	}
 	if !w.Self && w.State != "unheard" {
 		m.Since = ago(l.Nodes.Time, w.SinceSeconds)

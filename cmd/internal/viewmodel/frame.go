@@ -133,6 +133,8 @@ type Member struct {
 	// down". Since is when it last changed.
 	Presence string    `json:"presence"`
 	Since    time.Time `json:"since,omitzero"`
+	// Link is the result of the function [Link], such as "relayed".
+	Link string `json:"link,omitempty"`
 	// Mark and Text describe the member's absence, or else the program that needs the most
 	// attention.
 	Mark     Mark      `json:"mark"`

@@ -77,6 +77,20 @@ var presenceNames = map[string]string{
 	"unheard":               "not seen yet",
 }
 
+// Link describes how a member is connected, such as "relayed, metered". It returns "" for an
+// ordinary connection and for a member that is offline.
+func Link(w *node.NodeView) string {
+	switch {
+	case w.Relayed && w.Metered:
+		return "relayed, metered"
+	case w.Relayed:
+		return "relayed"
+	case w.Metered:
+		return "metered"
+	}
+	return ""
+}
+
 // Role describes a member's role, and whether its update lock is locked.
 func Role(w *node.NodeView) string {
 	text := w.Role

@@ -28,6 +28,9 @@ type swarmHealth struct {
 
 	online int      // the number of robots that are online
 	absent []string // the other robots, such as "offline: r4, r5"
+	// relayed names the robots and base stations that are online through relays, and metered those
+	// on a metered link.
+	relayed, metered []string
 	// stopped describes each program on another robot that a person has stopped.
 	stopped []string
 }
@@ -108,6 +111,12 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 	for i := range members {
 		m := &members[i]
 		p := presenceOf(m)
+		if p == online && m.Relayed {
+			h.relayed = append(h.relayed, string(m.ID))
+		}
+		if p == online && m.Metered {
+			h.metered = append(h.metered, string(m.ID))
+		}
 		if all[p] = append(all[p], string(m.ID)); m.Role == member.Robot.String() {
 			robots[p] = append(robots[p], string(m.ID))
 		}

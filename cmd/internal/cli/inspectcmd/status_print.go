@@ -64,7 +64,8 @@ func swarmRows(h *swarmHealth) [][]string {
 	if h.warns("no_voters") { // that warning has the same text
 		voters = "none yet"
 	}
-	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Voters", voters), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
+	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Relayed", nameList(h.relayed)), labelled("Metered", nameList(h.metered)),
+		labelled("Voters", voters), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
 	stopped := h.stopped
 	if more := len(stopped) - maxNamed; more > 0 {
 		stopped = append(stopped[:maxNamed:maxNamed], fmt.Sprintf("and %d more; see: starling node ls", more))
@@ -162,6 +163,9 @@ func nodeRows(s *node.Status, verbose bool) [][]string {
 	self := string(s.Self.ID)
 	if s.Self.Address != "" {
 		self += " (" + s.Self.Address + ")"
+	}
+	if s.Self.Relayed {
+		self += ", relayed"
 	}
 	return append(rows, []string{"Seen by", self})
 }

@@ -42,7 +42,7 @@ func nodeLs(c *cli.Env) *cobra.Command {
 
 func printNodes(c *cli.Env, all *node.Nodes) {
 	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "REPORTED", "LABELS"}}
-	agents := []string{"AGENT"}
+	agents, links := []string{"AGENT"}, []string{"LINK"}
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
@@ -61,11 +61,13 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 			}
 		}
 		rows = append(rows, []string{string(w.ID), viewmodel.DescribeState(w), viewmodel.DescribeRole(w), runs, phase, said, human.FormatLabels(w.Labels)})
-		agents = append(agents, formatAgentRelease(w))
+		agents, links = append(agents, formatAgentRelease(w)), append(links, cli.OrDash(viewmodel.Link(w)))
 	}
-	if slices.ContainsFunc(agents[1:], func(a string) bool { return a != "-" }) {
-		for i := range rows {
-			rows[i] = slices.Insert(rows[i], len(rows[i])-1, agents[i])
+	for _, optional := range [][]string{agents, links} {
+		if slices.ContainsFunc(optional[1:], func(a string) bool { return a != "-" }) {
+			for i := range rows {
+				rows[i] = slices.Insert(rows[i], len(rows[i])-1, optional[i])
+			}
 		}
 	}
 	c.Table(rows)
@@ -165,6 +167,9 @@ func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Li
 		{"node", fmt.Sprintf("%s (%s), member index %d", w.ID, viewmodel.DescribeRole(w), w.Index)},
 		{"state", fmt.Sprintf("%s for %s, as seen by %s", viewmodel.DescribeState(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
 		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
+	}
+	if link := viewmodel.Link(w); link != "" {
+		rows = append(rows, []string{"link", link})
 	}
 	for _, r := range w.Reports {
 		rows = append(rows, reportRows(&r)...)

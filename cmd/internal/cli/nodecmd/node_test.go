@@ -77,3 +77,14 @@ func TestListShowsAFailingSecondComponent(t *testing.T) {
 	}}}})
 	require.Regexp(t, `r1 .* 1\.0 +committed \(arm: crash-looping\) `, out.String())
 }
+
+func TestRelayedMembersAreMarked(t *testing.T) {
+	var out bytes.Buffer
+	all := []node.NodeView{{ID: "r1", Role: "robot", State: "alive"}, {ID: "r2", Role: "robot", State: "alive", Relayed: true, Metered: true}}
+	printNodes(&cli.Env{Out: &out}, &node.Nodes{Nodes: all[:1]})
+	require.NotContains(t, out.String(), "LINK")
+	printNodes(&cli.Env{Out: &out}, &node.Nodes{Nodes: all})
+	require.Regexp(t, `LINK +LABELS\nr1 +alive .* - *\nr2 +alive .* relayed, metered`, out.String())
+	printNode(&cli.Env{Out: &out}, &all[1], &node.Explanation{Next: "nothing"}, nil)
+	require.Regexp(t, `\nlink +relayed, metered\n`, out.String())
+}

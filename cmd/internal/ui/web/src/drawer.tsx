@@ -34,6 +34,7 @@ export function Drawer(p: { frame: Frame; member: Member; present: boolean; act?
           {m.presence}
           {m.since && ` for ${span((frame.now - Date.parse(m.since)) / 1000)}`}, as seen by {frame.head.seen_by}
         </Fact>
+        {m.link && <Fact name="Link">{m.link}</Fact>}
         {labelsOf(m).length > 0 && <Fact name="Labels">{labelsOf(m).map((label) => <span class="tag">{label}</span>)}</Fact>}
         {settings && (
           <Fact name="Settings">

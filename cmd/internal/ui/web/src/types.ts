@@ -117,6 +117,7 @@ export interface Member {
   labels: Record<string, string> | null;
   presence: string;
   since?: string;
+  link?: string;
   mark: Mark;
   text: string;
   programs: Program[];
