@@ -26,10 +26,13 @@ const haltTimeout = 3 * time.Second
 // for the other path.
 const haltGrace = 700 * time.Millisecond
 
+// haltStatusTimeout limits Halt's request for the members' states, because the node may be hung.
+const haltStatusTimeout = 500 * time.Millisecond
+
 // Halt distributes a token like node.Node.Halt, but over two routes at once. It sends the token
 // through the local node, and also directly to the freeze services of all members. Either route is
-// sufficient. The direct route requires read access to the node's directory. Errors are those of
-// api.Client.Halt.
+// sufficient, except that the direct route does not reach members behind NAT. The direct route
+// requires read access to the node's directory. Errors are those of api.Client.Halt.
 func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, error) {
 	cl := api.Dial(c.API)
 	defer cl.Close()
@@ -41,9 +44,9 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	if err != nil {
 		return nil, api.ProblemOf(err)
 	}
-	ctx, cancel := context.WithCancel(ctx)
+	sending, cancel := context.WithCancel(ctx)
 	defer cancel()
-	apart, enough := context.WithTimeout(ctx, haltTimeout)
+	apart, enough := context.WithTimeout(sending, haltTimeout)
 	defer enough()
 
 	others := slices.DeleteFunc(swarm.Members(), func(name string) bool { return name == swarm.Self() })
@@ -53,7 +56,7 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	var byNode *node.Halting
 	var asked sync.WaitGroup
 	asked.Go(func() {
-		byNode, err = cl.Halt(ctx, token)
+		byNode, err = cl.Halt(sending, token)
 		if outdated(err) {
 			enough()
 		} else if err == nil && all(byNode.Told) {
@@ -79,7 +82,7 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	case err == nil:
 		notified = append(notified, byNode.Told...)
 	case halt.Load(filepath.Join(c.Dir, "halt")).Counter() == t.Counter:
-		notified = append(notified, swarm.Self())
+		notified = append(append(notified, swarm.Self()), relayedInState(ctx, cl, t.Halted)...)
 	}
 	out := &node.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: slices.Compact(slices.Sorted(slices.Values(notified))), Unheard: []string{}, Apart: served}
 	for _, name := range swarm.Members() {
@@ -88,6 +91,24 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 		}
 	}
 	return out, nil
+}
+
+// relayedInState returns the relayed members that are online and announce the given freeze state.
+// Only the local node reaches them, and its response to Halt is late if any other member has just
+// gone offline. If the node does not respond, no relayed member counts as confirmed.
+func relayedInState(ctx context.Context, cl *api.Client, halted bool) (names []string) {
+	ctx, cancel := context.WithTimeout(ctx, haltStatusTimeout)
+	defer cancel()
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return nil
+	}
+	for _, w := range all.Nodes {
+		if w.Relayed && !w.Revoked && w.Halted == halted {
+			names = append(names, string(w.ID))
+		}
+	}
+	return names
 }
 
 // outdated reports whether a token was rejected because its counter is too old. It compares the

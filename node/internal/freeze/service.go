@@ -71,6 +71,7 @@ type Service struct {
 	acked    map[envelope.Key]bool // members that have acknowledged token
 	queue    []peer                // the send queue, with each member up to maxAttempts times
 	lastSent time.Time
+	unheard  bool // the last sync with a random member had no response
 }
 
 // Open reads the node's directory and opens the socket and the token file.
@@ -198,7 +199,7 @@ func (s *Service) handle(w *message, from netip.AddrPort) {
 		}
 	}
 	if w.Counter == s.token.Counter && s.swarm.names[w.From] != "" {
-		s.acked[w.From] = true
+		s.acked[w.From], s.unheard = true, false
 	}
 	if w.WantReply {
 		answer := message{Counter: s.token.Counter}
@@ -235,8 +236,19 @@ func (s *Service) sendRound() {
 	s.queue = s.queue[n:]
 	if since := time.Since(s.lastSent); len(s.swarm.peers) > 0 && (since > syncInterval || s.token.Halted && since > frozenSyncInterval) {
 		s.lastSent = time.Now()
-		s.send(news, s.swarm.peers[rand.IntN(len(s.swarm.peers))].at)
+		s.send(news, s.syncPeer().at)
 	}
+}
+
+// syncPeer chooses a random member to compare tokens with. After a sync without a response, it
+// chooses a member that has responded before, because most members may be behind NAT.
+func (s *Service) syncPeer() peer {
+	peers := s.swarm.peers
+	if responsive := slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !s.acked[p.key] }); s.unheard && len(responsive) > 0 {
+		peers = responsive
+	}
+	s.unheard = !s.unheard // alternate, because those members may be gone too
+	return peers[rand.IntN(len(peers))]
 }
 
 func (s *Service) send(w message, to netip.AddrPort) {
