@@ -32,7 +32,7 @@ func (s *server) servePriority(now, work time.Duration) time.Duration {
 // backlog returns the time needed to finish the queued work.
 func (s *server) backlog(now time.Duration) time.Duration { return max(s.free-now, 0) }
 
-// A cellKey identifies a grid square for one radio type.
+// A cellKey identifies a grid square for one radio type at one site.
 type cellKey struct {
 	radio string
 	x, y  int
@@ -65,14 +65,17 @@ func (n *Net) cell(p cellKey) *cell {
 
 // square returns the grid square of a host with a shared radio.
 func (n *Net) square(h *Host) cellKey {
-	side := h.radio.Range
+	side, channel := h.radio.Range, h.radio.Name
+	if h.site != nil {
+		channel += "@" + h.site.Name
+	}
 	if n.cfg.CellMetres > 0 && side > 0 {
 		side = n.cfg.CellMetres
 	}
 	if side == 0 { // unlimited range: all hosts share one square
-		return cellKey{radio: h.radio.Name}
+		return cellKey{radio: channel}
 	}
-	return cellKey{h.radio.Name, int(math.Floor(h.at.X / side)), int(math.Floor(h.at.Y / side))}
+	return cellKey{channel, int(math.Floor(h.at.X / side)), int(math.Floor(h.at.Y / side))}
 }
 
 // forEachOccupiedCell calls f once for each cell that a transmission from a to b occupies.

@@ -222,6 +222,9 @@ func (d *dial) request(now time.Duration) {
 	if d.from.deferIfPaused(d) {
 		return
 	}
+	if len(d.from.net.sites) > 0 { // either host may have moved since the last request
+		d.to = d.from.hostAt(d.ip)
+	}
 	if d.to == nil {
 		d.retry(now)
 		return
@@ -234,6 +237,7 @@ func (d *dial) request(now time.Duration) {
 		return
 	}
 	d.from.count(d.port).sent(1, tcpHeader)
+	d.from.net.meter(p, d.port, 1, tcpHeader, 0)
 	done := p.serve(now, 1, tcpHeader, 0, d.urgent)
 	d.after(done.lastHop+p.delay(k), (*dial).arrive)
 }
@@ -274,6 +278,7 @@ func (d *dial) arrive(now time.Duration) {
 	d.toBoot = d.to.boot
 	back := d.to.link(d.from)
 	p := back.currentPath(now)
+	d.from.net.meter(p, d.port, 1, tcpHeader, 0)
 	done := p.serve(now, 1, tcpHeader, 0, d.at != nil && d.at.urgent)
 	d.after(done.lastHop+p.delay(back.nextSegment()), (*dial).receiveResponse)
 }
@@ -300,6 +305,9 @@ func (d *dial) receiveResponse(now time.Duration) {
 	}
 	a := &conn{host: d.from, boot: d.from.boot, numbered: d.from.renumbered, local: here, remote: there, urgent: d.urgent}
 	b := &conn{host: d.to, boot: d.toBoot, numbered: d.to.renumbered, local: there, remote: here, listener: d.at, urgent: d.at.urgent}
+	if r := d.from.routerTo(d.to); r != nil {
+		r.mapStream(now, a, b)
+	}
 	a.out, b.out = newHalfStream(a, b, d.port), newHalfStream(b, a, d.port)
 	a.in, b.in = b.out, a.out
 	handshake := rtt(a.out.dataPath.currentPath(now), a.out.ackPath.currentPath(now))

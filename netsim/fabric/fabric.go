@@ -12,6 +12,9 @@
 //	b, err := n.AddHost("rover-2", fabric.WiFiMesh, fabric.Point{X: 80})
 //	lift, err := n.Apply(fabric.Loss{Share: 0.2})
 //
+// Hosts are on one flat network, the backbone, unless they move to a Site. A site has its own
+// subnet and an uplink, and may be behind NAT.
+//
 // The network is deterministic. Run processes all events under one lock, from one heap that is
 // ordered by time and then by creation order. Every random draw is a hash of the seed, the directed
 // link, the packet's sequence number on that link, and the purpose of the draw. An additional fault
@@ -29,6 +32,7 @@ import (
 	"fmt"
 	"math"
 	"net"
+	"net/netip"
 	"slices"
 	"sync"
 	"time"
@@ -37,8 +41,8 @@ import (
 // Routing selects how packets are routed between hosts.
 type Routing int
 
-// The routing modes. Under None and Mesh, hosts with unlimited range (lan, lte, satellite) reach
-// each other directly.
+// The routing modes. Under None and Mesh, hosts with unlimited range (lan, wifi, lte, satellite)
+// reach each other directly.
 const (
 	None Routing = iota // direct neighbours only
 	Mesh                // shortest path through hosts that are within range of each other
@@ -75,6 +79,9 @@ type Config struct {
 	// Window limits the bytes that are in flight or unread in one direction of a stream. The send
 	// buffer has the same size. Zero means DefaultWindow.
 	Window int
+	// NATTimeout is how long a NAT router keeps the mapping of an idle stream. Zero means
+	// DefaultNATTimeout. Mappings for datagrams last 30 s, or NATTimeout if that is shorter.
+	NATTimeout time.Duration
 	// Tune, if set, adjusts the rates, latency, jitter, loss, MTU and queue size of both radios for
 	// the hop between two hosts. It has the same restrictions as Trace and must be deterministic.
 	Tune func(from, to string, sender, receiver *Radio)
@@ -105,6 +112,9 @@ func (c Config) Validate() error {
 	if c.RouteLag < 0 {
 		addError("invalid routing delay %v", c.RouteLag)
 	}
+	if c.NATTimeout < 0 {
+		addError("invalid NAT timeout %v", c.NATTimeout)
+	}
 	if c.Window != 0 && c.Window < maxSegment {
 		addError("the TCP window must be at least %d bytes, got %d", maxSegment, c.Window)
 	}
@@ -126,6 +136,11 @@ type Net struct {
 	hosts           []*Host        // ordered by host index
 	named           map[string]*Host
 	byIP            map[[4]byte]*Host
+	sites           []*site                  // in creation order
+	routedSites     int                      // number of sites without NAT
+	routers         map[netip.Addr]*router   // by public address
+	lastRouter      netip.Addr               // the public address that was assigned last
+	airtime         map[uint16]time.Duration // see Traffic.Airtime
 	cells           map[cellKey]*cell
 	cellOrder       []*cell // cells in creation order
 	faults          []*activeFault
@@ -147,9 +162,11 @@ func New(cfg Config) (*Net, error) {
 	}
 	cfg.RouteLag = cmp.Or(cfg.RouteLag, DefaultRouteLag)
 	cfg.Window = cmp.Or(cfg.Window, DefaultWindow)
+	cfg.NATTimeout = cmp.Or(cfg.NATTimeout, DefaultNATTimeout)
 	return &Net{
 		cfg: cfg, start: time.Now(),
 		named: map[string]*Host{}, byIP: map[[4]byte]*Host{}, cells: map[cellKey]*cell{},
+		routers: map[netip.Addr]*router{}, lastRouter: routerSubnet.Addr(), airtime: map[uint16]time.Duration{},
 		eventLog: newEventLog(cfg.Trace),
 	}, nil
 }
@@ -174,8 +191,8 @@ func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 	i := len(n.hosts)
 	ip := [4]byte{10, 0, byte(i / 254), byte(i%254 + 1)}
 	h := &Host{
-		net: n, index: i, name: name, ip: net.IPv4(ip[0], ip[1], ip[2], ip[3]).To4(),
-		radio: r, at: at, running: true, powered: true, ports: newPorts(), counts: map[uint16]*Count{},
+		net: n, index: i, name: name, ip: net.IPv4(ip[0], ip[1], ip[2], ip[3]).To4(), backboneIP: ip,
+		radio: r, at: at, running: true, powered: true, ports: newPorts(), counts: portCounts{},
 	}
 	n.hosts = append(n.hosts, h)
 	n.named[name], n.byIP[ip] = h, h

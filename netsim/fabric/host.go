@@ -26,12 +26,15 @@ type Host struct {
 	running bool // sockets can be used
 	boot    int  // number of crashes so far
 
+	site       *site           // nil on the backbone
+	ownSite    *site           // see MoveBehindNAT; created lazily
+	backboneIP [4]byte         // the host's address whenever it is on the backbone
 	renumbered int             // number of address changes so far
 	watchers   []chan struct{} // notified of address changes, with a buffer of one; see WatchAddress
 
 	up, down server  // the dedicated uplink and downlink; up also enforces the duty cycle
 	links    []*link // indexed by destination host; created lazily
-	counts   map[uint16]*Count
+	counts   portCounts
 	ports    ports
 	tx       transmitter
 
@@ -44,6 +47,13 @@ func (h *Host) Name() string { return h.name }
 
 // Index returns the host's zero-based position in the order of AddHost calls.
 func (h *Host) Index() int { return h.index }
+
+// Radio returns the host's network interface.
+func (h *Host) Radio() Radio {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return h.radio
+}
 
 // IP returns the host's current address.
 func (h *Host) IP() string {
@@ -257,6 +267,9 @@ func (h *Host) hostAt(ip net.IP) *Host {
 	}
 	if ip = ip.To4(); ip == nil {
 		return nil
+	}
+	if local := h.localHosts()[[4]byte(ip)]; local != nil {
+		return local
 	}
 	return h.net.byIP[[4]byte(ip)]
 }

@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"os"
@@ -70,7 +71,7 @@ func (p *packetConn) ReadFrom(b []byte) (int, net.Addr, error) {
 			p.bytes -= len(q.data)
 			size := copy(b, q.data)
 			n.buffers.put(q.data)
-			return size, q.from.src, nil
+			return size, cmp.Or(q.translated, q.from.src), nil
 		}
 		n.wait(&p.readable, p.deadline)
 	}
@@ -96,9 +97,9 @@ func (p *packetConn) WriteTo(b []byte, addr net.Addr) (int, error) {
 		from: p, fromPort: uint16(p.addr.Port), toPort: port, boot: p.host.boot,
 		data: append(n.buffers.get(len(b)), b...),
 	}
-	to := p.host.hostAt(ip)
+	to, why := q.route(now, ip)
 	if to == nil {
-		q.drop(now, NoRoute)
+		q.drop(now, why)
 		return len(b), nil
 	}
 	q.link = p.host.link(to)

@@ -15,9 +15,10 @@ type path struct {
 	ok          bool
 	why         Kind // the reason if ok is false
 	hops        []*Host
-	steps       []step // the servers that a packet uses, without duplicates; the sender's come first
-	senderSteps int    // number of leading steps that the sender waits for before it sends more
-	sends       []send // the originating cell of each transmission, for airtime statistics
+	steps       []step     // the servers that a packet uses, without duplicates; the sender's come first
+	senderSteps int        // number of leading steps that the sender waits for before it sends more
+	sends       []send     // the originating cell of each transmission, for airtime statistics
+	crossings   []crossing // the uplinks of sites, for traffic statistics
 	latency     time.Duration
 	jitter      []jitter
 	loss        float64       // loss rate of the hops themselves
@@ -152,13 +153,13 @@ func (p *path) overlay(f *activeFault, from, to int) {
 }
 
 // signal returns the loss rate due to distance, and reports whether b is in range of a. It
-// considers only positions and radios.
+// considers only positions, sites and radios.
 func signal(a, b *Host) (lost float64, ok bool) {
 	if a.radio.Range == 0 || b.radio.Range == 0 {
 		return 0, a.radio.Range == b.radio.Range
 	}
 	d := a.at.distance(b.at)
-	return distanceLoss(d, a.radio.Range), a.radio.Name == b.radio.Name && d < a.radio.Range
+	return distanceLoss(d, a.radio.Range), a.radio.Name == b.radio.Name && a.site == b.site && d < a.radio.Range
 }
 
 // addHop extends p by the hop between hosts a and b. It adds that hop's latency, jitter, loss and
@@ -185,6 +186,7 @@ func (p *path) addHop(a, b *Host) {
 		p.bursts = append(p.bursts, burst{uint64(len(p.bursts)), from.Burst})
 	}
 	p.mtu = min(p.mtu, from.MTU, to.MTU)
+	p.addUplinkDelays(a, b)
 }
 
 // addSteps adds to p the links and radio channels (servers) that the hop from a to b occupies.
@@ -204,7 +206,12 @@ func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	if p.senderSteps == 0 {
 		p.senderSteps = len(p.steps)
 	}
+	p.addUplinkSteps(a, b, slow)
 	switch {
+	case to.AccessPoint: // the access point transmits the packet, even if it came over the air
+		down, channel := costOf(to.Rate/slow, to.Overhead), n.cell(n.square(b))
+		p.step(step{server: &channel.server, cost: down, shared: true, classes: to.Classes})
+		p.sends = append(p.sends, send{channel, down})
 	case !to.Shared:
 		down := costOf(cmp.Or(to.Down, to.Rate)/slow, to.Overhead)
 		p.step(step{server: &b.down, cost: down, limit: down.work(0, to.Queue)})
@@ -248,10 +255,11 @@ const (
 	udpHeader = 28
 	tcpHeader = 40
 	minMTU    = 68 // RFC 791
+	maxMSS    = 1460
 )
 
 // mss returns the maximum segment size: the stream payload of one packet, in bytes.
-func (p *path) mss() int { return min(p.mtu-tcpHeader, 1460) }
+func (p *path) mss() int { return min(p.mtu-tcpHeader, maxMSS) }
 
 // meanLoss returns the long-run loss rate. Corruption counts as loss, because streams retransmit
 // corrupted packets.

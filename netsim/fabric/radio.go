@@ -61,6 +61,10 @@ type Radio struct {
 	// Shared means that nearby hosts share one channel, and therefore Rate. Otherwise, each host
 	// has an uplink of Rate and a downlink of Down.
 	Shared bool
+	// AccessPoint means that the host is a client of its site's access point. A packet then crosses
+	// the shared channel once on its way from the sender, and once on its way to the receiver. It
+	// requires Shared and an unlimited Range.
+	AccessPoint bool
 	// Classes means that urgent packets have priority on the shared channel, as with WMM, the
 	// access categories of IEEE 802.11e. See Host.Urgent.
 	Classes bool
@@ -96,6 +100,10 @@ var (
 	// WiFiMesh is 802.11s/n between robots: 20 Mbit/s over one hop, and 1/h of that over h hops.
 	WiFiMesh = Radio{Name: "wifi-mesh", Range: 150, Shared: true, Classes: true, Rate: 20e6, Overhead: 100 * time.Microsecond,
 		Latency: 3 * time.Millisecond, Jitter: time.Millisecond, Loss: 0.02, MTU: 1500, Queue: 128 << 10}
+	// WiFi is a client of an 802.11n access point that is wired to the LAN. Its latency and loss are
+	// those between two clients; between a client and a wired host they are about half.
+	WiFi = Radio{Name: "wifi", Shared: true, AccessPoint: true, Classes: true, Rate: 50e6, Overhead: 100 * time.Microsecond,
+		Latency: 3 * time.Millisecond, Jitter: time.Millisecond, Loss: 0.002, MTU: 1500, Queue: 256 << 10}
 	// Tactical is a military or industrial MANET radio.
 	Tactical = Radio{Name: "tactical", Range: 3000, Shared: true, Rate: 10e6, Overhead: 300 * time.Microsecond,
 		Latency: 10 * time.Millisecond, Jitter: 2 * time.Millisecond, Loss: 0.02, MTU: 1500, Queue: 128 << 10}
@@ -119,7 +127,7 @@ var (
 
 // Presets returns all preset radios.
 func Presets() []Radio {
-	return []Radio{LAN, WiFiMesh, Tactical, XBee, XBee900, Crazyradio, LoRa, LTE, Satellite}
+	return []Radio{LAN, WiFiMesh, Tactical, XBee, XBee900, Crazyradio, LoRa, LTE, Satellite, WiFi}
 }
 
 // Preset returns the preset with the given name, and reports whether it exists.
@@ -144,6 +152,7 @@ func (r Radio) validate() error {
 	check(r.Rate > 0 && !math.IsInf(r.Rate, 0), "the rate", r.Rate)
 	check(r.Down >= 0 && !math.IsInf(r.Down, 0), "the downlink's rate", r.Down)
 	check(!r.Shared || r.Down == 0, "the downlink's rate of a shared channel", r.Down)
+	check(!r.AccessPoint || r.Shared && r.Range == 0, "the client of an access point", "unshared or limited in range")
 	check(r.Overhead >= 0, "the overhead", r.Overhead)
 	check(r.Latency >= 0, "the latency", r.Latency)
 	check(r.Jitter >= 0, "the jitter", r.Jitter)
@@ -152,6 +161,23 @@ func (r Radio) validate() error {
 	check(r.Queue > 0, "the queue size", r.Queue)
 	check(isShare(r.Duty), "the duty cycle", r.Duty)
 	return errors.Join(append(errs, r.Burst.validate())...)
+}
+
+// Airtime returns how long a stream of the given size occupies a shared channel if it crosses the
+// channel once, at close range. It includes headers, acknowledgements and retransmissions. It is
+// zero unless r is shared.
+func (r Radio) Airtime(bytes int64) time.Duration {
+	if !r.Shared {
+		return 0
+	}
+	loss := r.Loss
+	if r.AccessPoint {
+		loss /= 2
+	}
+	c, mss := costOf(r.Rate, r.Overhead), int64(min(r.MTU-tcpHeader, maxMSS))
+	packets := int((bytes + mss - 1) / mss)
+	acks := (packets + 1) / 2
+	return time.Duration(float64(c.work(packets, int(bytes)+packets*tcpHeader))/(1-loss)) + c.work(acks, acks*tcpHeader)
 }
 
 // fullRange is the fraction of a radio's range within which distance causes no loss.

@@ -7,19 +7,34 @@ import (
 	"slices"
 )
 
-// Renumber assigns the host a new address, as a new DHCP lease or another access point would. The
-// address is 10.n.a.b, where n counts the changes. Open streams are not notified and stop carrying
-// data.
+// Renumber assigns the host a new address, as a new DHCP lease or another access point would. On the
+// backbone, the address is 10.n.a.b, where n counts the changes. At a site, it is in the site's
+// subnet. Open streams are not notified and stop carrying data.
 func (h *Host) Renumber() error {
 	h.net.mu.Lock()
 	defer h.net.mu.Unlock()
-	if h.renumbered == 255 {
+	if h.site != nil {
+		delete(h.site.leases, h)
+		ip, err := h.site.lease(h)
+		if err == nil {
+			h.setAddress(h.site, ip)
+		}
+		return err
+	}
+	if int(h.backboneIP[1]) >= 255-h.net.routedSites {
 		return fmt.Errorf("fabric: no address left for %q", h.name)
 	}
+	h.backboneIP[1]++
+	h.setAddress(nil, h.backboneIP)
+	return nil
+}
+
+// setAddress gives h an address at a site, and notifies the watchers.
+func (h *Host) setAddress(s *site, ip [4]byte) {
+	delete(h.localHosts(), [4]byte(h.ip))
+	h.site, h.ip = s, ip[:]
+	h.localHosts()[ip] = h
 	h.renumbered++
-	delete(h.net.byIP, [4]byte(h.ip))
-	h.ip = net.IPv4(10, byte(h.renumbered), h.ip[2], h.ip[3]).To4()
-	h.net.byIP[[4]byte(h.ip)] = h
 	for _, p := range h.ports.packets {
 		if p.addr.IP.IsUnspecified() {
 			p.src = &net.UDPAddr{IP: h.ip, Port: p.addr.Port}
@@ -31,10 +46,9 @@ func (h *Host) Renumber() error {
 		default:
 		}
 	}
-	return nil
 }
 
-// WatchAddress calls changed after each Renumber, until ctx ends.
+// WatchAddress calls changed after each change of the address, until ctx ends.
 func (h *Host) WatchAddress(ctx context.Context, changed func()) {
 	notify := make(chan struct{}, 1)
 	h.net.mu.Lock()

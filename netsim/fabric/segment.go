@@ -35,6 +35,7 @@ type halfStream struct {
 	from, to *conn
 	dataPath *link  // carries the data
 	ackPath  *link  // carries the acknowledgements
+	port     uint16 // the listener's port, under which the traffic is counted
 	sent     *Count // the sender's counters
 	received *Count // the receiver's counters
 
@@ -89,7 +90,7 @@ func (s *segment) acks() int { return (s.packets + 1) / 2 }
 func newHalfStream(from, to *conn, port uint16) *halfStream {
 	a, b := from.host, to.host
 	return &halfStream{
-		from: from, to: to, dataPath: a.link(b), ackPath: b.link(a), sent: a.count(port), received: b.count(port),
+		from: from, to: to, dataPath: a.link(b), ackPath: b.link(a), port: port, sent: a.count(port), received: b.count(port),
 		window: initialWindow, segment: initialWindow, congestion: cubic, maxRetry: maxRetry,
 	}
 }
@@ -180,7 +181,7 @@ func (h *halfStream) send(now time.Duration) {
 			return
 		}
 	}
-	if !p.ok || !q.ok || p.meanLoss() == 1 || q.meanLoss() == 1 || h.addressGone() {
+	if !p.ok || !q.ok || p.meanLoss() == 1 || q.meanLoss() == 1 || h.addressGone() || !h.passesNAT(now, p, q) {
 		h.backOff(now, p, q)
 		return
 	}
@@ -193,6 +194,7 @@ func (h *halfStream) send(now time.Duration) {
 	packets, bytes := s.packets+resent, s.size+tcpHeader*s.packets
 	bytes += resent * min(bytes, p.mtu)
 	h.sent.sent(packets, bytes)
+	h.from.host.net.meter(p, h.port, packets, bytes, s.acks())
 	done := p.serve(now, packets, bytes, s.acks(), h.from.urgent)
 	h.from.host.tx.free = max(h.from.host.tx.free, done.firstHop)
 	h.inFlight += s.size

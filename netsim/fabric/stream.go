@@ -16,6 +16,7 @@ type conn struct {
 	local, remote *net.TCPAddr
 	in, out       *halfStream
 	urgent        bool
+	mapping       *streamMapping // nil unless the stream passes through NAT
 
 	// The fields below are guarded by Net.mu.
 	listener      *listener // the listener that will accept the connection, on the accepting side

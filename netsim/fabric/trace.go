@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash"
 	"hash/crc32"
+	"maps"
 	"time"
 )
 
@@ -17,7 +18,7 @@ const (
 	Delivered Kind = iota // a packet reached its socket
 	Lost                  // a packet was lost in transit
 	NoRoute               // a packet had no route
-	Blocked               // a partition blocked a packet
+	Blocked               // a partition or a NAT router blocked a packet
 	TooLarge              // a packet exceeded the MTU
 	QueueFull             // a packet was dropped at a full queue
 	HostOff               // a packet's destination or a relay was powered off
@@ -112,30 +113,48 @@ type HostTraffic struct {
 
 // CellTraffic is the airtime of one cell.
 type CellTraffic struct {
-	Radio string        // the radio type
+	Radio string        // the radio type, followed by "@" and the name of the site if there is one
 	X, Y  int           // grid coordinates of the square
 	Sent  time.Duration // airtime used by the hosts in this square
 	Busy  time.Duration // time the channel was busy, including transmissions from neighbouring squares
 }
 
+// UplinkTraffic is the traffic on the uplink of a site, by port as in HostTraffic. Traffic that
+// leaves the site counts as sent.
+type UplinkTraffic struct {
+	Site  string
+	Ports map[uint16]Count
+}
+
+// StreamPayload returns the bytes in both directions without their headers, if all traffic that c
+// counts belongs to streams. It includes retransmissions.
+func (c Count) StreamPayload() uint64 {
+	return c.SentBytes + c.ReceivedBytes - tcpHeader*(c.SentPackets+c.ReceivedPackets)
+}
+
 // Traffic holds the traffic statistics of the whole network.
 type Traffic struct {
-	Hosts  []HostTraffic   // ordered by host index
-	Cells  []CellTraffic   // cells with at least one transmission, in creation order
-	Events map[Kind]uint64 // number of events of each kind
+	Hosts   []HostTraffic   // ordered by host index
+	Cells   []CellTraffic   // cells with at least one transmission, in creation order
+	Events  map[Kind]uint64 // number of events of each kind
+	Uplinks []UplinkTraffic // in the order of the AddSite calls
+	// Airtime is the total duration of all transmissions on shared channels, by port as in
+	// HostTraffic.
+	Airtime map[uint16]time.Duration
 }
 
 // Traffic returns the traffic statistics so far.
 func (n *Net) Traffic() Traffic {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	t := Traffic{Events: map[Kind]uint64{}}
+	t := Traffic{Events: map[Kind]uint64{}, Airtime: maps.Clone(n.airtime)}
 	for _, h := range n.hosts {
-		ports := make(map[uint16]Count, len(h.counts))
-		for port, c := range h.counts {
-			ports[port] = *c
+		t.Hosts = append(t.Hosts, HostTraffic{h.name, h.counts.snapshot(), len(h.ports.conns)})
+	}
+	for _, s := range n.sites {
+		if s.owner == nil {
+			t.Uplinks = append(t.Uplinks, UplinkTraffic{s.Name, s.counts.snapshot()})
 		}
-		t.Hosts = append(t.Hosts, HostTraffic{h.name, ports, len(h.ports.conns)})
 	}
 	for _, c := range n.cellOrder {
 		if c.sent > 0 {
@@ -169,13 +188,43 @@ func (n *Net) Carried(port uint16) uint64 {
 }
 
 // count returns the counters of h for a port.
-func (h *Host) count(port uint16) *Count {
-	c := h.counts[port]
+func (h *Host) count(port uint16) *Count { return h.counts.of(port) }
+
+// portCounts holds traffic counters by port.
+type portCounts map[uint16]*Count
+
+func (all portCounts) of(port uint16) *Count {
+	c := all[port]
 	if c == nil {
 		c = &Count{}
-		h.counts[port] = c
+		all[port] = c
 	}
 	return c
+}
+
+func (all portCounts) snapshot() map[uint16]Count {
+	ports := make(map[uint16]Count, len(all))
+	for port, c := range all {
+		ports[port] = *c
+	}
+	return ports
+}
+
+// meter adds a transmission on p, and its acknowledgements, to the airtime and to the counters of
+// the uplinks.
+func (n *Net) meter(p *path, port uint16, packets, bytes, acks int) {
+	for i := range p.sends {
+		n.airtime[port] += p.sends[i].work(packets+acks, bytes+acks*tcpHeader)
+	}
+	for _, x := range p.crossings {
+		if c := x.counts.of(port); x.outward {
+			c.sent(packets, bytes)
+			c.received(acks, acks*tcpHeader)
+		} else {
+			c.received(packets, bytes)
+			c.sent(acks, acks*tcpHeader)
+		}
+	}
 }
 
 func (c *Count) sent(packets, bytes int) {

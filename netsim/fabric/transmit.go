@@ -1,6 +1,9 @@
 package fabric
 
-import "time"
+import (
+	"net"
+	"time"
+)
 
 // A transmitter is the send queue of a host. Like fq_codel, the Linux default, it serves its flows
 // round-robin, one packet or segment at a time. All datagrams form one flow, and each direction of
@@ -105,12 +108,13 @@ func (h *Host) queue(now time.Duration, p *packet) {
 
 // A packet is one datagram.
 type packet struct {
-	link     *link // nil if no host has the destination address
-	from     *packetConn
-	fromPort uint16
-	toPort   uint16
-	boot     int // the sender's boot counter
-	data     []byte
+	link       *link // nil if no host has the destination address
+	from       *packetConn
+	translated *net.UDPAddr // the source address after NAT; nil if it is unchanged
+	fromPort   uint16
+	toPort     uint16
+	boot       int // the sender's boot counter
+	data       []byte
 }
 
 // send transmits p. It applies loss, corruption, duplication and reordering, and schedules the
@@ -136,6 +140,7 @@ func (h *Host) send(now time.Duration, p *packet) {
 		return
 	}
 	h.count(p.toPort).sent(1, size)
+	h.net.meter(path, p.toPort, 1, size, 0)
 	served := path.serve(now, 1, size, 0, p.from.urgent)
 	h.tx.free = max(h.tx.free, served.firstHop)
 	done := served.lastHop
