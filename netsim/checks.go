@@ -73,7 +73,7 @@ func (w *World) addToChecker(m *machine, r *robot) {
 	m.checked = &invariant.Machine{Name: m.name, Dir: m.cfg.Dir, Host: m.host.Index(), Process: checkedProcess{m}}
 	if r != nil {
 		radio, _ := attachmentOf(r.group).radio() // it was valid when the machine was created
-		m.checked.Model, m.checked.Rate = r.model, w.links.slowest(min(radio.Rate, cmp.Or(radio.Down, radio.Rate)))
+		m.checked.Model, m.checked.Rate = r.model, w.links.slowest(w.slowestUplink(min(radio.Rate, cmp.Or(radio.Down, radio.Rate))))
 		for _, p := range r.payloads {
 			p.checked = &invariant.Payload{Robot: m.checked, Component: p.component, Program: checkedProgram{p}}
 			m.checked.Payloads = append(m.checked.Payloads, p.checked)

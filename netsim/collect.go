@@ -25,6 +25,7 @@ func (w *World) report(behind []Left, without map[string][]Left) *Report {
 		Bytes: byClass(traffic), Machines: w.machineTraffic(traffic), SeedSent: x.seedSent(), Seeding: w.seedings(without), Behind: behind,
 		Hints: append([]string{}, slices.Concat(clone(w, &w.lateSteps), w.earlyFaults(), w.lateFaults())...),
 	}
+	r.Uplinks, r.AirtimeUse, r.Warnings = w.transfers.uplinks(traffic), w.transfers.airtime(w, traffic), w.warnings.lasting()
 	w.truth.mu.Lock()
 	r.OutOfService, r.Switches = w.truth.maxOut, append([]Switch{}, w.truth.switches...)
 	w.truth.mu.Unlock()
@@ -32,7 +33,8 @@ func (w *World) report(behind []Left, without map[string][]Left) *Report {
 	facts := report.Facts{
 		Scenario: w.scenario, Expect: w.expect, Notes: w.truth.since(0), Timeline: w.timeline, Cells: traffic.Cells,
 		Plans: map[uint64]*rollout.Plan{}, Targets: w.releaseTargets(), Downloaded: x.downloaded,
-		Frozen: slices.ContainsFunc(w.allRobots(), func(r *robot) bool { v := x.seen[&r.machine].view; return v != nil && v.Halted }),
+		Freezes: clone(w, &w.freezes),
+		Frozen:  slices.ContainsFunc(w.allRobots(), func(r *robot) bool { v := x.seen[&r.machine].view; return v != nil && v.Halted }),
 	}
 	x.mu.Lock()
 	rollouts, asked := maps.Clone(x.rollouts), maps.Clone(x.commandTimes)
@@ -49,7 +51,7 @@ func (w *World) report(behind []Left, without map[string][]Left) *Report {
 	r.Answers = slices.Concat(w.neverJoined(), w.neverShipped(r))
 
 	report.Analyze(r, facts)
-	r.Idle = append(append(w.idleFaults(), w.links.idle()...), w.otherVoters(r.Voters)...)
+	r.Idle = append(w.idleFaults(), slices.Concat(w.links.idle(), idleSites(r.Uplinks), w.otherVoters(r.Voters))...)
 	return r
 }
 
@@ -68,7 +70,10 @@ func (w *World) result(last *order.Rollout) RolloutResult {
 }
 
 // classes maps the ports of a node to traffic classes.
-var classes = map[uint16]string{7946: "gossip", 7947: "bulk", 7948: "control"}
+var classes = map[uint16]string{7946: "gossip", bulkPort: "bulk", 7948: "control"}
+
+// bulkPort is the port that carries images.
+const bulkPort = 7947
 
 // byClass returns the bytes sent by all machines, by traffic class.
 func byClass(t fabric.Traffic) map[string]uint64 {
@@ -81,14 +86,11 @@ func byClass(t fabric.Traffic) map[string]uint64 {
 	return sum
 }
 
-// machineTraffic returns all machines with the bytes that each has sent.
+// machineTraffic returns all machines with the bytes that each has sent and received.
 func (w *World) machineTraffic(t fabric.Traffic) []Machine {
-	of := map[string]map[string]uint64{}
+	ports := map[string]map[uint16]fabric.Count{}
 	for _, h := range t.Hosts {
-		of[h.Name] = map[string]uint64{}
-		for port, c := range h.Ports {
-			of[h.Name][cmp.Or(classes[port], "other")] += c.SentBytes
-		}
+		ports[h.Name] = h.Ports
 	}
 	list := []Machine{}
 	for _, m := range w.machines() {
@@ -96,9 +98,21 @@ func (w *World) machineTraffic(t fabric.Traffic) []Machine {
 		if r := w.robotNamed(m.name); r != nil {
 			model = r.model
 		}
-		list = append(list, Machine{Name: m.name, Model: model, Sent: of[m.name]})
+		sent, received := bytesByClass(ports[m.name])
+		list = append(list, Machine{Name: m.name, Model: model, Sent: sent, Received: received, Metered: w.connections[m.name].Metered})
 	}
 	return list
+}
+
+// bytesByClass sums the counters of ports by traffic class.
+func bytesByClass(ports map[uint16]fabric.Count) (sent, received map[string]uint64) {
+	sent, received = map[string]uint64{}, map[string]uint64{}
+	for port, c := range ports {
+		class := cmp.Or(classes[port], "other")
+		sent[class] += c.SentBytes
+		received[class] += c.ReceivedBytes
+	}
+	return sent, received
 }
 
 // touched returns the robots that ever ran a release.

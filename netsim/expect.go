@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -28,6 +29,12 @@ func (w *World) unmet() []string {
 	list = append(list, w.unmetOutcome()...)
 	w.truth.mu.Lock()
 	worst := w.truth.maxOut
+	if e.NoProgramStops {
+		for _, robot := range slices.Sorted(maps.Keys(w.truth.stops)) {
+			n := w.truth.stops[robot]
+			list = append(list, fmt.Sprintf("no_program_stops: %s %s at %s", robot, n.Text, format.Seconds(n.At.Seconds())))
+		}
+	}
 	w.truth.mu.Unlock()
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
 		list = append(list, fmt.Sprintf("max_out_of_service: %s out of service at once, but the limit is %d", format.Count(worst, "robot"), most.Of(len(w.allRobots()))))

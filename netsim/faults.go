@@ -24,11 +24,12 @@ var injectors = map[string]injector{
 	"crash": (*World).crash, "power_cut": (*World).powerCut, "restart": (*World).restart, "pause": (*World).pause, "slow_cpu": (*World).slowCPU,
 	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "hold_lock": (*World).holdLock, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
 	"clock": (*World).skewClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
+	"uplink_down": (*World).uplinkDown, "relocate": (*World).relocate,
 	"new_address": (*World).newAddress, "move_voters": (*World).moveVoters, "move": (*World).move, "race": (*World).race,
 }
 
 // networkFaults lists the faults that may start before all machines have been created.
-var networkFaults = []string{"partition", "clog", "loss", "bandwidth", "delay", "duplicate", "reorder", "garble", "mtu"}
+var networkFaults = []string{"partition", "clog", "loss", "bandwidth", "delay", "duplicate", "reorder", "garble", "mtu", "uplink_down"}
 
 // Unsupported lists the features of s that no build of this simulator supports, so that they can be
 // reported before a run starts.

@@ -28,11 +28,12 @@ type groundTruth struct {
 	notes    []Note                               // guarded by mu: oldest first
 	out      int                                  // guarded by mu: payloads that are out of service
 	maxOut   int                                  // guarded by mu: the highest value of out
+	stops    map[string]Note                      // guarded by mu: by robot, the first time that one of its programs was interrupted
 	switches []Switch                             // guarded by mu: oldest first
 }
 
 func newGroundTruth(w *World) *groundTruth {
-	return &groundTruth{w: w, states: map[*payload]*invariant.PayloadState{}}
+	return &groundTruth{w: w, states: map[*payload]*invariant.PayloadState{}, stops: map[string]Note{}}
 }
 
 // stateLocked returns the mutable state of p. The caller holds mu.
@@ -111,6 +112,7 @@ func (t *groundTruth) onActivate(p *payload, to install.Payload, back bool) {
 	verb := "activates"
 	if back {
 		verb = "rolls back to"
+		t.noteStop(p, "rolled back")
 	}
 	t.noteLocked(p.r.name, "activate", "%s %s", verb, to.Release)
 	t.noteSwitch(p, map[bool]string{false: Activated, true: WentBack}[back], to.Release)
@@ -127,6 +129,9 @@ func (t *groundTruth) onStart(p *payload, what install.Payload) {
 	if s.Trial && what.Release == s.Committed { // the trial was abandoned
 		s.Trial = false
 		t.setOut(s, false)
+	}
+	if len(was.Ran) > 0 {
+		t.noteStop(p, "restarted")
 	}
 	t.noteLocked(p.r.name, "start", "starts %s", what.Release)
 	t.mu.Unlock()
@@ -148,7 +153,19 @@ func (t *groundTruth) onCommit(p *payload, what install.Payload) {
 func (t *groundTruth) onStop(p *payload) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.stateLocked(p).Running = manifest.Ref{}
+	s := t.stateLocked(p)
+	if !s.Running.IsZero() {
+		t.noteStop(p, "stopped")
+	}
+	s.Running = manifest.Ref{}
+}
+
+// noteStop records that a program was interrupted, unless its robot already has such a record. The
+// caller holds mu.
+func (t *groundTruth) noteStop(p *payload, did string) {
+	if _, has := t.stops[p.r.name]; !has && !p.isSettings() {
+		t.stops[p.r.name] = Note{At: time.Since(Start), Machine: p.r.name, Text: did + " " + p.component}
+	}
 }
 
 // fileEquals reports whether a file contains exactly want. It reads the file in small pieces.

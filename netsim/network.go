@@ -23,8 +23,9 @@ type network struct {
 }
 
 var (
-	_ node.MobileNetwork = network{}
-	_ node.LocalNetwork  = network{}
+	_ node.MobileNetwork    = network{}
+	_ node.LocalNetwork     = network{}
+	_ node.InterfaceNetwork = network{}
 )
 
 func (n network) ListenPacket(ctx context.Context, addr string, c pace.Class) (net.PacketConn, error) {
@@ -68,13 +69,9 @@ func (n network) inner() []netip.Addr {
 	return nil
 }
 
-// sharedPrefixBits is the size of the shared network in a machine's routing table. A new address is
-// outside the previous network.
-const sharedPrefixBits = 16
-
 func (n network) Host(addr string) (string, error) {
 	if to, err := netip.ParseAddrPort(addr); err == nil && n.inner() != nil {
-		switch shared := netip.PrefixFrom(netip.MustParseAddr(n.host.IP()), sharedPrefixBits); {
+		switch shared := n.host.Prefix(); {
 		case slices.Contains(n.inner(), to.Addr()):
 			return to.Addr().String(), nil
 		case !shared.Contains(to.Addr()):
@@ -87,6 +84,26 @@ func (n network) Host(addr string) (string, error) {
 func (n network) Addresses() ([]netip.Addr, error) {
 	a, err := netip.ParseAddr(n.host.IP())
 	return append(slices.Clone(n.inner()), a), err
+}
+
+// innerBits is the prefix length of each of innerAddresses.
+const innerBits = 24
+
+// Interfaces describes the machine's radio, after any inner addresses. An uplink is invisible, like
+// a tunnel between two routers.
+func (n network) Interfaces() (list []node.Interface, _ error) {
+	for i, a := range n.inner() {
+		list = append(list, node.Interface{Name: "inner" + strconv.Itoa(i), Prefix: netip.PrefixFrom(a, innerBits)})
+	}
+	radio := n.host.Radio()
+	own := node.Interface{Name: "eth0", Prefix: n.host.Prefix(), Kind: node.InterfaceWired, MTU: radio.MTU}
+	switch {
+	case radio.Shared:
+		own.Name, own.Kind = "wlan0", node.InterfaceWireless
+	case radio.Name == fabric.LTE.Name, radio.Name == fabric.Satellite.Name: // a modem has no neighbours
+		own.Name, own.Kind, own.Prefix = "wwan0", node.InterfaceCellular, netip.PrefixFrom(own.Prefix.Addr(), 32)
+	}
+	return append(list, own), nil
 }
 
 func (n network) WatchAddresses(ctx context.Context, changed func()) {
@@ -116,8 +133,8 @@ func (n network) Show(ctx context.Context, _ string, m node.Neighbour, _ *slog.L
 	}
 }
 
-// Find returns the discoverable members of the swarm that have two-way connectivity with this host.
-// The query and its responses use no simulated airtime.
+// Find returns the discoverable members of the swarm that are at the same site as this host, and have
+// two-way connectivity with it. The query and its responses use no simulated airtime.
 func (n network) Find(ctx context.Context, swarm string) ([]node.Neighbour, error) {
 	if err := sleepUntil(ctx, time.Now().Add(findTime)); err != nil {
 		return nil, err
@@ -134,7 +151,7 @@ func (n network) Find(ctx context.Context, swarm string) ([]node.Neighbour, erro
 	}
 	for _, h := range n.w.net.Hosts() {
 		m, ok := s.by[h.Index()]
-		if !ok || m.Swarm != swarm || h.Index() == me || !n.w.net.Reach(me, h.Index()) || !n.w.net.Reach(h.Index(), me) {
+		if !ok || m.Swarm != swarm || h.Index() == me || !h.SameSite(n.host) || !n.w.net.Reach(me, h.Index()) || !n.w.net.Reach(h.Index(), me) {
 			continue
 		}
 		at, err := netip.ParseAddr(h.IP())

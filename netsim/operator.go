@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/halt"
@@ -224,6 +225,7 @@ func (o *operator) publish(ctx context.Context, r *release) error {
 	if n.View().Order == nil { // otherwise the swarm would bootstrap with this release
 		return errors.New("the swarm is not bootstrapped yet")
 	}
+	o.w.transfers.begin(o.w.net, r)
 	if _, err := n.Import(ctx, r.star); err != nil {
 		return fmt.Errorf("seed %s: %w", r.Version, err)
 	}
@@ -368,6 +370,9 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	e := t.Seal()
 	for _, k := range o.w.operatorKeys() { // with two operators, clearing a halt needs both signatures
 		e = e.Sign(k)
+	}
+	if halted && !o.w.observer.isHalted() { // a retry belongs to the same freeze
+		add(o.w, &o.w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})
 	}
 	out, err := n.Halt(ctx, e.Encode())
 	if err != nil {

@@ -188,6 +188,7 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 
 // admit gives a machine an invite and boots it.
 func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error {
+	q.Labels = w.withSiteLabel(r.name, q.Labels)
 	// A swarm uses four voters if it has that many candidates, so a lower count needs NoVote.
 	count := w.scenario.World.Voters.Count
 	q.NoVote = count < foundingVoters && len(clone(w, &w.bases))+len(w.allRobots()) > count

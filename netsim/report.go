@@ -41,6 +41,14 @@ type (
 	Machine = report.Machine
 	// Cell is the airtime used in one radio cell.
 	Cell = report.Cell
+	// Uplink is the traffic between a site and the rest of the network.
+	Uplink = report.Uplink
+	// AirtimeUse is the total airtime of a run, and the part that the shipped images used.
+	AirtimeUse = report.AirtimeUse
+	// Freeze describes how fast a freeze of updates reached the robots.
+	Freeze = report.Freeze
+	// Warning is a warning that a node showed for a minute or longer.
+	Warning = report.Warning
 	// Stretch is the traffic of the machines in one role near the end of a run.
 	Stretch = report.Stretch
 	// Sample is a snapshot of the swarm.

@@ -96,7 +96,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 		return nil, err
 	}
 	time.Sleep(time.Until(Start))
-	c := fabric.Config{Seed: w.random("network").number(), Routing: routings[s.World.Routing], Hub: s.World.Hub}
+	c := fabric.Config{Seed: w.random("network").number(), Routing: routings[s.World.Routing], Hub: s.World.Hub, NATTimeout: s.World.NATTimeout}
 	if w.links = newLinks(s); len(w.links) > 0 {
 		c.Tune = w.links.tune
 	}
@@ -105,6 +105,12 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	}
 	if w.net, err = fabric.New(c); err != nil {
 		return nil, err
+	}
+	if err := w.addSites(); err != nil {
+		return nil, err
+	}
+	if s.World.RecordWarnings {
+		w.warnings = newWarningLog()
 	}
 	w.checks = w.newChecker()
 	if err := os.MkdirAll(w.dir, 0o755); err != nil {

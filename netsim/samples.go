@@ -20,6 +20,7 @@ func (w *World) sample() {
 		leader = list[0]
 	}
 	w.noteSent()
+	w.warnings.poll(w, now)
 	w.timeline.RecordLeader(now, leader)
 	w.timeline.RecordTraffic(now, traffic, w.machineTraffic(traffic))
 	w.timeline.RecordSample(now, func(places bool) Sample { return w.snapshot(now, traffic, places) })

@@ -45,6 +45,9 @@ type World struct {
 	observer     *observer
 	moves        *moves
 	links        links
+	connections  map[string]scenario.Connection // by machine, as the scenario specifies them
+	transfers    transfers
+	warnings     *warningLog      // nil unless the scenario records warnings; owned by the observer's goroutine
 	expect       *scenario.Expect // read only after the run
 	discoverable discoverable
 	disks        *disk.Set     // nil if machines use the host's file system directly
@@ -56,21 +59,22 @@ type World struct {
 	populated chan struct{} // closed when all machines exist, except for late groups
 
 	mu              sync.Mutex
-	operators       []*operator         // guarded by mu, like all below; the first creates the swarm
-	bases           []*robot            // have no payloads
-	robots          []*robot            // in order of creation
-	releases        []*release          // oldest first
-	byName          map[string]*machine // all machines
-	counters        map[string]uint64   // last release counter, by component
-	halts           uint64              // last counter of a halt token
-	lockHolds       uint64              // number of faults that have held update locks
-	pending         int                 // see addPending
-	steps           []stepProgress      // by index in the story
-	lateSteps       []string            // see noteIfLate
-	faultCounts     map[int]faultCount  // by index in the scenario's faults
-	shipped         []shippedRelease    // oldest first
-	violations      []Violation         // at most maxViolations of each invariant
-	violationCounts map[string]int      // by invariant
+	operators       []*operator            // guarded by mu, like all below; the first creates the swarm
+	bases           []*robot               // have no payloads
+	robots          []*robot               // in order of creation
+	releases        []*release             // oldest first
+	byName          map[string]*machine    // all machines
+	counters        map[string]uint64      // last release counter, by component
+	halts           uint64                 // last counter of a halt token
+	freezes         []report.FreezeCommand // oldest first
+	lockHolds       uint64                 // number of faults that have held update locks
+	pending         int                    // see addPending
+	steps           []stepProgress         // by index in the story
+	lateSteps       []string               // see noteIfLate
+	faultCounts     map[int]faultCount     // by index in the scenario's faults
+	shipped         []shippedRelease       // oldest first
+	violations      []Violation            // at most maxViolations of each invariant
+	violationCounts map[string]int         // by invariant
 }
 
 // clone returns a copy of a slice that w.mu guards.
@@ -149,13 +153,17 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 	if err != nil {
 		return err
 	}
+	connection := w.connections[name]
+	if err := connect(host, connection.Site, connection.NAT); err != nil {
+		return err
+	}
 	m.name, m.host = name, host
 	if w.disks != nil {
 		m.disk = w.disks.Add(name)
 	}
 	m.cfg = node.Config{
 		Dir: filepath.Join(w.dir, name), Name: name, Network: network{host, w}, Profile: w.scenario.World.Profile, ControlBytesPerSec: int64(w.scenario.World.Control),
-		Gossip: ":7946", Bulk: ":7947", Control: ":7948",
+		Gossip: ":7946", Bulk: ":7947", Control: ":7948", OutboundOnly: connection.OutboundOnly, Metered: connection.Metered,
 		Log: w.log.With("me", name), NoReserve: !w.reserves, // only a fault fills disks
 	}
 	w.mu.Lock()

@@ -39,6 +39,24 @@ type Expect struct {
 	// SafeToLeaveWithin limits how long the operator is needed after a ship step. Zero disables the
 	// check.
 	SafeToLeaveWithin time.Duration `yaml:"safe_to_leave_within"`
+	// LinkCopies limits the copies of the shipped images that cross the uplink of any site, in both
+	// directions together. Zero disables the check.
+	LinkCopies float64 `yaml:"link_copies" min:"0" max:"10000"`
+	// AirtimeRatio limits the airtime of the shipped images, as a multiple of the airtime of one
+	// single-hop copy per robot. Zero disables the check.
+	AirtimeRatio float64 `yaml:"airtime_ratio" min:"0" max:"10000"`
+	// MeteredPerMonth limits what each metered machine sends and receives in 30 days, at the rate of
+	// the last ten minutes of the run. Zero disables the check.
+	MeteredPerMonth Bytes `yaml:"metered_per_month"`
+	// FreezeWithin limits the time from each halt step until every running robot has the freeze. Zero
+	// disables the check.
+	FreezeWithin time.Duration `yaml:"freeze_within"`
+	// Warnings lists the codes of the only warnings that a node may show for a minute or longer, or
+	// is "none". Empty disables the check. It requires World.RecordWarnings.
+	Warnings []string `yaml:"warnings,one"`
+	// NoProgramStops requires that no program stops, restarts or rolls back. Switching to a new
+	// release does not count.
+	NoProgramStops bool `yaml:"no_program_stops"`
 }
 
 // An Invariant is a property that the simulator checks against ground truth.

@@ -39,22 +39,24 @@ type Fault struct {
 	Draw uint64 `yaml:"draw"`
 
 	// Network faults.
-	Partition *Partition `yaml:"partition" does:"lasting" pick:"none"`
-	Clog      *Clog      `yaml:"clog" does:"lasting"`
-	Swizzle   *Swizzle   `yaml:"swizzle" does:"lasting"`
-	Loss      *Loss      `yaml:"loss" does:"lasting"`
-	Bandwidth *Bandwidth `yaml:"bandwidth" does:"lasting"`
-	Delay     *Delay     `yaml:"delay" does:"lasting"`
-	Duplicate *Duplicate `yaml:"duplicate" does:"lasting"`
-	Reorder   *Reorder   `yaml:"reorder" does:"lasting"`
-	Garble    *Garble    `yaml:"garble" does:"lasting"`
-	MTU       *MTU       `yaml:"mtu" does:"lasting"`
+	Partition  *Partition  `yaml:"partition" does:"lasting" pick:"none"`
+	Clog       *Clog       `yaml:"clog" does:"lasting"`
+	Swizzle    *Swizzle    `yaml:"swizzle" does:"lasting"`
+	Loss       *Loss       `yaml:"loss" does:"lasting"`
+	Bandwidth  *Bandwidth  `yaml:"bandwidth" does:"lasting"`
+	Delay      *Delay      `yaml:"delay" does:"lasting"`
+	Duplicate  *Duplicate  `yaml:"duplicate" does:"lasting"`
+	Reorder    *Reorder    `yaml:"reorder" does:"lasting"`
+	Garble     *Garble     `yaml:"garble" does:"lasting"`
+	MTU        *MTU        `yaml:"mtu" does:"lasting"`
+	UplinkDown *UplinkDown `yaml:"uplink_down" does:"lasting" pick:"none"`
 	// Machine faults.
 	Crash    *Crash    `yaml:"crash" does:"moment"`
 	PowerCut *PowerCut `yaml:"power_cut" does:"moment"`
 	Restart  *Restart  `yaml:"restart" does:"moment"`
 	// NewAddress changes the machine's IP address, even if the machine is off.
 	NewAddress *NewAddress `yaml:"new_address" does:"moment"`
+	Relocate   *Relocate   `yaml:"relocate" does:"either"`
 	Pause      *Pause      `yaml:"pause" does:"lasting"`
 	SlowCPU    *SlowCPU    `yaml:"slow_cpu" does:"lasting"`
 	Clock      *Clock      `yaml:"clock" does:"either"`

@@ -11,16 +11,17 @@ type Group struct {
 	// Labels are the labels in the robots' invitation, in addition to the model.
 	Labels map[string]string `yaml:"labels"`
 	// Radio is the name of a radio preset of package fabric.
-	Radio string `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
+	Radio string `yaml:"radio" default:"lan" oneof:"lan wifi wifi-mesh tactical lte satellite xbee-900"`
 	// Range overrides the preset's range, in metres. Zero keeps the preset.
 	Range float64 `yaml:"range" min:"0"`
 	// Up and Down override the preset's rates. Zero keeps the preset. A shared channel has a single
 	// rate, which is Up.
-	Up       Rate     `yaml:"up"`
-	Down     Rate     `yaml:"down"`
-	Device   Device   `yaml:"device"`
-	Place    Place    `yaml:"place"`
-	Mobility Mobility `yaml:"mobility"`
+	Up         Rate `yaml:"up"`
+	Down       Rate `yaml:"down"`
+	Connection `yaml:",inline"`
+	Device     Device   `yaml:"device"`
+	Place      Place    `yaml:"place"`
+	Mobility   Mobility `yaml:"mobility"`
 	// Late robots are absent at the start, and join when a story step invites them.
 	Late bool `yaml:"late"`
 }
@@ -108,23 +109,27 @@ type Patrol struct {
 // Base describes the base stations, which run no program. They are named base-1 to base-<count>.
 type Base struct {
 	Count int     `yaml:"count" max:"100"`
-	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
+	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi wifi-mesh tactical lte satellite xbee-900"`
 	Range float64 `yaml:"range" min:"0"`
 	// Up and Down override the preset's rates, as in Group.
-	Up    Rate  `yaml:"up"`
-	Down  Rate  `yaml:"down"`
-	Place Place `yaml:"place"`
+	Up         Rate  `yaml:"up"`
+	Down       Rate  `yaml:"down"`
+	Place      Place `yaml:"place"`
+	Connection `yaml:",inline"`
+	// PerSite puts base-1 at the first site of the world, base-2 at the second, and so on.
+	PerSite bool `yaml:"per_site"`
 }
 
 // An Operator is a laptop with the operator's keys and a node.
 type Operator struct {
 	Name  string  `yaml:"name"`
-	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi-mesh tactical lte satellite xbee-900"`
+	Radio string  `yaml:"radio" default:"lan" oneof:"lan wifi wifi-mesh tactical lte satellite xbee-900"`
 	Range float64 `yaml:"range" min:"0"`
 	// Up and Down override the preset's rates, as in Group.
-	Up   Rate  `yaml:"up"`
-	Down Rate  `yaml:"down"`
-	At   Point `yaml:"at"`
+	Up         Rate  `yaml:"up"`
+	Down       Rate  `yaml:"down"`
+	At         Point `yaml:"at"`
+	Connection `yaml:",inline"`
 	// Start is the time from the command until the swarm has committed the rollout, excluding
 	// network delays. It covers starting the command, decrypting the key, and the voters' disk
 	// writes.

@@ -52,6 +52,8 @@ func (s *Scenario) matches(m Machine, t Term) bool {
 		return false
 	case t.Value == "":
 		return t.Key == All || t.Key == m.Kind || t.Key == m.Name || m.Kind == Robots && t.Key == s.Fleet[m.Group].Name && !s.hasMachine(t.Key)
+	case t.Key == keySite && s.ConnectionOf(m).Site == t.Value:
+		return true
 	case m.Kind != Robots:
 		return false
 	case t.Key == keyModel:

@@ -95,6 +95,14 @@ type World struct {
 	// InnerAddresses gives every machine the same three additional addresses, on networks that reach
 	// no other machine. One of these networks has the default route.
 	InnerAddresses bool `yaml:"inner_addresses"`
+	// Sites lists the local networks other than the backbone.
+	Sites []Site `yaml:"sites"`
+	// NATTimeout is how long a NAT router keeps the mapping of an idle TCP connection. Zero means
+	// five minutes.
+	NATTimeout time.Duration `yaml:"nat_timeout"`
+	// RecordWarnings makes the simulator poll the status of every node for lasting warnings. See
+	// Expect.Warnings.
+	RecordWarnings bool `yaml:"record_warnings"`
 }
 
 // Voters configures which machines replicate the log.

@@ -181,6 +181,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 		try(func(c *Scenario) { c.Fleet[i].Device = Device{}; strict.Fill(&c.Fleet[i].Device) })
 		try(func(c *Scenario) { c.Fleet[i].Radio, c.Fleet[i].Range = "lan", 0 })
 		try(func(c *Scenario) { c.Fleet[i].Up, c.Fleet[i].Down = 0, 0 })
+		try(func(c *Scenario) { c.Fleet[i].Connection = Connection{} })
 	}
 	try(func(c *Scenario) { c.ToTheEnd = false })
 	for i := range s.Releases {
@@ -188,6 +189,9 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 	}
 	for i := len(s.World.Links) - 1; i >= 0; i-- {
 		try(func(c *Scenario) { c.World.Links = slices.Delete(c.World.Links, i, i+1) })
+	}
+	for i := len(s.World.Sites) - 1; i >= 0; i-- {
+		try(func(c *Scenario) { c.World.Sites = slices.Delete(c.World.Sites, i, i+1) })
 	}
 	try(func(c *Scenario) { c.World = World{}; strict.Fill(&c.World) })
 	try(func(c *Scenario) { c.World.Profile = "lan" })

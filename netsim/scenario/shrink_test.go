@@ -78,7 +78,7 @@ func TestShrinkingFindsTheOneFaultThatMatters(t *testing.T) {
 	require.Equal(t, `name: everything
 about: Every key of a scenario, with a value that is not its default.
 seed: 18446744073709551615
-duration: 1m4s
+duration: 1m1s
 fleet:
   - {name: cart, model: cart-a}
 releases:

@@ -18,6 +18,7 @@ import (
 // expanded timeline may approach maxOccurrences.
 const (
 	maxGroups      = 100
+	maxSites       = 100
 	maxReleases    = 100
 	maxSteps       = 1000
 	maxFaults      = 5000
@@ -54,6 +55,7 @@ func (s *Scenario) validate(doc *strict.Document) error {
 	c.metrics()
 	c.references()
 	c.world()
+	c.sites()
 	c.story()
 	c.faults()
 	c.expect()
@@ -101,7 +103,7 @@ func (c *checker) sizes() bool {
 	for _, l := range []struct {
 		path    string
 		n, most int
-	}{{"fleet", len(c.s.Fleet), maxGroups}, {"releases", len(c.s.Releases), maxReleases}, {"story", len(c.s.Story), maxSteps}, {"faults", len(c.s.Faults), maxFaults}} {
+	}{{"fleet", len(c.s.Fleet), maxGroups}, {"world.sites", len(c.s.World.Sites), maxSites}, {"releases", len(c.s.Releases), maxReleases}, {"story", len(c.s.Story), maxSteps}, {"faults", len(c.s.Faults), maxFaults}} {
 		if l.n > l.most {
 			c.fail(l.path, "too many entries (%d) under %q: the limit is %d", l.n, l.path, l.most)
 		}

@@ -3,6 +3,7 @@ package scenario
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
@@ -53,8 +54,36 @@ func (c *checker) expect() {
 	if p := e.Untouched; p != nil {
 		c.requireStatic("expect.untouched", *p)
 	}
+	c.measurable()
 	c.text("expect.holds", e.Holds, maxReason)
 	c.text("expect.says", e.Says, maxReason)
+}
+
+// minIdleRun is the duration that a run must exceed for its idle traffic to be measured.
+const minIdleRun = 20 * time.Minute
+
+// measurable checks that the run measures what the expectations limit.
+func (c *checker) measurable() {
+	s, e := c.s, &c.s.Expect
+	if e.LinkCopies > 0 && len(s.World.Sites) == 0 {
+		c.fail("expect.link_copies", "\"link_copies\" limits the uplinks of sites: define world.sites")
+	}
+	if e.AirtimeRatio > 0 && !slices.ContainsFunc(s.Fleet, func(g Group) bool { return isSharedRadio(g.Radio) }) {
+		c.fail("expect.airtime_ratio", "\"airtime_ratio\" needs robots with a shared radio, such as wifi or wifi-mesh")
+	}
+	if e.MeteredPerMonth > 0 && !slices.ContainsFunc(c.machines, func(m Machine) bool { return s.ConnectionOf(m).Metered }) {
+		c.fail("expect.metered_per_month", "\"metered_per_month\" needs a machine with \"metered: true\"")
+	} else if e.MeteredPerMonth > 0 && (!s.ToTheEnd || s.Duration <= minIdleRun) {
+		c.fail("expect.metered_per_month", "\"metered_per_month\" needs \"to_the_end: true\" and a duration of more than %s", strict.FormatDuration(minIdleRun))
+	}
+	if e.FreezeWithin > 0 && !slices.ContainsFunc(s.Story, func(st Step) bool { return st.Halt != nil }) {
+		c.fail("expect.freeze_within", "\"freeze_within\" needs a halt step in the story")
+	}
+	if len(e.Warnings) > 0 && !s.World.RecordWarnings {
+		c.fail("expect.warnings", "\"warnings\" needs \"record_warnings: true\" under \"world\"")
+	} else if len(e.Warnings) > 1 && slices.Contains(e.Warnings, "none") {
+		c.fail("expect.warnings", "none cannot be combined with other values")
+	}
 }
 
 // invariantNames returns the list of invariant names for an error message.

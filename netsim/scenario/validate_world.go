@@ -45,7 +45,7 @@ func (c *checker) world() {
 }
 
 func (c *checker) rates(path, radio string, down Rate) {
-	if down != 0 && slices.Contains([]string{"wifi-mesh", "tactical", "xbee-900"}, radio) {
+	if down != 0 && isSharedRadio(radio) {
 		c.fail(path+".down", "radio %s uses one channel for both directions: set its rate with \"up\" only", radio)
 	}
 }

@@ -32,12 +32,14 @@ type Facts struct {
 	Downloaded map[string]map[string]float64
 	// Reached is when each condition first became true.
 	Reached map[scenario.Condition]time.Duration
+	// Freezes lists the operators' commands to freeze updates, oldest first.
+	Freezes []FreezeCommand
 	// Frozen is true if any robot was halted when it was last observed.
 	Frozen bool
 }
 
 // Analyze fills in the fields of r that derive from its other fields and from f. It appends to
-// r.Hints and r.Answers.
+// r.Unmet, r.Hints and r.Answers.
 func Analyze(r *Report, f Facts) {
 	t := f.Timeline
 	r.Leaders, r.Voters, r.Samples = append([]Leadership{}, t.leaders...), append([]Electorate{}, t.voters...), append([]Sample{}, t.samples...)
@@ -47,6 +49,9 @@ func Analyze(r *Report, f Facts) {
 		r.Cells = append(r.Cells, Cell{c.Radio, c.X, c.Y, c.Busy.Seconds() / max(r.Virtual, 1), t.air.peak[k], t.air.full[k].Seconds()})
 	}
 	r.Rest, r.Faults, r.Outages = r.stretches(t.last), faultSpans(f.Notes), outages(f.Notes, r.Virtual)
+	r.extrapolate(t.last)
+	r.Freezes = r.freezes(f)
+	r.Unmet = append(r.Unmet, r.exceededLimits(f.Expect)...)
 	r.Verdicts = verdicts(f.Expect, r.Violations)
 	r.Completed = map[string]float64{}
 	r.complete(f.Targets, f.Downloaded)

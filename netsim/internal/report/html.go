@@ -21,7 +21,7 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"percent": func(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) },
 	"mib":     func(b uint64) string { return fmt.Sprintf("%.1f MiB", float64(b)/(1<<20)) },
 	"curve":   curvePlot, "gantt": rolloutPlot, "rule": leadershipPlot, "faults": faultPlot, "split": splitPlot, "traffic": trafficPlot,
-	"frames": frames, "strip": stripPlot, "voters": voterNames,
+	"frames": frames, "strip": stripPlot, "voters": voterNames, "total": total, "airtime": (*AirtimeUse).summary,
 }).Parse(pageSource))
 
 // A page is the data of the HTML template.
@@ -64,11 +64,7 @@ func HTML(out io.Writer, s *scenario.Scenario, reports []*Report) error {
 
 func topSenders(r *Report) (list []topSender) {
 	for _, m := range r.Machines {
-		t := topSender{Machine: m}
-		for _, n := range m.Sent {
-			t.Sum += n
-		}
-		list = append(list, t)
+		list = append(list, topSender{m, total(m.Sent)})
 	}
 	slices.SortStableFunc(list, func(a, b topSender) int { return cmp.Compare(b.Sum, a.Sum) })
 	return list[:min(len(list), shownSenders)]

@@ -89,6 +89,41 @@ func (r *Report) stretches(s stretch) []Stretch {
 	return list
 }
 
+// month is the period of Machine.PerMonth.
+const month = 30 * 24 * time.Hour
+
+// extrapolate computes Machine.PerMonth. s holds the counters at the start of the last period.
+func (r *Report) extrapolate(s stretch) {
+	took := r.Virtual - s.at.Seconds()
+	if s.at == 0 || took <= 0 {
+		return
+	}
+	before := map[string]uint64{}
+	for _, m := range s.sent {
+		before[m.Name] = total(m.Sent) + total(m.Received)
+	}
+	for i := range r.Machines {
+		m := &r.Machines[i]
+		m.PerMonth = uint64(float64(total(m.Sent)+total(m.Received)-before[m.Name]) * month.Seconds() / took)
+	}
+}
+
+// textMetered writes the monthly traffic of the metered machine that has the most.
+func (r *Report) textMetered(b *strings.Builder) {
+	var most Machine
+	for _, m := range r.Machines {
+		if m.Metered && m.PerMonth > most.PerMonth {
+			most = m
+		}
+	}
+	if most.PerMonth > 0 {
+		fmt.Fprintf(b, "  metered: at its rate in that period, %s sends and receives %s per month, the most of any metered machine\n", most.Name, formatMB(most.PerMonth))
+	}
+}
+
+// formatMB formats a volume in the unit of data plans.
+func formatMB(bytes uint64) string { return fmt.Sprintf("%.0f MB", float64(bytes)/1e6) }
+
 func (r *Report) textStretches(b *strings.Builder) {
 	if len(r.Rest) == 0 {
 		return

@@ -54,6 +54,12 @@ type Report struct {
 	Completion []Completion       `json:"completion"`
 	// Bytes is the total sent by all machines, including headers, by traffic class.
 	Bytes map[string]uint64 `json:"bytes"`
+	// Uplinks has one entry for each site. AirtimeUse is nil if no machine used a shared radio.
+	Uplinks    []Uplink    `json:"uplinks,omitempty"`
+	AirtimeUse *AirtimeUse `json:"airtime_use,omitempty"`
+	Freezes    []Freeze    `json:"freezes,omitempty"`
+	// Warnings is empty unless the scenario records warnings.
+	Warnings []Warning `json:"warnings,omitempty"`
 	// Rest is the traffic in the last minutes of a long run, by role.
 	Rest         []Stretch `json:"rest,omitempty"`
 	OutOfService int       `json:"max_out_of_service"`
@@ -119,9 +125,14 @@ type Cell struct {
 
 // A Machine is a simulated computer with its traffic counters.
 type Machine struct {
-	Name  string            `json:"name"`
-	Model string            `json:"model,omitempty"` // empty unless it is a robot
-	Sent  map[string]uint64 `json:"sent"`            // bytes by traffic class
+	Name     string            `json:"name"`
+	Model    string            `json:"model,omitempty"` // empty unless it is a robot
+	Sent     map[string]uint64 `json:"sent"`            // bytes by traffic class
+	Received map[string]uint64 `json:"received"`        // like Sent
+	Metered  bool              `json:"metered,omitempty"`
+	// PerMonth is the bytes that the machine would send and receive in 30 days, at its rate in the
+	// period of Report.Rest. It is zero if the run has no such period.
+	PerMonth uint64 `json:"bytes_per_month,omitempty"`
 }
 
 // A Trouble is an injected fault with its start and end. To is the end of the run if the fault

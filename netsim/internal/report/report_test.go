@@ -48,7 +48,7 @@ func told() *Report {
 		Behind:  []Left{{"cart-4", "1.1", "1.0", WhyOff, "", 0}, {"cart-3", "1.1", "1.0", "a release is still on trial", "cart-3 runs 1.1 on trial", 0}},
 		Leaders: []Leadership{{2, "cart-1"}, {100, ""}, {110, "cart-2"}}, Voters: []Electorate{{1, []string{"cart-1", "cart-2", "cart-3", "operator"}}, {200, []string{"base-1", "cart-1", "cart-2", "cart-3"}}},
 		Cells:    []Cell{{"wifi-mesh", 0, 1, 0.4, 0.97, 65}, {"wifi-mesh", 0, 0, 0.1, 0.3, 0}},
-		Machines: []Machine{{"operator", "", map[string]uint64{"bulk": 3 << 20}}, {"base-1", "", nil}, {"cart-1", "mk1", nil}, {"cart-2", "mk1", nil}, {"cart-3", "mk1", nil}, {"cart-4", "mk2", nil}},
+		Machines: []Machine{{Name: "operator", Sent: map[string]uint64{"bulk": 3 << 20}}, {Name: "base-1"}, {Name: "cart-1", Model: "mk1"}, {Name: "cart-2", Model: "mk1"}, {Name: "cart-3", Model: "mk1"}, {Name: "cart-4", Model: "mk2"}},
 		Faults:   []Trouble{{50, 80, "partition [cart-1]"}, {300, 600, "crash [cart-4]"}},
 		Switches: []Switch{
 			{10, "cart-1", "1.0", Activated}, {12, "cart-1", "1.0", Committed}, {12, "cart-2", "1.0", Committed}, {13, "cart-3", "1.0", Committed}, {14, "cart-4", "1.0", Committed},

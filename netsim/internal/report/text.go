@@ -170,6 +170,8 @@ func (r *Report) textTraffic(b *strings.Builder) {
 	}
 	b.WriteString("\n")
 	r.textStretches(b)
+	r.textMetered(b)
+	r.textAirtime(b)
 	cells := slices.Clone(r.Cells)
 	slices.SortStableFunc(cells, func(x, y Cell) int { return int(1e6*y.Peak) - int(1e6*x.Peak) })
 	for _, c := range cells[:min(3, len(cells))] {
@@ -178,6 +180,9 @@ func (r *Report) textTraffic(b *strings.Builder) {
 	if len(cells) > 0 {
 		b.WriteString("  (A cell is a square area in which radios share their bandwidth. Cells are numbered x,y from [0, 0].)\n")
 	}
+	r.textUplinks(b)
+	r.textFreezes(b)
+	r.textWarnings(b)
 	b.WriteString("\n")
 }
 

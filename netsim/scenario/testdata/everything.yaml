@@ -6,6 +6,9 @@ duration: 3600s
 to_the_end: true
 world:
   inner_addresses: true
+  sites: [{name: yard, label: true}, {name: home, nat: true, rate: 5000kbit/s, round_trip: 80ms, mtu: 1420}]
+  nat_timeout: 120s
+  record_warnings: true
   area: [500, 400, 0]
   routing: star
   hub: base-1
@@ -28,11 +31,11 @@ fleet:
   - {name: roam, count: 2, model: cart-b, place: {area: {from: [0, 0], to: [5, 5]}}, mobility: {random_waypoint: {speed: 2.5, pause: 3s}}}
   - {name: guard, count: 2, model: cart-b, place: {grid: {from: [0, 0], to: [9, 9], columns: 2}}, mobility: {patrol: {points: [[0, 0], [9, 9]], speed: 3}}}
   - {name: ring, place: {circle: {center: [1, 1], radius: 4}}, mobility: {trace: walks/ring.csv}}
-  - {name: new, late: true}
-base: {count: 2, radio: tactical, range: 900, place: {at: [3, 3]}}
+  - {name: new, late: true, nat: true, metered: true, outbound_only: true}
+base: {count: 2, per_site: true, range: 900, place: {at: [3, 3]}}
 operators:
   - {name: north, radio: lte, range: 5, down: 50Mbit/s, start: 1s, at: [1, 2]}
-  - {name: south}
+  - {name: south, site: home}
 metrics: [{name: path_error_m, usual: 0.12, spread: 5%, noise: 20%, every: 30s}, {name: speed_mps}]
 releases:
   - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
@@ -121,6 +124,8 @@ faults:
   - {at: 1m, for: 1m, pick: guard, stop_program: {}}
   - {at: 1m, for: 1m, pick: guard, hold_lock: {}}
   - {at: 1m, pick: robots, new_address: {}}
+  - {at: 1m, for: 1m, pick: north, relocate: {site: home}}
+  - {at: 1m, for: 1m, uplink_down: {site: home}}
   - {at: 1m, for: 8192ms, pick: followers, pause: {}}
   - {at: 1m, for: 1m, pick: canaries, slow_cpu: {factor: 20}}
   - {at: 1m, for: 1m, pick: running=1.1, clock: {jump: -48h, drift_ppm: -50}}
@@ -148,3 +153,9 @@ expect:
   says: canary
   seed_sends: 1.25
   safe_to_leave_within: 5m
+  link_copies: 1.15
+  airtime_ratio: 1.2
+  metered_per_month: 200MB
+  freeze_within: 5s
+  warnings: halted
+  no_program_stops: true
