@@ -27,7 +27,7 @@ func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, sig
 	root := metadata.Root(at.Add(ownerLifetime))
 	root.Signed.UnrecognizedFields = stamp(at)
 	root.Signed.ConsistentSnapshot = false // nothing is fetched by URL
-	if err := setRootRoles(root, owner, ownerThreshold, operator); err != nil {
+	if err := setRootRoles(root, owner, ownerThreshold, nil, operator); err != nil {
 		return nil, err
 	}
 	targets := metadata.Targets(at.Add(ownerLifetime))
@@ -135,7 +135,7 @@ func CoSign(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 // signAndFinish adds missing owner signatures. If they are then complete and there is an operator
 // key, it also creates a new snapshot and timestamp for the targets.
 func (p *parts) signAndFinish(signers Signers, at time.Time) (*Bundle, error) {
-	added, err := p.signOwner(signers.Owner)
+	added, err := p.signOwner(signers.owners())
 	if err != nil {
 		return nil, err
 	}

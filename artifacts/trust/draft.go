@@ -45,14 +45,15 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	if !sameKeys(c.Owner.Keys, set.owner.Keys) || c.Owner.Threshold != set.owner.Threshold || !sameKeys(c.Operator, set.operator.Keys) {
+	if !sameKeys(c.Owner.Keys, set.owner.Keys) || c.Owner.Threshold != set.owner.Threshold ||
+		!sameKeys(c.Release, set.releaseKeys) || !sameKeys(c.Operator, set.operator.Keys) {
 		if len(p.roots) == MaxRoots {
 			return fmt.Errorf("%w: the trust metadata has reached the limit of %d root versions", ErrInvalid, MaxRoots)
 		}
 		if err := p.renewRoot(set.bundle, at); err != nil {
 			return err
 		}
-		if err := setRootRoles(p.root(), c.Owner.Keys, int(c.Owner.Threshold), c.Operator); err != nil {
+		if err := setRootRoles(p.root(), c.Owner.Keys, int(c.Owner.Threshold), c.Release, c.Operator); err != nil {
 			return err
 		}
 	}
@@ -97,7 +98,7 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	if err != nil {
 		return c, nil, err
 	}
-	c.Keyring = Keyring{Owner: v.Owner, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
+	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
 	c.Releases = slices.DeleteFunc(v.Releases, func(l Listed) bool { return slices.Contains(base.releases, l) })
 	ours, err := parseBundle(base.bundle, false)
 	if err != nil {

@@ -98,6 +98,6 @@ func resign[T metadata.Roles](t testing.TB, m *metadata.Metadata[T], root *rootM
 	held, err := holders(root.Signed.Keys, root.Signed.Roles[role].KeyIDs)
 	require.NoError(t, err)
 	m.ClearSignatures()
-	_, err = sign(m, held, keys)
+	_, err = sign(m, held, asSigners(keys))
 	require.NoError(t, err)
 }

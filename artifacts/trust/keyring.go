@@ -18,7 +18,10 @@ const holdersField = "x-starling-holders"
 
 // A Keyring lists all valid keys and their holders.
 type Keyring struct {
-	Owner    envelope.Keys
+	Owner envelope.Keys
+	// Release lists keys that sign the targets like an owner key, but not the root. The owners can
+	// therefore always remove such a key. Release keys require an owner threshold of one.
+	Release  []envelope.Key
 	Operator []envelope.Key // any one of them can sign
 	Roles    order.Roles
 	// Holders maps keys to people's names. It includes removed keys, so that their past signatures
@@ -28,7 +31,7 @@ type Keyring struct {
 
 // Keyring returns a copy of the keys.
 func (s *Set) Keyring() Keyring {
-	return Keyring{Owner: s.Owner(), Operator: s.Operator().Keys, Roles: s.Roles(), Holders: maps.Clone(s.holders)}
+	return Keyring{Owner: s.Owner(), Release: s.ReleaseKeys(), Operator: s.Operator().Keys, Roles: s.Roles(), Holders: maps.Clone(s.holders)}
 }
 
 // Holder returns the name of a key's current or former holder, or "" if the owners recorded none.
@@ -50,7 +53,7 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 // Replace replaces the old key with the new key in every role. The new key gets the holder's name
 // of the old key.
 func (k *Keyring) Replace(old, key envelope.Key) {
-	all := [][]envelope.Key{k.Owner.Keys, k.Operator}
+	all := [][]envelope.Key{k.Owner.Keys, k.Release, k.Operator}
 	for _, role := range k.Delegated() {
 		all = append(all, role.Keys)
 	}

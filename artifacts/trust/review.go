@@ -14,6 +14,7 @@ type Preview struct {
 	Version  uint64          // version of the newest root
 	Targets  uint64          // version of the targets
 	Owner    envelope.Keys   // keys of root and targets
+	Release  []envelope.Key  // further keys of targets
 	Operator envelope.Keys   // keys of snapshot and timestamp
 	Roles    order.Roles
 	Releases []Listed // sorted by component, then counter
@@ -37,7 +38,7 @@ func Review(b *Bundle) (*Preview, error) {
 		Root: manifest.Sum(b.Roots[0]), Version: uint64(p.root().Signed.Version),
 		Targets: uint64(p.targets.Signed.Version), Bound: p.snapshotIsCurrent(),
 	}
-	if v.Owner, err = rootRole(p.root(), metadata.TARGETS); err != nil {
+	if v.Owner, v.Release, err = ownerKeys(p.root()); err != nil {
 		return nil, err
 	}
 	if v.Operator, err = rootRole(p.root(), metadata.TIMESTAMP); err != nil {

@@ -55,7 +55,7 @@ func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*
 	if err := p.renewRoot(b, at); err != nil {
 		return nil, err
 	}
-	if err := setRootRoles(p.root(), owner.Keys, int(owner.Threshold), operator.Keys); err != nil {
+	if err := setRootRoles(p.root(), owner.Keys, int(owner.Threshold), set.releaseKeys, operator.Keys); err != nil {
 		return nil, err
 	}
 	p.renewTargets(at)
@@ -63,11 +63,17 @@ func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*
 }
 
 // setRootRoles replaces all keys and roles of root.
-func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator []envelope.Key) error {
+func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, release, operator []envelope.Key) error {
 	if err := checkKeys("owner", envelope.Keys{Keys: owner, Threshold: uint(max(0, threshold))}); err != nil {
 		return err
 	}
 	if err := checkKeys("operator", envelope.Keys{Keys: operator, Threshold: 1}); err != nil {
+		return err
+	}
+	if len(release) > 0 && threshold > 1 { // it would replace an owner's signature
+		return fmt.Errorf("%w: release keys cannot be used with an owner threshold of %d", ErrInvalid, threshold)
+	}
+	if err := checkKeys("release", envelope.Keys{Keys: slices.Concat(owner, release), Threshold: 1}); err != nil {
 		return err
 	}
 	keys := map[string]*metadata.Key{}
@@ -87,6 +93,10 @@ func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator 
 	if err != nil {
 		return err
 	}
+	targets, err := ids(slices.Concat(owner, release))
+	if err != nil {
+		return err
+	}
 	op, err := ids(operator)
 	if err != nil {
 		return err
@@ -94,7 +104,7 @@ func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, operator 
 	root.Signed.Keys = keys
 	root.Signed.Roles = map[string]*metadata.Role{
 		metadata.ROOT:      {KeyIDs: own, Threshold: threshold},
-		metadata.TARGETS:   {KeyIDs: own, Threshold: threshold},
+		metadata.TARGETS:   {KeyIDs: targets, Threshold: threshold},
 		metadata.SNAPSHOT:  {KeyIDs: op, Threshold: 1},
 		metadata.TIMESTAMP: {KeyIDs: op, Threshold: 1},
 	}

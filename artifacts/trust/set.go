@@ -33,8 +33,9 @@ type Set struct {
 	ref          order.TrustRef
 	pin          manifest.Digest
 	roles        order.Roles
-	owner        envelope.Keys // keys of role targets
-	operator     envelope.Keys // keys of role timestamp
+	owner        envelope.Keys  // keys of role root
+	releaseKeys  []envelope.Key // keys of role targets that are not owners
+	operator     envelope.Keys  // keys of role timestamp
 	holders      map[envelope.Key]string
 	publisher    envelope.Key        // signer of the timestamp
 	releases     []Listed            // sorted by byCounter
@@ -65,7 +66,7 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	for i, l := range slices.Backward(s.releases) { // the first of two equal keys wins
 		s.byName[releaseName{l.Component, l.Ref.Version}], s.byDigest[l.Ref.Digest] = i, i
 	}
-	if s.owner, err = rootRole(p.root(), metadata.TARGETS); err != nil {
+	if s.owner, s.releaseKeys, err = ownerKeys(p.root()); err != nil {
 		return nil, err
 	}
 	if s.operator, err = rootRole(p.root(), metadata.TIMESTAMP); err != nil {
@@ -80,6 +81,20 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
 	s.expires = earlier(s.ownerExpires, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()
 	return s, nil
+}
+
+// ownerKeys returns the keys of r that sign the root, and the further keys that sign the targets.
+func ownerKeys(r *rootMeta) (owner envelope.Keys, release []envelope.Key, err error) {
+	if owner, err = rootRole(r, metadata.ROOT); err != nil {
+		return owner, nil, err
+	}
+	targets, err := rootRole(r, metadata.TARGETS)
+	for _, k := range targets.Keys {
+		if !slices.Contains(owner.Keys, k) {
+			release = append(release, k)
+		}
+	}
+	return owner, release, err
 }
 
 // rootRole returns the keys that r assigns to a top-level role.
@@ -145,6 +160,9 @@ func (s *Set) Roles() order.Roles {
 func (s *Set) Owner() envelope.Keys {
 	return envelope.Keys{Keys: slices.Clone(s.owner.Keys), Threshold: s.owner.Threshold}
 }
+
+// ReleaseKeys returns the keys that may sign the targets, but not the root; see Keyring.Release.
+func (s *Set) ReleaseKeys() []envelope.Key { return slices.Clone(s.releaseKeys) }
 
 // Operator returns the keys that sign snapshot and timestamp.
 func (s *Set) Operator() envelope.Keys {

@@ -3,7 +3,9 @@ package trust
 import (
 	"bytes"
 	"cmp"
+	"crypto"
 	"crypto/ed25519"
+	"crypto/rand"
 	"fmt"
 	"maps"
 	"slices"
@@ -19,6 +21,31 @@ import (
 type Signers struct {
 	Owner    []ed25519.PrivateKey // sign root and targets
 	Operator []ed25519.PrivateKey // sign snapshot and timestamp
+	// External holds owner keys and release keys whose private part may be outside this process, as
+	// in a hardware security module. They must be Ed25519 keys. Their signatures are verified.
+	External []crypto.Signer
+}
+
+// owners returns all keys that may sign the root or the targets.
+func (s Signers) owners() []crypto.Signer { return append(asSigners(s.Owner), s.External...) }
+
+func asSigners(keys []ed25519.PrivateKey) (all []crypto.Signer) {
+	for _, k := range keys {
+		all = append(all, k)
+	}
+	return all
+}
+
+// signerKey returns the public key of an Ed25519 signer.
+func signerKey(signer crypto.Signer) (envelope.Key, error) {
+	if priv, ok := signer.(ed25519.PrivateKey); ok && len(priv) != ed25519.PrivateKeySize {
+		return envelope.Key{}, fmt.Errorf("%w: the private key has the wrong length (%d bytes)", ErrInvalid, len(priv))
+	}
+	public, _ := signer.Public().(ed25519.PublicKey)
+	if len(public) != ed25519.PublicKeySize {
+		return envelope.Key{}, fmt.Errorf("%w: expected an Ed25519 key, got %T", ErrInvalid, signer.Public())
+	}
+	return envelope.Key(public), nil
 }
 
 // Lifetimes of the metadata. Root and targets have long lifetimes, because renewing them can need
@@ -29,27 +56,31 @@ const (
 	operatorLifetime = 30 * 24 * time.Hour
 )
 
-// sign signs m with each of the given private keys that belongs to the role. The map held defines
+// sign signs m with each of the given keys that belongs to the role. The map held defines
 // the role: it maps the role's public keys to their key IDs. sign returns the number of new
 // signatures. It sorts the signatures by key ID, so that the encoding does not depend on the
 // signing order.
-func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string, keys []ed25519.PrivateKey) (int, error) {
+func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]string, keys []crypto.Signer) (int, error) {
 	msg, err := payload(m)
 	if err != nil {
 		return 0, err
 	}
 	n := 0
-	for _, priv := range keys {
-		if len(priv) != ed25519.PrivateKeySize {
-			return 0, fmt.Errorf("%w: the private key has the wrong length (%d bytes)", ErrInvalid, len(priv))
+	for _, signer := range keys {
+		key, err := signerKey(signer)
+		if err != nil {
+			return 0, err
 		}
-		id, ok := held[envelope.KeyOf(priv)]
-		if !ok {
+		id, ok := held[key]
+		if !ok || slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id && ed25519.Verify(key[:], msg, s.Signature) }) {
 			continue
 		}
-		sig := ed25519.Sign(priv, msg) // deterministic, so signing again gives the same bytes
-		if slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id && bytes.Equal(s.Signature, sig) }) {
-			continue
+		sig, err := signer.Sign(rand.Reader, msg, crypto.Hash(0))
+		if err != nil {
+			return 0, fmt.Errorf("sign with key %s: %w", key.Short(), err)
+		}
+		if !ed25519.Verify(key[:], msg, sig) {
+			return 0, fmt.Errorf("%w: the signer of key %s returned an invalid signature", ErrUnsigned, key.Short())
 		}
 		m.Signatures = slices.DeleteFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id })
 		m.Signatures = append(m.Signatures, metadata.Signature{KeyID: id, Signature: sig})
@@ -128,7 +159,7 @@ func (p *parts) unmetNeeds() ([]Need, error) {
 // signOwner signs the newest root and the targets if they lack signatures, and returns the number
 // of signatures added. A document that has enough signatures stays unchanged, because another
 // signature would change the digest by which other metadata refers to it.
-func (p *parts) signOwner(keys []ed25519.PrivateKey) (int, error) {
+func (p *parts) signOwner(keys []crypto.Signer) (int, error) {
 	root, n, added := p.root(), len(p.roots), 0
 	lacking, err := p.unmetNeeds()
 	if err != nil {
@@ -203,7 +234,7 @@ func signRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role st
 	if err != nil {
 		return err
 	}
-	n, err := sign(m, held, keys)
+	n, err := sign(m, held, asSigners(keys))
 	if err == nil && n < r.Threshold {
 		err = fmt.Errorf("%w: %s requires %d operator signatures, but has %d", ErrSigner, role, r.Threshold, n)
 	}

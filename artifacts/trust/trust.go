@@ -17,6 +17,9 @@
 // from a fast-forward attack. Expired metadata is not rejected: Set.Expired only reports that it
 // should be renewed.
 //
+// The root may list release keys, which sign the targets but not the root. They suit machines that
+// sign releases unattended.
+//
 // The authoring functions (Init, Publish, CoSign, Renew, Redate, RotateRoot, Delegate) derive new
 // bundles and sign them with the given keys. They are deterministic. With k-of-n owner keys, a
 // change with fewer than k signatures is a draft, which Open rejects. CoSign adds signatures, and

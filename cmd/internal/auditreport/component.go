@@ -39,7 +39,7 @@ type Component struct {
 	SettingsBy  string             `json:"settings_by,omitempty"`
 
 	Notes string `json:"notes,omitempty"`
-	// At least OwnersNeeded of Owners have signed the release.
+	// At least OwnersNeeded of Owners have signed the release. Owners includes release keys.
 	Owners       []Signer     `json:"owners,omitempty"`
 	OwnersNeeded uint         `json:"owners_needed,omitempty"`
 	Built        *Provenance  `json:"built,omitempty"`
@@ -78,7 +78,7 @@ func (s *Sheet) component(name string, all []*account) Component {
 	}
 	if rel, by := h.release(d); rel != nil {
 		c.Notes, c.OwnersNeeded = rel.Notes, by.Owner().Threshold
-		for _, k := range by.Owner().Keys {
+		for _, k := range slices.Concat(by.Owner().Keys, by.ReleaseKeys()) {
 			c.Owners = append(c.Owners, Signer{k, h.nameOfKey(by, k)})
 		}
 		c.Built = h.built(rel)

@@ -55,6 +55,9 @@ func (s *summary) release(d manifest.Digest) {
 		s.printf("    variant %s: image %s, %d bytes", v.Name, v.Manifest, v.Bytes)
 	}
 	s.printf("    signed by at least %d of the owners: %s", s.trust.Owner().Threshold, s.holders(s.trust.Owner().Keys))
+	if keys := s.trust.ReleaseKeys(); len(keys) > 0 {
+		s.printf("    or by a release key: %s", s.holders(keys))
+	}
 	if p, key, err := s.provenance(rel); err != nil {
 		s.printf("    builder unknown: %v", err)
 	} else {

@@ -28,7 +28,9 @@ const (
 func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	was := r.seen
 	if was == nil || was.Trust != v.Trust {
-		keys := manifest.Sum(canonical.Encode([]any{v.Trust.Roles(), v.Trust.Owner()}))
+		signers := v.Trust.Owner()
+		signers.Keys = append(signers.Keys, v.Trust.ReleaseKeys()...)
+		keys := manifest.Sum(canonical.Encode([]any{v.Trust.Roles(), signers}))
 		r.recordIfChanged(audit.Trust, at, keys.Short(), v.Trust.Bundle().Encode())
 	}
 	if have := r.current[subject{audit.Roster, ""}].Data; at.Sub(r.rosterAt).Abs() >= time.Duration(len(have))*rosterDelayPerByte || len(have) < 8<<10 {
