@@ -147,7 +147,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
-		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.mirror.Protocols(),
+		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
 	)...)
 	return n
 }

@@ -165,7 +165,7 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 		ad.Log.Error("whom this node replaces is not known any more: starling node revoke NAME", "err", err)
 		lost = ""
 	}
-	if lost == "" && !cluster.IsSpare(ad.Cluster.View().Me()) {
+	if me := ad.Cluster.View().Me(); lost == "" && (!cluster.IsSpare(me) || cluster.IsJob(me)) {
 		return statedir.Remove(path)
 	}
 	for {

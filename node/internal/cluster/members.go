@@ -16,6 +16,14 @@ const Founder member.Index = 0
 // reports.
 const SpareLabel = "spare"
 
+// SpareCI is the value of SpareLabel on the operator's node of a CI job.
+const SpareCI = "ci"
+
+// IsJob reports whether m is the node of a CI job, which runs only for minutes and keeps no state.
+func IsJob(m *member.Member) bool {
+	return m != nil && m.Role == member.Operator && m.Labels[SpareLabel] == SpareCI
+}
+
 // MayVote reports whether a member may be one of the initial voters.
 func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
 

@@ -217,6 +217,9 @@ func (rs *Service) reportsLevel(v *verified.View) bool {
 		return false
 	}
 	me := v.Me()
+	if cluster.IsJob(me) { // it keeps no sequence number, and its report would outlive it
+		return false
+	}
 	return v.Order.Level < rs.Cluster.Level() || me != nil && me.Role == member.Robot
 }
 

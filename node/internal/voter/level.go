@@ -97,13 +97,13 @@ func (l *levels) needsOperator() bool { return l.swarm >= l.maxAuto }
 
 // blockers returns the members that prevent raising the feature level, in index order. It also
 // returns the members that have been offline for so long that the level would be raised without
-// them. Revoked members are ignored unless they are still voters.
+// them. Revoked members and CI jobs are ignored unless they are voters.
 func (l *levels) blockers() (out []model.LevelWait, left []member.ID) {
 	for i := range l.roster.Members {
 		m := &l.roster.Members[i]
 		votes, a := l.voters.Has(m.Index), l.announced[m.Index]
 		switch {
-		case !votes && (m.Revoked || m.Labels[cluster.SpareLabel] != "" && a.reads() == 0):
+		case !votes && (m.Revoked || cluster.IsJob(m) || m.Labels[cluster.SpareLabel] != "" && a.reads() == 0):
 		case !votes && l.needsOperator() && a.gossip == 0 && a.reads() <= l.swarm && l.longOffline.Has(int(m.Index)):
 			left = append(left, m.ID)
 		case a.reads() <= l.swarm, votes && l.signed && a.signed() <= l.swarm:
