@@ -46,6 +46,8 @@ type Env struct {
 	Timeout        time.Duration
 	PassphraseFile string // the file that holds the passphrase
 
+	Signer string // see SignerFlag
+
 	FlagWarnings []string    // warnings about repeated flags
 	LastClient   *api.Client // the last connection to the agent; nil if there was none
 

@@ -59,6 +59,11 @@ func BackupPassphraseFlag(cmd *cobra.Command, file *string) {
 	cmd.Flags().StringVar(file, "backup-passphrase-file", "", "read the backup's passphrase from this `file` (default $STARLING_BACKUP_PASSPHRASE, or prompt)")
 }
 
+// SignerFlag defines --signer.
+func (c *Env) SignerFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&c.Signer, "signer", "", "sign with this `signer` instead of owner.key: ssh-agent, or command:PROGRAM (default $STARLING_SIGNER)")
+}
+
 // SplitRelease splits "app/1.5.0" into component and version. For "1.5.0" it returns the given
 // component.
 func SplitRelease(name, component string) (string, string) {

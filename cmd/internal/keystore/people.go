@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -22,6 +23,9 @@ type Role struct {
 
 const unfreezeRole = "unfreeze"
 
+// ReleaseRole is the role of keys that sign releases but cannot change the owners or operators.
+const ReleaseRole = "release"
+
 // Roles lists all roles. Every operator also has the freeze, unfreeze and report roles, which can
 // be granted to other people too.
 var Roles = []Role{
@@ -30,6 +34,7 @@ var Roles = []Role{
 	{"freeze", "freezing updates", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Estop }},
 	{unfreezeRole, "clearing a freeze", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.EstopClear }},
 	{"report", "results of simulations and bench tests", func(k *trust.Keyring) *envelope.Keys { return &k.Roles.Report }},
+	{ReleaseRole, "releases", func(k *trust.Keyring) *envelope.Keys { return &envelope.Keys{Keys: k.Release, Threshold: 1} }},
 }
 
 // RoleNamed returns the role with a name.
@@ -117,6 +122,11 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 		return problem.New(api.Refused, "generate a new key: starling key new "+r.Name, "key %s was revoked and cannot be added again", key.Short())
 	case r.Name == trust.RoleOwner && p.HasRole(key), r.Name != trust.RoleOwner && slices.Contains(p.Owner.Keys, key):
 		return problem.New(api.Refused, "generate a separate key on that person's laptop: starling key new "+r.Name, "an owner key cannot have any other role, because operator keys stay decrypted while the agent runs")
+	case r.Name == ReleaseRole && p.HasRole(key), slices.Contains(p.Release, key):
+		return problem.New(api.Refused, "use a separate key for each role", "a release key cannot have any other role")
+	case r.Name == ReleaseRole && p.Owner.Threshold > 1:
+		return problem.New(api.Refused, "let the job ship releases that the owners have signed, or make its key one of the owners: starling key add owner "+name+" KEY",
+			"cannot add a release key: each release requires the signatures of %d owners", p.Owner.Threshold)
 	}
 	for _, place := range p.keySets(r) {
 		if slices.Contains(place.Keys, key) {
@@ -130,7 +140,49 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 	if p.Holders[key] = name; r.Name == trust.RoleOperator {
 		p.Operator = append(p.Operator, key)
 	}
+	if r.Name == ReleaseRole {
+		p.Release = append(p.Release, key)
+	}
 	return nil
+}
+
+// AddJob authorizes the operator key of a CI job. The key may publish releases and control
+// rollouts. It gets none of an operator's other roles.
+func (p *People) AddJob(name string, key envelope.Key) error {
+	roles := p.Roles // Add only appends, so this copy keeps the present keys
+	if err := p.Add(Roles[1], name, key); err != nil {
+		return err
+	}
+	roles.Plan = p.Roles.Plan
+	p.Roles = roles
+	return nil
+}
+
+// AddReleaseKey grants the role release to key, unless name already has the role with that key.
+func (p *People) AddReleaseKey(name string, key envelope.Key) error {
+	if has, _ := p.Find(p.Release, name); has == key {
+		return nil
+	}
+	r, err := RoleNamed(ReleaseRole)
+	if err != nil {
+		return err
+	}
+	return p.Add(r, name, key)
+}
+
+// RemoveNonOperators removes every key that is not an operator's from the roles that only operators
+// have. A thief with a release key can add such keys, and "starling key ls" does not list them.
+func (p *People) RemoveNonOperators() {
+	for _, role := range []*envelope.Keys{&p.Roles.Plan, &p.Roles.Roster, &p.Roles.Genesis} {
+		role.Keys = slices.DeleteFunc(role.Keys, func(k envelope.Key) bool { return !slices.Contains(p.Operator, k) })
+	}
+}
+
+// IsJob reports whether key has exactly the roles that AddJob grants.
+func (p *People) IsJob(key envelope.Key) bool {
+	return slices.Contains(p.Operator, key) && !slices.ContainsFunc(p.Delegated(), func(role *envelope.Keys) bool {
+		return slices.Contains(role.Keys, key) != (role == &p.Roles.Plan)
+	})
 }
 
 // HasRole reports whether a key has any role.
@@ -147,13 +199,17 @@ func (p *People) Remove(r Role, name string) error {
 	}
 	is := func(k envelope.Key) bool { return k == key }
 	for _, place := range p.keySets(r) {
-		place.Keys = slices.DeleteFunc(place.Keys, is)
+		place.Keys = slices.DeleteFunc(slices.Clone(place.Keys), is)
 	}
 	if r.Name == trust.RoleOperator {
 		p.Operator = slices.DeleteFunc(p.Operator, is)
 	}
+	if r.Name == ReleaseRole {
+		p.Release = slices.DeleteFunc(slices.Clone(p.Release), is)
+	}
 	for _, r := range Roles {
 		switch left := r.Keys(&p.Keyring); {
+		case r.Name == ReleaseRole: // it may have no keys
 		case len(left.Keys) == 0:
 			return problem.New(api.Refused, "grant the role to another person first; see: starling help key add", "cannot remove %s, the only holder of role %s", name, r.Name)
 		case uint(len(left.Keys)) < left.Threshold:
@@ -175,8 +231,12 @@ func CheckName(name string) error {
 // FormatKey returns a public key with a four-digit checksum, for people to copy.
 func FormatKey(k envelope.Key) string { return k.String() + manifest.Sum(k[:]).String()[:4] }
 
-// ParseKey parses the result of FormatKey, or a key without a checksum.
+// ParseKey parses the result of FormatKey, or a key without a checksum. text may also be an OpenSSH
+// public key, or the path of a public key file.
 func ParseKey(text string) (k envelope.Key, err error) {
+	if strings.ContainsAny(text, " ./") || !safefile.Missing(text) {
+		return parseForeignKey(text)
+	}
 	text = strings.ToLower(text)
 	bare := text[:min(len(text), 2*len(k))]
 	if k.UnmarshalText([]byte(bare)) != nil || k.IsZero() || text != bare && text != FormatKey(k) {
@@ -193,6 +253,7 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	}
 	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
+	lines = append(lines, keyLines(before, after, ReleaseRole, &envelope.Keys{Keys: before.Release}, &envelope.Keys{Keys: after.Release}, nil)...)
 	was, is := before.Delegated(), after.Delegated()
 	for i, role := range []string{"plan", "members", "bootstrap", "report", "freeze", unfreezeRole} {
 		// Skip changes that follow from adding or removing an operator, which are listed above.
@@ -220,7 +281,11 @@ func keyLines(before, after *People, role string, was, is *envelope.Keys, skip f
 	}
 	for _, k := range is.Keys {
 		if !slices.Contains(was.Keys, k) && (skip == nil || !skip(k)) {
-			lines = append(lines, fmt.Sprintf("role %s: add %s", role, after.describeKey(k)))
+			line := fmt.Sprintf("role %s: add %s", role, after.describeKey(k))
+			if role == trust.RoleOperator && after.IsJob(k) {
+				line += ", for rollouts only"
+			}
+			lines = append(lines, line)
 		}
 	}
 	if was.Threshold != is.Threshold {

@@ -36,6 +36,10 @@ type Store struct {
 	CommandLine    string    // the command line, for hints
 	PassphraseFile string    // the file that holds the passphrase; empty is none
 	Passphrase     []byte    // the passphrase, once it is known
+	// Signer is the value of --signer. If it is set, it replaces the file owner.key.
+	Signer string
+	// Operator replaces the file operator.key, unless it is nil.
+	Operator ed25519.PrivateKey
 
 	opened     []OpenedKey
 	prefetched *prefetchedKey // nil unless OpenAhead has started
@@ -102,6 +106,9 @@ func CheckLength(passphrase []byte) error {
 
 // Open returns the private key of a role. A cached key needs no passphrase.
 func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
+	if role == trust.RoleOperator && s.Operator != nil {
+		return s.Operator, nil
+	}
 	path, data, err := s.readKey(h, role)
 	if err != nil {
 		return nil, err

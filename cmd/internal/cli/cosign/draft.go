@@ -2,6 +2,7 @@ package cosign
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"fmt"
 	"slices"
@@ -191,12 +192,11 @@ func (r *Review) Missing() string {
 
 // Sign signs d with the local keys whose signatures are still missing. It reports whether it added
 // a signature.
-func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err error) {
-	role := trust.RoleOwner
-	if len(d.Trust) == 0 {
-		role = trust.RoleOperator
+func Sign(ctx context.Context, c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err error) {
+	if len(d.Trust) > 0 {
+		return signTrust(ctx, c, h, d, r)
 	}
-	keys, err := c.Keys().OpenAmong(h, role, r.missingKeys())
+	keys, err := c.Keys().OpenAmong(h, trust.RoleOperator, r.missingKeys())
 	if err != nil || len(keys) == 0 {
 		return false, err
 	}
@@ -207,16 +207,26 @@ func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err err
 		}
 		return true, err
 	}
-	if len(d.Report) > 0 {
-		e, err := envelope.Decode(d.Report, envelope.Report)
-		if err == nil {
-			d.Report = e.Sign(keys[0]).Encode()
-		}
-		return true, err
+	e, err := envelope.Decode(d.Report, envelope.Report)
+	if err == nil {
+		d.Report = e.Sign(keys[0]).Encode()
+	}
+	return true, err
+}
+
+// signTrust implements Sign for a change of the trust metadata.
+func signTrust(ctx context.Context, c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err error) {
+	var valid []envelope.Key
+	for _, n := range r.needs {
+		valid = append(valid, n.Keys.Keys...)
+	}
+	signers, err := c.Keys().OwnerSigners(ctx, h, valid, r.missingKeys())
+	if err != nil || len(signers) == 0 {
+		return false, err
 	}
 	b, err := trust.DecodeBundle(d.Trust)
 	if err == nil {
-		b, err = trust.CoSign(b, trust.Signers{Owner: keys}, time.Now())
+		b, err = trust.CoSign(b, trust.Signers{External: signers}, time.Now())
 	}
 	if err != nil {
 		return false, err
@@ -226,12 +236,12 @@ func Sign(c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) (signed bool, err err
 }
 
 // SignAndReview is like Sign, and returns the review of the signed draft.
-func SignAndReview(c *cli.Env, h swarmdir.Dir, d *Draft, base *trust.Set) (*Review, error) {
+func SignAndReview(ctx context.Context, c *cli.Env, h swarmdir.Dir, d *Draft, base *trust.Set) (*Review, error) {
 	r, err := d.Review(base)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := Sign(c, h, d, r); err != nil {
+	if _, err := Sign(ctx, c, h, d, r); err != nil {
 		return nil, err
 	}
 	return d.Review(base)

@@ -2,6 +2,7 @@ package cosign
 
 import (
 	"cmp"
+	"context"
 	"crypto/ed25519"
 	"errors"
 	"slices"
@@ -20,8 +21,11 @@ import (
 // SignsAlone reports whether this machine signs releases directly, without passing a draft to other
 // people. The owner threshold must be one, and one of two further conditions must hold. Either the
 // local owner key is valid, or the swarm has exactly one owner and one operator. In the second
-// case, the owner key may be kept on another machine.
-func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
+// case, the owner key may be kept on another machine. With --signer, only the threshold counts.
+func SignsAlone(c *cli.Env, h swarmdir.Dir, set *trust.Set) (bool, error) {
+	if c.Keys().Signer != "" {
+		return set.Owner().Threshold == 1, nil
+	}
 	if _, err := keystore.FinishRotation(h, trust.RoleOwner, set); err != nil {
 		return false, err
 	}
@@ -34,7 +38,7 @@ func SignsAlone(h swarmdir.Dir, set *trust.Set) (bool, error) {
 // release file. Once enough owners have signed, it returns trust metadata that lists rel. Until
 // then, it returns an error that names the missing signers. An existing draft is replaced if it is
 // outdated or is for another release.
-func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel *manifest.Release, now time.Time) (*trust.Bundle, error) {
+func CollectRelease(ctx context.Context, c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel *manifest.Release, now time.Time) (*trust.Bundle, error) {
 	swarm, err := node.SwarmOf(h.Path("node"))
 	if err != nil {
 		return nil, err
@@ -51,7 +55,7 @@ func CollectRelease(c *cli.Env, h swarmdir.Dir, set *trust.Set, file string, rel
 			return nil, err
 		}
 	}
-	r, err := SignAndReview(c, h, d, set)
+	r, err := SignAndReview(ctx, c, h, d, set)
 	if err != nil {
 		return nil, err
 	}

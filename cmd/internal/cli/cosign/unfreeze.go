@@ -25,7 +25,7 @@ func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swar
 	}
 	d := New(v.Status.Swarm, v.Trust)
 	d.Halt = t.Seal().Encode()
-	r, err := SignAndReview(c, h, d, v.Trust)
+	r, err := SignAndReview(ctx, c, h, d, v.Trust)
 	if err != nil {
 		return err
 	}

@@ -40,6 +40,8 @@ type Change struct {
 	now      time.Time
 	// stolen means that a thief may be using the removed key, so the change waits for nothing.
 	stolen bool
+	// Confirmed is called after the user has confirmed the change, before it is signed. It may be nil.
+	Confirmed func() error
 }
 
 // ChangeResult is the output of the commands that change keys.
@@ -80,13 +82,18 @@ func BeginChange(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err e
 	return a, nil
 }
 
-// changeKeys applies edit to the swarm's keys and proposes the result.
+// changeKeys begins a change, and calls Edit.
 func changeKeys(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
 	a, err := BeginChange(ctx, c, stolen)
 	if err != nil {
 		return err
 	}
 	defer a.Operator.Client.Close()
+	return a.Edit(ctx, edit)
+}
+
+// Edit applies edit to the swarm's keys and proposes the result.
+func (a *Change) Edit(ctx context.Context, edit func(*keystore.People) error) error {
 	if err := edit(a.people); err != nil {
 		return err
 	}
@@ -109,7 +116,12 @@ func (a *Change) propose(ctx context.Context) error {
 	if err := a.confirm(r); err != nil {
 		return err
 	}
-	if r, err = cosign.SignAndReview(a.c, a.Home, d, a.Operator.Trust); err != nil {
+	if a.Confirmed != nil {
+		if err := a.Confirmed(); err != nil {
+			return err
+		}
+	}
+	if r, err = cosign.SignAndReview(ctx, a.c, a.Home, d, a.Operator.Trust); err != nil {
 		return err
 	}
 	if r.Missing() == "" {
@@ -123,14 +135,14 @@ func (a *Change) propose(ctx context.Context) error {
 }
 
 // removesSigner reports whether the change removes a key that may have signed the swarm's current
-// genesis, roster or freeze.
+// genesis, roster, plans or freeze.
 func (a *Change) removesSigner(r *cosign.Review) bool {
 	was := a.Operator.Trust.Roles()
 	gone := func(was, is envelope.Keys) bool {
 		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
 	}
 	is := r.People.Roles
-	return gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
+	return gone(was.Plan, is.Plan) || gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
 }
 
 // confirm describes a change and its consequences, and prompts for confirmation.

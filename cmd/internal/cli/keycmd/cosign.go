@@ -28,7 +28,7 @@ type CosignResult struct {
 }
 
 func keyCosign(c *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "cosign FILE.draft",
 		Short: "Sign a draft that needs several signatures",
 		Long: `Show every change in a draft, prompt for confirmation, and sign the draft file
@@ -40,11 +40,13 @@ can send it over any channel.`,
   starling key cosign keys.draft --dir /media/stick/orchard
   starling key cosign keys.draft --yes --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return runCosign(c, args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error { return runCosign(cmd.Context(), c, args[0]) },
 	}
+	c.SignerFlag(cmd)
+	return cmd
 }
 
-func runCosign(c *cli.Env, file string) error {
+func runCosign(ctx context.Context, c *cli.Env, file string) error {
 	d, err := cosign.Read(file)
 	if err != nil {
 		return err
@@ -69,7 +71,7 @@ func runCosign(c *cli.Env, file string) error {
 		if err := c.ConfirmChange(r.Lines, "Sign this draft?"); err != nil {
 			return err
 		}
-		if signed, err := cosign.Sign(c, h, d, r); err != nil {
+		if signed, err := cosign.Sign(ctx, c, h, d, r); err != nil {
 			return err
 		} else if !signed {
 			return problem.New(api.Refused, "send the draft to a person whose signature is missing. To list the keys on this laptop, run: starling key ls", "no key on this laptop can add a missing signature: %s has %s", file, r.Missing())

@@ -92,6 +92,9 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 	out := &KeyList{Schema: "starling.keys/v1", Here: []localKey{}}
 	for _, r := range keystore.Roles {
 		keys := r.Keys(&p.Keyring)
+		if r.Name == keystore.ReleaseRole && len(keys.Keys) == 0 {
+			continue
+		}
 		l := listedRole{Role: r.Name, CountsFor: r.Purpose, Threshold: keys.Threshold, Keys: []listedKey{}, IfLost: ifLost(r.Name, keys)}
 		l.Renew = map[string]time.Time{trust.RoleOwner: set.OwnerExpires(), trust.RoleOperator: set.Expires()}[r.Name]
 		for _, k := range keys.Keys {

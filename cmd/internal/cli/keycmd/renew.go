@@ -98,7 +98,7 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 			return err
 		}
 	}
-	next, err := resign(c, h, base, set, now, today != "")
+	next, err := resign(ctx, c, h, base, set, now, today != "")
 	if err != nil {
 		return err
 	}
@@ -133,24 +133,23 @@ func runRenew(ctx context.Context, c *cli.Env, today string) error {
 // the owner-signed part expires within ownerRenewalWindow and the owner key is present, resign
 // renews that part too. If redate is set and the metadata is dated in the future, resign signs the
 // metadata again with the current time, which requires the owner key.
-func resign(c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
+func resign(ctx context.Context, c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
 	operator, err := c.Keys().Open(h, trust.RoleOperator)
 	if err != nil {
 		return nil, err
 	}
 	signers := trust.Signers{Operator: []ed25519.PrivateKey{operator}}
 	late := redate && set.SignedAt().Sub(now) > cli.ClockSlack
-	if late || (set.OwnerExpires().Sub(now) < ownerRenewalWindow && !safefile.Missing(h.KeyFile(trust.RoleOwner))) {
-		owner, err := c.Keys().Open(h, trust.RoleOwner)
-		if err != nil {
+	hasOwner := c.Keys().Signer != "" || !safefile.Missing(h.KeyFile(trust.RoleOwner))
+	if late || set.OwnerExpires().Sub(now) < ownerRenewalWindow && hasOwner {
+		if signers.External, err = c.Keys().OpenOwner(ctx, h, set.Owner().Keys); err != nil {
 			return nil, err
 		}
-		signers.Owner = []ed25519.PrivateKey{owner}
 	}
 	switch {
 	case late:
 		return trust.Redate(base, signers, now)
-	case len(signers.Owner) > 0:
+	case len(signers.External) > 0:
 		return trust.RotateRoot(base, trust.RootChange{}, signers, now)
 	}
 	return trust.Renew(base, signers, now)

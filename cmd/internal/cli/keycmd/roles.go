@@ -171,15 +171,19 @@ func keyAdd(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "add ROLE NAME [KEY]",
 		Short: "Grant a role to a person's key",
-		Long: `Grant a role to a person's key. ROLE is owner, operator, freeze, unfreeze or
-report. KEY is the public key that "starling key new" or "starling operator
-join" printed on that person's laptop.
+		Long: `Grant a role to a person's key. ROLE is owner, release, operator, freeze,
+unfreeze or report. KEY is the public key that "starling key new" or "starling
+operator join" printed on that person's laptop.
+
+For a key in ssh-agent or behind a signing command, KEY is the path of its public
+key: an Ed25519 key in OpenSSH or PEM format. Such a key can have the role owner,
+or the role release, which signs releases but cannot change owners or operators.
 
 For freeze, unfreeze and report, you can omit KEY if NAME already has one of
 these roles. A role can have at most 8 people. To transfer a role, add the new
 person, then remove the previous person with "starling key rm".` + DraftHelp,
 		Example: `  starling key add owner ana 3f9a…
-  starling key add freeze marshal 77c1…
+  starling key add release ci ci.pub
   starling key add report marshal`,
 		Args: cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -204,7 +208,7 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 	}
 	return changeKeys(ctx, c, false, func(p *keystore.People) error {
 		for _, place := range p.Delegated() {
-			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner {
+			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner && role != keystore.ReleaseRole {
 				key = has
 			}
 		}
@@ -240,7 +244,12 @@ func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool) 
 	if err != nil {
 		return err
 	}
-	return changeKeys(ctx, c, stolen, func(p *keystore.People) error { return p.Remove(r, name) })
+	return changeKeys(ctx, c, stolen, func(p *keystore.People) error {
+		if stolen && role == keystore.ReleaseRole {
+			p.RemoveNonOperators()
+		}
+		return p.Remove(r, name)
+	})
 }
 
 func keyThreshold(c *cli.Env) *cobra.Command {
@@ -275,6 +284,9 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	case trust.RoleOperator:
 		return problem.New(api.Refused, "to require two signatures on each release, use \"starling key threshold owner 2-of-3\". For test results, use \"starling key threshold report 2-of-3\"",
 			"the role \"operator\" does not support a threshold: the key that starts rollouts also rolls them back and admits robots, which cannot wait for a second person")
+	case keystore.ReleaseRole:
+		return problem.New(api.Refused, "to require two signatures on each release, remove the release keys and use \"starling key threshold owner 2-of-3\"",
+			"the role \"release\" does not support a threshold: a release key signs unattended")
 	case "freeze":
 		return problem.New(api.Refused, "to require two signatures to clear a freeze, use \"starling key threshold unfreeze 2-of-3\". To restrict freezing, use \"starling key rm freeze NAME\"",
 			"the role \"freeze\" does not support a threshold: in an emergency, one person must be able to freeze updates immediately")
@@ -290,6 +302,8 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, but the threshold is for %d keys (key holders: %s)", role, cli.Plural(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
 		case keys.Threshold == k:
 			return problem.New(api.Refused, "starling key ls", "the threshold of role %s is already %s", role, share)
+		case k > 1 && role == trust.RoleOwner && len(p.Release) > 0:
+			return problem.New(api.Refused, "first run: starling key rm release "+p.Name(p.Release[0]), "cannot require %d owner signatures while the swarm has a release key, which signs releases alone", k)
 		case k == n && n > 1 && role == trust.RoleOwner:
 			c.Note("warning: if any of these %d owner keys is lost, no release can ever be signed again", n)
 		case k > 1 && role == "report":

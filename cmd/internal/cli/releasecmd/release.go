@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -33,7 +34,7 @@ func NewRelease(c *cli.Env) *cobra.Command {
 }
 
 func releaseSign(c *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "sign FILE.star",
 		Short: "Sign a release with the owner key",
 		Long: `Sign the release in FILE.star with the owner key and add it to the trust
@@ -61,6 +62,8 @@ with "starling key cosign", then run this command again.`,
 			})
 		},
 	}
+	c.SignerFlag(cmd)
+	return cmd
 }
 
 // SignResult is the output of "starling release sign".
@@ -148,14 +151,14 @@ func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, ba
 		}
 		return trust.Renew(base, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
 	}
-	if alone, err := cosign.SignsAlone(h, set); err != nil {
+	if alone, err := cosign.SignsAlone(c, h, set); err != nil {
 		return nil, err
 	} else if l, ok := set.Release(rel.Component, rel.Version); !alone && ok && l.Ref == rel.Ref() {
 		return base, nil
 	} else if !alone {
-		return cosign.CollectRelease(c, h, set, file, rel, now)
+		return cosign.CollectRelease(ctx, c, h, set, file, rel, now)
 	}
-	owner, err := c.Keys().Open(h, trust.RoleOwner)
+	owners, err := c.Keys().OpenOwner(ctx, h, slices.Concat(set.Owner().Keys, set.ReleaseKeys()))
 	if err != nil {
 		return nil, err
 	}
@@ -163,7 +166,7 @@ func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, ba
 	if err != nil {
 		return nil, err
 	}
-	signers := trust.Signers{Owner: []ed25519.PrivateKey{owner}, Operator: []ed25519.PrivateKey{operator}}
+	signers := trust.Signers{External: owners, Operator: []ed25519.PrivateKey{operator}}
 	return trust.Publish(base, []*manifest.Release{rel}, signers, now)
 }
 
