@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/robotcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
@@ -64,6 +65,7 @@ func TestKeys(t *testing.T) {
 		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": watchcmd.RolloutResult{}, "starling.signed/v1": releasecmd.SignResult{}, "starling.step/v1": watchcmd.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
 		benchcmd.Schema:                benchcmd.Result{},
+		shipcmd.JobSchema:              shipcmd.JobResult{},
 		"starling.retry-results/v1":    rolloutcmd.RetryResults{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},

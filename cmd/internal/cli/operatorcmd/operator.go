@@ -32,7 +32,7 @@ import (
 // NewOperator returns "starling operator".
 func NewOperator(c *cli.Env) *cobra.Command {
 	return cli.Group("operator", "Add and remove operators, each with their own key and laptop",
-		operatorInvite(c), operatorLs(c), operatorRm(c), operatorJoin(c), operatorAccept(c))
+		operatorInvite(c), operatorLs(c), operatorRm(c), operatorJoin(c), operatorAccept(c), operatorCredential(c))
 }
 
 func operatorInvite(c *cli.Env) *cobra.Command {
@@ -238,8 +238,8 @@ func operatorRm(c *cli.Env) *cobra.Command {
 spare nodes. Their invites stop working. The swarm is re-bootstrapped with the
 same voters.
 
-If the person also has an owner key, that key stays valid. To remove it, run
-"starling key rm owner NAME".` + keycmd.DraftHelp,
+This also revokes the CI credential named NAME. An owner key or a release key of
+that name stays valid. To remove it, run "starling key rm ROLE NAME".` + keycmd.DraftHelp,
 		Example: `  starling operator rm ana
   starling operator rm ana --stolen
   starling operator rm ana --yes --json`,

@@ -3,6 +3,7 @@ package releasecmd
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -35,9 +36,10 @@ type BuildFlags struct {
 	Out                string   // the .star file to write
 
 	// Only "starling ship" sets these.
-	Built  *manifest.Release                           // the release in Out, if a .star file is shipped
-	Robots []member.Member                             // the robots that the images must run on
-	Carry  func(*bundle.Spec) (done func(), err error) // adds variants; see CarryOver
+	Built   *manifest.Release                           // the release in Out, if a .star file is shipped
+	Robots  []member.Member                             // the robots that the images must run on
+	Carry   func(*bundle.Spec) (done func(), err error) // adds variants; see CarryOver
+	Builder ed25519.PrivateKey                          // replaces the default builder key
 
 	run, notes, source, key, driver, settings string
 	variants, from, fallbacks, locks          []string
@@ -137,9 +139,11 @@ func build(ctx context.Context, c *cli.Env, args []string, o *BuildFlags) (*mani
 	if o.Out == "" {
 		o.Out = o.Component + "-" + o.Version + ".star"
 	}
-	key, err := keystore.BuilderKey(o.key)
-	if err != nil {
-		return nil, nil, err
+	key := o.Builder
+	if key == nil || o.key != "" {
+		if key, err = keystore.BuilderKey(o.key); err != nil {
+			return nil, nil, err
+		}
 	}
 	var rel *manifest.Release
 	var warnings []string
@@ -374,6 +378,15 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 		rel, _, err := build(ctx, c, args, o)
 		return rel, err
 	}
+	rel, err := Rebuild(ctx, c, args, o, before)
+	if err == nil {
+		c.Note("%s %s is already signed but was not rolled out; continuing with that release", o.Component, o.Version)
+	}
+	return rel, err
+}
+
+// Rebuild builds the signed release before again. It writes o.Out only if the result is that release.
+func Rebuild(ctx context.Context, c *cli.Env, args []string, o *BuildFlags, before manifest.Ref) (*manifest.Release, error) {
 	again := *o
 	again.Counter, again.Out = before.Counter, o.Out+".again"
 	if o.source == "" { // the repository may have new commits although the content is unchanged
@@ -387,7 +400,6 @@ func BuildOrResume(ctx context.Context, c *cli.Env, args []string, o *BuildFlags
 	if rel.Ref() != before {
 		return nil, AlreadySigned(o, before)
 	}
-	c.Note("%s %s is already signed but was not rolled out; continuing with that release", o.Component, o.Version)
 	return rel, os.Rename(again.Out, o.Out)
 }
 

@@ -45,7 +45,7 @@ var subcommandOrder = map[string]string{
 	"condition": "show set",
 	"store":     "ls verify gc",
 	"key":       "ls backup renew cache forget passwd rotate new add rm threshold cosign publish",
-	"operator":  "ls invite join accept rm",
+	"operator":  "ls invite join accept credential rm",
 	"report":    "sign submit",
 	"drill":     "rollback freeze lose-leader lose-operator ls",
 }
@@ -56,6 +56,7 @@ const maxPlainFlags = 10
 // flagTopics lists the flags of all commands that have more than maxPlainFlags.
 var flagTopics = []section{
 	{"Common flags", "version run component file quick careful plan detach out write"},
+	{"Signing and CI jobs", "signer credential peer wait previous"},
 	{"Release contents", "notes settings variant driver follow-links no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},

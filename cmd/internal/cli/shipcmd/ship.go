@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -25,6 +26,7 @@ import (
 func NewShip(c *cli.Env) *cobra.Command {
 	o, k := &releasecmd.BuildFlags{}, &planflags.Flags{}
 	var detach bool
+	var ci jobFlags
 	cmd := &cobra.Command{
 		Use:   "ship [PATH] --version V",
 		Short: "Build, sign and roll out a release in one step",
@@ -43,7 +45,18 @@ If robots run adopted programs, the command waits for the bootstrap instead.
 
 To update Starling itself, use --component agent and specify a Starling package
 or a starlingd binary for each CPU architecture. The robots' programs keep
-running during that update.`,
+running during that update.
+
+With a credential from "starling operator credential", the command runs as a CI
+job. It starts a temporary node, never prompts, and exits when it is safe to
+leave: when other members have the images. The default --timeout is one hour.
+A repeated job continues where the earlier job stopped. Its exit codes are:
+
+  0   safe to leave; with --wait, completed on all robots
+  3   rolled back          4   held or paused
+  5   timed out            6   no quorum
+  7   no member reachable  8   signatures are missing or invalid
+  9   refused              13  completed with robots pending`,
 		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --quick
   starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
   starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
@@ -54,75 +67,121 @@ running during that update.`,
 				return err
 			}
 			k.Component = o.Component
-			return runShip(cmd.Context(), c, args, o, k, detach)
+			b := &builder{c: c, args: args, flags: o, plan: k}
+			cred, err := ci.load(cmd)
+			switch {
+			case err != nil:
+				return err
+			case cred != nil:
+				return runJob(cmd.Context(), b, cred, ci)
+			}
+			return runShip(cmd.Context(), b, detach)
 		},
 	}
 	o.Define(cmd)
 	k.Define(cmd)
+	ci.define(cmd)
+	c.SignerFlag(cmd)
 	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
 	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
 	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollout has started, without showing its progress")
 	return cmd
 }
 
-func runShip(ctx context.Context, c *cli.Env, args []string, o *releasecmd.BuildFlags, k *planflags.Flags, detach bool) error {
-	h, err := c.Home()
+func runShip(ctx context.Context, b *builder, detach bool) error {
+	done, err := b.prepare(ctx)
+	defer done()
 	if err != nil {
 		return err
 	}
-	spec := &bundle.Spec{}
-	if o.Built == nil {
-		done, err := releasecmd.Stage(ctx, c, args, o)
-		defer done()
-		if err != nil {
-			return err
-		}
-		// Detect invalid input before anything is signed.
-		if spec, err = o.Spec(args); err != nil {
-			return err
-		}
-		if err := releasecmd.CheckDirectories(ctx, spec); err != nil {
-			return err
-		}
-	}
-	requested, err := k.Plan(time.Now())
-	if err != nil {
-		return err
-	}
-	planflags.NotePreset(c, k)
-	file := newOutput(c, h, o)
-	o.Out = file.Path
-	v, err := c.Connect(ctx)
+	v, err := b.c.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer v.Client.Close()
-	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(requested)); err != nil {
-		return err
-	}
-	if o.Built != nil && !releasecmd.IsConfig(o.Built) { // a build makes this check itself
-		if err := releasecmd.CheckComponentName(ctx, c, o.Component); err != nil {
-			return err
-		}
-	}
-	o.Robots = v.Roster.Robots()
-	before, err := awaitReady(ctx, c, v, o, k.Replace)
+	s, err := b.build(ctx, v)
 	if err != nil {
 		return err
 	}
-	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // check before the build, which may be slow
-		return err
+	s.Detach = detach
+	return s.Send(ctx, b.c, v)
+}
+
+// A builder turns the command line into a Shipment.
+type builder struct {
+	c     *cli.Env
+	args  []string
+	flags *releasecmd.BuildFlags
+	plan  *planflags.Flags
+
+	// prepare sets these.
+	file      Output
+	requested *rollout.Plan
+}
+
+// prepare stages the input and validates it, without contacting the swarm. The caller must call
+// done, even after an error.
+func (b *builder) prepare(ctx context.Context) (done func(), err error) {
+	c, o, done := b.c, b.flags, func() {}
+	h, err := c.Home()
+	if err != nil {
+		return done, err
 	}
-	o.Carry = func(s *bundle.Spec) (func(), error) { return releasecmd.CarryOver(ctx, c, h, v, s) }
+	if o.Built == nil {
+		if done, err = releasecmd.Stage(ctx, c, b.args, o); err != nil {
+			return done, err
+		}
+		spec, err := o.Spec(b.args)
+		if err != nil {
+			return done, err
+		}
+		if err := releasecmd.CheckDirectories(ctx, spec); err != nil {
+			return done, err
+		}
+	}
+	if b.requested, err = b.plan.Plan(time.Now()); err != nil {
+		return done, err
+	}
+	planflags.NotePreset(c, b.plan)
+	b.file = newOutput(c, h, o)
+	o.Out = b.file.Path
+	return done, nil
+}
+
+// useSwarm makes builds cover the robots of a swarm.
+func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
+	b.flags.Robots = v.Roster.Robots()
+	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasecmd.CarryOver(ctx, b.c, b.file.home, v, s) }
+}
+
+// build checks that the swarm can roll out the release, and then builds it.
+func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, error) {
+	c, o, k := b.c, b.flags, b.plan
+	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(b.requested)); err != nil {
+		return nil, err
+	}
+	if o.Built != nil && !releasecmd.IsConfig(o.Built) { // a build makes this check itself
+		if err := releasecmd.CheckComponentName(ctx, c, o.Component); err != nil {
+			return nil, err
+		}
+	}
+	b.useSwarm(ctx, v)
+	before, err := awaitReady(ctx, c, v, o, k.Replace)
+	if err != nil {
+		return nil, err
+	}
+	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // check before the build, which may be slow
+		return nil, err
+	}
 	rel := o.Built
 	if rel == nil {
-		if rel, err = releasecmd.BuildOrResume(ctx, c, args, o, before); err != nil {
-			return err
+		if rel, err = releasecmd.BuildOrResume(ctx, c, b.args, o, before); err != nil {
+			return nil, err
 		}
-		file.Written()
+		b.file.Written()
 		c.Note("Built %s", rel.Describe())
 	}
-	return (&Shipment{Release: rel, File: file, Plan: k, Detach: detach, prebuilt: o.Built != nil}).Send(ctx, c, v)
+	return &Shipment{Release: rel, File: b.file, Plan: k, prebuilt: o.Built != nil}, nil
 }
 
 // awaitReady waits until the swarm is ready to roll out the release that o describes. It returns

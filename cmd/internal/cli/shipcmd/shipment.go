@@ -29,6 +29,8 @@ type Shipment struct {
 	Started func(*node.RolloutView)
 
 	prebuilt bool // the user has supplied the file, which may be signed already
+	// follow replaces everything after the start of the rollout. It may be nil.
+	follow func(*node.RolloutView) error
 }
 
 // Send shows the plan and asks for confirmation. It then signs the release, rolls it out, and
@@ -72,6 +74,9 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	if s.Started != nil {
 		s.Started(r)
+	}
+	if s.follow != nil {
+		return s.follow(r)
 	}
 	file.removeObsolete(ctx, v.Client)
 	if s.Detach {
