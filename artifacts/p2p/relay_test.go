@@ -91,23 +91,21 @@ func TestCircuit(t *testing.T) {
 	})
 }
 
-func TestCircuitsAreNotLimitedLikeStreams(t *testing.T) {
+func TestCircuitsHaveTheirOwnLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newRelayNet(t)
-		a, z := n.behindNAT(2), n.behindNAT(3)
-		for range maxPeerCircuits {
-			raw, err := a.openCircuit(soon(t), "", n.relay.Key(), z.Key())
-			require.NoError(t, err)
-			_, _, err = a.sec.upgrade(soon(t), a.wrap(raw), &z.key, []string{directALPN})
-			require.NoError(t, err)
-			defer raw.Close()
-			z.mu.Lock()
-			z.directs = nil // the limit of dedicated connections is not the subject
-			z.mu.Unlock()
+		a, second, third := n.behindNAT(2), n.behindNAT(3), n.behindNAT(4)
+		counts := func(more int) (streams, circuits int) {
+			n.relay.mu.Lock()
+			defer n.relay.mu.Unlock()
+			n.relay.circuits[a.Key()] += more
+			return n.relay.inbound[a.Key()], n.relay.circuits[a.Key()]
 		}
-		require.NoError(t, roundTrip(soon(t), a, n.relay.Key(), 10), "other streams still work")
-		_, err := a.openCircuit(soon(t), "", n.relay.Key(), z.Key())
-		require.Error(t, err)
+		counts(maxPeerCircuits - 1)
+		require.NoError(t, roundTrip(soon(t), a, second.Key(), 10))
+		streams, circuits := counts(0)
+		require.Equal(t, []int{1, maxPeerCircuits}, []int{streams, circuits})
+		require.ErrorIs(t, roundTrip(soon(t), a, third.Key(), 10), ErrUnreachable)
 	})
 }
 
