@@ -46,6 +46,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/relay"
 	"github.com/starling-swarm/starling/node/internal/remote"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
@@ -69,6 +70,7 @@ type Node struct {
 	rpc       *rpc.Client
 	discovery *discovery.Service
 	link      *metered.Monitor
+	relay     *relay.Service
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
@@ -205,7 +207,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	start(
 		n.records.Recorder.Run, c.Gossip.Run, n.joiner.MeetFounder,
 		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby,
-		n.joiner.KeepName, n.link.Run,
+		n.joiner.KeepName, n.relay.CheckReachability, n.relay.KeepSessions, n.link.Run,
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },

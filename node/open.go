@@ -43,7 +43,7 @@ func (n *Node) open() (err error) {
 		return err
 	}
 	err = n.rpc.Open(rpc.HostConfig{
-		Network: cfg.Network, Ports: n.discovery.Ports, Resolve: n.discovery.Resolve, Faults: n.transfer.Faults, CongestionControl: cfg.CongestionControl,
+		Network: cfg.Network, Ports: n.discovery.Ports, Resolve: n.discovery.Resolve, Relay: n.relay.HostConfig, Faults: n.transfer.Faults, CongestionControl: cfg.CongestionControl,
 	})
 	if err != nil {
 		return err

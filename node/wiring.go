@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/relay"
 	"github.com/starling-swarm/starling/node/internal/remote"
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
@@ -60,6 +61,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	if c.Metered.Store(cfg.Metered); !cfg.Metered {
 		n.link.Names = cfg.MeteredInterfaces
 	}
+	n.relay = relay.New(relay.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, History: n.history, OutboundOnly: cfg.OutboundOnly, Log: log})
 	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: faults, Log: log})
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
@@ -92,7 +94,8 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	})
 	n.admin = admin.New(admin.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
-		Disconnect: func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
+		RelayAddresses: n.relay.InviteAddresses,
+		Disconnect:     func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
 	})
 	n.packer = storage.NewPacker(n.images, n.admin.Signer)
 	n.reserve = &storage.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
@@ -148,6 +151,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
+		n.relay.Protocols(),
 	)...)
 	return n
 }

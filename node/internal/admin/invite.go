@@ -67,7 +67,7 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 		return nil, fmt.Errorf(`%w: invalid role %q: expected "robot" or "base"`, model.ErrRequest, r.Role)
 	}
 	if len(r.Addresses) == 0 {
-		if r.Addresses = ad.Discovery.InviteAddresses(v); len(r.Addresses) == 0 {
+		if r.Addresses = append(ad.RelayAddresses(), ad.Discovery.InviteAddresses(v)...); len(r.Addresses) == 0 {
 			return nil, fmt.Errorf("%w: this machine has no network connection, so robots cannot reach it; connect it to the robots' network, or specify an address", model.ErrRequest)
 		}
 	}

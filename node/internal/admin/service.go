@@ -40,6 +40,8 @@ type Config struct {
 	History   *history.Log
 	// NodeByID returns the status of a member.
 	NodeByID func(member.ID) (*model.NodeView, error)
+	// RelayAddresses returns the addresses through which robots reach this node while it is relayed.
+	RelayAddresses func() []string
 	// Disconnect ends the image transfers with a revoked member.
 	Disconnect func(envelope.Key)
 	Log        *slog.Logger

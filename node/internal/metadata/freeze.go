@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -129,7 +131,7 @@ func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []
 	return results
 }
 
-// Forward sends each token that this node accepts, from any source, to a few random members.
+// Forward sends each token that this node accepts, from any source, to its next hops.
 func (fz *Freezes) Forward(ctx context.Context) error {
 	v := fz.Cluster.View()
 	known := v.HaltCounter
@@ -144,12 +146,32 @@ func (fz *Freezes) Forward(ctx context.Context) error {
 			continue
 		}
 		known = v.HaltCounter
-		peers := fz.Cluster.Reachable(v)
-		rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
-		if err := errors.Join(fz.sendToken(ctx, peers[:min(len(peers), haltFanOut)], v.SealedHalt)...); err != nil && ctx.Err() == nil {
+		if err := errors.Join(fz.sendToken(ctx, fz.nextHops(v), v.SealedHalt)...); err != nil && ctx.Err() == nil {
 			fz.Log.Debug("halt token not passed on everywhere", "err", err)
 		}
 	}
+}
+
+// nextHops returns this node's relays if it has any. Otherwise it returns a few random members that are
+// not relayed, and all members for which this node is a relay.
+func (fz *Freezes) nextHops(v *verified.View) (hops []envelope.Key) {
+	g := fz.Cluster.Gossip
+	for _, i := range g.Relays(v.Self) {
+		hops = append(hops, v.KeyOf(i))
+	}
+	if len(hops) > 0 {
+		return hops
+	}
+	var own []envelope.Key
+	for _, k := range fz.Cluster.Reachable(v) {
+		if relays := g.Relays(v.Member(k).Index); len(relays) == 0 {
+			hops = append(hops, k)
+		} else if slices.Contains(relays, v.Self) {
+			own = append(own, k)
+		}
+	}
+	rand.Shuffle(len(hops), func(i, j int) { hops[i], hops[j] = hops[j], hops[i] })
+	return append(hops[:min(len(hops), haltFanOut)], own...)
 }
 
 // handleToken receives a freeze token.

@@ -18,6 +18,8 @@ type HostConfig struct {
 	Ports   *network.Ports
 	// Resolve returns a member's addresses for the host of a traffic class.
 	Resolve func(envelope.Key, pace.Class) []string
+	// Relay returns how the host of a traffic class uses relays.
+	Relay func(pace.Class) *p2p.RelayConfig
 	// Faults records peers that reach a connection limit.
 	Faults            *Faults
 	CongestionControl string
@@ -58,7 +60,7 @@ func (rc *Client) newHost(cfg HostConfig, l net.Listener, class pace.Class, wrot
 		Resolve: func(k envelope.Key) []string { return cfg.Resolve(k, class) },
 		Admit:   rc.Admit, Known: rc.Cluster.IsMember, Log: rc.Log, DialTimeout: t.Dial, IdleTimeout: t.IdleTimeout(class), MaxPeers: cluster.MaxPeers,
 		Wrote: wrote, Refused: cfg.Faults.LimitReached, CongestionControl: cfg.CongestionControl,
-		DirectProtocols: []string{artifacts.StripedProtocol},
+		Relay: cfg.Relay(class), DirectProtocols: []string{artifacts.StripedProtocol},
 	})
 }
 

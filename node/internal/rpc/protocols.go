@@ -7,7 +7,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -56,7 +58,7 @@ func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string,
 }
 
 // Admit decides whether a peer may open a protocol. A peer that is not in the roster may only
-// request to join, and only on an operator node. Handlers of voter-only protocols check the peer's
+// request to join, on an operator node or through a relay to one. Handlers of voter-only protocols check the peer's
 // role again.
 func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	if !rc.Cluster.IsReady() {
@@ -70,6 +72,9 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	}
 	v := rc.Cluster.View()
 	m := v.Member(peer)
+	if m == nil && protocol == p2p.CircuitProtocol && rc.hasRelayedOperator(v) {
+		return nil
+	}
 	if m == nil {
 		return model.ErrStranger
 	}
@@ -77,4 +82,10 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 		return fmt.Errorf("%w: %s is not a voter", model.ErrStranger, m.ID)
 	}
 	return nil
+}
+
+func (rc *Client) hasRelayedOperator(v *verified.View) bool {
+	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
+		return m.Role == member.Operator && len(rc.Cluster.Gossip.Relays(m.Index)) > 0
+	})
 }
