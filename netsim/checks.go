@@ -71,6 +71,8 @@ func (w *World) newChecker() *invariant.Checker {
 // addToChecker registers a machine with the invariant checker. r is nil unless m is a robot.
 func (w *World) addToChecker(m *machine, r *robot) {
 	m.checked = &invariant.Machine{Name: m.name, Dir: m.cfg.Dir, Host: m.host.Index(), Process: checkedProcess{m}}
+	connection := w.connections[m.name]
+	m.checked.OutboundOnly = func() bool { return connection.OutboundOnly || connection.Metered || m.host.BehindNAT() }
 	if r != nil {
 		radio, _ := attachmentOf(r.group).radio() // it was valid when the machine was created
 		m.checked.Model, m.checked.Rate = r.model, w.links.slowest(w.slowestUplink(min(radio.Rate, cmp.Or(radio.Down, radio.Rate))))

@@ -42,8 +42,10 @@ func (w *World) firstSite(machine string) scenario.Site {
 	return scenario.Site{}
 }
 
-func (w *World) startsBehindNAT(machine string) bool {
-	return w.connections[machine].NAT || w.firstSite(machine).NAT
+// startsBehindNAT reports whether one machine starts behind a NAT router that another is not behind.
+func (w *World) startsBehindNAT(machine, other string) bool {
+	site := w.firstSite(machine)
+	return w.connections[machine].NAT || site.NAT && site != w.firstSite(other)
 }
 
 // withSiteLabel returns the labels for a machine's invite. It adds the label "site" if the machine's
@@ -81,6 +83,7 @@ func idleSites(uplinks []Uplink) (list []string) {
 
 // uplinkDown disconnects a site from the rest of the network until the fault ends.
 func (w *World) uplinkDown(_ context.Context, f *scenario.Fault, _ []string) (func(), error) {
+	w.truth.note("netsim", "uplink", "site %s is disconnected", f.UplinkDown.Site)
 	return w.apply(fabric.UplinkDown{Site: f.UplinkDown.Site})
 }
 

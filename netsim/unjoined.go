@@ -31,7 +31,7 @@ func (w *World) neverJoined() (list []string) {
 		}
 		text := format.Names(names) + " never joined"
 		switch {
-		case w.startsBehindNAT(w.scenario.Operators[0].Name):
+		case w.startsBehindNAT(w.scenario.Operators[0].Name, names[0]) && w.observer.order() == nil:
 			text += ": the laptop is behind NAT, so the first robots cannot dial it; start it beside the robots, and move it later with the fault relocate"
 		case radio.Name != laptop.Name && radio.Range+laptop.Range > 0:
 			text += fmt.Sprintf(": radio %s cannot communicate with the laptop's radio %s; give the operators the same radio", radio.Name, laptop.Name)

@@ -173,6 +173,13 @@ func (h *Host) Prefix() netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4([4]byte(h.ip)), bits)
 }
 
+// BehindNAT reports whether the host is currently behind a NAT router.
+func (h *Host) BehindNAT() bool {
+	h.net.mu.Lock()
+	defer h.net.mu.Unlock()
+	return h.site != nil && h.site.NAT
+}
+
 // SameSite reports whether both hosts are at the same site, or both on the backbone. Multicast would
 // reach only such hosts.
 func (h *Host) SameSite(other *Host) bool {

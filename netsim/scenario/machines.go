@@ -52,10 +52,10 @@ func (s *Scenario) matches(m Machine, t Term) bool {
 		return false
 	case t.Value == "":
 		return t.Key == All || t.Key == m.Kind || t.Key == m.Name || m.Kind == Robots && t.Key == s.Fleet[m.Group].Name && !s.hasMachine(t.Key)
-	case t.Key == keySite && s.ConnectionOf(m).Site == t.Value:
-		return true
 	case m.Kind != Robots:
 		return false
+	case t.Key == keySite && s.Fleet[m.Group].Labels[keySite] == "":
+		return s.Fleet[m.Group].Site == t.Value
 	case t.Key == keyModel:
 		return s.Fleet[m.Group].Model == t.Value
 	case t.Key == keyGroup:

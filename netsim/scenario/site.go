@@ -25,8 +25,8 @@ type Site struct {
 	Label bool `yaml:"label"`
 }
 
-// keySite is the label that names a member's site. In a Pick, it also selects the machines that
-// start at that site.
+// keySite is the label that names a member's site. In a Pick, it also selects the robots that have no
+// such label and start at that site.
 const keySite = "site"
 
 // A Connection describes where a machine is connected to the network at the start of the run, and

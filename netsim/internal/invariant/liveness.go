@@ -280,7 +280,7 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 		if v == nil || v.Me() == nil {
 			continue
 		}
-		if !v.Me().NoVote && v.Me().Role != member.Operator {
+		if !v.Me().NoVote && v.Me().Role != member.Operator && (m.OutboundOnly == nil || !m.OutboundOnly()) {
 			can++
 		}
 		if o.Electorate.Has(v.Self) {

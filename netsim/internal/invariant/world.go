@@ -64,6 +64,9 @@ type Machine struct {
 	Model    string
 	Rate     float64    // slowest rate at which it may have to download, in bits per second
 	Payloads []*Payload // empty unless the machine is a robot
+	// OutboundOnly, if not nil, reports whether the machine is currently behind NAT, or is configured
+	// to accept no connections. Such a machine is not expected to become a voter.
+	OutboundOnly func() bool
 	Process
 }
 

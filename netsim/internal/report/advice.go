@@ -134,7 +134,7 @@ func keepOperator(c *scenario.Scenario, shipped int, release scenario.Ref) {
 // position of the first operator's laptop.
 func addBase(c *scenario.Scenario) {
 	if o := c.Operators[0]; c.Base.Count == 0 {
-		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}}
+		c.Base = scenario.Base{Radio: o.Radio, Range: o.Range, Up: o.Up, Down: o.Down, Place: scenario.Place{At: &o.At}, Connection: scenario.Connection{Site: o.Site}}
 	}
 	c.Base.Count++
 }
@@ -260,7 +260,7 @@ func betterProfile(s *scenario.Scenario) (profile string) {
 		case !ok || s.World.Profile == "narrow":
 		case cmp.Or(float64(s.Fleet[i].Up), r.Rate) < narrowBelow:
 			return "narrow"
-		case r.Shared && s.World.Profile != "mesh":
+		case r.Shared && !r.AccessPoint && s.World.Profile != "mesh":
 			profile = "mesh"
 		}
 	}

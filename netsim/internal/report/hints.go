@@ -8,7 +8,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 const (
@@ -41,7 +43,10 @@ func (r *Report) hints(f Facts) (list []string) {
 	if p := betterProfile(f.Scenario); p != "" && r.shortfall() != "" {
 		list = append(list, fmt.Sprintf("profile %s is meant for faster links than these: set world: {profile: %s} in the scenario, and use starling init --profile %[2]s for the real swarm", f.Scenario.World.Profile, p))
 	}
-	list = append(append(list, hintFullChannel(r)...), hintSentOften(r)...)
+	list = append(list, hintFullChannel(r)...)
+	if !slices.ContainsFunc(f.Scenario.Fleet, usesAccessPoint) { // there, a wired laptop is the cheapest source
+		list = append(list, hintSentOften(r)...)
+	}
 	return append(list, hintStuckStep(f.Notes)...)
 }
 
@@ -177,6 +182,8 @@ func hintFullChannel(r *Report) (list []string) {
 	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f%% busy for %s (peak %.0f%%); images were %d%% of the traffic: %s",
 		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))
 }
+
+func usesAccessPoint(g scenario.Group) bool { return g.Radio == fabric.WiFi.Name }
 
 // hintSentOften reports images that the operator uploaded several times.
 func hintSentOften(r *Report) (list []string) {
