@@ -75,6 +75,10 @@ type Peers interface {
 // Config configures an Exchange.
 type Config struct {
 	Peers Peers
+
+	// Costs makes downloads prefer cheap sources; see schedule.Cost. It requires Self. Nil means
+	// that all members cost the same.
+	Costs Costs
 	// Self is this node's public key. When a network partition heals, the members on one side use
 	// their keys to divide the pieces to download from the other side. If Self is zero, more pieces
 	// are transferred twice between the sides.
@@ -114,6 +118,9 @@ func (c Config) Validate() error {
 	if c.Peers == nil {
 		errs = append(errs, errors.New("artifacts: the exchange's Peers field must be set"))
 	}
+	if c.Costs != nil && c.Self.IsZero() {
+		errs = append(errs, errors.New("artifacts: the exchange's Self field must be set if Costs is set"))
+	}
 	if c.UploadBytesPerSec < 0 || c.DownloadBytesPerSec < 0 || c.PeerBytesPerSec < 0 || c.ControlBytesPerSec < 0 || c.Retry < 0 {
 		errs = append(errs, errors.New("artifacts: rates and Retry cannot be negative; zero is the default"))
 	}
@@ -124,9 +131,9 @@ const (
 	// DefaultRetry is the default for Config.Retry. It suits links with a latency of tens of
 	// milliseconds.
 	DefaultRetry = 2 * time.Second
-	// MaxSessions limits how many members one image is downloaded from at a time. About log2 of the
-	// largest swarm size is enough (Abeni et al. 2009). If none of these members has a missing
-	// piece, the oldest session is closed so that another member can be tried.
+	// MaxSessions limits how many members of one cost an image is downloaded from at a time. About
+	// log2 of the largest swarm size is enough (Abeni et al. 2009). If none of these members has a
+	// missing piece, the oldest session is closed so that another member can be tried.
 	MaxSessions = 10
 	// reservedSessions is how many sessions are reserved for members that lacked the image at the
 	// first attempt. Otherwise the first dozen robots to learn of a release would download only
@@ -218,6 +225,9 @@ func New(cfg Config) (*Exchange, error) {
 	if cfg.Log == nil {
 		cfg.Log = slog.New(slog.DiscardHandler)
 	}
+	if cfg.Costs == nil {
+		cfg.Costs = equalCosts{}
+	}
 	if cfg.Events == nil {
 		cfg.Events = func(Event) {}
 	}
@@ -284,6 +294,10 @@ type Stats struct {
 	Takers    int   // members currently downloading from this node
 	Pieces    int   // total for the image
 	Nowhere   int   // missing pieces that no connected peer has
+
+	// Deferring is true while the download waits for cheap sources instead of trying more expensive
+	// members. The wait is bounded. Nowhere is zero meanwhile.
+	Deferring bool
 }
 
 // Stats returns the statistics of a held image. ok is false if the image is not held.

@@ -26,12 +26,14 @@ type fetch struct {
 	done         chan struct{}           // closed by run when the image is complete
 	live         map[envelope.Key]*session
 	retries      map[envelope.Key]retry // retry state of members without a session
-	nextLookup   time.Time              // when to list the candidates again
-	checked      time.Time              // when checkStalls last ran
-	dial         context.Context        // for dials only; canceled when the image is complete
-	recentChunks *recentChunks          // cache from which other downloaders are served
-	bytes        int64                  // bytes verified so far
-	reported     int                    // last reported progress, in per mille
+	began        time.Time
+	deferring    bool            // expensive candidates are not tried, in favor of cheaper ones
+	nextLookup   time.Time       // when to list the candidates again
+	checked      time.Time       // when checkStalls last ran
+	dial         context.Context // for dials only; canceled when the image is complete
+	recentChunks *recentChunks   // cache from which other downloaders are served
+	bytes        int64           // bytes verified so far
+	reported     int             // last reported progress, in per mille
 }
 
 // retry records when a member may be tried again and how many consecutive attempts have failed.
@@ -56,7 +58,7 @@ func (x *Exchange) Fetch(ctx context.Context, s Store, progress func(permille in
 	f.h.cacheRecent(f.recentChunks)
 	defer f.h.cacheRecent(nil)
 	defer f.h.setCrossing(nil)
-	defer f.h.setUnavailable(0)
+	defer f.h.setUnavailable(0, false)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var complete context.CancelFunc
@@ -84,7 +86,7 @@ func newFetch(x *Exchange, h *servedImage, s Store) *fetch {
 	have := s.Have()
 	sizes := make([]int64, len(h.pieces))
 	f := &fetch{
-		x: x, h: h, store: s, reported: -1, recentChunks: newRecentChunks(h.bytes),
+		x: x, h: h, store: s, reported: -1, began: time.Now(), recentChunks: newRecentChunks(h.bytes),
 		events: make(chan func(*fetch) error), storeChanged: make(chan struct{}, 1), done: make(chan struct{}),
 		live: map[envelope.Key]*session{}, retries: map[envelope.Key]retry{},
 	}
@@ -115,11 +117,11 @@ func (f *fetch) run(ctx context.Context, g *errgroup.Group, progress func(int)) 
 				return nil
 			}
 		}
-		f.connect(ctx, g)
 		f.checkStalls()
 		f.execute(f.scheduler.Next(time.Now()))
+		f.connect(ctx, g)
 		f.h.setCrossing(f.scheduler.Crossing())
-		f.h.setUnavailable(f.scheduler.Nowhere())
+		f.h.setUnavailable(f.scheduler.Nowhere(), f.deferring)
 		timer.Reset(f.wait())
 		select {
 		case <-ctx.Done():
@@ -169,58 +171,6 @@ func (f *fetch) wait() time.Duration {
 	return max(d, time.Millisecond)
 }
 
-// connect opens download sessions with members that may have the image. If MaxSessions sessions are
-// already open and none of their peers has a useful piece, it closes the oldest session to make
-// room.
-func (f *fetch) connect(ctx context.Context, g *errgroup.Group) {
-	now := time.Now()
-	if now.Before(f.nextLookup) {
-		return
-	}
-	f.nextLookup = now.Add(f.x.cfg.Retry)
-	all := f.x.cfg.Peers.Candidates()
-	reserved := f.reservedFor(all)
-	for _, k := range all {
-		if f.live[k] != nil || f.scheduler.Out(peerOf(k)) || now.Before(f.retries[k].at) || f.x.bannedSenders.banned(k, now) {
-			continue
-		}
-		if f.opening() >= maxOpening {
-			return
-		}
-		if len(f.live) >= MaxSessions {
-			if old := f.oldest(); f.scheduler.Idle(now) && now.Sub(old.began) >= minSessionRetries*f.x.cfg.Retry {
-				old.end()
-			}
-			return
-		}
-		if f.retries[k].fails == 1 {
-			reserved = max(0, reserved-1)
-		} else if len(f.live)+reserved >= MaxSessions {
-			continue
-		}
-		sctx, end := context.WithCancel(ctx)
-		s := newSession(f, k, now, end)
-		f.live[k] = s
-		g.Go(func() error {
-			defer end()
-			s.run(ctx, sctx)
-			return nil
-		})
-	}
-}
-
-// reservedFor returns how many of the MaxSessions sessions to keep free for retries. These sessions
-// are for a second attempt to download from candidates that did not have the image at the first
-// attempt.
-func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
-	for _, k := range candidates {
-		if f.live[k] == nil && f.retries[k].fails == 1 && !f.scheduler.Out(peerOf(k)) {
-			n++
-		}
-	}
-	return min(n, reservedSessions)
-}
-
 // retryNow may cancel the delay before the next attempt to download from member k. It is called
 // when k has started to download from this node. If k was unreachable or has failed only one
 // attempt, the delay is canceled. A single failure is common, because robots learn of a release at
@@ -232,24 +182,14 @@ func (f *fetch) retryNow(k envelope.Key) {
 	}
 }
 
-// opening counts the sessions whose peer has not responded yet.
-func (f *fetch) opening() (n int) {
+// established counts the sessions whose peer has responded.
+func (f *fetch) established() (n int) {
 	for _, s := range f.live {
-		if !s.established {
+		if s.established {
 			n++
 		}
 	}
 	return n
-}
-
-func (f *fetch) oldest() *session {
-	var old *session
-	for _, s := range f.live {
-		if old == nil || s.began.Before(old.began) {
-			old = s
-		}
-	}
-	return old
 }
 
 // stallCheckInterval is the minimum time between stall checks. It can be coarse, because stall
@@ -338,7 +278,7 @@ func (f *fetch) sessionEnded(s *session, err error) {
 	if t.unreachable = !s.opened; t.unreachable {
 		// The time spent dialing counts towards the delay. Exponential backoff could outlast a
 		// radio fade, so it applies only while there are enough other sources.
-		if since = s.began; len(f.live)-f.opening() < enoughSessions {
+		if since = s.began; f.established() < enoughSessions {
 			t.fails = 1
 		}
 	}

@@ -166,7 +166,7 @@ func (v *server) read(r *wire.Reader) error {
 		switch f := f.(type) {
 		case wire.Have:
 			v.ackPieces(f.Pieces)
-			v.h.offer(func(o *schedule.Offers) { o.Has(p, f.Pieces) })
+			v.h.offerAtCost(v.peer, func(o *schedule.Offers) { o.Has(p, f.Pieces) })
 			v.sizePipeline()
 		case wire.Lost:
 			v.h.offer(func(o *schedule.Offers) { o.Lacks(p, f.Pieces) })

@@ -39,8 +39,9 @@ type servedImage struct {
 	sent         int64           // chunk bytes uploaded, before compression
 	wire         int64           // chunk bytes uploaded, after compression
 	recentChunks *recentChunks   // cache of the newest fetch; nil if none is running
-	crossing     manifest.Bitmap // pieces being downloaded from another partition; immutable
+	crossing     manifest.Bitmap // see schedule.Fetch.Crossing; immutable
 	unavailable  int             // missing pieces that no connected peer has
+	deferring    bool            // see Stats.Deferring
 }
 
 // heldStore is a store with its reference count.
@@ -176,8 +177,8 @@ func (h *servedImage) changed() {
 	})
 }
 
-// setCrossing records the pieces that a fetch is downloading from the other side of a healed
-// network partition. If the set has changed, it wakes the servers.
+// setCrossing records the pieces that a fetch is downloading over an expensive path; see
+// schedule.Fetch.Crossing. If the set has changed, it wakes the servers.
 func (h *servedImage) setCrossing(soon manifest.Bitmap) {
 	h.mu.Lock()
 	same := bytes.Equal(h.crossing, soon)
@@ -198,11 +199,14 @@ func (h *servedImage) wakeServers() {
 	}
 }
 
-// setUnavailable records how many missing pieces no connected peer has.
-func (h *servedImage) setUnavailable(pieces int) {
+// setUnavailable records how many missing pieces no connected peer has. While the fetch is
+// deferring, it records none, because the members that are not tried yet may have them.
+func (h *servedImage) setUnavailable(pieces int, deferring bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.unavailable = pieces
+	if h.unavailable, h.deferring = pieces, deferring; deferring {
+		h.unavailable = 0
+	}
 }
 
 // getCrossing returns the set last passed to setCrossing.
@@ -328,7 +332,7 @@ func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 	case h.newDownloaders <- v.peer:
 	default:
 	}
-	h.offer(func(o *schedule.Offers) {
+	h.offerAtCost(v.peer, func(o *schedule.Offers) {
 		if h.downloaders[p] == v {
 			o.Join(p, have)
 		}
@@ -370,7 +374,7 @@ func (h *servedImage) hasDownloaders() bool {
 func (h *servedImage) stats() Stats {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return Stats{SentBytes: h.sent, WireBytes: h.wire, Bytes: h.bytes, Safe: h.safe, Takers: len(h.downloaders), Pieces: len(h.pieces), Nowhere: h.unavailable}
+	return Stats{SentBytes: h.sent, WireBytes: h.wire, Bytes: h.bytes, Safe: h.safe, Takers: len(h.downloaders), Pieces: len(h.pieces), Nowhere: h.unavailable, Deferring: h.deferring}
 }
 
 // count adds the size of an uploaded chunk, before and after compression, to the statistics.

@@ -348,6 +348,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 		s.established = true
 		f.nextLookup = time.Time{} // another session may be opened now
 		f.scheduler.Join(peerOf(s.peer), hello.Have, hello.Seed)
+		f.scheduler.SetCost(peerOf(s.peer), f.x.cfg.Costs.Cost(s.peer))
 		f.scheduler.SetPipeline(peerOf(s.peer), s.pipelineFrom(stream))
 		return nil
 	})

@@ -4,7 +4,8 @@
 // from. Each piece is requested whole from one source, rarest first. From a seed, it requests only
 // the pieces that the seed has offered. A fetch that already receives enough data does not queue at
 // busy peers (queues.go). When a network partition heals, the members on one side divide the
-// missing pieces among themselves (partition.go).
+// missing pieces among themselves (partition.go). Cheap peers are preferred, so that one copy crosses
+// an expensive link (cost.go).
 //
 // Offers is the seed's side. It offers each piece once before it repeats any, and does not repeat a
 // piece that another member can forward. With these rules, the seed uploads the image about once,
@@ -100,6 +101,7 @@ type Fetch struct {
 	flowing       int       // recently started pieces, as of the last Next; see queues.go
 	flowingUntil  time.Time // when flowing next decreases
 	stallHistory  stallHistory
+	costs         fetchCost
 }
 
 // A request is an outstanding request for a piece.
@@ -112,12 +114,13 @@ type request struct {
 
 // A source holds the state of one peer.
 type source struct {
+	sourceCost
 	name          Peer
 	have          manifest.Bitmap
 	offered       manifest.Bitmap // offered to this node, if the peer is a seed
 	abandoned     manifest.Bitmap // abandoned, but the peer has not stopped sending yet
 	recalled      manifest.Bitmap // recalled before they started; other peers are preferred for them
-	incoming      manifest.Bitmap // being downloaded by the peer from another partition
+	incoming      manifest.Bitmap // being downloaded by the peer over an expensive path; see Soon
 	seed          bool
 	joined        bool // between Join and Leave
 	partitionPeer bool // on this node's side of a network partition
@@ -181,6 +184,7 @@ func (f *Fetch) Next(now time.Time) []Ask {
 	f.now = now
 	f.stallHistory.decay(now)
 	f.abandonStalled(now)
+	f.applyCosts(now)
 	f.deferred = f.deferredPieces()
 	f.flowing, f.flowingUntil = f.countFlowing(now)
 	asks := f.choose(now, false)
@@ -199,6 +203,7 @@ func (f *Fetch) Next(now time.Time) []Ask {
 	}
 	asks = append(asks, f.handOver(now)...)
 	asks = append(asks, f.recallDuplicates()...)
+	asks = append(asks, f.recallExpensive()...)
 	asks = append(asks, f.recallQueued(now)...)
 	asks = append(f.dropped, asks...)
 	f.dropped = nil
@@ -298,6 +303,9 @@ func (f *Fetch) requestable(fallback bool) manifest.Bitmap {
 // allowedPieces returns the pieces that may be requested from the peer.
 func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 	b := s.have.Minus(s.abandoned)
+	if len(s.barred) > 0 {
+		b = b.Minus(s.barred)
+	}
 	if s.seed && !fallback {
 		b = b.Minus(b.Minus(s.offered))
 	}
@@ -309,7 +317,7 @@ func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 
 // allowed reports whether the piece is in allowedPieces.
 func (f *Fetch) allowed(s *source, piece int, fallback bool) bool {
-	return s.available(piece) && (!s.seed || fallback || s.offered.Has(piece)) &&
+	return s.available(piece) && !s.barred.Has(piece) && (!s.seed || fallback || s.offered.Has(piece)) &&
 		(s.partitionPeer || !f.deferred.Has(piece) || s.offered.Has(piece))
 }
 

@@ -41,6 +41,7 @@ type Offers struct {
 	copies       []int           // by piece: downloaders that hold it, connected or not
 	outstanding  []int           // by piece: downloaders to which it is currently offered
 	completed    int             // offers completed by all downloaders
+	own          Cost            // of the seed's link
 	stalled      bool            // Again was called
 	peers        map[Peer]*downloader
 	order        []Peer
@@ -52,6 +53,7 @@ type downloader struct {
 	offered      manifest.Bitmap // outstanding; empty unless joined
 	lastProgress int             // Offers.completed when it last completed an offer, or got one after having none
 	joined       bool
+	cost         Cost
 	pipeline     int // additional offers allowed to cover the latency of its link
 	peakPipeline int // highest value of pipeline so far; tests check invariants against it
 }
@@ -200,7 +202,10 @@ func (o *Offers) withdraw(t *downloader, piece int) {
 }
 
 // Next returns the offers to send now.
-func (o *Offers) Next() []Offer { return o.offer(o.due) }
+func (o *Offers) Next() []Offer {
+	lowest := o.lowestCost()
+	return o.offer(lowest, func() manifest.Bitmap { return o.dueAt(lowest) })
+}
 
 // Again returns the offers to send after a period without activity in which connected peers still
 // lack pieces. Peers with outstanding offers may be slow or offline, so those offers no longer
@@ -215,7 +220,7 @@ func (o *Offers) Again() []Offer {
 	if out := o.Next(); len(out) > 0 {
 		return out
 	}
-	return o.offer(o.lacking)
+	return o.offer(^Cost(0), o.lacking)
 }
 
 // open returns the number of outstanding offers to peers that are making progress. A peer counts as
@@ -239,11 +244,11 @@ func (o *Offers) Lacking() bool {
 }
 
 // offer makes offers until a limit is reached or no offer is possible. The function candidates
-// returns the pieces that may be offered.
-func (o *Offers) offer(candidates func() manifest.Bitmap) []Offer {
+// returns the pieces that may be offered. Peers that cost more than maxCost get no offers.
+func (o *Offers) offer(maxCost Cost, candidates func() manifest.Bitmap) []Offer {
 	var out []Offer
 	for o.open(staleOfferAge) < MaxOpenOffers && (o.stalled || o.open(freshOffers) < freshOffers) {
-		of, ok := o.choose(candidates())
+		of, ok := o.choose(maxCost, candidates())
 		if !ok {
 			break
 		}
@@ -262,7 +267,7 @@ func (o *Offers) offer(candidates func() manifest.Bitmap) []Offer {
 // choose selects the next offer. It picks the peer with the fewest outstanding offers. From the
 // bitmap due, it then picks the piece that was offered least often. A tie between pieces goes to
 // the piece with the fewest copies.
-func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
+func (o *Offers) choose(maxCost Cost, due manifest.Bitmap) (best Offer, ok bool) {
 	if due.Count() == 0 {
 		return Offer{}, false
 	}
@@ -270,7 +275,7 @@ func (o *Offers) choose(due manifest.Bitmap) (best Offer, ok bool) {
 	for _, p := range o.order {
 		t := o.peers[p]
 		n := t.open()
-		if !t.joined || n > least || n >= MaxOffers {
+		if !t.joined || t.cost > maxCost || n > least || n >= MaxOffers {
 			continue
 		}
 		piece := o.rarest(due.Minus(t.have).Minus(t.offered))

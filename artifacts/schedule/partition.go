@@ -121,8 +121,8 @@ func (f *Fetch) outranked(piece int) bool {
 	})
 }
 
-// Soon records that a peer is downloading these pieces from the other side of a healed network
-// partition. A later call of Has or Lacks for a piece clears that record.
+// Soon records that a peer is downloading these pieces over an expensive path; see Crossing. A
+// later call of Has or Lacks for a piece clears that record.
 func (f *Fetch) Soon(p Peer, pieces []uint32) {
 	s := f.peers[p]
 	if s == nil || !s.joined || s.banned {
@@ -137,11 +137,13 @@ func (f *Fetch) Soon(p Peer, pieces []uint32) {
 
 // deferredPieces returns the pieces that this node requests only from its own side of a network
 // partition, because a peer on that side holds them or is downloading them. If this node has
-// abandoned a request to such a peer for a piece, that peer is ignored for that piece.
+// abandoned a request to such a peer for a piece, that peer is ignored for that piece. Only
+// the cheapest peers count, because the rules of Cost forbid waiting for the others.
 func (f *Fetch) deferredPieces() manifest.Bitmap {
 	var all manifest.Bitmap
+	lowest, _ := f.costRange()
 	for _, p := range f.order {
-		if s := f.peers[p]; s.partitionPeer {
+		if s := f.peers[p]; s.partitionPeer && s.cost <= lowest {
 			all = all.Union(s.have.Union(s.incoming).Minus(s.abandoned))
 		}
 	}
@@ -149,19 +151,20 @@ func (f *Fetch) deferredPieces() manifest.Bitmap {
 }
 
 // Crossing returns the pieces that this node is downloading from the other side of a healed network
-// partition. The caller announces them to the peers on this node's side, and each of those peers
-// passes them to its own Fetch.Soon.
+// partition, or from any but the cheapest peers. The caller announces them to its peers, and each of
+// those peers passes them to its own Fetch.Soon.
 func (f *Fetch) Crossing() manifest.Bitmap {
 	partitionPeers := false
 	for _, p := range f.order {
 		partitionPeers = partitionPeers || f.peers[p].partitionPeer
 	}
-	if !partitionPeers {
+	lowest, highest := f.costRange()
+	if !partitionPeers && lowest >= highest {
 		return nil
 	}
 	all := manifest.NewBitmap(len(f.sizes))
 	for piece, req := range f.inFlight {
-		if !f.peers[req.peer].partitionPeer && !req.recalled {
+		if s := f.peers[req.peer]; !req.recalled && (partitionPeers && !s.partitionPeer || s.cost > lowest) {
 			all = all.With(piece)
 		}
 	}

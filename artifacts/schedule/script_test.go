@@ -23,11 +23,13 @@ import (
 //	soon P 0 1                          a peer is downloading pieces from another partition
 //	crossing                            prints the pieces that this node is downloading from there
 //	self NAME                           sets this node's name
+//	cost P remote+wireless, own COST    sets the cost of a peer, or of this node's link
+//	wants COST                          prints whether the fetch uses peers of that cost
 //	next [+DURATION]                    advances time; prints the requests and cancellations
 //	deadline                            prints when Next must be called
 //
 //	offers pieces=N [mine=(0,1)]        starts a seed, which holds all pieces by default
-//	next, safe                          prints the offers; prints whether the seed may disconnect
+//	next, again, safe                   prints the offers; prints whether the seed may disconnect
 
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -133,6 +135,16 @@ func (s *script) line(out *strings.Builder, words []string) {
 	}
 }
 
+// cost parses a cost such as "remote+wireless".
+func (s *script) cost(v string) (c Cost) {
+	for _, name := range strings.Split(v, "+") {
+		flag, ok := map[string]Cost{"wireless": Wireless, "multihop": Multihop, "remote": Remote, "relayed": Relayed, "metered": Metered}[name]
+		require.True(s.t, ok, name)
+		c |= flag
+	}
+	return c
+}
+
 // numbers reads the pieces that follow a peer's name.
 func (s *script) numbers(words []string) []uint32 {
 	var out []uint32
@@ -163,6 +175,12 @@ func (s *script) fetchLine(out *strings.Builder, words []string) {
 		f.Lacks(p, s.numbers(words[2:]))
 	case "soon":
 		f.Soon(p, s.numbers(words[2:]))
+	case "cost":
+		f.SetCost(p, s.cost(words[2]))
+	case "own":
+		f.SetOwnCost(s.cost(words[1]))
+	case "wants":
+		fmt.Fprintf(out, "wants %s: %v\n", words[1], f.Wants(s.cost(words[1])))
 	case "self":
 		f.SetSelf(p)
 	case "crossing":
@@ -232,6 +250,10 @@ func (s *script) offersLine(out *strings.Builder, words []string) {
 		o.Join(p, s.set(option(words, "have")))
 	case "leave":
 		o.Leave(p)
+	case "cost":
+		o.SetCost(p, s.cost(words[2]))
+	case "own":
+		o.SetOwnCost(s.cost(words[1]))
 	case "forget":
 		o.Forget(p)
 	case "has":
@@ -246,8 +268,12 @@ func (s *script) offersLine(out *strings.Builder, words []string) {
 		fmt.Fprintf(out, "safe=%v\n", o.Safe())
 	case "outstanding":
 		fmt.Fprintf(out, "outstanding %s %v\n", p, o.Outstanding(p).All())
-	case "next":
-		offers := o.Next()
+	case "next", "again":
+		next := o.Next
+		if words[0] == "again" {
+			next = o.Again
+		}
+		offers := next()
 		for _, x := range offers {
 			fmt.Fprintf(out, "offer %s %d\n", x.Peer, x.Piece)
 		}

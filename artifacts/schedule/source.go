@@ -115,6 +115,7 @@ func (f *Fetch) Got(p Peer, piece int, now time.Time) {
 	if !f.have.Has(piece) {
 		f.have = f.have.With(piece)
 		f.missing--
+		f.delivered(p)
 	}
 }
 

@@ -93,7 +93,7 @@ func (f *Fetch) idlePeers() (idle []*source) {
 // while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	for _, s := range idle { // never includes the peer that has the request
-		if !s.available(piece) {
+		if !s.available(piece) || s.barred.Has(piece) {
 			continue
 		}
 		req := f.inFlight[piece]
@@ -139,6 +139,7 @@ func (f *Fetch) Deadline() time.Time {
 	if !f.deferredSince.IsZero() {
 		earlier(f.deferredSince.Add(2 * f.fallbackAfter))
 	}
+	earlier(f.costs.deadline)
 	if len(f.dropped) > 0 {
 		return f.now
 	}

@@ -11,8 +11,8 @@
 //
 // The downloader acknowledges each received piece with Have, which frees the server's send slot. A
 // seed counts copies, so it also receives Have and Lost for all other pieces. A seed sends Offer to
-// assign a piece to the downloader. After a network partition heals, a server sends Soon for the
-// pieces that it is downloading from the other side, so that its own side can wait for them.
+// assign a piece to the downloader. A server sends Soon for the pieces that it is downloading from
+// another site, or from the other side of a healed partition, so that its own side can wait for them.
 //
 // A frame consists of a length (4 bytes, big-endian, excluding itself), a type (1 byte) and a body.
 // The body is deterministic CBOR, except for Data, which has a short header followed by the chunk's
@@ -69,8 +69,8 @@ type Have struct {
 	Pieces []uint32
 }
 
-// Soon announces pieces that the sender does not have yet, but is downloading from another network
-// partition. For each piece, the sender later sends either Have or Lost.
+// Soon announces pieces that the sender does not have yet, but is downloading from another site or
+// network partition. For each piece, the sender later sends either Have or Lost.
 type Soon struct {
 	_      struct{} `cbor:",toarray"`
 	Pieces []uint32

@@ -1,0 +1,59 @@
+package schedule
+
+import "github.com/starling-swarm/starling/artifacts/manifest"
+
+// SetCost sets the cost of the path to a peer that has joined. The default is zero. The seed offers
+// pieces only to the cheapest peers that need them, because those peers forward them to the others.
+func (o *Offers) SetCost(p Peer, c Cost) {
+	if t := o.peers[p]; t != nil {
+		t.cost = c
+	}
+}
+
+// SetOwnCost sets the flags Wireless and Metered for the seed's own link.
+func (o *Offers) SetOwnCost(c Cost) { o.own = c }
+
+// lowestCost returns the lowest cost among the connected peers that lack pieces. It skips the peers
+// whose offers are stale, so that they do not block the more expensive peers.
+func (o *Offers) lowestCost() Cost {
+	lowest := ^Cost(0)
+	for _, t := range o.peers {
+		if t.joined && t.cost < lowest && exceeds(o.held, t.have) && (o.completed-t.lastProgress < staleOfferAge || t.offered.Count() == 0) {
+			lowest = t.cost
+		}
+	}
+	return lowest
+}
+
+// forwards reports whether peers of cost c download from t instead of the seed. They do not if the
+// seed is the cheaper source for them.
+func (o *Offers) forwards(t *downloader, c Cost) bool {
+	switch {
+	case t.cost&Metered != 0:
+		return o.own&Metered != 0
+	case c >= Remote:
+		return true
+	case t.cost == Wireless:
+		return o.own != 0
+	}
+	return t.cost&^Wireless <= c
+}
+
+// dueAt returns the pieces that are worth offering to peers of cost c: those of due, and those that
+// only peers for which forwards is false hold or are about to receive.
+func (o *Offers) dueAt(c Cost) manifest.Bitmap {
+	due, all := o.due(), true
+	for _, t := range o.peers {
+		all = all && o.forwards(t, c)
+	}
+	if all {
+		return due
+	}
+	uncovered := o.held
+	for _, t := range o.peers {
+		if o.forwards(t, c) {
+			uncovered = uncovered.Minus(t.have).Minus(t.offered)
+		}
+	}
+	return due.Union(uncovered)
+}
