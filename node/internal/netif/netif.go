@@ -4,6 +4,7 @@
 package netif
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -57,7 +58,7 @@ func usable(a netip.Addr) bool {
 // sortByReachability sorts addresses so that those most likely to be reachable come first. Physical
 // interfaces come before the interfaces of containers and virtual machines. Ties are broken by
 // preferring interfaces with a default route, then assigned addresses over link-local addresses,
-// and then IPv4 over IPv6.
+// then IPv4 over IPv6, and then the preferred default route.
 func sortByReachability(list []Address, gateways []string) {
 	rank := func(a Address) int {
 		r := 0
@@ -75,7 +76,9 @@ func sortByReachability(list []Address, gateways []string) {
 		}
 		return r
 	}
-	slices.SortStableFunc(list, func(a, b Address) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(list, func(a, b Address) int {
+		return cmp.Or(rank(a)-rank(b), slices.Index(gateways, a.Interface)-slices.Index(gateways, b.Interface))
+	})
 }
 
 // isVirtual reports whether an interface's name suggests that it connects only local containers or

@@ -1,9 +1,12 @@
 package netif
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -52,22 +55,34 @@ func subscribe() (*os.File, error) {
 	return os.NewFile(uintptr(fd), "rtnetlink"), nil
 }
 
-// gateways returns the interfaces that have a default route, according to /proc.
+// gateways returns the interfaces that have a default route, according to /proc. The preferred route
+// comes first.
 func gateways() []string {
-	var out []string
-	for path, column := range map[string]struct{ dest, iface int }{"/proc/net/route": {1, 0}, "/proc/net/ipv6_route": {0, 9}} {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			continue // this IP version is disabled
+	// An error means that the IP version is disabled.
+	v4, _ := os.ReadFile("/proc/net/route")
+	v6, _ := os.ReadFile("/proc/net/ipv6_route")
+	return append(defaultRoutes(string(v4), 1, 0, 6, 10), defaultRoutes(string(v6), 0, 9, 5, 16)...)
+}
+
+// defaultRoutes returns the interfaces of the default routes in a routing table, by ascending metric.
+// The integers are the columns of the destination, the interface and the metric, and the metric's base.
+func defaultRoutes(table string, dest, iface, metric, base int) (names []string) {
+	metrics := map[string]uint64{}
+	for line := range strings.Lines(table) {
+		f := strings.Fields(line)
+		if len(f) <= max(dest, iface, metric) || strings.Trim(f[dest], "0") != "" || f[iface] == "lo" {
+			continue
 		}
-		for _, line := range strings.Split(string(data), "\n") {
-			f := strings.Fields(line)
-			if len(f) > max(column.dest, column.iface) && strings.Trim(f[column.dest], "0") == "" && f[column.iface] != "lo" {
-				out = append(out, f[column.iface])
-			}
+		m, _ := strconv.ParseUint(f[metric], base, 32) // an invalid metric only affects the order
+		if lowest, known := metrics[f[iface]]; known {
+			m = min(m, lowest)
+		} else {
+			names = append(names, f[iface])
 		}
+		metrics[f[iface]] = m
 	}
-	return out
+	slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(metrics[a], metrics[b]) })
+	return names
 }
 
 // deviceType returns an interface's DEVTYPE from sysfs, "ethernet" if it has none, or "" if sysfs

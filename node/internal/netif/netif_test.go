@@ -16,6 +16,7 @@ func TestOrder(t *testing.T) {
 	}{
 		"the gateway's card":            {[]string{"wlan0"}, []Address{at("192.168.0.1", "eth0"), at("10.0.0.7", "wlan0")}, "10.0.0.7"},
 		"no gateway: not a container's": {nil, []Address{at("172.17.0.1", "docker0"), at("10.0.0.7", "wlan0")}, "10.0.0.7"},
+		"the preferred route":           {[]string{"wlan0", "wwan0"}, []Address{at("100.64.0.9", "wwan0"), at("10.0.0.7", "wlan0")}, "10.0.0.7"},
 		"IPv4 before IPv6":              {nil, []Address{at("fd00::7", "eth0"), at("10.0.0.7", "eth0")}, "10.0.0.7"},
 		"not a Jetson's USB bridge":     {[]string{"l4tbr0"}, []Address{at("192.168.55.1", "l4tbr0"), at("10.0.0.7", "wlan0")}, "10.0.0.7"},
 		"IPv6 only":                     {nil, []Address{at("fd00::7", "eth0"), at("172.17.0.1", "docker0")}, "fd00::7"},
