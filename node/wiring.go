@@ -20,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/metered"
 	"github.com/starling-swarm/starling/node/internal/mirror"
-	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
@@ -57,7 +56,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Members and metadata.
 	n.discovery = discovery.New(discovery.Config{Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Advertise: cfg.Advertise, Log: log})
-	n.link = &metered.Monitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Addresses: netif.Addresses, Log: log}
+	n.link = &metered.Monitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Log: log}
 	if c.Metered.Store(cfg.Metered); !cfg.Metered {
 		n.link.Names = cfg.MeteredInterfaces
 	}

@@ -16,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/discovery"
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/network"
 )
 
@@ -28,9 +27,7 @@ type Monitor struct {
 	Network   network.Network
 	// Names lists the metered interfaces. If it is empty, the Monitor does nothing.
 	Names []string
-	// Addresses lists the machine's addresses with their interfaces.
-	Addresses func() ([]netif.Address, error)
-	Log       *slog.Logger
+	Log   *slog.Logger
 
 	freeSince time.Time // since when no route uses a metered interface; zero if one does
 }
@@ -92,9 +89,14 @@ func (m *Monitor) set(metered bool, text string) {
 	m.History.NotifyChange()
 }
 
-// routedInterfaces returns the interfaces through which this machine reaches the swarm.
+// routedInterfaces returns the interfaces through which this machine reaches the swarm. A tunnel is
+// assumed to follow the preferred default route, whose interface is listed in front of it.
 func (m *Monitor) routedInterfaces() (names []string) {
-	own, err := m.Addresses()
+	described, ok := m.Network.(network.InterfaceNetwork)
+	if !ok {
+		return nil
+	}
+	own, err := described.Interfaces()
 	if err != nil {
 		m.Log.Warn("cannot list the network interfaces", "err", err)
 	}
@@ -106,9 +108,16 @@ func (m *Monitor) routedInterfaces() (names []string) {
 		if err != nil {
 			continue // no route
 		}
-		if i := slices.IndexFunc(own, func(a netif.Address) bool { return a.IP.String() == from }); i >= 0 {
-			names = append(names, own[i].Interface)
+		i := slices.IndexFunc(own, func(a network.Interface) bool { return a.Prefix.Addr().String() == from })
+		if i < 0 {
+			continue
 		}
+		if own[i].Kind == network.InterfaceTunnel {
+			if under := slices.IndexFunc(own, func(a network.Interface) bool { return a.Kind != network.InterfaceTunnel }); under >= 0 {
+				names = append(names, own[under].Name)
+			}
+		}
+		names = append(names, own[i].Name)
 	}
 	return names
 }

@@ -13,17 +13,29 @@ import (
 
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/network"
 	"github.com/starling-swarm/starling/node/join"
 )
 
-const wifi, lte, voter = "10.0.0.7", "100.64.0.9", "10.0.0.1"
+const wifi, lte, tunnel, voter = "10.0.0.7", "100.64.0.9", "10.9.0.7", "10.0.0.1"
 
 // machine has one route, which leads to the voter.
 type machine struct {
 	network.Network
 	source atomic.Value // the local address of the route, or ""
+	field  atomic.Bool  // Wi-Fi is down
+}
+
+func (m *machine) Interfaces() ([]network.Interface, error) {
+	all := []network.Interface{
+		{Name: "wlan0", Prefix: netip.MustParsePrefix(wifi + "/24")},
+		{Name: "wwan0", Prefix: netip.MustParsePrefix(lte + "/30")},
+		{Name: "wg0", Prefix: netip.MustParsePrefix(tunnel + "/24"), Kind: network.InterfaceTunnel},
+	}
+	if m.field.Load() {
+		return all[1:], nil
+	}
+	return all, nil
 }
 
 func (m *machine) Host(addr string) (string, error) {
@@ -39,9 +51,6 @@ func TestTheLinkIsMeteredWhileTheRouteUsesAListedInterface(t *testing.T) {
 		m := &Monitor{
 			Cluster: c, Discovery: &discovery.Service{Book: &discovery.AddressBook{}}, History: clustertest.History(t),
 			Network: net, Names: []string{"wwan0"}, Log: clustertest.Log,
-			Addresses: func() ([]netif.Address, error) {
-				return []netif.Address{{IP: netip.MustParseAddr(wifi), Interface: "wlan0"}, {IP: netip.MustParseAddr(lte), Interface: "wwan0"}}, nil
-			},
 		}
 		m.Discovery.Book.Learn(join.Address{Member: 1, Host: voter, Bulk: 7947, Control: 7948}, false)
 		ctx, cancel := context.WithCancel(t.Context())
@@ -63,6 +72,9 @@ func TestTheLinkIsMeteredWhileTheRouteUsesAListedInterface(t *testing.T) {
 		require.True(t, meteredAfter("", time.Hour), "neither does the loss of all links")
 		require.True(t, meteredAfter(wifi, c.Timing.Pull/2))
 		require.False(t, meteredAfter(wifi, c.Timing.Pull))
+		require.False(t, meteredAfter(tunnel, time.Minute))
+		net.field.Store(true)
+		require.True(t, meteredAfter(tunnel, c.Timing.Report), "the tunnel now uses the modem")
 		cancel()
 		require.NoError(t, <-done)
 	})
