@@ -37,7 +37,8 @@ const (
 	// maxAttempts is how often a token is sent to a member that does not respond.
 	maxAttempts = 4
 	// syncInterval is how often tokens are compared with one random member, which updates members
-	// that were unreachable. frozenSyncInterval applies instead while updates are frozen.
+	// that were unreachable. frozenSyncInterval applies instead while updates are frozen,
+	// unless the link is metered.
 	syncInterval, frozenSyncInterval = time.Minute, 5 * time.Second
 )
 
@@ -234,16 +235,17 @@ func (s *Service) sendRound() {
 		}
 	}
 	s.queue = s.queue[n:]
-	if since := time.Since(s.lastSent); len(s.swarm.peers) > 0 && (since > syncInterval || s.token.Halted && since > frozenSyncInterval) {
+	if since := time.Since(s.lastSent); since > syncInterval || s.token.Halted && since > frozenSyncInterval && !s.swarm.isMetered() {
 		s.lastSent = time.Now()
-		s.send(news, s.syncPeer().at)
+		if peers := s.swarm.syncPeers(); len(peers) > 0 {
+			s.send(news, s.syncPeer(peers).at)
+		}
 	}
 }
 
 // syncPeer chooses a random member to compare tokens with. After a sync without a response, it
 // chooses a member that has responded before, because most members may be behind NAT.
-func (s *Service) syncPeer() peer {
-	peers := s.swarm.peers
+func (s *Service) syncPeer(peers []peer) peer {
 	if responsive := slices.DeleteFunc(slices.Clone(peers), func(p peer) bool { return !s.acked[p.key] }); s.unheard && len(responsive) > 0 {
 		peers = responsive
 	}

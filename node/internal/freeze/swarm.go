@@ -20,7 +20,7 @@ import (
 )
 
 // swarmFiles lists the files of a node's directory that Read uses.
-var swarmFiles = []string{"membership", "key", "trust", "roster", "peers", "ports"}
+var swarmFiles = []string{"membership", "key", "trust", "roster", "peers", "ports", meteredFile}
 
 // A Swarm is an immutable snapshot of a node's files: the keys that may freeze updates, and the
 // members to notify.
@@ -32,6 +32,7 @@ type Swarm struct {
 	aead     cipher.AEAD
 	names    map[envelope.Key]string // names of unrevoked members, except non-robots without a known address
 	peers    []peer                  // the other members whose address is known
+	metered  []envelope.Key          // see meteredFile
 	peersErr error                   // why names or peers are incomplete; receiving and responding still work
 }
 
@@ -60,7 +61,8 @@ func Read(d statedir.Dir) (*Swarm, error) {
 	if s.port = uint16(ports.Control); s.port == 0 {
 		return nil, errors.Join(errors.New("the node has not saved its port numbers yet"), err)
 	}
-	s.peersErr = s.readMembers(d)
+	s.metered, err = loadMetered(d)
+	s.peersErr = errors.Join(s.readMembers(d), err)
 	return s, nil
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/freeze"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -13,6 +14,9 @@ import (
 
 // servicePollInterval is how often the node reads the token that the freeze service has stored.
 const servicePollInterval = time.Second
+
+// listMeteredInterval limits how often the list of metered members is written to flash storage.
+const listMeteredInterval = time.Minute
 
 // serviceToken returns the freeze token that the freeze service has stored. It returns nil if the
 // service has no token, or if v already contains the token.
@@ -40,10 +44,11 @@ func (fz *Freezes) SyncWithService(ctx context.Context) *verified.View {
 	return fz.Cluster.View()
 }
 
-// WatchService calls SyncWithService periodically.
+// WatchService calls SyncWithService periodically, and tells the service which members are metered.
 func (fz *Freezes) WatchService(ctx context.Context) error {
 	tick := time.NewTicker(servicePollInterval)
 	defer tick.Stop()
+	var listed time.Time
 	for {
 		select {
 		case <-ctx.Done():
@@ -51,6 +56,26 @@ func (fz *Freezes) WatchService(ctx context.Context) error {
 		case <-tick.C:
 			fz.SyncWithService(ctx)
 		}
+		if fz.Cluster.IsReady() && time.Since(listed) >= listMeteredInterval {
+			listed = time.Now()
+			fz.listMetered()
+		}
+	}
+}
+
+func (fz *Freezes) listMetered() {
+	v := fz.Cluster.View()
+	var keys []envelope.Key
+	if fz.Cluster.Metered.Load() {
+		keys = append(keys, fz.Cluster.Key())
+	}
+	for _, m := range fz.Cluster.Gossip.Members() {
+		if m.Metered && m.Index != v.Self {
+			keys = append(keys, v.KeyOf(m.Index))
+		}
+	}
+	if err := freeze.SaveMetered(fz.Cluster.Dir, keys); err != nil {
+		fz.Log.Warn("cannot save the list of metered members", "err", err)
 	}
 }
 
