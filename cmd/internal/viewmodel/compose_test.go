@@ -140,8 +140,8 @@ func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
 }
 
 func TestWhoIsAskedNext(t *testing.T) {
-	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"), says("1.0", "committed", "1.0"))
-	l.Nodes.Nodes[2].State = "dead"
+	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"), says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"))
+	l.Nodes.Nodes[2].State, l.Nodes.Nodes[3].Metered = "dead", true
 	f, p := BuildFrame(l, nil), intervalsFor("mesh")
 	asked, times := map[string]lastQuery{}, map[string]int{}
 	for now := noon; now.Before(noon.Add(10 * time.Minute)); now = now.Add(p.any) {
@@ -153,6 +153,7 @@ func TestWhoIsAskedNext(t *testing.T) {
 	require.InDelta(t, 20, times["a"], 2, "at rest, twice a minute")
 	require.InDelta(t, 57, times["b"], 3, "busy, every ten seconds")
 	require.Zero(t, times["c"], "away")
+	require.Equal(t, 1, times["d"], "metered")
 }
 
 func TestWithoutARolloutMarksGoByWhatIsActive(t *testing.T) {

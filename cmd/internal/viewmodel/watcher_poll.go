@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -25,6 +26,8 @@ type pollIntervals struct {
 
 const (
 	restFactor, idleFactor = 3, 15
+	// meteredEvery is the interval for a member with a metered link, while its status is unchanged.
+	meteredEvery = 15 * time.Minute
 	// maxInFlight limits the concurrent member queries.
 	maxInFlight = 4
 )
@@ -168,6 +171,10 @@ func overdue(f *Frame, queried map[string]lastQuery, p pollIntervals, now time.T
 		switch {
 		case m.Mark == Offline:
 			continue
+		case strings.HasSuffix(m.Link, "metered"):
+			if every *= idleFactor; q.text == m.Text {
+				every = max(every, meteredEvery)
+			}
 		case m.OwnError != "":
 			every *= idleFactor
 		case m.Mark == Busy || q.text != m.Text:

@@ -30,6 +30,9 @@ var profileIntervals = map[string]intervals{
 const (
 	// maxValueAge is the age, at the time of the response, from which a metric value is ignored.
 	maxValueAge = 15 * time.Minute
+	// meteredEvery is the shortest interval between polls of a member with a metered link. Each poll
+	// costs a handshake, about 8 KB.
+	meteredEvery = 15 * time.Minute
 	// maxBreaches limits the simultaneous threshold alerts of one robot.
 	maxBreaches = 8
 )
@@ -70,12 +73,13 @@ type poller struct {
 
 	mu      sync.Mutex // guards the fields below
 	members []string   // members that are online and monitored
+	metered map[string]bool
 	results map[string]pollResult
 }
 
 // setMembers sets the members to poll and returns their latest results. It discards the results of
 // all other members, so that a robot that comes back online is not evaluated on stale metrics.
-func (a *poller) setMembers(members []string) map[string]pollResult {
+func (a *poller) setMembers(members []string, metered map[string]bool) map[string]pollResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	kept := make(map[string]pollResult, len(members))
@@ -84,7 +88,7 @@ func (a *poller) setMembers(members []string) map[string]pollResult {
 			kept[id] = x
 		}
 	}
-	a.members, a.results = members, kept
+	a.members, a.metered, a.results = members, metered, kept
 	return maps.Clone(kept)
 }
 
@@ -98,7 +102,7 @@ func (a *poller) next(now time.Time) (who string) {
 		if !asked {
 			return id
 		}
-		if !x.at.After(oldest) {
+		if !x.at.After(oldest) && (!a.metered[id] || !x.known && !x.older || now.Sub(x.at) >= meteredEvery) {
 			who, oldest = id, x.at
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/internal/reports"
@@ -291,5 +292,14 @@ func TestWhatHasPassedIsToldAsSuch(t *testing.T) {
 		s.within(minute)
 		s.measure("r02", "battery_percent", 90)
 		s.within(4*minute, "begun: the battery of r02 is at 12% (already resolved)")
+	})
+}
+
+func TestAMeteredRobotIsPolledLessOften(t *testing.T) {
+	inSwarm(t, 2, func(s *swarm) {
+		s.change(func() { s.nodes[2].Metered = true })
+		s.start(config.Alerts{})
+		s.within(59 * minute)
+		s.change(func() { require.Equal(t, map[member.ID]int{"r01": 12, "r02": 4}, s.asked) })
 	})
 }

@@ -205,12 +205,13 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 		return nil
 	}
 	var others []string
+	metered := map[string]bool{}
 	for i := range nodes {
 		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && w.Role != member.Operator.String() && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
-			others = append(others, string(w.ID))
+			others, metered[string(w.ID)] = append(others, string(w.ID)), w.Metered
 		}
 	}
-	all, out := s.poller.setMembers(others), map[string]status.Metrics{}
+	all, out := s.poller.setMembers(others, metered), map[string]status.Metrics{}
 	for _, id := range others {
 		if all[id].known {
 			out[id] = all[id].Metrics
