@@ -36,6 +36,11 @@ type Config struct {
 	// Advertise is the IP address at which other members reach this machine. If it is empty, the
 	// node detects the address, and detects it again whenever the machine's addresses change.
 	Advertise string
+	// Addresses are up to four further DNS names or IP addresses at which members can reach this
+	// machine, such as that of a router that forwards the node's ports. They have no port.
+	Addresses []string
+	// InterfaceKinds overrides the detected kinds of network interfaces, by name.
+	InterfaceKinds map[string]InterfaceKind
 	// OutboundOnly declares that other members cannot connect to this machine, for example because
 	// of NAT. The node then uses relays from the start. Otherwise it detects this within seconds.
 	OutboundOnly bool

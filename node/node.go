@@ -44,6 +44,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metered"
 	"github.com/starling-swarm/starling/node/internal/mirror"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/netif"
 	"github.com/starling-swarm/starling/node/internal/programs"
 	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/relay"
@@ -117,6 +118,9 @@ func New(cfg Config) (*Node, error) {
 	}
 	if err := transfer.CheckConditions(cfg.OnlyWhen); err != nil {
 		return nil, err
+	}
+	if err := netif.CheckHosts(cfg.Addresses); err != nil {
+		return nil, fmt.Errorf("%w: Addresses: %w", ErrConfig, err)
 	}
 	if cfg.Window != "" {
 		if _, err := window.Parse(cfg.Window, time.Now()); err != nil {
@@ -214,7 +218,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
-		n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
+		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run, n.reviewer.Run)

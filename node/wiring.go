@@ -55,7 +55,10 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	faults, tracker, health := &rpc.Faults{Cluster: c, History: n.history}, &plans.Tracker{Cluster: c}, reports.NewTable()
 
 	// Members and metadata.
-	n.discovery = discovery.New(discovery.Config{Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Advertise: cfg.Advertise, Log: log})
+	n.discovery = discovery.New(discovery.Config{
+		Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Log: log,
+		Advertise: cfg.Advertise, Addresses: cfg.Addresses, InterfaceKinds: cfg.InterfaceKinds, TransferInterfaces: cfg.Interfaces,
+	})
 	n.link = &metered.Monitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Log: log}
 	if c.Metered.Store(cfg.Metered); !cfg.Metered {
 		n.link.Names = cfg.MeteredInterfaces
@@ -147,6 +150,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.admin.NodeByID, n.records.Status, n.records.Nodes = n.NodeByID, n.Status, n.Nodes
 
 	n.rpc.Register(slices.Concat(
+		n.discovery.Paths.Protocols(),
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),

@@ -61,6 +61,7 @@ func (c *Config) faults() (all faults) {
 		}
 	}
 	all = append(append(all, c.Measure.faults()...), c.Network.Metered.faults()...)
+	all = append(all, c.Network.addressFaults()...)
 	if err := c.Store.check(); err != nil {
 		all.bad("store", "store: %v", err)
 	}

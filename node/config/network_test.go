@@ -40,3 +40,19 @@ func TestMeteredIsABooleanOrAListOfInterfaces(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, strings.Join(notes, "\n"), "network.metered: this machine has no interface wwan99 now")
 }
+
+func TestInvalidAddressesAndInterfaceKinds(t *testing.T) {
+	file := filepath.Join(t.TempDir(), "robot.yaml")
+	for setting, want := range map[string]string{
+		`addresses: ["base.example.org:7947"]`:      "remove the port",
+		`addresses: ["https://base.example.org"]`:   "expected a DNS name or an IP address",
+		"addresses: [10.0.0.256]":                   "expected a DNS name or an IP address",
+		"addresses: [a, b, c, d, e]":                "expected at most 4",
+		"interfaces: {wired: eth0, wireless: eth0}": "lists eth0 twice",
+		"interfaces: {tunnel: [/dev/net/tun]}":      "is not the name of an interface",
+	} {
+		require.NoError(t, os.WriteFile(file, []byte("dir: state\nnetwork:\n  "+setting+"\n"), 0o600))
+		_, err := Load(file, nil)
+		require.ErrorContains(t, err, want, setting)
+	}
+}

@@ -52,6 +52,8 @@ func randomize(r *rand.Rand, v reflect.Value) reflect.Value {
 			for range r.IntN(3) {
 				v.SetMapIndex(fresh(t.Key()), fresh(t.Elem()))
 			}
+		case reflect.String:
+			v.SetString(fresh(reflect.TypeFor[string]()).String())
 		default:
 			v.SetInt(r.Int64N(10_000) << r.IntN(40))
 		}

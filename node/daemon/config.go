@@ -46,6 +46,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		PeerBytesPerSec: int64(c.Transfer.MaxRate.Peer), ControlBytesPerSec: int64(c.Transfer.MaxRate.Control), Interfaces: c.Transfer.Interfaces,
 		CongestionControl: c.Transfer.CongestionControl, FormerName: c.FormerName(),
 		OutboundOnly: c.Network.OutboundOnly, Metered: c.Network.Metered.Always(), MeteredInterfaces: c.Network.Metered.Interfaces(),
+		Addresses: c.Network.Addresses.Items(), InterfaceKinds: interfaceKinds(c.Network.Interfaces),
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
 	out.Measure, out.Window = measure(c, log), c.Window
@@ -256,4 +257,16 @@ func Logger(c config.Log, w io.Writer) (*slog.Logger, error) {
 	}
 	secrets := &redact.Known{}
 	return slog.New(logs.Handler{Handler: secrets.Handler(to), Ring: ring, Secrets: secrets}), nil
+}
+
+func interfaceKinds(k config.InterfaceKinds) map[string]node.InterfaceKind {
+	out := map[string]node.InterfaceKind{}
+	for kind, names := range map[node.InterfaceKind]config.List{
+		node.InterfaceWired: k.Wired, node.InterfaceWireless: k.Wireless, node.InterfaceTunnel: k.Tunnel, node.InterfaceCellular: k.Cellular,
+	} {
+		for _, name := range names.Items() {
+			out[name] = kind
+		}
+	}
+	return out
 }

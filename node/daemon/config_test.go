@@ -52,13 +52,15 @@ func TestWhatAConfigurationBecomes(t *testing.T) {
 			require.True(t, n.Components[0].Gate.State().Open)
 			require.NotEmpty(t, n.Name)
 		}},
-		{"a base node runs no payload", "dir: state\nbase: true\nname: truck\ntransfer: {interfaces: [wlan0], max_rate: {up: 2MiB, down: 3MiB, peer: 1MiB}, only_when: [charging], congestion_control: cubic}\nnetwork: {outbound_only: true, metered: [wwan0]}\n", func(t *testing.T, _ string, n node.Config) {
+		{"a base node runs no payload", "dir: state\nbase: true\nname: truck\ntransfer: {interfaces: [wlan0], max_rate: {up: 2MiB, down: 3MiB, peer: 1MiB}, only_when: [charging], congestion_control: cubic}\nnetwork: {outbound_only: true, metered: [wwan0], addresses: [truck.example.org, 203.0.113.7], interfaces: {wireless: eth1, tunnel: [tap0]}}\n", func(t *testing.T, _ string, n node.Config) {
 			require.Empty(t, n.Components)
 			require.Equal(t, "truck", n.Name)
 			require.Equal(t, []int64{2 << 20, 3 << 20, 1 << 20}, []int64{n.UploadBytesPerSec, n.DownloadBytesPerSec, n.PeerBytesPerSec})
 			require.Equal(t, []string{"wlan0"}, n.Interfaces)
 			require.Equal(t, []string{"wwan0"}, n.MeteredInterfaces)
 			require.True(t, n.OutboundOnly)
+			require.Equal(t, []string{"truck.example.org", "203.0.113.7"}, n.Addresses)
+			require.Equal(t, map[string]node.InterfaceKind{"eth1": node.InterfaceWireless, "tap0": node.InterfaceTunnel}, n.InterfaceKinds)
 			require.Equal(t, []node.Condition{node.Charging}, n.OnlyWhen)
 			require.Equal(t, "cubic", n.CongestionControl)
 		}},

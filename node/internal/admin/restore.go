@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -136,6 +138,9 @@ func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *jo
 	for _, a := range docs.Addresses {
 		if a.Member != m.Index {
 			peers.Learn(a, false)
+			if m.Addrs == nil { // the sender of the documents; discovery keeps this address, which may be a port forward
+				m.Addrs = []string{net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk)))}
+			}
 		}
 	}
 	if err := peers.Save(); err != nil {

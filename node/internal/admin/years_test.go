@@ -32,6 +32,7 @@ var sizeLimits = map[string]int64{
 	"state":  64,       // one rollout, sixteen operators' counters, twenty bad releases
 	"boots":  1, "key": 1, "key.copy": 1, "lock": 0, "membership": 2, "membership.copy": 2, "halt": 1, "genesis": 8, "genesis.copy": 8,
 	"peers":         256,      // one address per roster slot
+	"addresses":     3 << 10,  // twelve addresses and four names per roster slot
 	"absences":      128,      // one entry per roster slot
 	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
 	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members

@@ -2,7 +2,6 @@ package discovery
 
 import (
 	"context"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -42,12 +41,18 @@ func (ds *Service) fixedHost() string {
 	if ds.Advertise != "" {
 		return ds.Advertise
 	}
-	if host, _, err := net.SplitHostPort(ds.Ports.Streams.Addr().String()); err == nil {
-		if ip := net.ParseIP(host); ip != nil && !ip.IsUnspecified() {
-			return host
-		}
+	if ip := ds.boundAddress(); ip.IsValid() {
+		return ip.String()
 	}
 	return ""
+}
+
+// boundAddress returns the address on which the node listens, or the zero Addr for all addresses.
+func (ds *Service) boundAddress() netip.Addr {
+	if at, err := netip.ParseAddrPort(ds.Ports.Streams.Addr().String()); err == nil && !at.Addr().IsUnspecified() && at.Addr().Zone() == "" {
+		return at.Addr()
+	}
+	return netip.Addr{}
 }
 
 // majorityHoldPulls is for how many intervals of Timing.Pull another working network must have most
@@ -57,9 +62,14 @@ const majorityHoldPulls = 4
 // updateHost selects the address at which other members reach this node, and reports whether it has
 // changed.
 func (ds *Service) updateHost() bool {
-	host := ds.fixedHost()
+	connected := ds.RPC.Bulk.Ends()
+	for a, count := range ds.RPC.Control.Ends() {
+		connected[a] = max(connected[a], count)
+	}
+	ds.Paths.refresh(ds.boundAddress())
+	host, tunnel := ds.fixedHost(), ds.Paths.survey(connected)
 	if host == "" {
-		if at := ds.selector.observe(time.Now(), majorityHoldPulls*ds.Cluster.Timing.Pull, ds.gatherEvidence()); at.IsValid() {
+		if at := ds.selector.observe(time.Now(), majorityHoldPulls*ds.Cluster.Timing.Pull, ds.gatherEvidence(connected, tunnel)); at.IsValid() {
 			host = at.String()
 		}
 		ds.confirmed.Store(ds.selector.confirmed)
@@ -72,11 +82,8 @@ func (ds *Service) updateHost() bool {
 }
 
 // gatherEvidence collects the input of the selector.
-func (ds *Service) gatherEvidence() *evidence {
-	e := &evidence{own: ds.ownAddresses(), connected: ds.RPC.Bulk.Ends()}
-	for a, count := range ds.RPC.Control.Ends() {
-		e.connected[a] = max(e.connected[a], count)
-	}
+func (ds *Service) gatherEvidence(connected map[netip.Addr]int, tunnel tunnelUse) *evidence {
+	e := &evidence{own: ds.ownAddresses(), connected: connected, tunnel: tunnel}
 	if at := ds.selector.current; len(e.connected) == 1 && e.connected[at] > 0 && slices.Contains(e.own, at) {
 		return e // the usual case; skip the route lookups, which cost a socket each
 	}
@@ -164,13 +171,18 @@ const maxInviteAddresses = 6
 const maxInviteIPv6 = 2
 
 // InviteAddresses returns the addresses at which robots can reach this node to join: the advertised
-// address first, then those of its other interfaces.
+// address first, then the configured further addresses, and then those of its other interfaces.
 func (ds *Service) InviteAddresses(v *verified.View) []string {
 	self, ok := ds.Self(v)
 	if !ok {
 		return nil
 	}
 	out := []string{hostPort(self.Host, self.Bulk)}
+	for _, host := range ds.Addresses {
+		if host != self.Host {
+			out = append(out, hostPort(host, self.Bulk))
+		}
+	}
 	if ds.fixedHost() != "" {
 		return out
 	}

@@ -119,19 +119,23 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return errors.Join(ds.Book.Save(), ds.Absences.Save())
+			return errors.Join(ds.Book.Save(), ds.Absences.Save(), ds.Paths.directory.save(ds.Cluster.View()))
 		case <-ds.Cluster.Gossip.Changes():
-			members := ds.Cluster.Gossip.Members()
+			members, changed := ds.Cluster.Gossip.Members(), false
 			for i, m := range members {
 				if i < len(seen) && seen[i] == m {
 					continue
 				}
 				if m.Index != ds.Cluster.View().Self && m.Meta.Bulk != 0 {
 					ds.Book.Learn(join.Address{Member: m.Index, Host: m.Host, Gossip: m.Port, Bulk: m.Meta.Bulk, Control: m.Meta.Control}, false)
+					if was := rowOf(seen, m.Index); was.Host != m.Host || was.State != m.State || was.Relayed != m.Relayed {
+						ds.Paths.memberChanged(ds.Cluster.View().KeyOf(m.Index), was, m)
+						changed = true
+					}
 				}
 			}
 			seen = members
-			if !ds.confirmed.Load() && ds.hasChoice() {
+			if !ds.confirmed.Load() && ds.hasChoice() || changed && ds.Paths.hasNews() {
 				ds.RecheckAddress()
 			}
 			ds.History.NotifyChange()
@@ -139,10 +143,10 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 				async.Sleep(ctx, largeSwarmScanInterval)
 			}
 		case <-tick.C:
-			if err := ds.Book.Save(); err != nil {
+			v := ds.Cluster.View()
+			if err := errors.Join(ds.Book.Save(), ds.Paths.directory.save(v)); err != nil {
 				ds.Log.Warn("addresses not written down", "err", err)
 			}
-			v := ds.Cluster.View()
 			ds.Absences.Observe(v.Now(), ds.Cluster.Started, v, ds.Cluster.Members())
 			if err := ds.Absences.Save(); err != nil {
 				ds.Log.Warn("absences not written down", "err", err)
@@ -151,10 +155,18 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 	}
 }
 
+// rowOf returns a member's row in a list that is sorted by index, or the zero Member.
+func rowOf(members []gossip.Member, i member.Index) gossip.Member {
+	if at, known := sort.Find(len(members), func(k int) int { return int(i) - int(members[k].Index) }); known {
+		return members[at]
+	}
+	return gossip.Member{}
+}
+
 // Resolve returns the addresses at which to reach a member for the given traffic class (bulk or
-// control). The result holds the address that the member advertises, and the addresses from which
-// the member is connected. A member with two interfaces advertises only one address, which may be
-// unreachable while the other address works.
+// control), best first: its shortcut on the local network, its advertised address, its further
+// addresses, and the addresses of its open connections. The last may be the only ones that work, for
+// example just after a robot has joined through a port forward.
 func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 	k := ds.Cluster.Keeper
 	if k == nil {
@@ -173,14 +185,15 @@ func (ds *Service) Resolve(key envelope.Key, class pace.Class) []string {
 	if !ok || port == 0 {
 		return nil
 	}
-	hosts := []string{a.Host}
-	for _, from := range append(ds.RPC.Control.From(key), ds.RPC.Bulk.From(key)...) {
-		if !slices.Contains(hosts, from.String()) {
-			hosts = append(hosts, from.String())
+	hosts := ds.Paths.hosts(key, a.Host)
+	for _, ip := range slices.Concat(ds.RPC.Control.From(key), ds.RPC.Bulk.From(key), ds.RPC.Control.To(key), ds.RPC.Bulk.To(key)) {
+		hosts = append(hosts, ip.String())
+	}
+	var out []string
+	for _, host := range hosts {
+		if addr := hostPort(host, port); !slices.Contains(out, addr) && !ds.IsOwnAddress(addr) {
+			out = append(out, addr)
 		}
 	}
-	for i, host := range hosts {
-		hosts[i] = hostPort(host, port)
-	}
-	return slices.DeleteFunc(hosts, ds.IsOwnAddress)
+	return out
 }

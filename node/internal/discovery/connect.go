@@ -34,7 +34,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	if !ds.Cluster.IsReady() {
 		return nil, model.ErrNotReady
 	}
-	at, err := resolveAddress(ctx, address)
+	host, at, err := resolveAddress(ctx, address)
 	if err != nil {
 		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
 	}
@@ -43,16 +43,17 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	}
 	met := make(chan error, 1) // Meet has its own timeout and takes no context
 	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
+	contactErr := ds.contactGiven(ctx, host, at)
 	select {
 	case err = <-met:
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if errors.Is(err, gossip.ErrNobody) {
-		return nil, fmt.Errorf("%w: %s %s", model.ErrNobodyThere, at, rpc.WhyUnreachable(err))
+	if contactErr == nil || errors.Is(err, gossip.ErrNotRunning) { // a relayed node runs no memberlist
+		err = contactErr
 	}
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%w: %s %s", model.ErrNobodyThere, at, rpc.WhyUnreachable(err))
 	}
 	ds.reached.set(at.String())
 	ds.RecheckAddress() // the route to that member may use another source address
@@ -88,22 +89,22 @@ func (r *reachedAddress) recent() []string {
 	return []string{r.addr}
 }
 
-// resolveAddress resolves a host name or an IP address, with an optional port.
-func resolveAddress(ctx context.Context, address string) (netip.AddrPort, error) {
+// resolveAddress resolves a host name or an IP address, with an optional port. It also returns the host.
+func resolveAddress(ctx context.Context, address string) (string, netip.AddrPort, error) {
 	host, port := strings.Trim(address, "[]"), uint16(gossipPort)
 	if h, p, err := net.SplitHostPort(address); err == nil {
 		number, err := strconv.ParseUint(p, 10, 16)
 		if err != nil || number == 0 {
-			return netip.AddrPort{}, fmt.Errorf("invalid port %q: expected a number from 1 to 65535", p)
+			return "", netip.AddrPort{}, fmt.Errorf("invalid port %q: expected a number from 1 to 65535", p)
 		}
 		host, port = h, uint16(number)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return netip.AddrPortFrom(ip.Unmap(), port), nil
+		return host, netip.AddrPortFrom(ip.Unmap(), port), nil
 	}
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		return netip.AddrPort{}, err
+		return "", netip.AddrPort{}, err
 	}
-	return netip.AddrPortFrom(ips[0].Unmap(), port), nil
+	return host, netip.AddrPortFrom(ips[0].Unmap(), port), nil
 }

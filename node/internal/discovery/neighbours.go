@@ -68,7 +68,7 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 }
 
 // gossipSeeds returns the addresses that gossip tries when it rejoins the swarm. These are the
-// addresses in the address book, and the addresses of the operator's node from the invite. If all
+// addresses in the address book, and the invite's addresses of an offline operator's node. If all
 // other members are offline, every call also adds neighbours on the local network. If only some
 // members are offline, one in every neighbourSearchInterval calls does so.
 //
@@ -82,7 +82,7 @@ func (ds *Service) gossipSeeds(ctx context.Context) []string {
 		if m, ok := ds.Cluster.Gossip.Lookup(a.Member); !ok || m.Host != a.Host || m.Port != a.Gossip { // otherwise gossip knows it
 			out = append(out, hostPort(a.Host, a.Gossip))
 		}
-		if operator == nil || a.Member != operator.Index {
+		if operator == nil || a.Member != operator.Index || ds.Cluster.MayBeOnline(operator.Key) {
 			continue
 		}
 		for _, addr := range ds.Cluster.Membership.Addrs {
@@ -94,6 +94,7 @@ func (ds *Service) gossipSeeds(ctx context.Context) []string {
 	var near []network.Neighbour
 	if ds.round++; ds.Cluster.MissesMembers(v, ds.round%neighbourSearchInterval == 0) {
 		near = ds.Neighbours(ctx, v.Swarm)
+		ds.Paths.foundNearby(near)
 	}
 	if ds.hasChoice() && ds.contactMembers(ctx, near) && ds.awaitRecheck(ctx) {
 		ds.round-- // so that the next call searches too

@@ -13,6 +13,7 @@ type evidence struct {
 	connected map[netip.Addr]int // members with an authenticated connection
 	alive     map[netip.Addr]int // routes to the members that gossip considers alive
 	routed    map[netip.Addr]int // routes to the best known addresses of members; only a guess
+	tunnel    tunnelUse
 }
 
 // support returns the number of members that share a network with the local address a.
@@ -23,7 +24,8 @@ func (e *evidence) support(a netip.Addr) int { return max(e.connected[a], e.aliv
 // because a default route may lead to a network inside the robot.
 //
 // An unconfirmed address follows the best guess. A confirmed address is replaced only by another
-// confirmed address, or when the machine loses it.
+// confirmed address, or when the machine loses it. A tunnel that joins several sites takes
+// precedence over both: connections within a site use shortcuts, and are no evidence against it.
 type selector struct {
 	current   netip.Addr
 	confirmed bool
@@ -37,6 +39,10 @@ type selector struct {
 // If two networks work, the node moves only after the other network has had at least twice as many
 // members for the duration hold. Each move makes the node appear offline for a moment.
 func (s *selector) observe(now time.Time, hold time.Duration, e *evidence) netip.Addr {
+	if e.tunnel.prevails(s.current) && slices.Contains(e.own, e.tunnel.addr) {
+		*s = selector{current: e.tunnel.addr, confirmed: true}
+		return s.current
+	}
 	if !s.confirmed || !s.current.IsLoopback() && !slices.Contains(e.own, s.current) {
 		if guess := chooseAddress(s.current, e.own, e.connected, e.routed); guess.IsValid() {
 			*s = selector{current: guess, confirmed: e.connected[guess] > 0}

@@ -27,7 +27,13 @@ type Config struct {
 	Network network.Network
 	// Advertise is the IP address at which others reach this machine. Empty detects it.
 	Advertise string
-	Log       *slog.Logger
+	// Addresses are further DNS names or IP addresses of this machine, which are on no interface.
+	Addresses []string
+	// InterfaceKinds overrides the detected kinds of interfaces, by name.
+	InterfaceKinds map[string]network.InterfaceKind
+	// TransferInterfaces are the interfaces that images may use. Empty allows all.
+	TransferInterfaces []string
+	Log                *slog.Logger
 }
 
 // A Service tracks the addresses of this node and of the other members.
@@ -35,6 +41,7 @@ type Service struct {
 	Config
 	Ports    *network.Ports // set before gossip starts
 	Book     *AddressBook   // set by Open
+	Paths    *Paths
 	Absences Absences
 	Clones   Clones
 
@@ -54,7 +61,9 @@ type Service struct {
 
 // New returns a service that has read nothing yet.
 func New(cfg Config) *Service {
-	return &Service{Config: cfg, recheck: make(chan struct{}, 1), recheckNow: make(chan chan<- bool)}
+	ds := &Service{Config: cfg, recheck: make(chan struct{}, 1), recheckNow: make(chan chan<- bool)}
+	ds.Paths = newPaths(&ds.Config, ds.RecheckAddress)
+	return ds
 }
 
 // Open loads the address book and the record of offline members that an earlier run has stored. It
@@ -64,7 +73,10 @@ func (ds *Service) Open() {
 	if ds.Book, err = OpenAddressBook(ds.Cluster.Dir.Path("peers")); err != nil {
 		ds.Log.Warn("addresses of the last run unreadable, starting without", "err", err)
 	}
-	ds.Book.isOwn = ds.IsOwnAddress
+	ds.Book.isOwn, ds.Paths.book = ds.IsOwnAddress, ds.Book
+	if err := ds.Paths.directory.open(ds.Cluster.Dir.Path("addresses")); err != nil {
+		ds.Log.Warn("cannot read the members' further addresses; they will be requested again", "err", err)
+	}
 	if err := ds.Absences.Open(ds.Cluster.Dir.Path("absences")); err != nil {
 		ds.Log.Warn("absences of the last run unreadable, starting without", "err", err)
 	}
@@ -78,7 +90,9 @@ func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) go
 	v := ds.Cluster.View()
 	self, _ := ds.Self(v)
 	ds.Cluster.Gossip, err = gossip.New(gossip.Config{
-		Self: v.Self, Swarm: v.Swarm, Keys: v.KeysInUse, Packets: ds.Ports.Packets, Streams: ds.Ports.Streams, Dial: network.Dialer(ds.Network, pace.Control),
+		Self: v.Self, Swarm: v.Swarm, Keys: v.KeysInUse, Streams: ds.Ports.Streams,
+		Packets:   redirectingConn{ds.Ports.Packets, &ds.Paths.shortcuts},
+		Dial:      ds.Paths.shortcuts.redirectDial(network.Dialer(ds.Network, pace.Control), ds.Paths.checkShortcut),
 		Advertise: hostPort(self.Host, self.Gossip), Profile: ds.Cluster.Timing.Gossip,
 		Admit: admit, Seeds: func() []string { return ds.gossipSeeds(ctx) }, Meta: meta(v), Log: ds.Log,
 	})

@@ -14,13 +14,14 @@ import (
 type candidate struct {
 	*member.Member
 	voter, online, connected bool
+	public bool // it has further addresses, such as a port forward
 }
 
 // rank orders candidates that have failed equally often. Base stations and voters stay in range of the
 // swarm, and a node is connected to the voters anyway. A laptop may leave at any time.
 func (c candidate) rank() (rank int) {
 	switch {
-	case c.Role == member.Base:
+	case c.Role == member.Base || c.public:
 	case c.Role == member.Operator:
 		rank = 6
 	case c.voter:
@@ -72,7 +73,7 @@ func (c *choice) take(all []candidate) *member.Member {
 	all = slices.DeleteFunc(all, func(m candidate) bool { return c.of(m.Index).inUse })
 	rand.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 	proven := func(m candidate) bool { return c.of(m.Index).proven }
-	likely := func(m candidate) bool { return m.voter || m.Role == member.Base }
+	likely := func(m candidate) bool { return m.voter || m.public || m.Role == member.Base }
 	untried := func(m candidate) bool { return c.of(m.Index).failures == 0 }
 	if !slices.ContainsFunc(all, func(m candidate) bool { return untried(m) && (proven(m) || likely(m)) }) {
 		if only := []func(candidate) bool{proven, likely, nil}[rand.IntN(3)]; only != nil && slices.ContainsFunc(all, only) {

@@ -213,6 +213,9 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 		return []byte{dialedBack}, nil
 	}
 	s.Log.Debug("cannot dial back", "peer", s.Cluster.PeerName(peer), "addr", addr, "err", err)
+	if s.Discovery.Paths.BypassesTunnel(peer, addr.Addr()) {
+		return []byte{inconclusive}, nil
+	}
 	const roundTrips = 4 // twice those of a probe
 	if link, _ := s.RPC.Control.Link(peer); errors.Is(err, context.DeadlineExceeded) && roundTrips*link.RTT > s.Cluster.Timing.Dial {
 		return []byte{inconclusive}, nil // the link is congested

@@ -160,8 +160,10 @@ func (s *Service) handleSession(_ context.Context, stream *p2p.Stream) {
 func (s *Service) InviteAddresses() (out []string) {
 	for _, i := range s.Cluster.Gossip.Relays(s.Cluster.View().Self) {
 		g, _ := s.Cluster.Gossip.Lookup(i)
-		if host := s.choice.hostOf(i); host != "" && g.Meta.Bulk != 0 {
-			out = append(out, net.JoinHostPort(host, strconv.Itoa(int(g.Meta.Bulk))))
+		for _, host := range slices.Concat(s.Discovery.Paths.Further(s.Cluster.View().KeyOf(i)), []string{s.choice.hostOf(i)}) {
+			if addr := net.JoinHostPort(host, strconv.Itoa(int(g.Meta.Bulk))); host != "" && g.Meta.Bulk != 0 && !slices.Contains(out, addr) {
+				out = append(out, addr)
+			}
 		}
 	}
 	return out
@@ -178,7 +180,7 @@ func (s *Service) candidates() (out []candidate) {
 			continue
 		}
 		out = append(out, candidate{
-			Member: m, voter: isAnchor(v, m), online: known && g.State <= gossip.Suspect,
+			Member: m, voter: isAnchor(v, m), online: known && g.State <= gossip.Suspect, public: len(s.Discovery.Paths.Further(m.Key)) > 0,
 			connected: slices.Contains(connected, m.Key) && !s.RPC.Control.Relayed(m.Key),
 		})
 	}
