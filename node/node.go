@@ -34,6 +34,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/admin"
+	"github.com/starling-swarm/starling/node/internal/checkup"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/discovery"
@@ -90,6 +91,7 @@ type Node struct {
 	joiner    *enrol.Joiner
 	metrics   *diagnostics.Metrics
 	inspector *diagnostics.Inspector
+	checker   *checkup.Checker
 	rollouts  *diagnostics.Rollouts
 	records   *diagnostics.Records
 	receipts  *receipts.Exchange

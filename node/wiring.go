@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/admin"
+	"github.com/starling-swarm/starling/node/internal/checkup"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/discovery"
@@ -114,6 +115,12 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, Transfer: n.transfer, Metrics: n.metrics,
 		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
 	}
+	prober := &checkup.Prober{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Transfer: n.transfer}
+	responder := &checkup.Responder{
+		Cluster: c, RPC: n.rpc, Prober: prober,
+		Machine: &checkup.MachineChecker{Cluster: c, Programs: n.programs, History: n.history, ClockSynchronized: cfg.ClockSynchronized, ReserveBytes: cfg.ReserveBytes},
+	}
+	n.checker = &checkup.Checker{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Inspector: n.inspector, Prober: prober, Responder: responder, RelayState: n.relay.State, Log: log}
 	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
 	n.reviewer = &robotconfig.Reviewer{Cluster: c, Fetch: n.transfer.FleetConfig, Changed: n.history.NotifyChange}
 	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc}
@@ -152,7 +159,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.rpc.Register(slices.Concat(
 		n.discovery.Paths.Protocols(),
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
-		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
+		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
 		n.relay.Protocols(),
 	)...)

@@ -41,6 +41,7 @@ func TestKeys(t *testing.T) {
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		node.LogsSchema: node.Logs{}, "POST /v1/logs": node.LogsRequest{}, node.EvidenceSchema: node.EvidencePiece{}, "POST /v1/preserve": node.EvidenceRequest{},
 		node.OwnSchema: node.OwnView{}, node.CourseSchema: node.Course{}, node.LinksSchema: node.Links{},
+		node.CheckupSchema: node.Checkup{}, node.DeliverySchema: node.Delivery{},
 		node.VariablesSchema: node.Variables{}, "POST /v1/variables": variablesRequest{},
 		audit.Schema: audit.Page{}, "POST /v1/audit": audit.Request{},
 		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},

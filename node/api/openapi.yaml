@@ -452,6 +452,43 @@ paths:
                 $ref: '#/components/schemas/Departure'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/checkup:
+    get:
+      operationId: getCheckup
+      tags: [look]
+      summary: Test the ports, MTU, links and clocks between this node and other members
+      description: Returns the measurements of `starling doctor`, including this machine's disk and container engine. It takes several seconds if a port is blocked.
+      parameters:
+        - name: node
+          in: query
+          required: false
+          description: A member's name. The default is a sample of up to 12 members.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Checkup'
+        default:
+          $ref: '#/components/responses/Problem'
+  /v1/delivery:
+    get:
+      operationId: getDelivery
+      tags: [look]
+      summary: Check whether members can download from this node
+      description: Checks up to eight online robots and base stations, and responds as soon as one of them can.
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Delivery'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/store:
     get:
       operationId: getStore
@@ -1602,6 +1639,157 @@ components:
           description: chunks that were already known to be missing
         text:
           type: string
+    Checkup:
+      type: object
+      description: A Checkup holds the measurements of one node.
+      required: [schema, self, others, paths]
+      properties:
+        schema:
+          type: string
+          const: starling.checkup/v1
+        self:
+          $ref: '#/components/schemas/CheckupMember'
+        others:
+          type: integer
+          description: '`others` is the number of other members, including those that were not checked.'
+        paths:
+          type: array
+          items:
+            $ref: '#/components/schemas/CheckupPath'
+          description: '`paths` has one entry for each checked member, sorted by name.'
+    CheckupMachine:
+      type: object
+      description: A CheckupMachine is the state of a member's clock, disk and container engine.
+      required: [free_bytes, reserve_bytes, lack_bytes, engine_needed]
+      properties:
+        clock_synchronized:
+          type: boolean
+          description: '`clock_synchronized` is absent if the machine does not check its clock.'
+        free_bytes:
+          type: integer
+          format: int64
+          description: '`free_bytes` is the free space for the state directory, of which images may not use `reserve_bytes`.'
+        reserve_bytes:
+          type: integer
+          format: int64
+          description: '`free_bytes` is the free space for the state directory, of which images may not use `reserve_bytes`.'
+        lack_bytes:
+          type: integer
+          format: int64
+          description: '`lack_bytes` must be freed before the machine can download a release as large as the current one.'
+        disk_error:
+          type: string
+          description: '`disk_error` explains why the disk cannot be written or measured.'
+        engine:
+          type: string
+          description: '`engine` is the installed container engine, and `engine_error` explains why it does not work.'
+        engine_error:
+          type: string
+          description: '`engine` is the installed container engine, and `engine_error` explains why it does not work.'
+        engine_needed:
+          type: boolean
+          description: '`engine_needed` reports that a current release for this machine consists of containers.'
+    CheckupMember:
+      type: object
+      description: A CheckupMember describes one end of a path.
+      required: [id, role, host, gossip_port, bulk_port, control_port, online, voter, relayed, metered]
+      properties:
+        id:
+          type: string
+        role:
+          type: string
+        host:
+          type: string
+          description: '`host` is the advertised IP address. It is empty if no address is known.'
+        gossip_port:
+          type: integer
+        bulk_port:
+          type: integer
+        control_port:
+          type: integer
+        online:
+          type: boolean
+        voter:
+          type: boolean
+        relayed:
+          type: boolean
+          description: '`relayed` is set for a member that connects through the members in `relays`, because it is outbound-only or its link is `metered`.'
+        metered:
+          type: boolean
+          description: '`relayed` is set for a member that connects through the members in `relays`, because it is outbound-only or its link is `metered`.'
+        relays:
+          type: array
+          items:
+            type: string
+          description: '`relayed` is set for a member that connects through the members in `relays`, because it is outbound-only or its link is `metered`.'
+        relay_problem:
+          type: string
+          description: '`relay_problem` explains why this node has no relay, although it needs one.'
+        unconnected_voters:
+          type: array
+          items:
+            type: string
+          description: '`unconnected_voters` lists the online voters to which this voter has no direct connection.'
+        machine:
+          $ref: '#/components/schemas/CheckupMachine'
+          description: '`machine` is present for this node. An operator''s node also gets it from a member that it names.'
+    CheckupPath:
+      type: object
+      description: A CheckupPath holds the measurements between this node and another member.
+      required: [peer, outbound, inbound, dialed, excluded_here, excluded_there, link]
+      properties:
+        peer:
+          $ref: '#/components/schemas/CheckupMember'
+        request:
+          type: string
+          description: '`request` is the result of a request to the peer, by any route: "unsupported" for an older version, "rate_limited", or one of the results of a port.'
+        outbound:
+          $ref: '#/components/schemas/CheckupPorts'
+          description: '`outbound` is measured by this node towards the peer, and `inbound` by the peer towards this node.'
+        inbound:
+          $ref: '#/components/schemas/CheckupPorts'
+          description: '`outbound` is measured by this node towards the peer, and `inbound` by the peer towards this node.'
+        dialed:
+          type: boolean
+          description: '`dialed` reports that the peer has opened one of its current connections to this node.'
+        nat_address:
+          type: string
+          description: '`nat_address` is the address from which the peer sees this node connect, if this machine does not have it.'
+        excluded_here:
+          type: boolean
+          description: '`excluded_here` and `excluded_there` report that transfer.interfaces forbids images on this path.'
+        excluded_there:
+          type: boolean
+          description: '`excluded_here` and `excluded_there` report that transfer.interfaces forbids images on this path.'
+        link:
+          $ref: '#/components/schemas/Link'
+        ping_loss:
+          type: number
+          description: '`ping_loss` is the share of gossip pings without a response, from 0 to 1.'
+        clock_offset_ms:
+          type: integer
+          format: int64
+          description: '`clock_offset_ms` is by how many milliseconds the peer''s clock is at least ahead, or behind if negative.'
+    CheckupPorts:
+      type: object
+      description: 'CheckupPorts holds the results of probes in one direction: "ok", "timeout", "refused", "no_route", or "wrong_key" if another node responds. A result is absent if it was not checked.'
+      properties:
+        gossip_udp:
+          type: string
+        gossip_tcp:
+          type: string
+        bulk:
+          type: string
+        control:
+          type: string
+        freeze:
+          type: string
+        full_packets:
+          type: string
+          description: '`full_packets` is "timeout" if the path silently drops packets of more than about `max_packet_bytes`.'
+        max_packet_bytes:
+          type: integer
+          description: '`full_packets` is "timeout" if the path silently drops packets of more than about `max_packet_bytes`.'
     CollectRequest:
       type: object
       description: A CollectRequest requests the removal of unneeded images.
@@ -1810,6 +1998,17 @@ components:
           type: integer
           format: int64
           description: Each robot must be healthy for `soak_seconds`, and their healthy times must add up to `exposure_seconds`.
+    Delivery:
+      type: object
+      description: A Delivery is the result of checking whether members can download images from this node.
+      required: [schema]
+      properties:
+        schema:
+          type: string
+          const: starling.delivery/v1
+        problem:
+          type: string
+          description: '`problem` explains why none of the checked members can download from this node. It is absent if one can, and if no member is online or responds.'
     Departure:
       type: object
       description: A Departure reports whether the swarm can continue without this node.

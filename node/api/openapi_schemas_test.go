@@ -27,6 +27,7 @@ var renamed = map[string]string{
 	"api.nodeDoc": "NodeDocument", "api.measured": "MetricsRequest",
 	"logs.Request": "LogsRequest", "logs.Answer": "Logs", "logs.Log": "LogPage", "logs.Line": "LogLine",
 	"spool.Request": "EvidenceRequest", "spool.Piece": "EvidencePiece",
+	"checkup.Machine": "CheckupMachine", "checkup.Member": "CheckupMember", "checkup.Path": "CheckupPath", "checkup.Ports": "CheckupPorts",
 	"audit.Request": "AuditRequest", "audit.Page": "AuditPage", "audit.Head": "AuditHead",
 }
 
@@ -41,6 +42,7 @@ var documents = map[string]string{
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema, "Departure": node.DepartureSchema,
 	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1",
+	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema,
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,
 	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
 }

@@ -5,6 +5,7 @@
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
 //	GET  /v1/nodes/{id}/own /v1/nodes/{id}/links               (requested from that member)
 //	GET  /v1/nodes/{id}/retry?component=C; POST the same path  (requested from that robot)
+//	GET  /v1/checkup?node=ID /v1/delivery                      (probes other members)
 //	GET  /v1/rollouts/{id}/course                              (requested from a voter)
 //	GET  /v1/departure                                         (queries the base stations)
 //	GET  /v1/store /v1/releases/{component}/{version}/bundle?packs=BOOL (the bundle is binary)
@@ -160,6 +161,8 @@ func (s *Server) routes() {
 	post("/v1/metrics", s.postMetrics)
 	get("/v1/facts", func(r *http.Request) (any, error) { return s.n.Facts(r.Context()) })
 	get("/v1/departure", func(r *http.Request) (any, error) { return s.n.Departure(r.Context()) })
+	get("/v1/checkup", s.getCheckup)
+	get("/v1/delivery", func(r *http.Request) (any, error) { return s.n.Delivery(r.Context()) })
 	get("/v1/store", func(*http.Request) (any, error) { return s.n.Stored() })
 	get("/v1/rollouts", func(*http.Request) (any, error) { return s.n.Rollouts(), nil })
 	get("/v1/rollouts/{id}", s.getRollout)

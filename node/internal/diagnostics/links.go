@@ -63,13 +63,18 @@ func (ip *Inspector) Links(ctx context.Context, id member.ID) (*Links, error) {
 		out.add(v.Roster, meter.measureAll(v))
 		return out, nil
 	}
-	out.Links = append(out.Links, viewLink(v.ID, id, meter.measure(m.Index, m.Key)))
+	out.Links = append(out.Links, ip.Link(v, m))
 	if measured, err := ip.requestLinks(ctx, m); err != nil {
 		out.Unavailable = err.Error()
 	} else {
 		out.add(v.Roster, measured)
 	}
 	return out, nil
+}
+
+// Link returns this node's measurement of its link to a member. It sends no request.
+func (ip *Inspector) Link(v *verified.View, m *member.Member) Link {
+	return viewLink(v.ID, m.ID, ip.linkMeter().measure(m.Index, m.Key))
 }
 
 func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*own.Measurements, error) {
