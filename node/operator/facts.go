@@ -19,12 +19,16 @@ import (
 // canaries. Further robots are summarized in one warning.
 const maxFactWarnings = 3
 
-// queryRobots queries disk space and system facts concurrently, so that unreachable robots cause
-// only one timeout.
+// queryRobots queries disk space and system facts, and checks that robots can download from this node.
+// It does so concurrently, so that unreachable robots cause only one timeout.
 func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
 	g.Go(func() error { return p.queryDiskSpace(ctx, v) })
 	if p.facts == nil {
+		g.Go(func() (err error) {
+			p.Undeliverable, err = v.DeliveryWarning(ctx)
+			return err
+		})
 		g.Go(func() (err error) {
 			p.facts, err = v.Client.Facts(ctx)
 			return err

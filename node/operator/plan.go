@@ -21,6 +21,8 @@ type Draft struct {
 	Release *manifest.Release
 	Preview *rollout.Preview // the stages and their robots
 	Cost    Cost
+	// Undeliverable is the result of [Operator.DeliveryWarning]. [Draft.Warnings] includes it.
+	Undeliverable string
 
 	sealed    *envelope.Envelope // nil until the plan is signed
 	doc       []byte             // the encoded release

@@ -15,6 +15,9 @@ import (
 // Warnings returns the warnings to show to a user before starting the rollout, one sentence each.
 func (p *Draft) Warnings(v *Operator) []string {
 	out := []string{}
+	if p.Undeliverable != "" {
+		out = append(out, p.Undeliverable)
+	}
 	if w := p.versionWarning(); w != "" {
 		out = append(out, w)
 	}
