@@ -68,12 +68,13 @@ func (ms *meteredSender) interval(v *verified.View) time.Duration {
 }
 
 // isCritical reports whether h must also go directly to all recipients, so that no single voter can
-// withhold it. That applies to a shutdown, to a new failure, and to any failure during a rollout.
-// Call it before h is added to the report table.
+// withhold it. That applies to a shutdown, to a new failure, and to any failure while a rollout can
+// advance. Call it before h is added to the report table.
 func (ms *meteredSender) isCritical(v *verified.View, h *member.Health) bool {
 	before, _, _ := ms.rs.Health.Newest(h.Robot, h.Component)
 	known := before.Result == member.Failed && before.Release == h.Release
-	return h.Leaving || h.Result == member.Failed && (!known || len(ms.openRollouts(v)) > 0)
+	running := func(w *verified.View) bool { return w.Order.Rollout.Status == order.Running }
+	return h.Leaving || h.Result == member.Failed && (!known || slices.ContainsFunc(ms.openRollouts(v), running))
 }
 
 // recipients returns the members to try, in order: the voters, beginning with the current one, and

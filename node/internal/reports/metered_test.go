@@ -46,7 +46,7 @@ func TestAMeteredRobotReportsRarelyUnlessARolloutWaitsForIt(t *testing.T) {
 }
 
 func TestNoSingleVoterCanWithholdAFailureOfAMeteredRobot(t *testing.T) {
-	for _, status := range []order.Status{order.Held, order.Reverted} {
+	for _, status := range []order.Status{order.Running, order.Held, order.Reverted} {
 		ms, v := newMeteredSender(t, clustertest.InStage(status, order.Wave, "", 0), 1800)
 		h := &member.Health{Sequence: 1, Component: "app", Release: v.Order.Rollout.Release.Digest}
 		require.False(t, ms.isCritical(v, h))
@@ -54,6 +54,6 @@ func TestNoSingleVoterCanWithholdAFailureOfAMeteredRobot(t *testing.T) {
 		h.Result = member.Failed
 		require.True(t, ms.isCritical(v, h))
 		ms.rs.Health.Merge(h, nil)
-		require.Equal(t, !status.Final(), ms.isCritical(v, h), "a known failure matters until the rollout ends")
+		require.Equal(t, status == order.Running, ms.isCritical(v, h), "a known failure matters while the rollout can advance")
 	}
 }
