@@ -3,6 +3,7 @@
 package metered
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net"
@@ -112,14 +113,18 @@ func (m *Monitor) routedInterfaces() (names []string) {
 		if i < 0 {
 			continue
 		}
-		if own[i].Kind == network.InterfaceTunnel {
-			if under := slices.IndexFunc(own, func(a network.Interface) bool { return a.Kind != network.InterfaceTunnel }); under >= 0 {
+		if m.isTunnel(own[i]) {
+			if under := slices.IndexFunc(own, func(a network.Interface) bool { return !m.isTunnel(a) }); under >= 0 {
 				names = append(names, own[under].Name)
 			}
 		}
 		names = append(names, own[i].Name)
 	}
 	return names
+}
+
+func (m *Monitor) isTunnel(i network.Interface) bool {
+	return cmp.Or(m.Discovery.InterfaceKinds[i.Name], i.Kind) == network.InterfaceTunnel
 }
 
 // destinations returns the addresses that represent the swarm: those of the voters, which every member

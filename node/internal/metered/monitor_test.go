@@ -30,7 +30,7 @@ func (m *machine) Interfaces() ([]network.Interface, error) {
 	all := []network.Interface{
 		{Name: "wlan0", Prefix: netip.MustParsePrefix(wifi + "/24")},
 		{Name: "wwan0", Prefix: netip.MustParsePrefix(lte + "/30")},
-		{Name: "wg0", Prefix: netip.MustParsePrefix(tunnel + "/24"), Kind: network.InterfaceTunnel},
+		{Name: "wg0", Prefix: netip.MustParsePrefix(tunnel + "/24")},
 	}
 	if m.field.Load() {
 		return all[1:], nil
@@ -52,6 +52,7 @@ func TestTheLinkIsMeteredWhileTheRouteUsesAListedInterface(t *testing.T) {
 			Cluster: c, Discovery: &discovery.Service{Book: &discovery.AddressBook{}}, History: clustertest.History(t),
 			Network: net, Names: []string{"wwan0"}, Log: clustertest.Log,
 		}
+		m.Discovery.InterfaceKinds = map[string]network.InterfaceKind{"wg0": network.InterfaceTunnel}
 		m.Discovery.Book.Learn(join.Address{Member: 1, Host: voter, Bulk: 7947, Control: 7948}, false)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)
