@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -231,14 +232,11 @@ func (s *State) startRollback(why string) {
 	r.Open, r.StageAt = nil, s.Clock
 }
 
-// fleetConfigComponent is fleetconfig.Component.
-const fleetConfigComponent = "fleet-config"
-
 // hasRollbackTarget reports whether robots that have committed the rollout's release can leave it. From
 // the first fleet configuration, they return to having no settings.
 func (s *State) hasRollbackTarget() bool {
 	p := &s.Rollout.Plan
-	return !p.From.IsZero() || s.Level >= WindowLevel && p.Component == fleetConfigComponent
+	return !p.From.IsZero() || s.Level >= WindowLevel && p.Component == fleetconfig.Component
 }
 
 // finishRollback ends the rollback once no reachable robot runs the release. The release stays

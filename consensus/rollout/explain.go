@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -77,8 +78,8 @@ func describeRunning(r *order.Rollout, stage string) string {
 
 func describeActive(o *order.Order, component string) string {
 	if c := o.Component(component); c != nil && !c.Active.IsZero() {
-		if component == fleetConfigComponent {
-			return "settings version " + c.Active.Version + " is active"
+		if component == fleetconfig.Component {
+			return fleetconfig.DescribeVersion(c.Active.Version) + " is active"
 		}
 		return "the active release is " + c.Active.Version
 	}

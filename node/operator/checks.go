@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -142,12 +143,12 @@ func isAgent(rel *manifest.Release) bool {
 // shows that the robot has the component. An offline robot also gets a placeholder if it may have the
 // component.
 func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
-	if !isAgent(p.Release) && !isConfig(p.Release) {
+	if !isAgent(p.Release) && !fleetconfig.IsRelease(p.Release) {
 		return all
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		tooOld := isConfig(p.Release) && n.Level > 0 && n.Level < rollout.WindowLevel
+		tooOld := fleetconfig.IsRelease(p.Release) && n.Level > 0 && n.Level < rollout.WindowLevel
 		if n.State != gossip.Alive.String() && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: p.Release.Component})
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -84,7 +85,7 @@ type unmetNeed struct {
 // intervention.
 func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
-		s := unmetNeed{need: n, agent: isAgent(rel), config: isConfig(rel)}
+		s := unmetNeed{need: n, agent: isAgent(rel), config: fleetconfig.IsRelease(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.configHint = ": " + n.Component + ": {driver: data}"
 		}

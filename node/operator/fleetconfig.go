@@ -12,7 +12,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -28,11 +27,6 @@ func ConfigVariant(doc *fleetconfig.Document, dir string) (bundle.VariantSpec, e
 		return bundle.VariantSpec{}, fmt.Errorf("build the fleet configuration: %w", err)
 	}
 	return bundle.VariantSpec{Name: "all", Path: dir, Driver: fleetconfig.Component, Requires: []string{fleetconfig.Component}}, nil
-}
-
-// isConfig reports whether a release holds the fleet configuration.
-func isConfig(rel *manifest.Release) bool {
-	return slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == fleetconfig.Component })
 }
 
 // focus adapts a plan to a release that changes only the robots in Selection.Affected. The other robots

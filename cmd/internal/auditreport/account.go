@@ -141,7 +141,7 @@ func (s *swarm) describeReport(r *member.Health) string {
 	case r.Component == fleetconfig.Component && r.Running == update.Packaged.Digest:
 		text = "has no settings"
 	case r.Component == fleetconfig.Component:
-		text = "has settings version " + s.version(r.Running)
+		text = "has " + fleetconfig.DescribeVersion(s.version(r.Running))
 	case r.Running.IsZero():
 	case state.NotRunning():
 		text = fmt.Sprintf("has %s installed (not running: %s)", s.version(r.Running), state)
@@ -206,7 +206,7 @@ func (s *swarm) versionOf(component string, d manifest.Digest) string {
 func (s *swarm) nameRelease(component string, d manifest.Digest) string {
 	version := s.versionOf(component, d)
 	if component == fleetconfig.Component && s.version(d) != unreleased(d) {
-		return "settings version " + version
+		return fleetconfig.DescribeVersion(version)
 	}
 	return version
 }

@@ -96,7 +96,7 @@ func describeRollout(r *order.Rollout, roster *member.Roster) string {
 	}
 	release := r.Release.Version
 	if r.Component == fleetconfig.Component {
-		release = "settings version " + release
+		release = fleetconfig.DescribeVersion(release)
 	}
 	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, release, statusName(r.Status))
 	if !r.Status.Final() {

@@ -26,7 +26,7 @@ func (p *Program) describeSettings() {
 	case p.Runs == "":
 		p.Text = "has no settings"
 	default:
-		p.Text = "has settings version " + p.Runs
+		p.Text = "has " + fleetconfig.DescribeVersion(p.Runs)
 	}
 }
 
@@ -34,7 +34,7 @@ func (p *Program) describeSettings() {
 // number, which needs a noun.
 func nameRelease(component string, r *node.ReleaseName) string {
 	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
-		return "settings version " + r.String()
+		return fleetconfig.DescribeVersion(r.String())
 	}
 	return r.String()
 }

@@ -17,7 +17,7 @@ func FixHint(component string) string {
 // number, which needs a noun.
 func DescribeRelease(component string, r *ReleaseName) string {
 	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
-		return "settings version " + r.String()
+		return fleetconfig.DescribeVersion(r.String())
 	}
 	return r.String()
 }
@@ -26,7 +26,7 @@ func DescribeRelease(component string, r *ReleaseName) string {
 func describeSettings(applied *ReleaseName, stale bool) string {
 	what := "no settings"
 	if applied != nil && applied.Digest != update.Packaged.Digest {
-		what = "settings version " + applied.String()
+		what = fleetconfig.DescribeVersion(applied.String())
 	}
 	if stale {
 		return "had " + what + " at its last report"

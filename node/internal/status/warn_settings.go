@@ -14,7 +14,7 @@ import (
 func (c *localCheck) applyHint(hint string) string {
 	for _, r := range c.status.Open() {
 		if r.Component == fleetconfig.Component && r.Status != order.RollingOff.String() {
-			return fmt.Sprintf("wait for rollout %d (settings version %s); if this warning remains, %s", r.ID, &r.Release, hint)
+			return fmt.Sprintf("wait for rollout %d (%s); if this warning remains, %s", r.ID, fleetconfig.DescribeVersion(r.Release.String()), hint)
 		}
 	}
 	return hint
@@ -79,6 +79,6 @@ func warnOutdatedSettings(c *localCheck) {
 func warnUnreadSettings(c *localCheck) {
 	if r := c.Config; r != nil && r.Err != nil {
 		c.warn(true, "settings_unchecked", "switch on a robot or the laptop that applied the settings; this node retries every minute",
-			"cannot check whether the secrets in settings version %s match the current robots: %v", r.Version, r.Err)
+			"cannot check whether the secrets in %s match the current robots: %v", fleetconfig.DescribeVersion(r.Version), r.Err)
 	}
 }

@@ -205,7 +205,7 @@ func (r *ShowResult) print(c *cli.Env, apply string) {
 func (r *ShowResult) heading() string {
 	has := r.Robot + " has no settings"
 	if r.Version != "" {
-		has = r.Robot + " has settings version " + r.Version
+		has = r.Robot + " has " + fleetconfig.DescribeVersion(r.Version)
 	}
 	switch {
 	case r.Unavailable != "" && r.Active == "":

@@ -14,15 +14,12 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// IsConfig reports whether a release holds the fleet configuration.
-func IsConfig(rel *manifest.Release) bool { return rel.Variants[0].Driver == fleetconfig.Component }
-
 // RobotsHaveConfigName reports whether the robots run software of their own under the name of the
 // built-in component for the fleet configuration. Such a component may be older than the built-in one.
 func RobotsHaveConfigName(ctx context.Context, v *operator.Operator) (bool, error) {
 	if active := v.Swarm().Active(fleetconfig.Component); !active.IsZero() {
 		rel, _, err := v.FetchRelease(ctx, active)
-		return err == nil && !IsConfig(rel), err
+		return err == nil && !fleetconfig.IsRelease(rel), err
 	}
 	all, err := v.Client.Nodes(ctx)
 	if err != nil {
@@ -48,7 +45,7 @@ func isOwnSoftware(ctx context.Context, v *operator.Operator, running manifest.R
 		running = signed[len(signed)-1].Ref
 	}
 	rel, _, err := v.FetchRelease(ctx, running)
-	return err == nil && !IsConfig(rel), err
+	return err == nil && !fleetconfig.IsRelease(rel), err
 }
 
 // CheckComponentName rejects the name of the fleet configuration for a release with other content.

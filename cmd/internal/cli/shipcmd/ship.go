@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -160,7 +161,7 @@ func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, e
 	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(b.requested)); err != nil {
 		return nil, err
 	}
-	if o.Built != nil && !releasecmd.IsConfig(o.Built) { // a build makes this check itself
+	if o.Built != nil && !fleetconfig.IsRelease(o.Built) { // a build makes this check itself
 		if err := releasecmd.CheckComponentName(ctx, c, o.Component); err != nil {
 			return nil, err
 		}
