@@ -79,7 +79,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	}
 	c.Docs.Protect(n.images.DocumentsInUse)
 	n.transfer = transfer.New(transfer.Config{
-		Cluster: c, RPC: n.rpc, Faults: faults, Documents: n.documents, Plans: tracker, Programs: n.programs, Cache: cache, History: n.history, Log: log,
+		Cluster: c, RPC: n.rpc, Paths: n.discovery.Paths, Faults: faults, Documents: n.documents, Plans: tracker, Programs: n.programs, Cache: cache, History: n.history, Log: log,
 		Limits:     artifacts.Limits{Up: cfg.UploadBytesPerSec, Down: cfg.DownloadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec},
 		Interfaces: cfg.Interfaces, OnlyWhen: cfg.OnlyWhen, CongestionControl: cfg.CongestionControl,
 	})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -56,13 +57,34 @@ func (ts *Service) download(ctx context.Context, image manifest.Digest) error {
 	}
 	return ts.Cache.Download(ctx, m, func(img *store.Image) error {
 		fetching, cancel := context.WithCancel(ctx)
+		stalled := time.NewTimer(configStall)
+		var watch sync.WaitGroup
+		defer watch.Wait()
 		defer cancel()
-		stalled := time.AfterFunc(configStall, cancel)
-		defer stalled.Stop()
+		watch.Go(func() {
+			ts.awaitStall(fetching, image, stalled)
+			cancel()
+		})
 		err := ts.Exchange.Fetch(fetching, img, func(int) { stalled.Reset(configStall) })
 		if err != nil && fetching.Err() != nil && ctx.Err() == nil {
 			return fmt.Errorf("%w: no reachable member has the image", verified.ErrNoDocument)
 		}
 		return err
 	})
+}
+
+// awaitStall returns when ctx ends or the timer fires. It restarts the timer while the download
+// waits for cheap sources, because the expensive sources have not been tried yet.
+func (ts *Service) awaitStall(ctx context.Context, image manifest.Digest, stalled *time.Timer) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-stalled.C:
+		}
+		if s, _ := ts.Exchange.Stats(image); !s.Deferring {
+			return
+		}
+		stalled.Reset(configStall)
+	}
 }

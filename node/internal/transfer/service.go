@@ -1,5 +1,6 @@
 // Package transfer connects the image exchange to a node. It decides when, how fast and over which
-// interfaces images are transferred, from the configuration and the plans of open rollouts.
+// interfaces images are transferred, from the configuration and the plans of open rollouts. It also
+// rates the cost of each source.
 package transfer
 
 import (
@@ -30,6 +31,7 @@ type Config struct {
 	Cluster   *cluster.State
 	RPC       *rpc.Client
 	Faults    *rpc.Faults
+	Paths     Paths
 	Documents *documents.Fetcher
 	Plans     *plans.Tracker
 	Programs  *programs.Set
@@ -49,6 +51,7 @@ type Service struct {
 	Exchange *artifacts.Exchange // set by Open
 
 	conditions    *conditions
+	costs         *costs
 	interfaces    *interfaceFilter
 	gossipBytes   atomic.Uint64 // sent by gossip and already charged
 	planRequested atomic.Bool   // a background fetch of the plan is pending
@@ -59,14 +62,16 @@ type Service struct {
 
 // New returns a Service that has no image exchange yet; Open creates the exchange.
 func New(cfg Config) *Service {
-	return &Service{Config: cfg, conditions: newConditions(cfg.OnlyWhen), interfaces: newInterfaceFilter(cfg.Interfaces), limits: cfg.Limits}
+	ts := &Service{Config: cfg, conditions: newConditions(cfg.OnlyWhen), interfaces: newInterfaceFilter(cfg.Interfaces), limits: cfg.Limits}
+	ts.costs = &costs{ts: ts}
+	return ts
 }
 
 // Open creates the exchange, which needs the node's key.
 func (ts *Service) Open() (err error) {
 	l := ts.Limits
 	ts.Exchange, err = artifacts.New(artifacts.Config{
-		Peers: Peers{ts}, Self: ts.Cluster.Key(), Seed: ts.Cluster.OperatorNode, Retry: ts.Cluster.Timing.FetchRetry,
+		Peers: Peers{ts}, Costs: ts.costs, Self: ts.Cluster.Key(), Seed: ts.Cluster.OperatorNode, Retry: ts.Cluster.Timing.FetchRetry,
 		UploadBytesPerSec: l.Up, DownloadBytesPerSec: l.Down, PeerBytesPerSec: l.Peer, ControlBytesPerSec: l.Control,
 		Look: ts.linkLoad, Events: ts.handleEvent, Log: ts.Log,
 	})
@@ -103,6 +108,7 @@ func (ts Peers) Open(ctx context.Context, to envelope.Key) (artifacts.Stream, er
 		ts.RPC.Reset(s)
 		return nil, err
 	}
+	ts.costs.forget(to)
 	return s, nil
 }
 
@@ -116,6 +122,10 @@ func (ts *Service) handleImages(ctx context.Context, s *p2p.Stream) {
 		ts.RPC.Reset(s)
 		return
 	}
+	ts.costs.forget(s.Peer())
+	var learning sync.WaitGroup
+	defer learning.Wait()
+	learning.Go(func() { ts.costs.learnDownloader(ctx, s.Peer()) })
 	if err := ts.Exchange.Serve(ctx, s, s.Peer()); err != nil && ctx.Err() == nil {
 		ts.Log.Debug("transfer ended", "peer", s.Peer().Short(), "err", err)
 	}
