@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"path/filepath"
@@ -113,4 +114,36 @@ func TestOutboundOnlyMembers(t *testing.T) {
 
 	home.closed.Store(false)
 	s.wait("the laptop returns to gossip", s.relayedEverywhere(s.op, false))
+}
+
+// defaultPorts redirects the default ports to those of a test node.
+type defaultPorts struct {
+	firewall
+	real map[string]string
+}
+
+func (n defaultPorts) Dial(ctx context.Context, addr string, c pace.Class) (net.Conn, error) {
+	return n.firewall.Dial(ctx, cmp.Or(n.real[addr], addr), c)
+}
+
+func TestFirstMemberJoinsALaptopBehindNAT(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 0)
+	invite, err := s.op.Invite(s.ctx, InviteRequest{Role: "base"})
+	require.NoError(t, err)
+	s.op.stop()
+	<-s.op.gone
+	cfg := loopback(filepath.Join(s.dir, "base"))
+	cfg.Name, cfg.Invite = "base", invite
+	base := s.start(cfg)
+	s.robots = append(s.robots, base)
+	s.op.cfg.Network = defaultPorts{closedFirewall(), map[string]string{
+		"127.0.0.1:7946": base.discovery.Ports.Streams.Addr().String(), "127.0.0.1:7947": base.rpc.Bulk.Addr().String(),
+	}}
+	s.op = s.start(s.op.cfg)
+	s.wait("the laptop is ready", s.op.cluster.IsReady)
+
+	_, err = s.op.Reach(s.ctx, "127.0.0.1")
+	require.NoError(t, err)
+	s.wait("the laptop is relayed by the base", s.relayedEverywhere(s.op, true))
 }

@@ -102,9 +102,10 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	})
 	n.packer = storage.NewPacker(n.images, n.admin.Signer)
 	n.reserve = &storage.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
+	joinNow, retryJoin := enrol.JoinNow(cfg.Invite)
 	n.joiner = &enrol.Joiner{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, History: n.history, Log: log,
-		Invite: cfg.Invite, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named,
+		Invite: cfg.Invite, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named, RetryNow: retryJoin,
 	}
 
 	// Diagnostics.
@@ -161,7 +162,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.relay.Protocols(),
+		n.relay.Protocols(), []rpc.Protocol{joinNow},
 	)...)
 	return n
 }

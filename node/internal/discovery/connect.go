@@ -49,6 +49,14 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	if errors.Is(contactErr, errNotJoined) {
+		return nil, fmt.Errorf("%w: %s %w", model.ErrNobodyThere, at, contactErr)
+	}
+	if contactErr == nil && err != nil { // it may have only just joined
+		if err := ds.Cluster.Gossip.Meet(at.String()); err != nil {
+			ds.Log.Debug("no gossip exchange with the member", "addr", at, "err", err)
+		}
+	}
 	if contactErr == nil || errors.Is(err, gossip.ErrNotRunning) { // a relayed node runs no memberlist
 		err = contactErr
 	}

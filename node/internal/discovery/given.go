@@ -79,6 +79,8 @@ func (ds *Service) contactGiven(ctx context.Context, host string, at netip.AddrP
 	key, err := ds.Paths.identify(ctx, addr)
 	if err == nil {
 		err = ds.Contact(ctx, key, addr)
+	} else if errors.Is(err, model.ErrStranger) && ds.Cluster.OperatorNode {
+		err = ds.letJoin(ctx, key, addr)
 	}
 	if err == nil && !ds.Paths.machine.Load().isLocal(at.Addr()) {
 		ds.Paths.keep(key, host)

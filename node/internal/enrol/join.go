@@ -41,6 +41,8 @@ type Joiner struct {
 	Invite           *join.Invite
 	Name, FormerName string
 	Named            bool
+	// RetryNow signals that the operator's node has connected. The next request uses that connection.
+	RetryNow <-chan struct{}
 
 	// Queued is true while the operator's node has admitted this node, but the voters have not
 	// decided on it.
@@ -80,7 +82,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if !search {
 			lastResponse = time.Now()
 		}
-		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop"
+		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop; if the laptop is behind NAT, run \"starling node reach\" there with this machine's address"
 		why := jn.describeWait(err)
 		explanation := why
 		if errors.Is(err, errWait) {
@@ -93,6 +95,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-pause:
+		case <-jn.RetryNow:
 		}
 	}
 }

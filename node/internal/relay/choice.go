@@ -14,7 +14,7 @@ import (
 type candidate struct {
 	*member.Member
 	voter, online, connected bool
-	public bool // it has further addresses, such as a port forward
+	public                   bool // it has further addresses, such as a port forward
 }
 
 // rank orders candidates that have failed equally often. Base stations and voters stay in range of the

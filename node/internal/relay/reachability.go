@@ -60,10 +60,12 @@ func (s *Service) CheckReachability(ctx context.Context) error {
 		if !s.awaitCheck(ctx, at, pause) {
 			return nil
 		}
-		if s.position() != at {
-			if backoff = t.Retry; s.verdict() == model.Reachable {
-				s.setVerdict(model.ReachabilityUnknown)
-			}
+		now := s.position()
+		if now != at {
+			backoff = t.Retry
+		}
+		if now.host != at.host && s.verdict() == model.Reachable {
+			s.setVerdict(model.ReachabilityUnknown)
 		}
 	}
 }
@@ -72,16 +74,21 @@ func (s *Service) CheckReachability(ctx context.Context) error {
 type position struct {
 	host    string
 	metered bool
+	alone   bool // no other member is online
 }
 
-func (s *Service) position() position { return position{s.Discovery.Host(), s.Cluster.Metered.Load()} }
+func (s *Service) position() position {
+	self := s.Cluster.View().Self
+	others := slices.ContainsFunc(s.Cluster.Gossip.Members(), func(m gossip.Member) bool { return m.Index != self && m.State <= gossip.Suspect })
+	return position{s.Discovery.Host(), s.Cluster.Metered.Load(), !others}
+}
 
 // awaitCheck waits until the next check is due, and reports false if ctx ends first.
 func (s *Service) awaitCheck(ctx context.Context, at position, pause time.Duration) bool {
 	due := time.After(async.Jitter(pause))
 	tick := time.NewTicker(s.Cluster.Timing.Pull / 2)
 	defer tick.Stop()
-	received, alone := s.Cluster.Gossip.Stats().ReceivedPackets, len(s.checkers()) == 0
+	received := s.Cluster.Gossip.Stats().ReceivedPackets
 	for {
 		changed := s.History.Changed()
 		if s.position() != at {
@@ -96,7 +103,7 @@ func (s *Service) awaitCheck(ctx context.Context, at position, pause time.Durati
 		case <-tick.C:
 			before := received
 			received = s.Cluster.Gossip.Stats().ReceivedPackets
-			if received == before && s.verdict() == model.Reachable || alone && len(s.checkers()) > 0 {
+			if received == before && s.verdict() == model.Reachable {
 				return true
 			}
 		}

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -29,6 +30,8 @@ type Protocol struct {
 	Idempotent bool
 	// Urgent exempts the protocol from rate limits.
 	Urgent bool
+	// Joining admits any peer until this node is ready, and none afterwards. The handler must check the peer.
+	Joining bool
 	// VotersOnly refuses peers that are not voters.
 	VotersOnly bool
 }
@@ -61,8 +64,13 @@ func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string,
 // request to join, on an operator node or through a relay to one. Handlers of voter-only protocols check the peer's
 // role again.
 func (rc *Client) Admit(peer envelope.Key, protocol string) error {
-	if !rc.Cluster.IsReady() {
+	switch ready, joining := rc.Cluster.IsReady(), rc.protocol(protocol).Joining; {
+	case !ready && joining:
+		return nil
+	case !ready:
 		return model.ErrStarting
+	case joining:
+		return errors.New("this node has already joined")
 	}
 	if protocol == join.Protocol {
 		if !rc.Cluster.OperatorNode {

@@ -301,7 +301,10 @@ addresses of the other members from it. One reachable member is enough.
 
 Members normally find each other automatically, at their previous addresses or
 by multicast on the local network. Use this command if all addresses have
-changed and the network blocks multicast.`,
+changed and the network blocks multicast.
+
+On an operator's laptop behind NAT, it also admits a machine that is waiting to
+join but cannot connect to the laptop. Only a swarm's first machine needs this.`,
 		Example: `  starling node reach 10.0.0.7
   starling node reach laptop.local
   starling node reach 10.0.0.7:7946 --json`,
