@@ -65,22 +65,10 @@ func (p *Paths) Run(ctx context.Context) error {
 	return nil
 }
 
-// Interfaces returns this machine's interfaces, with the kinds that the configuration declares. The
-// caller must not modify the list. It is empty until gossip starts.
-func (p *Paths) Interfaces() []network.Interface { return p.machine.Load().all }
-
 // Further returns the DNS names and IP addresses that a member has in addition to the addresses of
 // its interfaces. The caller must not modify the list.
 func (p *Paths) Further(key envelope.Key) []string {
 	return p.directory.lookup(key).description.further()
-}
-
-// Via returns the interface through which traffic to a member leaves.
-func (p *Paths) Via(key envelope.Key) (network.Interface, bool) {
-	if c, ok := p.shortcuts.of(key); ok {
-		return p.machine.Load().route(c.local)
-	}
-	return p.machine.Load().route(p.peer(key).gossip.Addr())
 }
 
 // To describes the path to a member, and does not block. If the link of a base station or an
@@ -190,7 +178,7 @@ func (p *Paths) otherMembers() []envelope.Key {
 
 // hasNews reports whether this node has addresses that members may need to learn.
 func (p *Paths) hasNews() bool {
-	return len(p.cfg.Addresses) > 0 || slices.ContainsFunc(p.Interfaces(), isTunnel)
+	return len(p.cfg.Addresses) > 0 || slices.ContainsFunc(p.machine.Load().all, isTunnel)
 }
 
 // memberChanged handles a member's new address or gossip state. was is zero for a new member.
