@@ -1,12 +1,14 @@
 name: metered-robot
-about: A robot on a metered cellular link, which is no voter, uses little data while the swarm is idle.
+about: Robots on metered cellular links, which are no voters, use little data while the swarm is idle.
 seed: 156
 duration: 25m
 to_the_end: true
 world: {record_warnings: true, voters: {prefer: cart}}
+base: {count: 1}
 fleet:
-  - {name: cart, count: 8}
+  - {name: cart, count: 6}
   - {name: rover, radio: lte, nat: true, metered: true}
+  - {name: truck, radio: lte, metered: true}
 releases:
   - {version: "1.0", size: 64KiB}
   - {version: "1.1", size: 256KiB}
