@@ -84,6 +84,14 @@ func (s *swarm) awaitDeparture(safe bool, text string) {
 	})
 }
 
+func baseWarning(m *testNode) string {
+	all := m.Status().Warnings
+	if i := slices.IndexFunc(all, func(w Warning) bool { return w.Code == "base_incomplete" }); i >= 0 {
+		return all[i].Text
+	}
+	return ""
+}
+
 // The voters are of model mk1. The robots of the other models are offline until the laptop has left.
 func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 	slowtest.Skip(t)
@@ -105,6 +113,9 @@ func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.awaitDeparture(false, "the robots do not have a complete copy of app 1.1.0 (variant mk3) yet (needed by r06); shed: not enough disk space")
+	s.wait("the base station warns", func() bool {
+		return strings.HasPrefix(baseWarning(base), "this base station cannot download app 1.1.0 (variant mk1): not enough disk space")
+	})
 	base.switchOff()
 	base = s.switchOn(base, func(c *Config) { c.ReserveBytes = 0 })
 	s.awaitDeparture(true, "a complete copy of app 1.1.0")
@@ -118,7 +129,7 @@ func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 	}
 	s.wait("the base station has the rollback target too", func() bool {
 		var got []string
-		for _, x := range base.mirror.View() {
+		for _, x := range base.Status().Mirrored {
 			got = append(got, fmt.Sprint(x.Release.Version, " ", x.Variant, " ", x.Progress))
 		}
 		return slices.Equal(got, []string{"1.1.0 mk1 1000", "1.1.0 mk2 1000", "1.1.0 mk3 1000", "1.0.0 all 1000"})
@@ -137,14 +148,14 @@ func TestBaseResumesRepairsAndUsesPacks(t *testing.T) {
 	// A download continues after a restart, and waits for the configured conditions.
 	base := s.addMember("shed", "", func(c *Config) { c.DownloadBytesPerSec = 200 << 10 })
 	s.wait("part of the active release", func() bool {
-		all := base.mirror.View()
+		all := base.Status().Mirrored
 		return len(all) == 2 && all[0].Progress > 0
 	})
-	require.Zero(t, base.mirror.View()[1].Progress, "the rollback target waits")
+	require.Zero(t, base.Status().Mirrored[1].Progress, "the rollback target waits")
 	base.switchOff()
 	require.DirExists(t, filepath.Join(base.cfg.Dir, "images", "incoming-"+from.String()))
 	base = s.switchOn(base, func(c *Config) { c.DownloadBytesPerSec, c.OnlyWhen = 0, []Condition{Charging} })
-	s.wait("the tasks have started", func() bool { return len(base.mirror.View()) == 2 })
+	s.wait("the tasks have started", func() bool { return len(base.Status().Mirrored) == 2 })
 	s.awaitDeparture(true, "no robot needs an image")
 	require.False(t, base.images.Cache.Complete(from))
 	_, err := base.SetConditions(ConditionsRequest{Words: map[Condition]bool{Charging: true}, Seconds: 3600})

@@ -51,6 +51,8 @@ type Status struct {
 	Seeds     []Seed          `json:"seeds"`             // images that this node serves
 	Transfer  Transfer        `json:"transfer"`          // limits and rates of image transfers
 	LastEvent uint64          `json:"last_event"`        // number of this node's newest event
+	// Mirrored lists the images that a base station keeps for the robots, most urgent first.
+	Mirrored []MirroredImage `json:"mirrored,omitempty"`
 	// Prometheus is the URL of this node's Prometheus endpoint, if it has one.
 	Prometheus string `json:"prometheus,omitempty"`
 }

@@ -433,6 +433,12 @@ var Conditions = []Condition{
 		track:  trackDiskError,
 	},
 	{
+		Code: "base_incomplete", Rule: "node", Severity: Warning, For: linger,
+		Cause:  "A base station cannot download a current release, because its disk is full or no online member has the image.",
+		Remedy: "Free disk space, switch on the laptop that shipped the release, or run `starling release import FILE.star` on the base station.",
+		warn:   warnMirror,
+	},
+	{
 		Code: "disk_usage", Rule: "disk", Severity: Warning, Prometheus: "StarlingDiskFull",
 		Cause:  "`disk_percent` is above `disk_above` (95%). The condition ends 5 points below the limit.",
 		Remedy: "Free disk space; `starling store gc` may help.",

@@ -27,7 +27,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		Schema: model.StatusSchema, Time: sn.Now.UTC(), Warnings: []model.Warning{},
 		Quorum: model.Quorum{Voters: []model.Voter{}}, Components: []model.SwarmComponent{}, Quarantine: []model.ReleaseName{}, Here: m.Components, Seeds: []model.Seed{},
 	}
-	s.Transfer = m.Transfer
+	s.Transfer, s.Mirrored = m.Transfer, m.Mirrored
 	s.Self.Key, s.Self.Platform, s.Self.Operator = m.Key, model.Platform(), sn.OperatorNode
 	v := sn.View
 	if v == nil {

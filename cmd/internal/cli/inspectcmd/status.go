@@ -45,12 +45,25 @@ limits, peer faults, TCP congestion control and the swarm state's version.`,
 					return err
 				}
 			}
-			return c.Result(s, func() { printStatus(c, s, members.Nodes) })
+			return c.Result(s, func() { printStatus(c, s, members.Nodes, departureOf(cmd.Context(), cl, s)) })
 		}),
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print one line for each change until Ctrl-C or --timeout")
 	cmd.Annotations = cli.Endless
 	return cmd
+}
+
+// departureOf reports whether the laptop may leave. It returns nil if the status has no such row, or if
+// the agent cannot tell.
+func departureOf(ctx context.Context, cl *api.Client, s *node.Status) *node.Departure {
+	if describeLaptop(s) == "" {
+		return nil
+	}
+	d, err := cl.Departure(ctx)
+	if err != nil {
+		return nil // an older agent; describeLaptop needs only its status
+	}
+	return d
 }
 
 // watchStatus prints a line per change.

@@ -16,7 +16,7 @@ func TestStatusShowsTheCongestionControl(t *testing.T) {
 		var out bytes.Buffer
 		s := &node.Status{Joined: true}
 		s.Transfer.CongestionControl = node.CongestionControl{Configured: configured, InUse: inUse, Reason: reason}
-		printStatus(&cli.Env{Out: &out, Verbose: true}, s, nil)
+		printStatus(&cli.Env{Out: &out, Verbose: true}, s, nil, nil)
 		require.NotContains(t, out.String(), "!", "a hint, not a warning")
 		if rows := regexp.MustCompile(`(?s)\nCongestion +(.*)\nSeen by`).FindStringSubmatch(out.String()); rows != nil {
 			return regexp.MustCompile(`\n +`).ReplaceAllString(rows[1], "\n")

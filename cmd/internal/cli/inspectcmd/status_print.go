@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// printStatus prints the headline, the problems and the summary.
-func printStatus(c *cli.Env, s *node.Status, members []node.NodeView) {
+// printStatus prints the headline, the problems and the summary. departure may be nil.
+func printStatus(c *cli.Env, s *node.Status, members []node.NodeView, departure *node.Departure) {
 	h := assess(s, members)
 	if text, color := h.headline(); color == "" {
 		c.Print("%s", text)
@@ -38,7 +38,7 @@ func printStatus(c *cli.Env, s *node.Status, members []node.NodeView) {
 	}
 	rows := localRows(s)
 	if s.Joined {
-		rows = slices.Concat(swarmRows(h), rows, nodeRows(s, c.Verbose))
+		rows = slices.Concat(swarmRows(h), rows, nodeRows(s, departure, c.Verbose))
 	}
 	if len(rows) > 0 {
 		c.Print("")
@@ -149,8 +149,12 @@ func localRows(s *node.Status) (rows [][]string) {
 }
 
 // nodeRows returns the rows about this node, and with verbose the details.
-func nodeRows(s *node.Status, verbose bool) [][]string {
-	rows := labelled("Laptop", describeLaptop(s))
+func nodeRows(s *node.Status, departure *node.Departure, verbose bool) [][]string {
+	laptop := describeLaptop(s)
+	if departure != nil {
+		laptop = cli.DescribeDeparture(departure)
+	}
+	rows := append(labelled("Laptop", laptop), labelled("Stored", describeMirrored(s.Mirrored)...)...)
 	if s.Transfer.Waits != "" {
 		rows = append(rows, []string{"Downloads", "paused: " + s.Transfer.Waits})
 	}
@@ -171,7 +175,8 @@ func nodeRows(s *node.Status, verbose bool) [][]string {
 }
 
 // describeLaptop tells the operator whether the swarm still needs this laptop's copy of a release. It
-// returns "" on other nodes, and while no rollout or download is in progress.
+// returns "" on other nodes, and while no rollout or download is in progress. It considers only upload
+// counters, so a node.Departure takes precedence.
 func describeLaptop(s *node.Status) string {
 	if !s.Self.Operator {
 		return ""

@@ -53,7 +53,7 @@ func (s *swarm) roll(status order.Status) {
 func (s *swarm) output(c *cli.Env) string {
 	var out bytes.Buffer
 	c.Out = &out
-	printStatus(c, &s.Status, s.nodes)
+	printStatus(c, &s.Status, s.nodes, nil)
 	return out.String()
 }
 
