@@ -48,6 +48,8 @@ type Scene struct {
 	// Missing lists the robots that are still pending after the rollout has ended. They are shown
 	// first.
 	Missing []string
+	// Laptop states whether the operator's laptop may be switched off. Only the live view shows it.
+	Laptop string
 }
 
 // A View is the interactive tree on one terminal.

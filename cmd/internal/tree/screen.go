@@ -156,6 +156,7 @@ func (s *screen) layout(foot []string) (above, below []string, room int) {
 	}
 	above = append(above, take(s.alerts())...)
 	below = append(take(s.verdict(max(2, s.height/8))), below...)
+	below = append(take(s.style.wrap(faint, "", s.scene.Laptop, s.width, 2)), below...)
 	if s.height >= paddedHeight {
 		above, below = append(above, take([]string{""})...), append(take([]string{""}), below...)
 	}

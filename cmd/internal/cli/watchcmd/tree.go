@@ -91,6 +91,7 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	}
 	w := &treeWatch{c: c, cl: cl, view: view}
 	w.id.Store(r.ID)
+	defer NoteIfNeeded(ctx, c, cl)
 	var end tree.Result
 	if !r.Final || len(r.Missing) > 0 {
 		r, end, err = w.live(ctx)
@@ -129,6 +130,8 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 	// open prompt.
 	following, stopFollowing := context.WithCancel(ctx)
 	looking, stopLooking := context.WithCancel(w.c.Signal)
+	departure := watchDeparture(following, w.cl)
+	defer departure.stop()
 	var beside sync.WaitGroup
 	beside.Go(func() {
 		defer close(over)
@@ -139,7 +142,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 		_ = eyes.Run(looking, func(change *viewmodel.Change) error { // Run fails only if this callback does
 			f = change.Apply(f)
 			select {
-			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load()}:
+			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load(), Laptop: departure.text()}:
 			case <-looking.Done():
 			}
 			return nil

@@ -104,11 +104,14 @@ Quitting does not affect the rollout. The exit codes are those of "rollout wait"
 // listed in stop. It returns the rollout's last state. An id of 0 selects the most recent rollout.
 func Follow(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, stop []string) (*node.RolloutView, error) {
 	var w *Watcher
+	departure := watchDeparture(ctx, cl)
+	defer NoteIfNeeded(ctx, c, cl)
+	defer departure.stop()
 	bar := &progressBar{out: c.Out}
 	defer bar.erase()
 	r, err := followWith(ctx, cl, id, stop, func(s *node.Status, r *node.RolloutView) error {
 		if w == nil || r.ID != id {
-			w, id = &Watcher{c: c, cl: cl, bar: bar}, r.ID
+			w, id = &Watcher{c: c, cl: cl, bar: bar, departure: departure}, r.ID
 		}
 		return w.Show(ctx, s, r)
 	})
@@ -157,6 +160,7 @@ type Watcher struct {
 	waitSince time.Time
 	waitShown bool
 
+	departure *departureWatch // nil once its line has been printed, or if it is not shown
 	bar       *progressBar
 	downloads *downloads   // nil until a robot downloads
 	course    *node.Course // nil until a bar is drawn; has no stages if the node does not provide them
@@ -177,6 +181,7 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	if w.c.JSON || w.c.Quiet || r.Final && len(r.Missing) == 0 {
 		return nil
 	}
+	w.showDeparture(at)
 	w.showWait(at, s, r)
 	download := w.downloadProgress(ctx, all, r)
 	if terminalWidth(w.bar.out) > 0 {
