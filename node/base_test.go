@@ -12,9 +12,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -55,9 +57,9 @@ func (s *swarm) switchOn(m *testNode, change func(*Config)) *testNode {
 }
 
 // buildModels builds a release whose variants for the models mk1, mk2 and mk3 differ.
-func (s *swarm) buildModels(version string) (*manifest.Release, string) {
+func (s *swarm) buildModels(version string, from ...string) (*manifest.Release, string) {
 	s.counter++
-	spec, star := bundle.Spec{Component: "app", Version: version, Counter: s.counter}, filepath.Join(s.dir, version+".star")
+	spec, star := bundle.Spec{Component: "app", Version: version, Counter: s.counter, From: from}, filepath.Join(s.dir, version+".star")
 	for i, model := range []string{"mk1", "mk2", "mk3"} {
 		dir := filepath.Join(s.dir, version+model)
 		require.NoError(s.t, os.MkdirAll(dir, 0o755))
@@ -109,7 +111,10 @@ func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 		m.switchOff()
 	}
 
-	rel, star := s.buildModels("1.1.0")
+	star := filepath.Join(s.dir, "step.star")
+	step := s.build("1.0.5", star)
+	s.sign(step, star)
+	rel, star := s.buildModels("1.1.0", "1.0.0", "1.0.5")
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.awaitDeparture(false, "the robots do not have a complete copy of app 1.1.0 (variant mk3) yet (needed by r06); shed: not enough disk space")
@@ -119,6 +124,8 @@ func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 	base.switchOff()
 	base = s.switchOn(base, func(c *Config) { c.ReserveBytes = 0 })
 	s.awaitDeparture(true, "a complete copy of app 1.1.0")
+	// After its restart, the base station does not know which releases the offline robots run.
+	s.wait("the intermediate release", func() bool { return base.images.Cache.Complete(step.Variants[0].Manifest) })
 	s.op.switchOff()
 
 	s.robots = []*testNode{s.restart(late[0]), s.restart(late[1])}
@@ -140,7 +147,9 @@ func TestRobotsInstallFromABaseAfterTheLaptopHasLeft(t *testing.T) {
 }
 
 func TestBaseResumesRepairsAndUsesPacks(t *testing.T) {
-	slowtest.Skip(t)
+	if os.Getenv("STARLING_LONG") == "" {
+		t.Skip("takes a minute: set STARLING_LONG=1")
+	}
 	t.Parallel()
 	s, old, fresh, star := newLinkedSwarm(t)
 	from, to := old.Variants[0].Manifest, fresh.Variants[0].Manifest
@@ -174,20 +183,38 @@ func TestBaseResumesRepairsAndUsesPacks(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, check.OK, check.Text)
 
-	// The base station builds the next image from the pack, and keeps the pack.
-	s.update(fresh, star, func() {
-		_, err := s.op.Pack(s.ctx, old.Digest(), fresh.Digest())
-		require.NoError(t, err)
+	// The base station switches to a pack that is built during its download, and keeps the pack.
+	base.transfer.Exchange.SetLimits(artifacts.Limits{Down: 16 << 10})
+	s.op.transfer.Exchange.SetLimits(artifacts.Limits{Up: 32 << 10})
+	s.publish(fresh, star)
+	s.rollOut(fresh)
+	s.wait("the base station downloads chunks", func() bool { _, open := base.transfer.Exchange.Stats(to); return open })
+	_, err = s.op.Pack(s.ctx, old.Digest(), fresh.Digest())
+	require.NoError(t, err)
+	var progress uint16 // the last value before the image was complete
+	s.wait("the new image", func() bool {
+		if x := base.Status().Mirrored[0]; x.Progress < 1000 {
+			progress = x.Progress
+		}
+		return base.images.Cache.Complete(to)
 	})
 	s.awaitDeparture(true, "shed has a complete copy of app 1.3.0")
+	s.wait("the rollout has completed", func() bool { return s.status() == order.Finished })
 	notice, err := base.images.Cache.Notice(base.cluster.View(), from, to)
 	require.NoError(t, err)
 	require.True(t, base.images.Cache.Complete(notice.Pack))
-	for _, m := range append(s.robots, s.op) {
-		stats, _ := m.transfer.Exchange.Stats(to)
-		require.Zero(t, stats.SentBytes)
-	}
+	require.Less(t, progress, uint16(500), "the rest came from the pack")
 	left, err := filepath.Glob(filepath.Join(base.cfg.Dir, "images", "incoming-*"))
 	require.NoError(t, err)
 	require.Empty(t, left)
+
+	// Without a source, the base station warns.
+	for _, m := range append(s.robots, s.op) {
+		m.switchOff()
+	}
+	require.NoError(t, base.images.Cache.Remove(from))
+	require.NoError(t, base.images.Cache.Remove(to))
+	s.wait("the base station warns", func() bool {
+		return baseWarning(base) == "this base station cannot download app 1.3.0: no online member has the image"
+	})
 }

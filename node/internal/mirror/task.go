@@ -121,7 +121,16 @@ func (t *task) sync(ctx context.Context) error {
 		}
 	}
 	notice, packErr := t.syncPack(ctx, v)
-	if err := t.syncImage(ctx, notice); err != nil {
+	during, stop := ctx, func() bool { return false }
+	if notice == nil && packErr == nil {
+		during, stop = t.untilPack(ctx)
+	}
+	err := t.syncImage(during, notice)
+	if packed := stop(); packed {
+		notice, packErr = t.syncPack(ctx, m.Cluster.View())
+		err = t.syncImage(ctx, notice)
+	}
+	if err != nil {
 		return err
 	}
 	if rel := m.Cluster.Releases.Get(t.release.Digest); rel != nil && !rel.Provenance.IsZero() && !t.provenanceRequested {
@@ -150,6 +159,26 @@ func (t *task) syncPack(ctx context.Context, v *verified.View) (*delta.Notice, e
 		return nil, fmt.Errorf("download the delta pack: %w", err)
 	}
 	return notice, nil
+}
+
+// untilPack returns a context that ends when the operator has built a delta pack for the image, which may
+// take minutes after the start of a rollout. stop ends the wait, and reports whether a pack has appeared.
+func (t *task) untilPack(ctx context.Context) (during context.Context, stop func() (packed bool)) {
+	cache := t.m.Images.Cache
+	if t.purpose != rollingOut || !cache.Complete(t.oldImage) || cache.Complete(t.image) {
+		return ctx, func() bool { return false }
+	}
+	during, cancel := context.WithCancel(ctx)
+	found := make(chan bool, 1)
+	go func() {
+		_, err := t.m.Transfer.AwaitNotice(during, t.oldImage, t.image) // it fails only when the wait is stopped
+		found <- err == nil
+		cancel()
+	}()
+	return during, func() bool {
+		cancel()
+		return <-found
+	}
 }
 
 // syncImage downloads the image. Like a robot, it first uses the previous image and the delta pack.
