@@ -80,6 +80,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	file.removeObsolete(ctx, v.Client)
 	if s.Detach {
+		watchcmd.NoteIfNeeded(ctx, c, v.Client)
 		return c.Result(watchcmd.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
 	}
 	r, err = watchcmd.Follow(ctx, c, v.Client, r.ID, []string{order.Held.String()})
