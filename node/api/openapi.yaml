@@ -2668,6 +2668,29 @@ components:
           items:
             $ref: '#/components/schemas/MetricTrouble'
           description: '`breached` lists the thresholds that are currently breached, and `failing` the sources that produce no values.'
+    MirroredImage:
+      type: object
+      description: A MirroredImage is an image that a base station keeps for the robots.
+      required: [release, variant, bytes, progress_permille, needed]
+      properties:
+        release:
+          $ref: '#/components/schemas/ReleaseName'
+        variant:
+          type: string
+          description: '`variant` is empty, and `bytes` is 0, until the release''s document has been downloaded.'
+        bytes:
+          type: integer
+          format: int64
+          description: '`variant` is empty, and `bytes` is 0, until the release''s document has been downloaded.'
+        progress_permille:
+          type: integer
+          description: 1000 if the image is complete and verified
+        needed:
+          type: boolean
+          description: '`needed` reports that the release is active or rolling out, and that the variant matches a robot.'
+        problem:
+          type: string
+          description: why the download has failed; it is retried
     NodeDocument:
       type: object
       description: A NodeDocument is the response that describes one member.
@@ -3812,6 +3835,11 @@ components:
           type: integer
           format: int64
           description: number of this node's newest event
+        mirrored:
+          type: array
+          items:
+            $ref: '#/components/schemas/MirroredImage'
+          description: '`mirrored` lists the images that a base station keeps for the robots, most urgent first.'
         prometheus:
           type: string
           description: '`prometheus` is the URL of this node''s `prometheus` endpoint, if it has one.'
