@@ -56,7 +56,7 @@ func TestReleasedExamplesParse(t *testing.T) {
 func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{
-		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasecmd.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keycmd.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
+		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.agent-service/v1": joincmd.AgentServiceResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasecmd.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keycmd.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
 		invitecmd.ListSchema: invitecmd.InviteList{}, "starling.replaced/v1": nodecmd.ReplaceResult{}, "starling.passwd/v1": keycmd.PasswdResult{}, "starling.unlocked/v1": keycmd.UnlockResult{}, "starling.locked/v1": keycmd.LockResult{},
 		configcmd.EditSchema: configcmd.EditResult{}, configcmd.DiffSchema: configcmd.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
 		"starling.amended/v1": keycmd.ChangeResult{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},

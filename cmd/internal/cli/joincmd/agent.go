@@ -22,10 +22,10 @@ import (
 // NewAgent returns "starling agent".
 func NewAgent(c *cli.Env) *cobra.Command {
 	var file string
-	var freezeService bool
+	var freezeService, service bool
 	cmd := &cobra.Command{
 		Use:   "agent",
-		Short: "Run this machine's node in the foreground",
+		Short: "Run this machine's node, in the foreground or as a service",
 		Long: `Run this machine's node until it is interrupted. The node notifies the other
 members when it shuts down.
 
@@ -33,15 +33,30 @@ With operator.yaml, this is the operator's node. It admits robots, and publishes
 and seeds releases. It needs the passphrase of operator.key. You can stop it at
 any time, and the swarm continues without it.
 
+With --service, systemd or launchd runs the operator's node in the background,
+and the command exits. The passphrase is not stored, so run the command again
+after a reboot. With --passphrase-file, the service reads that file instead, and
+starts automatically at each login, or for root at each boot.
+
 With robot.yaml, this is a robot's node. starlingd runs the same node without
 the operator's commands.`,
 		Example: `  starling agent
-  starling agent --dir ./orchard --passphrase-file secret.txt
+  starling agent --service --passphrase-file secret.txt
   starling agent --config robot.yaml`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return runAgent(cmd.Context(), c, file, freezeService) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			switch {
+			case !service:
+				return runAgent(cmd.Context(), c, file, freezeService)
+			case file != "" || freezeService:
+				return problem.New(api.Usage, "select the swarm with --dir", "--service cannot be used with --config or --freeze-service")
+			}
+			return startAgentService(cmd.Context(), c)
+		},
 	}
+	cmd.AddCommand(agentStatus(c), agentStop(c))
+	cmd.Flags().BoolVar(&service, "service", false, "run the operator's node in the background, as a service of this user")
 	cmd.Flags().StringVar(&file, "config", "", "configuration `file` (default operator.yaml or robot.yaml in the swarm directory)")
 	cmd.Flags().BoolVar(&freezeService, "freeze-service", false, "run only the service that receives \"starling freeze\", instead of the node (it freezes updates and is not a safety function)")
 	return cmd

@@ -100,14 +100,15 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if s.Self.ID == "" {
 		out.Pending = waitReason(s)
 	}
-	return c.Result(out, func() { printServiceSetup(c, out, o.adopt) })
+	return c.Result(out, func() { printServiceSetup(c, out, o) })
 }
 
 // firstShip is the hint with the commands that an operator runs once all robots have joined.
 const firstShip = "when all robots have joined, run on the operator's laptop: starling bootstrap (only with fewer than four robots), then starling ship PATH --version 1.0 --quick"
 
 // printServiceSetup prints the result of join --service and the next step.
-func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
+func printServiceSetup(c *cli.Env, out *JoinResult, o joinOptions) {
+	unit := o.adopt
 	if out.Pending == "" {
 		c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)
 	} else {
@@ -123,6 +124,8 @@ func printServiceSetup(c *cli.Env, out *JoinResult, unit string) {
 	case len(out.Waits) > 0:
 		c.Print("Found services that may control this robot: %s. No release is installed until you adopt a unit.", strings.Join(out.Waits, ", "))
 		c.Hint("starling adopt %s, or if no service controls this robot: sudo %s --adopt %s", human.ShellQuote(out.Waits[0]), c.CommandLine, setup.NoUnit)
+	case out.Pending == "" && o.base:
+		c.Hint("this base station now downloads the current releases for the robots; to check it, run: sudo starling status")
 	case out.Pending == "":
 		c.Hint("this robot now installs the releases that the operator ships; to check it, run: starling status")
 	}
@@ -136,7 +139,7 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	text, write := old, setup.RewriteConfig
 	if errors.Is(err, fs.ErrNotExist) {
 		write = func(path string, data []byte) error { return safefile.Write(path, data, 0o644) }
-		if text, err = firstConfig(c, i, o); err == nil && o.group == "" {
+		if text, err = firstConfig(c, i, o); err == nil && o.group == "" && !o.base {
 			o.group, err = c.AskOptional("Which Unix group may use this node without sudo (status, update lock, conditions)? [none] ")
 		}
 	}

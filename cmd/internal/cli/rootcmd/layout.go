@@ -32,6 +32,7 @@ var commandGroups = []section{
 
 // subcommandOrder lists the subcommands of each top-level command that has several.
 var subcommandOrder = map[string]string{
+	"agent":     "status stop",
 	"invite":    "ls rm",
 	"release":   "check build sign import ls show diff verify export pack rm",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",

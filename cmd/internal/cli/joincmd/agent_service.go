@@ -1,0 +1,291 @@
+package joincmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keyagent"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+)
+
+const (
+	// agentStartTimeout is how long the service may take to respond.
+	agentStartTimeout = time.Minute
+	agentPollInterval = 100 * time.Millisecond
+)
+
+// AgentServiceResult is the output of "starling agent --service", "agent status" and "agent stop".
+type AgentServiceResult struct {
+	Schema    string `json:"schema"`
+	Service   string `json:"service"` // the systemd unit or launchd job
+	File      string `json:"file"`
+	Installed bool   `json:"installed"`
+	Running   bool   `json:"running"`
+}
+
+// An agentService is the background service of the command's swarm directory.
+type agentService struct {
+	*setup.AgentService
+	c    *cli.Env
+	home swarmdir.Dir // absolute
+}
+
+func findAgentService(ctx context.Context, c *cli.Env) (*agentService, error) {
+	h, err := c.Home()
+	if err != nil {
+		return nil, err
+	}
+	dir, err := filepath.Abs(h.Path())
+	if err != nil {
+		return nil, err
+	}
+	if h = swarmdir.Dir(dir); safefile.Missing(h.Path(swarmdir.OperatorFile)) && !safefile.Missing(h.Path(swarmdir.RobotFile)) {
+		return nil, problem.New(api.Usage, "to install the service, run: sudo starling join INVITE --service; to control it, use systemctl with "+setup.NodeUnit,
+			"%s belongs to a robot or a base station, but this command is for an operator's node", h)
+	}
+	if info, err := os.Stat(dir); err == nil && c.Machine.UID == 0 && info.Sys().(*syscall.Stat_t).Uid != uint32(os.Getuid()) {
+		return nil, problem.New(api.Refused, "run the command as that user, without sudo", "%s belongs to another user, who could not read the files that a system service writes there", h)
+	}
+	s, err := c.Machine.AgentService(ctx, runtime.GOOS, h)
+	return &agentService{s, c, h}, err
+}
+
+// result prints the state of the service.
+func (s *agentService) result(ctx context.Context, text func(*AgentServiceResult)) error {
+	running, err := s.Running(ctx)
+	if err != nil {
+		return err
+	}
+	out := &AgentServiceResult{"starling.agent-service/v1", s.Name, s.File, s.Installed(), running}
+	return s.c.Result(out, func() { text(out) })
+}
+
+// startAgentService implements "starling agent --service".
+func startAgentService(ctx context.Context, c *cli.Env) error {
+	s, err := findAgentService(ctx, c)
+	if err != nil {
+		return err
+	}
+	cl, err := s.checkCanStart(ctx)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the starling executable: %w", err)
+	}
+	argv, unattended := []string{self, "agent", "--dir", s.home.Path()}, c.PassphraseFile != ""
+	if unattended {
+		file, err := s.checkPassphraseFile()
+		if err != nil {
+			return err
+		}
+		argv = append(argv, "--passphrase-file", file)
+	} else {
+		forget, err := s.lendKey(ctx, self)
+		if err != nil {
+			return err
+		}
+		defer forget()
+	}
+	if err = s.Start(ctx, argv, unattended); err == nil {
+		err = s.awaitNode(ctx, cl)
+	}
+	if err != nil {
+		if left := s.Remove(context.WithoutCancel(ctx)); left != nil {
+			c.Note("warning: cannot remove %s: %v", s.File, left)
+		}
+		return err
+	}
+	return s.result(ctx, func(*AgentServiceResult) {
+		c.Print("The operator's node is running in the background (%s).", s.Name)
+		if unattended {
+			c.Print("It starts automatically, with the passphrase in %s.", argv[len(argv)-1])
+		} else {
+			c.Print("The passphrase is not stored. After a reboot, run this command again.")
+		}
+		if s.Linger != "" {
+			c.Hint("the node stops when you log out; to keep it running, run: %s", s.Linger)
+		}
+		c.Hint("to stop the node, run: starling agent stop%s", c.DirFlag(s.home))
+	})
+}
+
+// checkCanStart returns an error if the node's files are unusable, or if it runs outside the service.
+// Otherwise it returns a client for the node.
+func (s *agentService) checkCanStart(ctx context.Context) (*api.Client, error) {
+	file, err := s.home.ConfigFile()
+	if err != nil {
+		return nil, err
+	}
+	cfg, err := config.Load(file, nil) // the service does not inherit this environment
+	if err != nil {
+		return nil, err
+	}
+	if err := refuseLostState(s.home, swarmdir.OperatorFile); err != nil {
+		return nil, err
+	}
+	running, err := s.Running(ctx)
+	if err != nil {
+		return nil, err
+	}
+	cl := api.Dial(cfg.API)
+	if _, err := cl.Status(ctx); err == nil && !running {
+		cl.Close()
+		return nil, problem.New(api.Refused, "stop that node with Ctrl-C in its terminal, then run the command again", "the node of %s is already running, but not as a service", s.home)
+	}
+	return cl, nil
+}
+
+// checkPassphraseFile returns the absolute path of the passphrase file, if the service can use it.
+func (s *agentService) checkPassphraseFile() (string, error) {
+	file, err := filepath.Abs(s.c.PassphraseFile)
+	if err != nil {
+		return "", err
+	}
+	switch info, err := os.Stat(file); {
+	case err != nil:
+		return "", fmt.Errorf("read the passphrase: %w", err)
+	case !info.Mode().IsRegular() || strings.HasPrefix(file, "/dev/"):
+		return "", problem.New(api.Usage, "use a regular file, or omit --passphrase-file", "the service cannot read the passphrase from %s", file)
+	case info.Mode().Perm()&0o077 != 0:
+		s.c.Note("warning: other users can read the passphrase; run: chmod 600 %s", human.ShellQuote(file))
+	}
+	_, err = s.c.Keys().Unseal(s.home, trust.RoleOperator)
+	return file, err
+}
+
+// lendKey puts the operator's key into the key cache, from which the service reads it. The key is thus
+// never written to a disk. The returned function removes it again, unless it was cached before.
+func (s *agentService) lendKey(ctx context.Context, self string) (forget func(), err error) {
+	key, err := s.c.Keys().Open(s.home, trust.RoleOperator)
+	if err != nil {
+		return nil, err
+	}
+	keys := s.home.Path("keys")
+	if until, cached := keyagent.Expiry(keys, envelope.KeyOf(key)); cached && time.Until(until) > agentStartTimeout {
+		return func() {}, nil
+	}
+	holder := exec.CommandContext(context.WithoutCancel(ctx), self, "key", "hold", keys)
+	if err := keyagent.Start(ctx, holder, keys, time.Now().Add(2*agentStartTimeout), key); err != nil {
+		return nil, fmt.Errorf("cannot pass the key to the service: %w", err)
+	}
+	return func() {
+		if _, err := keyagent.Lock(keys); err != nil {
+			s.c.Note("warning: the key stays cached for two minutes: %v", err)
+		}
+	}, nil
+}
+
+// awaitNode returns when the service's node takes part in the swarm, or has at least opened its API
+// within agentStartTimeout.
+func (s *agentService) awaitNode(ctx context.Context, cl *api.Client) error {
+	tick := time.NewTicker(agentPollInterval)
+	defer tick.Stop()
+	for deadline := time.Now().Add(agentStartTimeout); ; <-tick.C {
+		status, unreachable := cl.Status(ctx)
+		late := time.Now().After(deadline)
+		if unreachable == nil && (status.Joined || len(status.Warnings) > 0 || late) {
+			return nil
+		}
+		running, err := s.Running(ctx)
+		if err := errors.Join(ctx.Err(), err); err != nil {
+			return err
+		}
+		if running && !late {
+			continue
+		}
+		next := "to see the cause, run the node in the foreground: starling agent" + s.c.DirFlag(s.home)
+		if _, cause, found := strings.Cut(s.LogTail(ctx), "error: "); found {
+			cause, hint, hinted := strings.Cut(cause, "\nhint: ")
+			if hinted {
+				next = hint
+			}
+			return problem.New(api.Failed, next, "the service did not start: %s", cause)
+		}
+		return problem.New(api.Failed, next, "the service did not start")
+	}
+}
+
+func agentStatus(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "status",
+		Short: "Show whether the operator's node runs in the background",
+		Long: `Show the state of the service that "starling agent --service" has installed. For
+the state of the swarm, use "starling status".`,
+		Example: `  starling agent status
+  starling agent status --json
+  starling agent status --dir ./orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := findAgentService(cmd.Context(), c)
+			if err != nil {
+				return err
+			}
+			return s.result(cmd.Context(), func(r *AgentServiceResult) {
+				if state := map[bool]string{true: "running", false: "stopped"}[r.Running]; r.Installed {
+					c.Table([][]string{{"Service", s.Name + " is " + state}, {"File", s.File}, {"Log", s.Logs}})
+				} else {
+					c.Print("No service is installed for %s.", s.home)
+				}
+				if !r.Running {
+					c.Hint("to start it, run: starling agent --service%s", c.DirFlag(s.home))
+				}
+			})
+		},
+	}
+}
+
+func agentStop(c *cli.Env) *cobra.Command {
+	var remove bool
+	cmd := &cobra.Command{
+		Use:   "stop",
+		Short: "Stop the operator's node that runs in the background",
+		Long: `Stop the service that "starling agent --service" has installed. A service with a
+passphrase file starts again at the next login or boot, unless you add --remove.
+The swarm directory and its keys are not changed.`,
+		Example: `  starling agent stop
+  starling agent stop --remove
+  starling agent stop --dir ./orchard`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			s, err := findAgentService(cmd.Context(), c)
+			if err != nil {
+				return err
+			}
+			stop, done := s.Stop, "Stopped "+s.Name+"."
+			if remove {
+				stop, done = s.Remove, "Removed "+s.Name+"."
+			}
+			if !s.Installed() {
+				done = "No service is installed for " + s.home.Path() + "."
+			}
+			if err := stop(cmd.Context()); err != nil {
+				return err
+			}
+			return s.result(cmd.Context(), func(*AgentServiceResult) { c.Print("%s", done) })
+		},
+	}
+	cmd.Flags().BoolVar(&remove, "remove", false, "also uninstall the service")
+	return cmd
+}
