@@ -73,8 +73,8 @@ type Config struct {
 	// needs: the status (read-only), the update lock and the download conditions. By default only
 	// the socket's owner has access.
 	APIGroup string `yaml:"api_group"`
-	// Base makes this machine a base station if true. A base station runs no program, but it can be
-	// a voter and it uploads releases to robots.
+	// Base makes the node run no program if true, as on a base station. The machine downloads releases
+	// for the robots only if it has also joined with an invite for a base station.
 	Base bool `yaml:"base"`
 	// Log sets the log level and format.
 	Log Log `yaml:"log"`
