@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/configcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/doctorcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/inspectcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
@@ -67,6 +68,7 @@ func TestKeys(t *testing.T) {
 		benchcmd.Schema:                benchcmd.Result{},
 		shipcmd.JobSchema:              shipcmd.JobResult{},
 		"starling.retry-results/v1":    rolloutcmd.RetryResults{},
+		doctorcmd.Schema:               doctorcmd.Result{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},
 		"starling.audit/v1":            auditreport.Sheet{},

@@ -23,7 +23,7 @@ var commandGroups = []section{
 	{"Set up a swarm", "init agent invite join adopt bootstrap swarm"},
 	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
 	{"Configure robots (operator)", "config secret"},
-	{"Monitor and diagnose", "status node program logs metrics alerts ui record audit preserve"},
+	{"Monitor and diagnose", "status doctor node program logs metrics alerts ui record audit preserve"},
 	{"On a robot", "lock condition store"},
 	{"Keys and recovery", "key operator restore recover"},
 	{"Try and test", "demo try bench report drill driver"},

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/configcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/democmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/doctorcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/drillcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/inspectcmd"
@@ -60,7 +61,7 @@ Getting started:
 		configcmd.NewConfig(c), configcmd.NewSecret(c),
 		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
 		inspectcmd.NewStatus(c), inspectcmd.NewMetrics(c), inspectcmd.NewLogs(c), inspectcmd.NewAlerts(c),
-		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c),
+		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c), doctorcmd.NewDoctor(c),
 		robotcmd.NewProgram(c), robotcmd.NewLock(c), robotcmd.NewCondition(c), robotcmd.NewStore(c), robotcmd.NewDriver(c),
 		keycmd.NewKey(c), operatorcmd.NewOperator(c), recovercmd.NewRestore(c), recovercmd.NewRecover(c),
 		uicmd.NewUI(c), uicmd.NewRecord(c),

@@ -1,0 +1,113 @@
+package doctor
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node"
+)
+
+// maxClockOffset is the largest difference between clocks that is not reported.
+const maxClockOffset = 10 * time.Second
+
+const clockHint = "enable time synchronization on " + names + ": sudo timedatectl set-ntp true"
+
+// checkOffsets compares this machine's clock with those of the peers. If most of several peers differ
+// in the same direction, this machine's clock is the wrong one.
+func (r *report) checkOffsets() {
+	var measured, ahead, behind []node.CheckupPath
+	for _, p := range r.Checkup.Paths {
+		if p.ClockOffsetMillis == nil {
+			continue
+		}
+		if measured = append(measured, p); *p.ClockOffsetMillis > maxClockOffset.Milliseconds() {
+			ahead = append(ahead, p)
+		} else if *p.ClockOffsetMillis < -maxClockOffset.Milliseconds() {
+			behind = append(behind, p)
+		} else {
+			r.add(Clock, OK, "same_time", p.Peer, "", "the clocks of %s and "+names+" agree within %s", r.self.ID, maxClockOffset)
+		}
+	}
+	const effect = "; update windows, expiry dates and log timestamps depend on it"
+	for _, differing := range [][]node.CheckupPath{ahead, behind} {
+		if len(differing) > 1 && 2*len(differing) > len(measured) {
+			r.add(Clock, Warning, "clock_offset", r.self, clockHint, "the clock of "+names+" is %s most other members"+effect, describeOffset(-*differing[0].ClockOffsetMillis))
+			continue
+		}
+		for _, p := range differing {
+			hint := clockHint
+			if len(measured) == 1 {
+				hint = "enable time synchronization on the machine whose clock is wrong: sudo timedatectl set-ntp true"
+			}
+			r.add(Clock, Warning, "clock_offset", p.Peer, hint, "the clock of "+names+" is %s %s"+effect, describeOffset(*p.ClockOffsetMillis), r.self.ID)
+		}
+	}
+}
+
+// describeOffset returns text such as "5m ahead of".
+func describeOffset(millis int64) string {
+	if millis < 0 {
+		return human.FormatAge(-millis/1000) + " behind"
+	}
+	return human.FormatAge(millis/1000) + " ahead of"
+}
+
+// checkMachines reports on the clock, disk and container engine of this machine and of a named member.
+func (r *report) checkMachines() {
+	r.checkMachine(r.self)
+	if !r.Named || !r.Joined() {
+		return
+	}
+	for _, p := range r.Checkup.Paths {
+		why := "it did not respond"
+		switch {
+		case p.Peer.Machine != nil:
+			r.checkMachine(p.Peer)
+			continue
+		case p.Request == node.CheckupUnsupported:
+			why = "it runs an older Starling version"
+		case !r.Status.Self.Operator:
+			why = "only an operator's node may request that"
+		}
+		r.add(Disk, Skipped, "not_checked", p.Peer, "run on "+names+": sudo starling doctor", "the disk and the container engine of "+names+" were not checked: %s", why)
+	}
+}
+
+func (r *report) checkMachine(on node.CheckupMember) {
+	m := on.Machine
+	if m == nil {
+		return
+	}
+	switch {
+	case m.ClockSynchronized == nil:
+	case *m.ClockSynchronized:
+		r.add(Clock, OK, "synchronized", on, "", "the clock of "+names+" is synchronized")
+	case on.Role == "robot":
+		r.add(Clock, Warning, "not_synchronized", on, clockHint+"; if another source sets the clock, set trust_clock in robot.yaml",
+			"the clock of "+names+" is not synchronized, so no update window opens there")
+	default:
+		r.add(Clock, Warning, "not_synchronized", on, clockHint, "the clock of "+names+" is not synchronized")
+	}
+
+	switch {
+	case m.DiskError != "":
+		r.add(Disk, Error, "disk_error", on, "free disk space; if the disk is read-only, remount or replace it, and restart the node", "the disk of "+names+" is not usable: %s", m.DiskError)
+	case m.LackBytes > 0:
+		r.add(Disk, Error, "disk_full", on, "free disk space on "+names+" (try: starling store gc), or lower the setting reserve",
+			names+" needs %s more disk space to download a release (%s free, %s reserved)", human.FormatBytes(m.LackBytes), human.FormatBytes(m.FreeBytes), human.FormatBytes(m.ReserveBytes))
+	default:
+		r.add(Disk, OK, "disk_space", on, "", "%s free on "+names, human.FormatBytes(m.FreeBytes))
+	}
+
+	const engineHint = "install podman or Docker on " + names + " and start it (for Docker: sudo systemctl start docker), or correct container.engine in robot.yaml"
+	switch {
+	case m.EngineError != "" && m.EngineNeeded:
+		r.add(Engine, Error, "engine_failed", on, engineHint, "containers cannot run on "+names+": %s", m.EngineError)
+	case m.EngineError != "":
+		r.add(Engine, Warning, "engine_failed", on, engineHint, "%s does not work on "+names+", which matters only for releases with containers: %s", m.Engine, m.EngineError)
+	case m.Engine != "":
+		r.add(Engine, OK, "engine", on, "", "%s responds on "+names, m.Engine)
+	case on.Role == "robot":
+		r.add(Engine, OK, "no_engine", on, "", "no container engine is installed or needed on "+names)
+	}
+}
