@@ -43,6 +43,11 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	rolloutcmd.NoteFrozen(c, v)
 	if v.Status.Order == nil {
+		if w, err := v.DeliveryWarning(ctx); err != nil {
+			return err
+		} else if w != "" {
+			c.Note("warning: %s", w)
+		}
 		return shipFirst(ctx, c, rel, file)
 	}
 	now, err := cli.PlanTime(v, c)
@@ -62,6 +67,8 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	if p.Built = built; !c.JSON {
 		rolloutcmd.PrintPlan(c, v, p)
+	} else if p.Undeliverable != "" {
+		c.Note("warning: %s", p.Undeliverable)
 	}
 	r, err := rolloutcmd.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
