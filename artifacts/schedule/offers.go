@@ -42,6 +42,7 @@ type Offers struct {
 	outstanding  []int           // by piece: downloaders to which it is currently offered
 	completed    int             // offers completed by all downloaders
 	own          Cost            // of the seed's link
+	idleRounds   int             // calls of Again since a peer last gained a piece; see repeatCost
 	stalled      bool            // Again was called
 	peers        map[Peer]*downloader
 	order        []Peer
@@ -180,6 +181,9 @@ func (o *Offers) addPiece(t *downloader, piece int) {
 	}
 	t.have = t.have.With(piece)
 	o.copies[piece]++
+	if o.idleRounds < remoteIdleRounds {
+		o.idleRounds = 0
+	}
 	if t.offered.Has(piece) {
 		t.offered = t.offered.Without(piece)
 		o.outstanding[piece]--
@@ -220,7 +224,7 @@ func (o *Offers) Again() []Offer {
 	if out := o.Next(); len(out) > 0 {
 		return out
 	}
-	return o.offer(^Cost(0), o.lacking)
+	return o.offer(o.repeatCost(), o.lacking)
 }
 
 // open returns the number of outstanding offers to peers that are making progress. A peer counts as

@@ -57,3 +57,17 @@ func (o *Offers) dueAt(c Cost) manifest.Bitmap {
 	}
 	return due.Union(uncovered)
 }
+
+// remoteIdleRounds is how many periods without progress must pass before a seed first repeats
+// pieces to another site. That site's gateway is usually downloading them already, but a slow link
+// delays its first pieces.
+const remoteIdleRounds = 5
+
+// repeatCost counts a period without progress. It returns the highest cost of the peers to which
+// Again may offer pieces that other members hold.
+func (o *Offers) repeatCost() Cost {
+	if o.idleRounds = min(o.idleRounds+1, remoteIdleRounds); o.idleRounds < remoteIdleRounds {
+		return Remote - 1
+	}
+	return ^Cost(0)
+}
