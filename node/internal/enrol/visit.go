@@ -137,8 +137,8 @@ func (f *visit) fetch(ctx context.Context, addr string) (docs []byte, err error)
 	return docs, nil
 }
 
-// verify checks the response of the peer at the address remote. The result lists that address for the
-// peer, which may advertise a private address behind a forwarded port.
+// verify checks the response of the peer at the address remote. That address is the only one in the
+// result: the peer may advertise a private address, and the other members may be unreachable.
 func (f *visit) verify(data []byte, peer envelope.Key, remote string) ([]byte, error) {
 	r, err := join.DecodeMetaReply(data)
 	if err != nil {
@@ -156,7 +156,8 @@ func (f *visit) verify(data []byte, peer envelope.Key, remote string) ([]byte, e
 	if m == nil {
 		return nil, model.ErrStranger
 	}
-	if i := slices.IndexFunc(r.Addresses, func(a join.Address) bool { return a.Member == m.Index }); i >= 0 {
+	r.Addresses = slices.DeleteFunc(r.Addresses, func(a join.Address) bool { return a.Member != m.Index })
+	for i := range r.Addresses {
 		r.Addresses[i].Host, r.Addresses[i].Bulk = at.Addr().Unmap().String(), at.Port()
 	}
 	return canonical.Encode(r), nil
