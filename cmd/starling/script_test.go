@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){"starling": func() {
 		thisMachine = setup.Machine{Root: os.Getenv("STARLING_TEST_ROOT")}
 		main()
-	}, "systemctl": fakeSystemctl, "busctl": fakeBusctl})
+	}, "systemctl": fakeSystemctl, "busctl": fakeBusctl, "kms": fakeKMS})
 }
 
 // patience is the timeout of each wait in a script.
@@ -93,7 +93,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			_, noIP := exec.LookPath("ip")
 			return os.Geteuid() == 0 && noTun == nil && noIP == nil, nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sample": sampleCmd},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sshagent": sshAgent, "sample": sampleCmd},
 	}
 }
 

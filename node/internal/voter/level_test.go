@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
@@ -62,6 +63,9 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 		}, 2, "the swarm is at feature level 1, and this node supports level 3; level 2 is enabled as soon as all members have reported their support to the leader"},
 		{"one is silent", func(l *levels) { delete(l.announced, 5) }, 0, waits + "r05 (not seen yet)"},
 		{"the operator's laptop is off", func(l *levels) { delete(l.announced, 6) }, 0, waits + "op (not seen yet)"},
+		{"a CI job runs an older build", func(l *levels) {
+			l.roster.Members[6].Labels, l.announced[6] = map[string]string{cluster.SpareLabel: cluster.SpareCI}, reads(1)
+		}, 2, comes},
 		{"one is older", func(l *levels) { l.announced[5] = reads(1) }, 0, waits + "r05 (supports level 1)"},
 		{"a voter is older", func(l *levels) { l.announced[2] = reads(1) }, 0, waits + "r02 (supports level 1)"},
 		{"one is off that was updated before", func(l *levels) { l.announced[5] = only(2) }, 2, comes},

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
+	"github.com/starling-swarm/starling/artifacts/store"
 )
 
 const (
@@ -113,7 +114,7 @@ func runJob(ctx context.Context, b *builder, cred *keystore.Credential, f jobFla
 	} else if stopErr != nil {
 		c.Note("warning: %v", stopErr)
 	}
-	if removeErr := os.RemoveAll(dir); removeErr != nil {
+	if removeErr := store.Remove(dir); removeErr != nil { // images have read-only directories
 		c.Note("warning: cannot remove the temporary node, which holds the member's key: %v", removeErr)
 	}
 	return err
@@ -155,10 +156,13 @@ func (j *job) run(ctx context.Context) error {
 			return err
 		}
 	}
-	j.importPrevious(ctx, v)
+	hasPrevious := j.importPrevious(ctx, v)
 	s, err := j.build(ctx, v)
 	if err != nil {
 		return err
+	}
+	if s.noPacks = !hasPrevious; s.noPacks && !v.Swarm().Active(o.Component).IsZero() {
+		c.Note("No delta pack without --previous: robots download changed chunks in full")
 	}
 	s.follow = func(r *node.RolloutView) error { return awaitDeparture(ctx, c, v.Client, r, j.wait) }
 	return s.Send(ctx, c, v)
@@ -180,11 +184,11 @@ func (j *job) checkCanSign(ctx context.Context, v *operator.Operator, keepsFile 
 	return err
 }
 
-// importPrevious imports the file that --previous names. It only warns about a problem, because the
-// file usually comes from a cache, and the rollout works without it.
-func (j *job) importPrevious(ctx context.Context, v *operator.Operator) {
+// importPrevious imports the file that --previous names, and reports whether it did. It only warns
+// about a problem, because the file usually comes from a cache, and the rollout works without it.
+func (j *job) importPrevious(ctx context.Context, v *operator.Operator) bool {
 	if j.previous == "" {
-		return
+		return false
 	}
 	active := v.Swarm().Active(j.flags.Component)
 	b, err := bundle.Open(j.previous)
@@ -200,6 +204,7 @@ func (j *job) importPrevious(ctx context.Context, v *operator.Operator) {
 	if err != nil {
 		j.c.Note("warning: ignoring --previous: %s", problem.Of(err).Reason)
 	}
+	return err == nil
 }
 
 // resume continues after an earlier job has started the rollout of the signed release. open is that

@@ -29,6 +29,7 @@ type Shipment struct {
 	Started func(*node.RolloutView)
 
 	prebuilt bool // the user has supplied the file, which may be signed already
+	noPacks  bool // the node lacks the active release
 	// follow replaces everything after the start of the rollout. It may be nil.
 	follow func(*node.RolloutView) error
 }
@@ -75,6 +76,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
 		},
 		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, now) },
+		NoPacks: s.noPacks,
 	})
 	if err != nil {
 		return err

@@ -110,6 +110,9 @@ func (t *tempNode) restore(docs []byte) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := os.Mkdir(t.dir.Path("keys"), 0o700); err != nil { // for the signing counters
+		return nil, err
+	}
 	links := setup.Network{Profile: t.cred.Profile}
 	if links.Profile != "local" {
 		links.Listen = ":0" // another node on this machine may use the default ports
