@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -20,7 +21,6 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
-	"github.com/starling-swarm/starling/artifacts/store"
 )
 
 const (
