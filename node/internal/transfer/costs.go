@@ -91,7 +91,6 @@ func (c *costs) survey() *survey {
 	for _, p := range c.ts.Plans.OpenPlans() {
 		s.own.uploadLimited = s.own.uploadLimited || p.Transfer.UpBytesPerSec > 0
 	}
-	hasLocal := false
 	for _, g := range cl.Gossip.Members() {
 		k := v.KeyOf(g.Index)
 		if g.Index == v.Self {
@@ -103,9 +102,9 @@ func (c *costs) survey() *survey {
 		if s.own.mesh {
 			s.own.nearest = shorter(s.own.nearest, c.roundTrip(k, g.Index))
 		}
-		if !hasLocal { // the link to the local network counts, if there is one
+		if !s.own.hasLocal { // the link to the local network counts, if there is one
 			p := c.ts.Paths.To(k)
-			s.own.Own, hasLocal = p.Own, p.Local
+			s.own.Own, s.own.hasLocal = p.Own, p.Local
 			s.own.peerMetered = s.own.ownMetered && !(p.Local && g.Metered)
 		}
 	}

@@ -25,6 +25,7 @@ type route struct {
 	ownSite, peerSite       string        // the labels; empty if unset
 	roundTrip               time.Duration // zero is unknown
 	nearest                 time.Duration // the shortest round trip to any member
+	hasLocal                bool          // some member is on this node's local network
 	mesh                    bool          // the profile is for a shared radio without access point
 	uploadLimited           bool          // a plan limits the upload rate of every member
 	outboundOnly            bool          // at least one end cannot be dialed
@@ -62,9 +63,14 @@ func (r route) isRemote() bool {
 		return r.ownSite != r.peerSite
 	case r.Local || r.roundTrip > 0 && r.roundTrip < localRoundTrip:
 		return false
+	case r.Tunnel || r.outboundOnly:
+		return true
+	case r.mesh: // in a routed mesh, long round trips come from the hops
+		return false
+	case r.roundTrip == 0: // the local members are the safer choice until gossip has measured it
+		return r.hasLocal
 	}
-	// In a routed mesh, long round trips come from the hops.
-	return r.Tunnel || r.outboundOnly || !r.mesh && r.roundTrip >= remoteRoundTrip
+	return r.roundTrip >= remoteRoundTrip
 }
 
 // isNeighbor reports whether the member is one hop away in a mesh.

@@ -23,7 +23,8 @@ func TestRouteCost(t *testing.T) {
 	}{
 		"nothing is known":             {route{}, 0},
 		"one subnet with a slow link":  {route{Path: local, roundTrip: 200 * ms}, 0},
-		"a nearby subnet":              {route{roundTrip: 3 * ms}, 0},
+		"an unmeasured subnet":         {route{hasLocal: true}, schedule.Remote},
+		"a nearby subnet":              {route{hasLocal: true, roundTrip: 3 * ms}, 0},
 		"a tunnel between routers":     {route{roundTrip: 80 * ms}, schedule.Remote},
 		"a tunnel from this machine":   {route{Path: tunnel}, schedule.Remote},
 		"a tunnel within one building": {route{Path: tunnel, roundTrip: ms}, 0},
