@@ -82,6 +82,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 			m.Unreachable = append(m.Unreachable, rpc.WhyUnreachable(a.Err))
 		}
 	}
+	m.Relay = n.relay.State()
 	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.Clones.Recent()
 	if v.Order != nil {
 		q := s.Quorum()

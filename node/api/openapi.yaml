@@ -3742,6 +3742,11 @@ components:
         relayed:
           type: boolean
           description: '`relayed` reports that this node takes part in the swarm through relays.'
+        relays:
+          type: array
+          items:
+            type: string
+          description: '`relays` names this node''s relays. It may be empty for a moment while the node changes them.'
     Status:
       type: object
       description: Status is the state of a swarm as one node sees it. Ages are in seconds before `time`.

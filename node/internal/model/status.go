@@ -78,6 +78,8 @@ type Self struct {
 	Leader   bool              `json:"leader"`
 	// Relayed reports that this node takes part in the swarm through relays.
 	Relayed bool `json:"relayed,omitempty"`
+	// Relays names this node's relays. It may be empty for a moment while the node changes them.
+	Relays []member.ID `json:"relays,omitempty"`
 }
 
 // An OrderView describes the newest order (the state signed by the voters) that the node has

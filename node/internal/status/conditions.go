@@ -150,6 +150,11 @@ var Conditions = []Condition{
 		warn:   func(c *localCheck) { c.warnNetwork(c.machine, c.status, c.warn) },
 	},
 	{
+		Code:   "no_relay",
+		Cause:  "Other members cannot connect to this node, and no member has accepted it as its relay.",
+		Remedy: "Switch on or update a member that accepts connections. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",
+	},
+	{
 		Code:   "alone",
 		Cause:  "No other member is reachable.",
 		Remedy: "Check the network and the firewall. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",

@@ -55,6 +55,9 @@ func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_network" }) {
 		return "connect this machine to the network first; the voters may be online"
 	}
+	if s.Members.Alive <= 1 && slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "no_relay" }) {
+		return "the voters may be online, but this node needs a relay first; follow the hint about the relay"
+	}
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "turned_away" || w.Code == "revoked" }) {
 		return "the voters may be online, but they reject this machine; follow the hint about its revocation"
 	}

@@ -83,6 +83,7 @@ type Machine struct {
 	RefusedBy   []member.Index // members that persistently treat this node as a stranger
 	Clones      []gossip.Conflict
 	Leaderless  time.Duration // see LeaderlessTimer
+	Relay       model.RelayState
 
 	FeatureLevel       *model.LevelView
 	RosterPending      bool // the roster here derives from the order's, and is not decided yet

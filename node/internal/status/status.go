@@ -42,6 +42,9 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
 	s.Self.Voter, s.Self.Relayed = v.IsVoter(), sn.Members[v.Self].Relayed
+	for _, i := range m.Relay.Relays {
+		s.Self.Relays = append(s.Self.Relays, member.ID(v.NameOf(i)))
+	}
 	s.Self.Leader = s.Self.Voter && s.Quorum.Leader == v.ID
 	if o := v.Order; o != nil {
 		s.Order, s.FeatureLevel = sn.viewOrder(v, m.RosterPending), m.FeatureLevel

@@ -55,10 +55,15 @@ func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 		"no rollout can start or advance: the voters %s are online but have elected no leader, so they probably cannot connect to each other", strings.Join(on, ", "))
 }
 
-// warnNetwork warns when the node has no network or cannot reach any other member.
+// warnNetwork warns when the node has no network, lacks a relay, or cannot reach any other member.
 func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if m.NoNetwork {
 		warn(true, "no_network", "connect this machine by cable or Wi-Fi; installed programs keep running meanwhile", "this machine has no network connection: no interface has both a link and an address")
+		return
+	}
+	if m.Relay.Reachability == model.OutboundOnly && m.Relay.Problem != "" {
+		warn(true, "no_relay", "switch on a member that accepts connections, or update Starling on it; if its address has changed, run: starling node reach ADDRESS",
+			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)
 		return
 	}
 	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {

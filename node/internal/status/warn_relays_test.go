@@ -28,8 +28,9 @@ func relayedSwarm(relayed ...member.Index) *Snapshot {
 
 func TestRelayedMembersAreOnlineWithoutAWarning(t *testing.T) {
 	sn := relayedSwarm(0, 5)
-	s := sn.Status(&Machine{})
+	s := sn.Status(&Machine{Relay: model.RelayState{Reachability: model.OutboundOnly, Wanted: true, Relays: []member.Index{3, 1}}})
 	require.Empty(t, s.Warnings)
+	require.Equal(t, []member.ID{"r3", "r1"}, s.Self.Relays)
 	require.True(t, s.Self.Relayed)
 	require.Equal(t, model.MemberCounts{Total: 6, Robots: 6, Alive: 6, Relayed: 2}, s.Members)
 	require.True(t, sn.Nodes().Nodes[0].Relayed)
@@ -49,4 +50,14 @@ func TestARelayedVoterIsAWarning(t *testing.T) {
 
 func TestTheHintForTooFewReachableMembers(t *testing.T) {
 	require.Contains(t, noVotersHint("3 so far; "+model.RelayedCannotVote+": r3"), "starling bootstrap --voters N")
+}
+
+func TestAMissingRelayReplacesTheWarningAlone(t *testing.T) {
+	sn := relayedSwarm()
+	sn.Members = nil
+	s := sn.Status(&Machine{Alone: true, Relay: model.RelayState{Reachability: model.OutboundOnly, Wanted: true, Problem: "r1 is too old"}})
+	require.Len(t, s.Warnings, 2)
+	require.Equal(t, "no_relay", s.Warnings[0].Code)
+	require.Contains(t, s.Warnings[0].Text, "r1 is too old")
+	require.Contains(t, s.Warnings[1].Next, "needs a relay first", "the lost quorum does not suggest a revocation")
 }

@@ -132,7 +132,7 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 	}
 	names := slices.DeleteFunc(all[offline], func(name string) bool { return h.warnsAbout([]string{name}, "silent") })
 	// These warnings mean that this node is cut off, so the other members may well be online.
-	if len(names) > 0 && !h.warns("alone", "no_network", "revoked", "turned_away") {
+	if len(names) > 0 && !h.warns("alone", "no_network", "no_relay", "revoked", "turned_away") {
 		verb := " is offline"
 		if len(names) > 1 {
 			verb = " are offline"

@@ -171,6 +171,9 @@ func nodeRows(s *node.Status, departure *node.Departure, verbose bool) [][]strin
 	if s.Self.Relayed {
 		self += ", relayed"
 	}
+	for i, relay := range s.Self.Relays {
+		self += []string{" by ", " and "}[min(i, 1)] + string(relay)
+	}
 	return append(rows, []string{"Seen by", self})
 }
 

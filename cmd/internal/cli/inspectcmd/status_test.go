@@ -280,8 +280,9 @@ func TestSeedsClaimOnlyWhatTheNodeKnows(t *testing.T) {
 func TestStatusNamesRelayedMembers(t *testing.T) {
 	s := healthySwarm()
 	s.Self.Relayed, s.nodes[2].Relayed, s.nodes[3].Relayed, s.nodes[3].Metered = true, true, true, true
+	s.Self.Relays = []member.ID{"r1", "base"}
 	out := s.output(&cli.Env{})
 	require.Regexp(t, `^Swarm orchard is healthy: 3 of 3 robots online\n`, out)
 	require.Regexp(t, `\nRelayed +r2, r3\nMetered +r3\n`, out)
-	require.Regexp(t, `\nSeen by +op \(10.0.0.1\), relayed\n`, out)
+	require.Regexp(t, `\nSeen by +op \(10.0.0.1\), relayed by r1 and base\n`, out)
 }
