@@ -282,7 +282,7 @@ func describeActivity(open []*node.RolloutView) string {
 	for _, r := range open {
 		name := r.Component + " " + r.Release.String()
 		if r.Component == fleetconfig.Component {
-			name = "settings version " + r.Release.String()
+			name = fleetconfig.DescribeVersion(r.Release.String())
 		}
 		if r.Status == order.RollingOff.String() {
 			rollbacks = append(rollbacks, name)

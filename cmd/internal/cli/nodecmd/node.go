@@ -77,7 +77,7 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 			if problem := r.DescribeProblem(); problem != "" && !w.Revoked && !r.Stale {
 				c.Print("! %s: %s %s", w.ID, r.Component, problem)
 			} else if settingsRolledBack(&r) && !w.Revoked && !r.Stale {
-				c.Print("! %s: settings version %s failed, and the robot %s: %s", w.ID, r.Release, r.Describe(), rollout.Named(r.Reason, nil))
+				c.Print("! %s: %s failed, and the robot %s: %s", w.ID, fleetconfig.DescribeVersion(r.Release.String()), r.Describe(), rollout.Named(r.Reason, nil))
 			}
 		}
 	}
