@@ -82,7 +82,7 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 			tried[why] = 0
 		}
 	}
-	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open; then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
+	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open (starling doctor tests them); then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
 		"this node (%s) cannot reach any other member (0 of %d)%s", self.Host, s.Members.Total-1, text)
 }
 

@@ -137,7 +137,7 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 		if len(names) > 1 {
 			verb = " are offline"
 		}
-		h.addProblem(nameList(names)+verb, "check the power and the network connection; for the last known state, run: starling node show "+names[0])
+		h.addProblem(nameList(names)+verb, "check the power and the network connection (starling doctor "+names[0]+"); for the last known state, run: starling node show "+names[0])
 	}
 }
 

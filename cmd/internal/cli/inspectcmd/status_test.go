@@ -161,7 +161,7 @@ func TestStatusLayout(t *testing.T) {
 ! text of clock
   hint: fix clock
 ! r3 is offline
-  hint: check the power and the network connection; for the last known state, run: starling node show r3
+  hint: check the power and the network connection (starling doctor r3); for the last known state, run: starling node show r3
 
 Robots    2 of 3 online; offline: r3
 Voters    3 of 3 online
