@@ -53,7 +53,7 @@ var wrong = []struct{ name, line, want string }{
 	{"airtime without radios", `expect: {airtime_ratio: ^1.1}`, `"airtime_ratio" needs robots with a shared radio, such as wifi or wifi-mesh`},
 	{"nothing metered", `expect: {metered_per_month: ^1MB}`, `"metered_per_month" needs a machine with "metered: true"`},
 	{"short metered run", `expect: {metered_per_month: ^1MB}` + "\nbase: {count: 1, metered: true}", `"metered_per_month" needs "to_the_end: true" and a duration of more than 20m`},
-	{"no freeze", `expect: {freeze_within: ^5s}`, `"freeze_within" needs a halt step in the story`},
+	{"no freeze", `expect: {freeze_within: ^5s}`, `"freeze_within" needs a story step that freezes updates`},
 	{"unrecorded warnings", `expect: {warnings: ^none}`, `"warnings" needs "record_warnings: true" under "world"`},
 	{"two places", `base: {count: 1, place: ^{at: [0, 0], circle: {center: [0, 0], radius: 1}}}`, `at and circle: a group can have only one kind of placement`},
 	{"point", `operators: [{name: o, at: ^[1]}]`, `expected a point of 2 or 3 numbers, [x, y] or [x, y, z], found 1`},

@@ -77,7 +77,7 @@ func (c *checker) measurable() {
 		c.fail("expect.metered_per_month", "\"metered_per_month\" needs \"to_the_end: true\" and a duration of more than %s", strict.FormatDuration(minIdleRun))
 	}
 	if e.FreezeWithin > 0 && !slices.ContainsFunc(s.Story, func(st Step) bool { return st.Halt != nil }) {
-		c.fail("expect.freeze_within", "\"freeze_within\" needs a halt step in the story")
+		c.fail("expect.freeze_within", "\"freeze_within\" needs a story step that freezes updates")
 	}
 	if len(e.Warnings) > 0 && !s.World.RecordWarnings {
 		c.fail("expect.warnings", "\"warnings\" needs \"record_warnings: true\" under \"world\"")
