@@ -132,7 +132,7 @@ func TestPortForward(t *testing.T) {
 	base := l.Machine("base")
 	office := s.NAT(s.yard, "10.77.0.250/24")
 	office.Hide(base, s.laptop)
-	office.ForwardPorts(base, "7946", "7947", "7948")
+	office.ForwardPorts(base, "7947", "7948")
 	for i, r := range s.robots {
 		s.NAT(s.yard, fmt.Sprintf("10.77.0.%d/24", 240+i)).Hide(r)
 	}
@@ -143,8 +143,8 @@ func TestPortForward(t *testing.T) {
 	s.laptop.CopyTo("base.json", base)
 	base.Run("sudo starling join base.json --service")
 	s.laptop.Run("starling bootstrap --voters 1")
-	base.Run("echo 'advertise: " + office.Public + "' | sudo tee -a /etc/starling/robot.yaml && sudo systemctl restart starlingd")
-	s.shows(s.laptop, "starling node ls --json", office.Public)
+	base.Run("echo 'network: {addresses: [" + office.Public + "]}' | sudo tee -a /etc/starling/robot.yaml && sudo systemctl restart starlingd")
+	s.shows(s.laptop, "find ~ -name addresses -exec cat {} +", office.Public)
 
 	s.NAT(s.yard, "10.77.0.251/24").Hide(s.laptop)
 	s.relayed(s.laptop)
