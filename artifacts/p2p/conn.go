@@ -105,7 +105,7 @@ func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 	if known {
 		c.served.Store(true)
 	}
-	st := &Stream{c: c, s: s, countedIn: c.host.inbound}
+	st := &Stream{c: c, s: s, countedIn: &c.host.inbound}
 	if !c.host.spawn(func() { st.serve(ctx) }) {
 		_ = st.Reset()
 	}

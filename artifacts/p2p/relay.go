@@ -208,7 +208,7 @@ func (h *Host) countAsCircuit(s *Stream) bool {
 		return false
 	}
 	s.uncount()
-	s.countedIn = h.circuits
+	s.countedIn = &h.circuits
 	h.circuits[s.c.key]++
 	return true
 }

@@ -23,8 +23,8 @@ type Stream struct {
 	c        *conn
 	s        network.MuxedStream
 	protocol string
-	// countedIn is Host.inbound or Host.circuits for an open incoming stream. Host.mu guards it.
-	countedIn map[envelope.Key]int
+	// countedIn points to Host.inbound or Host.circuits for an open incoming stream. Host.mu guards it.
+	countedIn *map[envelope.Key]int
 	done      atomic.Bool // closed or reset locally
 }
 

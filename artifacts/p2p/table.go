@@ -168,8 +168,9 @@ func (s *Stream) uncount() {
 	if s.countedIn == nil {
 		return
 	}
-	if s.countedIn[s.c.key]--; s.countedIn[s.c.key] == 0 {
-		delete(s.countedIn, s.c.key)
+	counts := *s.countedIn
+	if counts[s.c.key]--; counts[s.c.key] == 0 {
+		delete(counts, s.c.key)
 	}
 	s.countedIn = nil
 }
