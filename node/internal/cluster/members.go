@@ -24,6 +24,9 @@ func IsJob(m *member.Member) bool {
 	return m != nil && m.Role == member.Operator && m.Labels[SpareLabel] == SpareCI
 }
 
+// PersonLabel names the operator to whom a member belongs; see operator.PersonLabel.
+const PersonLabel = "operator"
+
 // MayVote reports whether a member may be one of the initial voters.
 func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }
 

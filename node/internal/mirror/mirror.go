@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/documents"
 	"github.com/starling-swarm/starling/node/internal/history"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -54,7 +55,7 @@ func New(cfg Config) *Mirror {
 // until the owner has authorized its key.
 func (m *Mirror) isBase(v *verified.View) bool {
 	me := v.Me()
-	return me != nil && me.Role == member.Base && !me.Revoked && !m.Cluster.OperatorNode
+	return me != nil && me.Role == member.Base && !me.Revoked && !m.Cluster.OperatorNode && !(me.NoVote && me.Labels[cluster.PersonLabel] != "")
 }
 
 // Run runs a task for each current image until ctx ends. When the list of images changes, it restarts

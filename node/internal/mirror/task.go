@@ -55,7 +55,7 @@ func (t *task) run(ctx context.Context) {
 	if t.needed {
 		longest = neededBackoff * timing.Pull
 	}
-	for backoff := timing.Retry; ; {
+	for backoff, first := timing.Retry, true; ; first = false {
 		err := t.sync(ctx)
 		if ctx.Err() != nil {
 			return
@@ -68,11 +68,13 @@ func (t *task) run(ctx context.Context) {
 		}
 		t.update(func(s *state) { s.busy, s.missing, s.problem = false, 0, problem })
 		t.m.turns.Wake()
-		if problem != reported && err != nil {
+		if err != nil && !first && problem != reported { // the first attempt often precedes the first peer
 			t.m.Log.Warn("cannot download a release for the robots", "release", t.name(), "err", err)
 			t.m.History.NotifyChange()
 		}
-		reported = problem
+		if !first {
+			reported = problem
+		}
 		if !async.Sleep(ctx, timing.Retry) {
 			return
 		}
