@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/electorate"
 )
 
 // In a large swarm a robot reports to only one voter, and all voters and operators still receive
@@ -50,7 +49,8 @@ func TestACrowdTellsOneVoter(t *testing.T) {
 	var teller *testNode
 	s.wait("a robot has no connection with some voter", func() bool {
 		for _, robot := range s.robots {
-			if !robot.cluster.ReadyView().IsVoter() && len(robot.rpc.Control.Connected()) < electorate.InitialVoters {
+			v := robot.cluster.ReadyView()
+			if !v.IsVoter() && slices.ContainsFunc(v.Electorate.Voters, func(to order.Voter) bool { return !slices.Contains(robot.rpc.Control.Connected(), to.Key) }) {
 				teller = robot
 			}
 		}

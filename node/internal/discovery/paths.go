@@ -65,6 +65,17 @@ func (p *Paths) Run(ctx context.Context) error {
 	return nil
 }
 
+// Outside returns the hosts at which a member may be reachable from outside its site: its further
+// addresses, and the host from the invite or from the user.
+func (p *Paths) Outside(key envelope.Key) []string {
+	e := p.directory.lookup(key)
+	hosts := slices.Clone(e.description.further())
+	if e.given != "" && !slices.Contains(hosts, e.given) {
+		hosts = append(hosts, e.given)
+	}
+	return hosts
+}
+
 // Further returns the DNS names and IP addresses that a member has in addition to the addresses of
 // its interfaces. The caller must not modify the list.
 func (p *Paths) Further(key envelope.Key) []string {
@@ -308,10 +319,7 @@ func (p *Paths) hosts(key envelope.Key, advertised string) []string {
 		out = append(out, c.local.String())
 	}
 	e := p.directory.lookup(key)
-	out = append(append(out, advertised), e.description.further()...)
-	if e.given != "" {
-		out = append(out, e.given)
-	}
+	out = append(append(out, advertised), p.Outside(key)...)
 	if e.nearby.IsValid() {
 		out = append(out, e.nearby.String())
 	}

@@ -166,22 +166,23 @@ func (s *Service) checkers() []envelope.Key {
 		connected
 		other
 	)
-	v, linked := s.Cluster.View(), slices.Concat(s.RPC.Control.Connected(), s.RPC.Bulk.Connected())
+	v, control, bulk := s.Cluster.View(), s.RPC.Control.Connected(), s.RPC.Bulk.Connected()
 	var ranks [other + 1][]envelope.Key
 	for _, i := range rand.Perm(len(v.Roster.Members)) {
 		m := &v.Roster.Members[i]
 		g, known := s.Cluster.Gossip.Lookup(m.Index)
-		hasLink, rank := slices.Contains(linked, m.Key), other
+		hasLink, rank := slices.Contains(control, m.Key) || slices.Contains(bulk, m.Key), other
+		public := len(s.Discovery.Paths.Outside(m.Key)) > 0 // its gossip port may not be forwarded
 		switch {
-		case m.Index == v.Self || m.Revoked || g.Relayed && g.State == gossip.Alive || !hasLink && (!known || g.State > gossip.Suspect):
+		case m.Index == v.Self || m.Revoked || g.Relayed && g.State == gossip.Alive || !hasLink && !public && (!known || g.State > gossip.Suspect):
 			continue
-		case isAnchor(v, m) && hasLink:
+		case isAnchor(v, m) && slices.Contains(control, m.Key):
 			rank = connectedVoter
 		case isAnchor(v, m) && len(ranks[someVoter]) < 2:
 			rank = someVoter
 		case v.IsVoter() && len(v.Electorate.Voters) > 1 && !isAnchor(v, m):
 			continue // a voter only has to be reachable for the other voters
-		case m.Role == member.Base:
+		case m.Role == member.Base || public:
 			rank = base
 		case hasLink:
 			rank = connected

@@ -180,7 +180,7 @@ func (s *Service) candidates() (out []candidate) {
 			continue
 		}
 		out = append(out, candidate{
-			Member: m, voter: isAnchor(v, m), online: known && g.State <= gossip.Suspect, public: len(s.Discovery.Paths.Further(m.Key)) > 0,
+			Member: m, voter: isAnchor(v, m), online: known && g.State <= gossip.Suspect, public: len(s.Discovery.Paths.Outside(m.Key)) > 0,
 			connected: slices.Contains(connected, m.Key) && !s.RPC.Control.Relayed(m.Key),
 		})
 	}
