@@ -116,6 +116,9 @@ func TestDiagnose(t *testing.T) {
 		{"relayed", []change{relayedBy("r1", "r2")}, "note relayed lee", "relays for lee (outbound-only, behind NAT at 203.0.113.5): r1 and r2;"},
 		{"relayed, to a private network", []change{relayedBy("r1", "r2"), paths(func(p *node.CheckupPath) { p.Outbound = p.Inbound }, 3)},
 			"note relayed lee", "lee reaches r3 through relays"},
+		{"a missing port forward", []change{relayedBy("r1", "r2"), paths(func(p *node.CheckupPath) {
+			p.Peer.Outside, p.Outbound.Bulk, p.Outbound.GossipTCP = []string{"203.0.113.7"}, timeout, timeout
+		}, 1)}, "error port_blocked r1; note relayed lee", "on the router at 203.0.113.7, forward TCP port 7947 to r1 (10.0.0.1)"},
 		{"one relay", []change{relayedBy("r1")}, "warning one_relay lee", "depends on r1"},
 		{"no dialable member", []change{func(m *Measurements) { m.Checkup.Self.RelayProblem = "r1 does not respond" }, paths(offline, 1, 2, 3)}, "error unreachable r1 r2 r3; error no_relay lee", "public address"},
 		{"relayed because of one port", []change{relayedBy("r1", "r2"), paths(func(p *node.CheckupPath) { p.Inbound.Bulk = ok }, 1, 2, 3)},

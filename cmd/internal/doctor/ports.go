@@ -3,6 +3,7 @@ package doctor
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/node"
 )
@@ -158,8 +159,9 @@ func (r *report) checkDirection(p node.CheckupPath, from, to string, target node
 		return relayed
 	}
 	fine := true
+	forwarded := to == names && len(target.Outside) > 0 && (r.self.Relayed || p.NATAddress != "")
 	for _, port := range PortsOf(target, ports) {
-		if !port.Result.Failed() || port.effect == "" {
+		if !port.Result.Failed() || port.effect == "" || forwarded && port.Name == "gossip" { // relays need no gossip port
 			continue
 		}
 		severity, protocol := Error, "TCP"
@@ -167,6 +169,10 @@ func (r *report) checkDirection(p node.CheckupPath, from, to string, target node
 			severity, protocol = Warning, "UDP"
 		}
 		hint := fmt.Sprintf("open the port on %s (with ufw: sudo ufw allow %d/%s), and in any firewall on the way", to, port.Number, port.Protocol)
+		if forwarded {
+			hint = fmt.Sprintf("on the router at %s, forward %s port %d to %s (%s); also open the port in that machine's firewall",
+				strings.Join(target.Outside, " or "), protocol, port.Number, to, target.Host)
+		}
 		r.add(Ports, severity, "port_blocked", p.Peer, hint, "%s cannot reach %s port %d (%s) of %s: %s; %s", from, protocol, port.Number, port.Name, to, causes[port.Result], port.effect)
 	}
 	return fine

@@ -9,7 +9,7 @@ import (
 )
 
 // addRelayHint is the remedy for too few relays.
-const addRelayHint = "make another member reachable from outside, such as a base station with a public address or forwarded ports, and run a current Starling version on it"
+const addRelayHint = "make another member reachable from outside, such as a base station with a public address or forwarded ports"
 
 // known returns this node and the peers that have described themselves.
 func (r *report) known() []node.CheckupMember {

@@ -163,10 +163,10 @@ func (ck *Checker) self(v *verified.View) Member {
 	return out
 }
 
-// others describes all other members that are not revoked.
+// others describes all other members, except revoked ones and spares that are offline, such as a CI job.
 func (ck *Checker) others(v *verified.View) (out []Member) {
 	for i := range v.Roster.Members {
-		if m := &v.Roster.Members[i]; m.Index != v.Self && !m.Revoked {
+		if m := &v.Roster.Members[i]; m.Index != v.Self && !m.Revoked && (!cluster.IsSpare(m) || ck.Cluster.MayBeOnline(m.Key)) {
 			out = append(out, ck.memberOf(v, m))
 		}
 	}
@@ -178,7 +178,7 @@ func (ck *Checker) memberOf(v *verified.View, m *member.Member) Member {
 	at, _ := ck.Discovery.Book.Lookup(m.Index) // zero if unknown
 	g, known := ck.Cluster.Gossip.Lookup(m.Index)
 	return Member{
-		ID: m.ID, Role: m.Role.String(), Host: at.Host, GossipPort: at.Gossip, BulkPort: at.Bulk, ControlPort: at.Control,
+		ID: m.ID, Role: m.Role.String(), Host: at.Host, Outside: ck.Discovery.Paths.Outside(m.Key), GossipPort: at.Gossip, BulkPort: at.Bulk, ControlPort: at.Control,
 		Online: known && g.State <= gossip.Suspect, Voter: v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0,
 		Relayed: g.Relayed, Metered: g.Metered, Relays: namesOf(v, ck.Cluster.Gossip.Relays(m.Index)),
 	}

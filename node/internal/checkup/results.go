@@ -30,10 +30,12 @@ type Member struct {
 	ID   member.ID `json:"id"`
 	Role string    `json:"role"`
 	// Host is the advertised IP address. It is empty if no address is known.
-	Host        string `json:"host"`
-	GossipPort  uint16 `json:"gossip_port"`
-	BulkPort    uint16 `json:"bulk_port"`
-	ControlPort uint16 `json:"control_port"`
+	Host string `json:"host"`
+	// Outside lists the addresses at which the member may be reachable from outside its site.
+	Outside     []string `json:"outside_addresses,omitempty"`
+	GossipPort  uint16   `json:"gossip_port"`
+	BulkPort    uint16   `json:"bulk_port"`
+	ControlPort uint16   `json:"control_port"`
 
 	Online bool `json:"online"`
 	Voter  bool `json:"voter"`
