@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -28,6 +29,8 @@ const (
 	turnInterval = 5 * time.Second
 	// catchUpTimeout is how long a temporary node waits for a quorum and for the voters' metadata.
 	catchUpTimeout = 2 * time.Minute
+	// maxSocketDir leaves room for a socket's name within the 103 bytes that its path may have.
+	maxSocketDir = 90
 	// pollInterval is the time between two checks of the temporary node.
 	pollInterval = 250 * time.Millisecond
 )
@@ -38,6 +41,8 @@ type tempNode struct {
 	dir   swarmdir.Dir
 	cred  *keystore.Credential
 	peers []string // tried before the credential's addresses
+
+	socketDir string // holds the API socket if the path of dir is too long for it
 
 	cancel func()        // nil until the node has been started
 	done   chan struct{} // closed when the node has ended
@@ -121,6 +126,12 @@ func (t *tempNode) restore(docs []byte) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
+	if len(t.dir.Path("node")) > maxSocketDir {
+		if t.socketDir, err = os.MkdirTemp("/tmp", "starling-job-"); err != nil {
+			return nil, err
+		}
+		text += "api: " + filepath.Join(t.socketDir, "api.sock") + "\n"
+	}
 	if err := t.dir.WriteOperatorConfig(t.cred.Swarm, string(id), text+"network: {outbound_only: true, hidden: true}\n"); err != nil {
 		return nil, err
 	}
@@ -191,7 +202,8 @@ func (t *tempNode) checkTrust(v *operator.Operator) error {
 }
 
 // stop announces the node's departure and waits until the node has ended.
-func (t *tempNode) stop() error {
+func (t *tempNode) stop() (err error) {
+	defer func() { err = errors.Join(err, os.RemoveAll(t.socketDir)) }()
 	if t.cancel == nil {
 		return nil
 	}
