@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/cluster"
 )
 
 // Publish sends new trust metadata, such as the result of [trust.Publish], to the voters. If the
@@ -198,4 +199,4 @@ func (v *Operator) Overtaken(ctx context.Context, err error) bool {
 }
 
 // PersonLabel is the label that names the person to whom an operator's node belongs.
-const PersonLabel = "operator"
+const PersonLabel = cluster.PersonLabel
