@@ -154,7 +154,7 @@ func (o *Options) CheckOutput() error {
 // Write turns an invite into a file, a line of text, or both.
 func (o *Options) Write(i *join.Invite) (out Invitation, err error) {
 	out = Invitation{
-		Schema: "starling.invite/v1", File: o.Out, ID: i.ID, Swarm: i.Swarm, Addrs: i.Addrs, Labels: i.Labels, Expires: i.Expires, Uses: i.Uses,
+		Schema: "starling.invite/v1", File: o.Out, ID: i.ID, Swarm: i.Swarm, Addrs: i.Addrs, Labels: i.Labels, Expires: i.Expires, Uses: i.Uses, base: i.Role == member.Base,
 	}
 	if o.Text {
 		if out.Text, err = i.Text(); err != nil {
@@ -184,6 +184,8 @@ type Invitation struct {
 	Labels  map[string]string `json:"labels"`
 	Expires time.Time         `json:"expires"`
 	Uses    int               `json:"uses"`
+
+	base bool // it is for a base station
 }
 
 // Print describes an invite. A text invite is the only thing written to standard output, so that it
@@ -194,12 +196,16 @@ func Print(c *cli.Env, i *Invitation) {
 		c.Print("%s", i.Text)
 		say, what, how = c.Note, "this line", "LINE"
 	}
-	say("%s lets %s join swarm %s until %s", what, cli.Plural(i.Uses, "robot"), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
+	machine := "robot"
+	if i.base {
+		machine = "base station"
+	}
+	say("%s lets %s join swarm %s until %s", what, cli.Plural(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
 	if i.Text != "" {
-		say("hint: on the robot, run: sudo starling join %s --service", how)
+		say("hint: on the %s, run: sudo starling join %s --service", machine, how)
 	} else {
-		c.Hint("copy the file to the robot, and run there: sudo starling join %s --service", how)
+		c.Hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, how)
 	}
 }
 

@@ -115,8 +115,8 @@ func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Outp
 		return err
 	}
 	return c.Result(out, func() {
-		c.Print("%s %s is signed and ready. Robots that join will install it once the swarm is bootstrapped.", rel.Component, rel.Version)
-		c.Hint("add robots with starling invite; for a swarm of fewer than four robots, then run: starling bootstrap")
+		c.Print("%s %s is signed and ready. When the swarm is bootstrapped, all robots install it at once, without canaries.", rel.Component, rel.Version)
+		c.Hint("the swarm bootstraps by itself once four robots have joined (starling invite); with fewer, run: starling bootstrap")
 	})
 }
 
