@@ -1701,6 +1701,11 @@ components:
         host:
           type: string
           description: '`host` is the advertised IP address. It is empty if no address is known.'
+        outside_addresses:
+          type: array
+          items:
+            type: string
+          description: '`outside_addresses` lists the addresses at which the member may be reachable from outside its site.'
         gossip_port:
           type: integer
         bulk_port:
