@@ -84,7 +84,7 @@ func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
 
 // Only pointers from members count, and a node ignores echoes of its own.
 func TestWhoseWordCounts(t *testing.T) {
-	m := &Membership{cfg: Config{Self: 1}, table: newTable(1), announcements: newAnnouncements(time.Second), announced: make(chan struct{}, 1)}
+	m := &Membership{cfg: Config{Self: 1}, table: newTable(1), records: newRecordTable(1, nil), announcements: newAnnouncements(time.Second), announced: make(chan struct{}, 1)}
 	for i := range member.Index(3) {
 		m.table.joined(Member{Index: i}, noon)
 	}

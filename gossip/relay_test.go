@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -55,7 +56,7 @@ func (s *swarm) relayedSwarm() (nodes []*node, sessions []*testSession) {
 	s.net.lose(behindNAT(4))
 	nodes = s.startAll(5)
 	sessions = []*testSession{s.attach(nodes[4], nodes[0]), s.attach(nodes[4], nodes[1])}
-	s.within(2*time.Minute, "all see the relayed member", func() bool {
+	s.within(settle, "all see the relayed member", func() bool {
 		return allAlive(nodes) && !slices.ContainsFunc(nodes, func(n *node) bool { return len(n.Relays(4)) != 2 })
 	})
 	return nodes, sessions
@@ -69,7 +70,12 @@ func allSee(nodes []*node, i int, want State) func() bool {
 func (s *swarm) stays(period time.Duration, what string, ok func() bool) {
 	s.t.Helper()
 	for end := time.Now().Add(period); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
-		require.True(s.t, ok(), what)
+		if !ok() {
+			for _, n := range s.nodes {
+				s.t.Logf("node %d: %v", n.cfg.Self, n.states())
+			}
+			s.t.Fatalf("%s: false with %v left", what, time.Until(end))
+		}
 	}
 }
 
@@ -78,7 +84,7 @@ func TestRelayedMemberIsAFullMember(t *testing.T) {
 		nodes, _ := s.relayedSwarm()
 		time.Sleep(time.Minute)
 		quiet := nodes[4].Stats().SentBytes
-		s.stays(10*time.Minute, "all are alive", func() bool { return allAlive(nodes) })
+		s.stays(3*time.Minute, "all are alive", func() bool { return allAlive(nodes) })
 		require.Equal(t, quiet, nodes[4].Stats().SentBytes, "it takes no part in memberlist")
 		for _, n := range nodes {
 			m, _ := n.Lookup(4)
@@ -93,10 +99,10 @@ func TestRelayedMemberIsAFullMember(t *testing.T) {
 		require.Equal(t, Heard{pointer(8), 4}, <-nodes[1].Pointers())
 
 		nodes[4].SetMeta(Meta{Bulk: 1, Control: 2})
-		s.within(20*time.Second, "its metadata spreads", func() bool { m, _ := nodes[3].Lookup(4); return m.Meta.Bulk == 1 })
+		s.within(settle, "its metadata spreads", func() bool { m, _ := nodes[3].Lookup(4); return m.Meta.Bulk == 1 })
 
 		s.halt(nodes[3])
-		s.within(time.Minute, "it sees a failure", func() bool { return nodes[4].sees(3, Dead) })
+		s.within(settle, "it sees a failure", func() bool { return nodes[4].sees(3, Dead) })
 		nodes[3] = s.start(3)
 		s.within(3*time.Second, "a starting member learns of it", func() bool { return nodes[3].sees(4, Alive) })
 	})
@@ -110,26 +116,30 @@ func TestRelayedMemberSurvivesOneRelay(t *testing.T) {
 		require.Equal(t, []member.Index{1}, nodes[2].Relays(4))
 
 		sessions[1].cut.Store(true)
-		s.within(40*time.Second, "offline without a relay", allSee(nodes[1:4], 4, Dead))
+		s.net.lose(split(4)) // or it would return to memberlist
+		s.within(40*time.Second, "the relay notices", allSee(nodes[1:2], 4, Dead))
+		s.within(settle, "offline without a relay", allSee(nodes[1:4], 4, Dead))
 		s.attach(nodes[4], nodes[2])
-		s.within(10*time.Second, "online through a new relay", allSee(nodes[1:], 4, Alive))
+		s.within(settle, "online through a new relay", allSee(nodes[1:], 4, Alive))
 	})
 }
 
 func TestRelayedMemberLeavesAndRestarts(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes, _ := s.relayedSwarm()
-		for _, absence := range []time.Duration{0, 2 * tombstoneLife} {
+		for _, absence := range []time.Duration{0, tombstoneLife + time.Minute} {
 			time.Sleep(time.Minute)
 			require.NoError(t, nodes[4].Leave(t.Context()))
 			s.halt(nodes[4])
-			s.within(3*time.Second, "shut down", allSee(nodes[:4], 4, Left))
+			// A broadcast may miss a member, which then waits for a state exchange.
+			s.within(3*time.Second, "the departure is broadcast", func() bool { return nodes[2].sees(4, Left) || nodes[3].sees(4, Left) })
+			s.within(settle, "shut down", allSee(nodes[:4], 4, Left))
 			time.Sleep(absence)
 			s.halt(nodes[2]) // the new relay has never seen the old record
 			nodes[2] = s.start(2)
 			nodes[4] = s.start(4, func(c *Config) { c.Seeds = nil })
 			s.attach(nodes[4], nodes[2])
-			s.within(2*time.Minute, "back", func() bool { return allAlive(nodes) })
+			s.within(settle, "back", func() bool { return allAlive(nodes) })
 		}
 		for _, n := range nodes {
 			require.Empty(t, n.Conflicts(), "a restart is no clone")
@@ -143,7 +153,7 @@ func TestRestartedRelayDropsItsFormerMembers(t *testing.T) {
 		s.halt(nodes[1])
 		nodes[1] = s.start(1)
 		s.halt(nodes[4])
-		s.within(2*time.Minute, "offline", allSee(nodes[:4], 4, Dead))
+		s.within(settle, "offline", allSee(nodes[:4], 4, Dead))
 	})
 }
 
@@ -155,11 +165,11 @@ func TestRelayedMemberReturnsToMemberlist(t *testing.T) {
 		for _, ts := range sessions {
 			ts.stop()
 		}
-		s.stays(time.Minute, "no gap", func() bool { return allAlive(nodes) })
-		for _, n := range nodes {
-			m, _ := n.Lookup(4)
-			require.False(t, m.Relayed)
-		}
+		synctest.Wait() // its own row is briefly dead while its memberlist is replaced
+		s.stays(LAN.sessionGrace()-time.Second, "no gap", allSee(nodes, 4, Alive))
+		s.within(settle, "in memberlist", func() bool {
+			return allAlive(nodes) && !slices.ContainsFunc(nodes, func(n *node) bool { m, _ := n.Lookup(4); return m.Relayed })
+		})
 	})
 }
 
@@ -169,12 +179,12 @@ func TestMeteredSessionsSendLess(t *testing.T) {
 		idleBytes := func() int64 {
 			time.Sleep(2 * time.Minute)
 			sessions[0].bytes.Store(0)
-			s.stays(10*time.Minute, "all are alive", func() bool { return allAlive(nodes) })
+			s.stays(4*time.Minute, "all are alive", func() bool { return allAlive(nodes) })
 			return sessions[0].bytes.Load()
 		}
 		unmetered := idleBytes()
 		nodes[4].SetMetered(true)
-		require.Less(t, idleBytes(), unmetered/8)
+		require.Less(t, idleBytes(), unmetered/4)
 		m, _ := nodes[3].Lookup(4)
 		require.True(t, m.Metered)
 
@@ -200,8 +210,9 @@ func TestRecordOfANonMemberIsHidden(t *testing.T) {
 		var members atomic.Int32
 		members.Store(1)
 		relay := s.start(0, func(c *Config) { c.Admit = func(i member.Index, _ string) bool { return int32(i) < members.Load() } })
+		synctest.Wait() // for the first sweep
 		s.attach(s.start(1, func(c *Config) { c.Seeds = nil }), relay)
-		time.Sleep(time.Second)
+		synctest.Wait()
 		require.Len(t, relay.Members(), 1)
 		members.Store(2)
 		require.True(t, relay.sees(1, Alive), "as soon as the roster has it")

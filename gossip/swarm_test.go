@@ -210,7 +210,7 @@ func TestSuspectThenDead(t *testing.T) {
 // A member that only this node suspects is cleared by its own response or, if that cannot arrive,
 // by other members.
 func TestSuspicionOfOneClears(t *testing.T) {
-	m := &Membership{table: newTable(1), changes: make(chan struct{}, 1), events: make(chan event, queueDepth)}
+	m := &Membership{table: newTable(1), records: newRecordTable(1, nil), changes: make(chan struct{}, 1), events: make(chan event, queueDepth)}
 	m.table.joined(Member{Index: 3}, noon)
 	d := &delegate{m}
 	for name, hear := range map[string]func(){
