@@ -22,18 +22,23 @@ func TestPagesAreGood(t *testing.T) {
 		}
 		page, err := os.ReadFile(path)
 		require.NoError(t, err)
-		var all strings.Builder
+		files := []string{""} // the samples of a page are one file, until a sample repeats the first key of another
 		for _, m := range regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-			all.WriteString(m[1])
+			if key, _, _ := strings.Cut(m[1], ":"); strings.Contains("\n"+files[len(files)-1], "\n"+key+":") {
+				files = append(files, "")
+			}
+			files[len(files)-1] += m[1]
 			shown++
 		}
-		if !strings.Contains(all.String(), "dir: ") {
-			all.WriteString("dir: /var/lib/starling\n")
+		for _, text := range files {
+			if !strings.Contains(text, "dir: ") {
+				text += "dir: /var/lib/starling\n"
+			}
+			file := filepath.Join(t.TempDir(), "robot.yaml")
+			require.NoError(t, os.WriteFile(file, []byte(text), 0o600))
+			_, err = Load(file, nil)
+			require.NoError(t, err, path)
 		}
-		file := filepath.Join(t.TempDir(), "robot.yaml")
-		require.NoError(t, os.WriteFile(file, []byte(all.String()), 0o600))
-		_, err = Load(file, nil)
-		require.NoError(t, err, path)
 	}
 	require.Greater(t, shown, 2)
 }
