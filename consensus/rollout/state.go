@@ -25,11 +25,14 @@ import (
 const (
 	// StateFormat is the newest state format this build reads and writes. States below
 	// ChoiceLevel are of format 1, those below MetricsLevel of format 2, those below
-	// RecoveryLevel of format 3, and those below WindowLevel of format 4.
-	StateFormat = 5
+	// RecoveryLevel of format 3, those below WindowLevel of format 4, and those below
+	// IntermittentLevel of format 5.
+	StateFormat = 6
 	// RecoveryLevel is the feature level at which waves wait for busy robots, deferred robots
 	// switch as soon as they are ready, and rollbacks respect dependencies and replaced releases.
 	RecoveryLevel = 5
+	// IntermittentLevel is the feature level with the rules for fleets that are mostly switched off.
+	IntermittentLevel = 7
 	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
 	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10
@@ -230,6 +233,8 @@ func stateFormat(level uint) uint {
 		return 3
 	case level < WindowLevel:
 		return 4
+	case level < IntermittentLevel:
+		return 5
 	}
 	return StateFormat
 }

@@ -45,6 +45,7 @@ var levelFeatures = map[uint]string{
 	4: "rollouts that compare metrics",
 	5: "waves that wait for busy robots, immediate updates of deferred robots once they are ready, and rollbacks that respect --needs and --replace",
 	6: "update windows in plans, and stages that wait for the update windows of their robots",
+	7: "rollouts that use the robots that are online, and voters and selections that outlast robots that are switched off",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all
