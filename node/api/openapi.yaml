@@ -3205,6 +3205,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/Voter'
+        fixed:
+          type: boolean
+          description: the operator has chosen the voters
         text:
           type: string
           description: '`text` describes the quorum in one sentence. Without a quorum, it names the unreachable voters.'
@@ -3795,6 +3798,9 @@ components:
           type: string
         alarm:
           type: string
+        intermittent_power:
+          type: boolean
+          description: '`intermittent_power` is true if the robots'' power is cut routinely, so that a robot which stops reporting has probably been switched off.'
         quorum:
           $ref: '#/components/schemas/Quorum'
         members:

@@ -34,6 +34,10 @@ type Status struct {
 	Halt   string `json:"halt_reason,omitempty"`
 	Alarm  string `json:"alarm,omitempty"`
 
+	// IntermittentPower is true if the robots' power is cut routinely, so that a robot which stops
+	// reporting has probably been switched off.
+	IntermittentPower bool `json:"intermittent_power,omitempty"`
+
 	Quorum     Quorum           `json:"quorum"`
 	Members    MemberCounts     `json:"members"`
 	Components []SwarmComponent `json:"components"`
@@ -132,6 +136,7 @@ type Quorum struct {
 	Leader member.ID `json:"leader,omitempty"` // as far as this node knows
 	Term   uint64    `json:"term,omitempty"`   // known to voters only
 	Voters []Voter   `json:"voters"`
+	Fixed  bool      `json:"fixed,omitempty"` // the operator has chosen the voters
 	// Text describes the quorum in one sentence. Without a quorum, it names the unreachable voters.
 	Text string `json:"text"`
 }

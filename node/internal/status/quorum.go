@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 )
 
 // Quorum lists the voters and their reachability. View must not be nil.
@@ -42,7 +43,7 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	}
 	q.Need = order.Quorum(len(q.Voters))
 	q.OK = q.Alive >= q.Need
-	q.Term = sn.Term
+	q.Term, q.Fixed = sn.Term, policy.Of(v.Roster).FixedVoters
 	voters := "voters"
 	if len(q.Voters) == 1 {
 		voters = "voter"

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -41,6 +42,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
+	s.IntermittentPower = policy.ExpectsPowerCuts(v.Roster, v.Electorate)
 	s.Self.Voter, s.Self.Relayed = v.IsVoter(), sn.Members[v.Self].Relayed
 	for _, i := range m.Relay.Relays {
 		s.Self.Relays = append(s.Self.Relays, member.ID(v.NameOf(i)))

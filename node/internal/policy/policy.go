@@ -1,0 +1,69 @@
+// Package policy reads and writes the operator's swarm-wide choices.
+//
+// The choices are labels of the roster's first entry, which belongs to the node that created the
+// swarm. They count even after that member is revoked. Every build stores, verifies and spreads a
+// roster, so the choices need no feature level, and they survive a re-bootstrap.
+package policy
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+const (
+	votersLabel, votersFixed      = "swarm.voters", "fixed"
+	powerLabel, powerIntermittent = "swarm.power", "intermittent"
+)
+
+// A Policy holds the operator's choices. The zero value is the default.
+type Policy struct {
+	// FixedVoters is true if the operator has chosen the voters. They are then replaced only if
+	// they are revoked.
+	FixedVoters bool
+	// IntermittentPower is true if the operator has declared that the robots' power is cut
+	// routinely. To find out how the swarm behaves, use ExpectsPowerCuts.
+	IntermittentPower bool
+}
+
+// Of returns the choices in r, which may be nil.
+func Of(r *member.Roster) Policy {
+	if r == nil || len(r.Members) == 0 {
+		return Policy{}
+	}
+	labels := r.Members[0].Labels
+	return Policy{FixedVoters: labels[votersLabel] == votersFixed, IntermittentPower: labels[powerLabel] == powerIntermittent}
+}
+
+// Store writes p into the members of a roster that is not signed yet. It does not modify the label
+// maps, which rosters share.
+func (p Policy) Store(members []member.Member) {
+	labels := map[string]string{}
+	maps.Copy(labels, members[0].Labels)
+	maps.DeleteFunc(labels, func(name, _ string) bool { return IsLabel(name) })
+	if p.FixedVoters {
+		labels[votersLabel] = votersFixed
+	}
+	if p.IntermittentPower {
+		labels[powerLabel] = powerIntermittent
+	}
+	members[0].Labels = labels
+}
+
+// IsLabel reports whether the label with this name stores a choice.
+func IsLabel(name string) bool { return name == votersLabel || name == powerLabel }
+
+// ExpectsPowerCuts reports whether a robot that stops reporting has probably been switched off. That
+// is the case if the operator has said so, or has chosen only laptops as the voters. Both arguments
+// may be nil.
+func ExpectsPowerCuts(r *member.Roster, e *order.Electorate) bool {
+	p := Of(r)
+	if p.IntermittentPower || !p.FixedVoters || e == nil {
+		return p.IntermittentPower
+	}
+	return !slices.ContainsFunc(e.Voters, func(v order.Voter) bool {
+		return int(v.Member) >= len(r.Members) || r.Members[v.Member].Role != member.Operator
+	})
+}
