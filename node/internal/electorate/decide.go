@@ -19,6 +19,9 @@
 // each voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader
 // skip at most two candidates.
 //
+// Voters that the operator has chosen (policy.Policy.FixedVoters) keep their seats. Only a revoked
+// voter is replaced, and a voter that lost its log is added again.
+//
 // A relayed member is never a candidate. A voter that becomes relayed keeps voting through its
 // relays, but responds to probes as if its replica were not running. Voters of any build therefore
 // replace it after the usual timeout, without having to trust gossip.
@@ -26,6 +29,7 @@ package electorate
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -35,6 +39,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/policy"
 )
 
 // InitialVoters is the number of voters that a generation starts with. Four voters tolerate one
@@ -55,6 +60,8 @@ const (
 	// are revoked or have lost their log.
 	reservedChanges = 32
 )
+
+var errFixed = errors.New("the operator has chosen the voters")
 
 // A Cause is the reason for a change of voters. Lower values are more urgent.
 type Cause uint8
@@ -177,6 +184,8 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 	seats := s.State.Electorate.Voters
 	if remove == nil {
 		switch {
+		case s.Fixed():
+			return 0, errFixed
 		case len(seats) >= InitialVoters:
 			return 0, fmt.Errorf("the swarm already has %d voters", len(seats))
 		case s.rolloutActive():
@@ -200,6 +209,8 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return becauseRevoked, nil
 	case at.LogLost:
 		return becauseLost, nil
+	case s.Fixed():
+		return 0, errFixed
 	case at.Unreachable >= timeout:
 		return becauseDead, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
@@ -208,6 +219,15 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return 0, fmt.Errorf("member %d remains a voter until rollout %d has ended", *remove, s.State.Rollout.ID)
 	}
 	return becauseOperator, nil
+}
+
+// Fixed reports whether the operator has chosen the voters. The newer roster counts, because the
+// choice takes effect before the voters have recorded it.
+func (s *Snapshot) Fixed() bool {
+	if s.Roster.Epoch > s.Newest.Epoch {
+		return policy.Of(s.Roster).FixedVoters
+	}
+	return policy.Of(s.Newest).FixedVoters
 }
 
 // rolloutActive reports whether a rollout is in progress.

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/policy"
 )
 
 const (
@@ -73,6 +74,13 @@ func (s *Snapshot) revoke(i member.Index) {
 	next := copyOf(s.Roster)
 	next.Members[i].Revoked = true
 	s.Roster, s.Newest = next, next
+}
+
+// fix records in the newest roster that the operator has chosen the voters.
+func (s *Snapshot) fix() {
+	s.Newest = copyOf(s.Newest)
+	s.Newest.Epoch++
+	policy.Policy{FixedVoters: true}.Store(s.Newest.Members)
 }
 
 // asOperator makes a member the operator's node.
@@ -156,6 +164,17 @@ func TestDecide(t *testing.T) {
 		{name: "when the rollout has ended", n: 5, seats: 4, change: func(s *Snapshot) { s.asOperator(0); s.rolling() }},
 		{name: "before a fourth comes in", n: 4, seats: 3, change: func(s *Snapshot) { s.asOperator(0) }, want: "0>3", why: becauseOperator},
 		{name: "but of two, a third comes first", n: 3, seats: 2, change: func(s *Snapshot) { s.asOperator(0) }, want: "+2", why: becauseTooFew},
+		{name: "fixed: a dead voter stays", n: 5, seats: 4, change: func(s *Snapshot) { s.fix(); s.dead(2) }},
+		{name: "fixed: a laptop stays the only voter", n: 5, seats: 1, change: func(s *Snapshot) { s.asOperator(0); s.fix() }},
+		{name: "fixed: a revoked voter is replaced", n: 5, seats: 4, change: func(s *Snapshot) { s.revoke(1); s.fix() }, want: "1>4", why: becauseRevoked},
+		{name: "fixed: a voter with a lost log is added again", n: 5, seats: 4, change: func(s *Snapshot) {
+			s.fix()
+			s.set(3, func(b *Status) { b.LogLost = true })
+		}, want: "3>3", why: becauseLost},
+		{name: "fixed: no other member takes that seat", n: 5, seats: 4, change: func(s *Snapshot) {
+			s.fix()
+			s.set(3, func(b *Status) { b.LogLost, b.Uptime = true, 0 })
+		}},
 		{name: "the last changes are kept", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.Changes = reservedChanges }},
 		{name: "for the revoked", n: 5, seats: 4, change: func(s *Snapshot) { s.revoke(2); s.Changes = reservedChanges }, want: "2>4", why: becauseRevoked},
 	} {
@@ -219,6 +238,7 @@ func TestObjection(t *testing.T) {
 		want   string // substring of the objection; empty if there is none
 	}{
 		{"a dead voter goes", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {}, ""},
+		{"the operator has chosen the voters", func(s *Snapshot, _ *rollout.SetVoters, _ map[member.Index]Response) { s.fix() }, "has chosen the voters"},
 		{"an honest voter that was heard", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) { c.Remove = index(1) }, "responded"},
 		{"one that answers after all", func(s *Snapshot, _ *rollout.SetVoters, _ map[member.Index]Response) {
 			s.set(2, func(b *Status) { b.Unreachable = 0 })

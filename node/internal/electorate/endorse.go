@@ -18,6 +18,8 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 	switch {
 	case m == nil || n == nil || m.Key != in.Key || n.Key != in.Key:
 		return fmt.Errorf("member %d is not in the member list, or has a different key", in.Member)
+	case why == becauseLost && *remove != in.Member && s.Fixed():
+		return errFixed
 	case m.NoVote || n.NoVote:
 		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
