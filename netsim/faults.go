@@ -17,7 +17,8 @@ import (
 type injector func(w *World, ctx context.Context, f *scenario.Fault, names []string) (lift func(), err error)
 
 // injectors maps the YAML key of each supported fault to its injector. The "swizzle" fault has no
-// injector, because faultParts expands it into a sequence of "clog" faults.
+// injector, because faultParts expands it into a sequence of "clog" faults. Neither has "shifts",
+// which Scenario.Timeline expands into "switch_off" faults.
 var injectors = map[string]injector{
 	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
 	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
@@ -37,7 +38,7 @@ func Unsupported(s *scenario.Scenario) (list []string) {
 	for i := range s.Faults {
 		f := &s.Faults[i]
 		key, _ := f.Action()
-		if injectors[key] == nil && f.Swizzle == nil {
+		if injectors[key] == nil && f.Swizzle == nil && f.Shifts == nil {
 			list = append(list, fmt.Sprintf("faults[%d]: %s is not supported by this build", i, key))
 		}
 	}

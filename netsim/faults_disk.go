@@ -19,7 +19,7 @@ func (w *World) insertDisks() error {
 	other := false
 	for i := range w.scenario.Faults {
 		f := &w.scenario.Faults[i]
-		power = power || f.PowerCut != nil || f.SwitchOff != nil && f.SwitchOff.Silent
+		power = power || f.PowerCut != nil || f.SwitchOff != nil && f.SwitchOff.Silent || f.Shifts != nil && f.Shifts.Silent
 		other = other || f.DiskFull != nil || f.BadWrite != nil
 		w.reserves = w.reserves || f.DiskFull != nil
 	}

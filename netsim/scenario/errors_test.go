@@ -94,7 +94,12 @@ var wrong = []struct{ name, line, want string }{
 	{"no reason", `story: [{ship: {version: "1.1", despite_quarantine: ^true}}]`, `despite_quarantine needs a reason`},
 
 	{"endless lock", `faults: [{from: 1m, pick: cart-1, hold_lock: ^{}}]`, `"hold_lock" needs "for" with a duration of at most 24h`},
-	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the fault has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, uplink_down, crash, power_cut, restart, new_address, relocate, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, hold_lock, lie, move_voters, switch_off, move, race`},
+	{"shifts of voters", `faults: [{from: 1m, pick: voters, shifts: ^{}}]`, `the groups of shifts are formed before the run, so "pick" cannot be "voters": select machines by name, group or label`},
+	{"one shift", `faults: [{from: 1m, pick: cart, shifts: ^{size: 4}}]`, `the shifts have no effect: select more than 4 machines, or set "gap"`},
+	{"long overlap", `faults: [{from: 1m, pick: cart, shifts: {length: 1m, overlap: ^1m}}]`, `"overlap" must be less than "length"`},
+	{"gap and overlap", `faults: [{from: 1m, pick: cart, shifts: {gap: 1m, overlap: ^1m}}]`, `shifts can have a gap or an overlap, but not both`},
+	{"repeated shifts", `faults: [{every: 2m, for: 1m, pick: cart, shifts: ^{}}]`, `shifts repeat by themselves: remove "every" and "spread"`},
+	{"fault without action", `faults: [^{at: 1m, pick: leader}]`, `the fault has no action: expected one of partition, clog, swizzle, loss, bandwidth, delay, duplicate, reorder, garble, mtu, uplink_down, crash, power_cut, restart, new_address, relocate, pause, slow_cpu, clock, disk_full, bad_write, behave, out_of_memory, stop_program, hold_lock, lie, move_voters, switch_off, shifts, move, race`},
 	{"two faults in one", `faults: [{at: 1m, pick: leader, crash: {}, restart: ^{}}]`, `crash and restart: a fault can have only one action`},
 	{"when", `faults: [^{pick: leader, crash: {}}]`, `the fault has no start: set "at", "from", "every" or "when"`},
 	{"twice when", `faults: [{at: 1m, every: ^2m, pick: leader, crash: {}}]`, `at and every: a fault can have only one start`},

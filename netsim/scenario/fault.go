@@ -71,6 +71,7 @@ type Fault struct {
 	// Swarm faults.
 	MoveVoters *MoveVoters `yaml:"move_voters" does:"moment" pick:"none"`
 	SwitchOff  *SwitchOff  `yaml:"switch_off" does:"either"`
+	Shifts     *Shifts     `yaml:"shifts" does:"lasting"`
 	Move       *Move       `yaml:"move" does:"either"`
 	Race       []Word      `yaml:"race,one" does:"moment" pick:"none"`
 }

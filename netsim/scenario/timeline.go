@@ -163,6 +163,8 @@ func (x *expander) expandStart(f Fault) []Fault {
 		}
 	case f.Swizzle != nil:
 		return x.swizzle(f, names)
+	case f.Shifts != nil:
+		return x.shifts(f, names)
 	case f.Spread > 0:
 		return x.spread(f, names)
 	case f.Pick.Amount != nil:

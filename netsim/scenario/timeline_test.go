@@ -57,6 +57,13 @@ func TestTimelineCountsOut(t *testing.T) {
 			"0   - {at: 1m, pick: cart-2, restart: {}}\n0   - {at: 1m5s, pick: cart-3, restart: {}}\n0   - {at: 1m10s, pick: cart-1, restart: {}}\n"},
 		{"spread after a condition", "{when: joined, pick: cart-1 cart-2, spread: 10s, restart: {}}",
 			"0   - {when: joined, pick: cart-1, restart: {}}\n0   - {when: joined + 10s, pick: cart-2, restart: {}}\n"},
+		{"shifts", "{from: 1m, pick: cart-1 cart-2 cart-3, shifts: {size: 2, length: 4m, silent: true}}",
+			"0   - {at: 1m, for: 4m, pick: cart-3, switch_off: {silent: true}}\n0   - {at: 5m, for: 4m, pick: cart-1 cart-2, switch_off: {silent: true}}\n" +
+				"0   - {at: 9m, for: 1m, pick: cart-3, switch_off: {silent: true}}\n"},
+		{"shifts with a gap", "{at: 1m, for: 5m, pick: cart-1, shifts: {length: 2m, gap: 30s}}",
+			"0   - {at: 3m, for: 30s, pick: cart-1, switch_off: {}}\n0   - {at: 5m30s, for: 30s, pick: cart-1, switch_off: {}}\n"},
+		{"shifts that overlap", "{when: joined, for: 5m, pick: cart-1 cart-2, shifts: {length: 3m, overlap: 1m}}",
+			"0   - {when: joined + 3m, for: 1m, pick: cart-1, switch_off: {}}\n0   - {when: joined, for: 2m, pick: cart-2, switch_off: {}}\n"},
 		{"swizzle", "{at: 1m, for: 20s, pick: cart-1 cart-2 cart-3, swizzle: {gap: 2s}}",
 			"0   - {at: 1m, for: 24s, pick: cart-2, clog: {}}\n0   - {at: 1m2s, for: 20s, pick: cart-3, clog: {}}\n0   - {at: 1m4s, for: 16s, pick: cart-1, clog: {}}\n"},
 	} {

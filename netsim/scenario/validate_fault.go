@@ -103,6 +103,9 @@ func (c *checker) targets(path string, f *Fault, a action) {
 
 // occurrences returns an upper bound on the number of occurrences that f expands to.
 func (c *checker) occurrences(f *Fault) int {
+	if f.Shifts != nil {
+		return c.shiftOccurrences(f)
+	}
 	n := 1
 	if f.Every > 0 {
 		n = int((c.s.Duration-f.first())/f.Every) + 1
@@ -182,6 +185,8 @@ func (c *checker) partition(path string, p *Partition) {
 // faultNode checks the parameters of machine and swarm faults.
 func (c *checker) faultNode(path string, f *Fault) {
 	switch {
+	case f.Shifts != nil:
+		c.shifts(path, f)
 	case f.Crash != nil:
 		c.failPoint(path+".step", f.Crash.Step, f.Pick)
 	case f.PowerCut != nil:

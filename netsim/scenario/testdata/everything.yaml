@@ -135,6 +135,8 @@ faults:
   - {from: 1m, pick: cart-1, lie: {how: corrupt, rate: 2%}}
   - {at: 1m, move_voters: {count: 2}}
   - {at: 1m, for: 1m, pick: robots, switch_off: {silent: true}}
+  - {from: 1m, pick: cart, shifts: {size: 2, length: 2m, gap: 10s, silent: true}}
+  - {at: 1m, for: 5m, pick: cart, shifts: {length: 2m, overlap: 10s}}
   - {at: 1m, pick: cart-1, move: {to: [5, 5], speed: 1}}
   - {at: 1m, pick: cart-1, move: {by: [5, 5, 0]}}
   - {at: 1m, race: [ship nav/10, rollback 1.1]}
