@@ -26,11 +26,11 @@ func (c *checker) faults() {
 		before := len(c.problems)
 		c.timing(path, f, a)
 		c.targets(path, f, a)
+		c.faultNet(path+"."+a.key, f)
+		c.faultNode(path+"."+a.key, f)
 		if len(c.problems) == before {
 			total += c.occurrences(f)
 		}
-		c.faultNet(path+"."+a.key, f)
-		c.faultNode(path+"."+a.key, f)
 	}
 	if total > maxOccurrences {
 		c.fail("faults", "too many faults (%d, including repetitions): the limit is %d", total, maxOccurrences)
