@@ -67,5 +67,5 @@ func (c *checker) shiftOccurrences(f *Fault) int {
 	if f.For > 0 {
 		lasts = min(lasts, f.For)
 	}
-	return int(lasts/f.Shifts.interval()) + len(c.machines)/f.Shifts.Size + 1
+	return int(lasts/max(f.Shifts.interval(), time.Millisecond)) + len(c.machines)/max(f.Shifts.Size, 1) + 1
 }
