@@ -47,6 +47,12 @@ func (n *Node) SetLabels(ctx context.Context, id member.ID, change map[string]st
 	return n.admin.SetLabels(ctx, id, change)
 }
 
+// SetIntermittentPower declares whether the robots' power is cut routinely. It requires an
+// operator's node, but no quorum. Status.IntermittentPower shows the result.
+func (n *Node) SetIntermittentPower(ctx context.Context, intermittent bool) error {
+	return n.admin.SetIntermittentPower(ctx, intermittent)
+}
+
 // TakeTrust verifies and stores new trust metadata, which the operator's node then publishes in the
 // background. It waits until the voters have the metadata or ctx ends, and reports whether they
 // have it.

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -21,7 +22,7 @@ import (
 // in progress.
 func TestUpgradeOfTheSwarm(t *testing.T) {
 	at := func(level uint, l *node.LevelView) node.Status {
-		s := node.Status{Joined: true, Order: &node.OrderView{Level: level, BuildLevel: 6}, FeatureLevel: l, Quorum: node.Quorum{OK: true}}
+		s := node.Status{Joined: true, Order: &node.OrderView{Level: level, BuildLevel: order.Level}, FeatureLevel: l, Quorum: node.Quorum{OK: true}}
 		s.Self.Operator = true
 		return s
 	}
@@ -32,7 +33,7 @@ func TestUpgradeOfTheSwarm(t *testing.T) {
 	waits := at(5, &node.LevelView{Next: 6, Asks: true, WaitsFor: []node.LevelWait{{ID: "r03", Reads: 5}}, Text: "it waits for r03 (reads 5)"})
 	waits.Warnings = []node.Warning{{Code: "level_waits", Next: "update starling there, and more"}}
 	byItself := at(1, &node.LevelView{Next: 2, Text: "level 2 comes by itself"})
-	leaves, robot, running, ahead := offered, offered, offered, at(7, nil)
+	leaves, robot, running, ahead := offered, offered, offered, at(order.Level+1, nil)
 	leaves.FeatureLevel = &node.LevelView{Next: 6, Asks: true, Brings: "much", LeftBehind: []member.ID{"r04", "r05"}}
 	robot.Self.Operator = false
 	running.Rollout = &node.RolloutView{ID: 7, Status: "running"}

@@ -129,6 +129,11 @@ func (c *Client) RaiseLevel(ctx context.Context, level uint) (*Outcome, error) {
 	return post[Outcome](ctx, c, "/v1/level", map[string]uint{"level": level})
 }
 
+// SetIntermittentPower makes an operator's node declare whether the robots' power is cut routinely.
+func (c *Client) SetIntermittentPower(ctx context.Context, intermittent bool) (*Outcome, error) {
+	return post[Outcome](ctx, c, "/v1/power", powerRequest{Intermittent: intermittent})
+}
+
 // PublishTrust sends new trust metadata to an operator's node, which publishes it.
 func (c *Client) PublishTrust(ctx context.Context, bundle []byte) (*Outcome, error) {
 	return send[Outcome](ctx, c, "/v1/trust", bundle)

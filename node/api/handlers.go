@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -208,6 +209,13 @@ func (s *Server) postLevel(r *http.Request, q levelRequest) (any, error) {
 	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the voters have accepted feature level %d", q.Level)}, nil
 }
 
+func (s *Server) postPower(r *http.Request, q powerRequest) (any, error) {
+	if err := s.n.SetIntermittentPower(r.Context(), q.Intermittent); err != nil {
+		return nil, err
+	}
+	return &Outcome{Schema: DoneSchema, Text: "the power mode is stored in the member list"}, nil
+}
+
 func (s *Server) postTrust(r *http.Request, data []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), publishTimeout)
 	defer cancel()
@@ -272,7 +280,7 @@ func (s *Server) postLabels(r *http.Request, q labelsRequest) (any, error) {
 func (s *Server) labelsOf(id member.ID) map[string]string {
 	if v := s.n.View(); v != nil && v.Roster != nil {
 		if m := v.Roster.ByID(id); m != nil {
-			return m.Labels
+			return policy.OrdinaryLabels(m.Labels)
 		}
 	}
 	return nil

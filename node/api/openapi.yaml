@@ -1369,6 +1369,29 @@ paths:
                 $ref: '#/components/schemas/Outcome'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/power:
+    post:
+      operationId: setPower
+      tags: [swarm]
+      summary: Declare whether the robots' power is cut routinely
+      description: Needs no quorum. Only on an operator's node.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PowerRequest'
+            example:
+              intermittent: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Outcome'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/handover:
     post:
       operationId: handOver
@@ -3104,6 +3127,13 @@ components:
         text:
           type: string
           description: the limits as one sentence
+    PowerRequest:
+      type: object
+      description: A PowerRequest declares whether the robots' power is cut routinely.
+      additionalProperties: false
+      properties:
+        intermittent:
+          type: boolean
     Problem:
       type: object
       description: A Problem is an error with a suggested next step. It is the body of every error response.

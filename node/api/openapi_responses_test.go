@@ -82,7 +82,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 		"GET /v1/releases/app/1.1/bundle?packs=true", "GET /v1/documents/release/" + rel.Digest().String(),
 		"GET /v1/checkup?node=r01", "GET /v1/delivery",
 		"POST /v1/logs", "POST /v1/preserve", "POST /v1/audit", "POST /v1/store/verify", "POST /v1/store/gc",
-		"POST /v1/invites", "POST /v1/nodes/r01/labels", "POST /v1/handover",
+		"POST /v1/invites", "POST /v1/nodes/r01/labels", "POST /v1/handover", "POST /v1/power",
 	} {
 		c.must(op, line, "")
 	}

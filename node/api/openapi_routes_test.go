@@ -176,6 +176,8 @@ var swarmRoutes = []route{
 		text: "This node must serve both releases." + ofOperator},
 	{pattern: "POST /v1/level", id: "raiseLevel", summary: "Raise the feature level", out: Outcome{},
 		in: levelRequest{}, example: `{"level": 4}`, text: "Cannot be undone. Older builds cannot participate afterwards." + ofOperator},
+	{pattern: "POST /v1/power", id: "setPower", summary: "Declare whether the robots' power is cut routinely", out: Outcome{},
+		in: powerRequest{}, example: `{"intermittent": true}`, text: "Needs no quorum." + ofOperator},
 	{pattern: "POST /v1/handover", id: "handOver", summary: "Export the data that another laptop needs to take over", out: octets("An encoded `node.Handover`."),
 		text: "Used by `starling key backup`. The response is secret." + ofOperator},
 	{pattern: "POST /v1/operator-key", id: "setOperatorKey", summary: "Replace the signing key", out: Outcome{},

@@ -10,6 +10,11 @@ type importRequest struct {
 	Path string `json:"path"` // path on the node's file system
 }
 
+// A powerRequest declares whether the robots' power is cut routinely.
+type powerRequest struct {
+	Intermittent bool `json:"intermittent"`
+}
+
 // A labelsRequest changes labels of a member.
 type labelsRequest struct {
 	Labels map[string]string `json:"labels"` // an empty value removes the label

@@ -18,7 +18,7 @@
 //	POST /v1/room                                              (an encoded release)
 //	POST /v1/decisions /v1/trust /v1/halt /v1/publish /v1/succession (signed, binary)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/gate /v1/conditions /v1/rollback /v1/program
-//	POST /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
+//	POST /v1/power /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
 //	POST /v1/nodes/{id}/program/ticket; POST /v1/nodes/{id}/program (signed, binary)
 //	POST /v1/logs /v1/preserve /v1/variables                   (read-only, but may return secrets)
@@ -181,6 +181,7 @@ func (s *Server) routes() {
 	post("/v1/room", withBytes(manifest.MaxReleaseBytes, s.postRoom))
 	post("/v1/decisions", withBytes(rollout.MaxDecisionBytes, s.postDecision))
 	post("/v1/level", withJSON(s.postLevel))
+	post("/v1/power", withJSON(s.postPower))
 	post("/v1/trust", withBytes(maxBody, s.postTrust))
 	post("/v1/import", withJSON(s.postImport))
 	post("/v1/packs", withJSON(s.postPack))

@@ -54,6 +54,9 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 	if err := v.CheckClock(); err != nil {
 		return nil, err
 	}
+	if err := checkOrdinaryLabels(r.Labels); err != nil {
+		return nil, err
+	}
 	life := cmp.Or(time.Duration(r.Seconds)*time.Second, DefaultInviteLife)
 	if r.Seconds < 0 || r.Seconds > int64(MaxInviteLife/time.Second) {
 		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))

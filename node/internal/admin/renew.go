@@ -34,7 +34,7 @@ func RenewalReason(v *verified.View) string {
 
 // reclaimable reports whether starting a new generation with Renew would free the roster index of
 // m.
-func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) }
+func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) && m.Index != 0 }
 
 // Renew starts the next generation with the current voters. Renewal is needed because one
 // generation allows only consensus.MaxChain changes of voters. Renew also frees the roster indexes

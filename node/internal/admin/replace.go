@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -89,7 +90,7 @@ func replaceable(r *member.Roster, id member.ID) (member.Member, error) {
 // its own. Labels that pin the robot to a release are dropped too, because the new computer runs no
 // release yet.
 func inheritedLabels(labels map[string]string) map[string]string {
-	out := maps.Clone(labels)
+	out := maps.Clone(policy.OrdinaryLabels(labels))
 	maps.DeleteFunc(out, func(k, _ string) bool { return k == member.PlatformLabel || strings.HasPrefix(k, member.PinLabel("")) })
 	return out
 }

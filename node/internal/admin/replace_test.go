@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -32,4 +33,14 @@ func TestAReplacedComputerGivesUpItsName(t *testing.T) {
 			require.ErrorContains(t, err, "has been replaced")
 		}
 	}
+}
+
+func TestPolicyOutlastsTheFirstMember(t *testing.T) {
+	r := &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator, Revoked: true}, {Index: 1, Revoked: true}}}
+	want := policy.Policy{FixedVoters: true, IntermittentPower: true}
+	want.Store(r.Members)
+	slot, ok := allocateSlot(r)
+	require.True(t, ok)
+	require.EqualValues(t, 1, slot)
+	require.Equal(t, want, policy.Of(r))
 }

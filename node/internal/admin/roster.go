@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -118,6 +119,9 @@ func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
 // SetLabels signs a roster with changed labels for a member. An empty value removes a label. The
 // platform label is reported by the robot and cannot be changed.
 func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[string]string) error {
+	if err := checkOrdinaryLabels(change); err != nil {
+		return err
+	}
 	return ad.changeRoster(ctx, func() error { return ad.labelOnce(ctx, id, change) }, func(r *member.Roster) bool {
 		m := r.ByID(id)
 		for k, val := range change {
@@ -127,6 +131,16 @@ func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[strin
 		}
 		return true
 	})
+}
+
+// checkOrdinaryLabels returns an error if one of the labels is reserved for package policy.
+func checkOrdinaryLabels(labels map[string]string) error {
+	for name := range labels {
+		if policy.IsLabel(name) {
+			return fmt.Errorf("%w: label %s is reserved; use starling voters set or starling swarm power", model.ErrRequest, name)
+		}
+	}
+	return nil
 }
 
 func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[string]string) error {
@@ -157,7 +171,7 @@ func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[strin
 		if err := ad.SignRoster(ctx, v, next); err != nil {
 			return err
 		}
-		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(labels), "empty"))})
+		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(policy.OrdinaryLabels(labels)), "empty"))})
 		return nil
 	})
 }

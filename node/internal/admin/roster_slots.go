@@ -11,8 +11,9 @@ import (
 // a revoked member keeps its slot until the next generation starts. Its JoinedAt is then set to 0,
 // and the slot can be reused.
 
-// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member.
-func isFreeSlot(m *member.Member) bool { return m.Revoked && m.JoinedAt == 0 }
+// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member. The
+// first slot is never reused, because its labels hold the choices of package policy.
+func isFreeSlot(m *member.Member) bool { return m.Revoked && m.JoinedAt == 0 && m.Index != 0 }
 
 // allocateSlot finds a free position (slot) in a draft roster, clears that position and returns its
 // index. It returns false if the roster is full.

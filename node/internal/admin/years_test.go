@@ -34,6 +34,7 @@ var sizeLimits = map[string]int64{
 	"peers":         256,      // one address per roster slot
 	"addresses":     3 << 10,  // twelve addresses and four names per roster slot
 	"absences":      128,      // one entry per roster slot
+	"reports":       1 << 10,  // one report per roster slot
 	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
 	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members
 	"orders":        256,      // 1.1 KiB per change of voters, at most 128 per generation
@@ -198,6 +199,6 @@ func TestRenewSoon(t *testing.T) {
 	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
 	v.Roster.Members[3].Revoked = true
 	require.Contains(t, RenewalReason(v), "space for only 64 more members")
-	v.Roster.Members[7] = member.Member{Revoked: true}
+	v.Roster.Members[7] = member.Member{Index: 7, Revoked: true}
 	require.Empty(t, RenewalReason(v), "a free one")
 }

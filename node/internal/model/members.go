@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -38,7 +39,7 @@ func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 // platform.
 func LabelsWithPlatform(m *member.Member) map[string]string {
 	out := map[string]string{member.PlatformLabel: Platform()}
-	for k, v := range m.Labels {
+	for k, v := range policy.OrdinaryLabels(m.Labels) {
 		out[k] = v
 	}
 	return out

@@ -41,8 +41,7 @@ func Of(r *member.Roster) Policy {
 // maps, which rosters share.
 func (p Policy) Store(members []member.Member) {
 	labels := map[string]string{}
-	maps.Copy(labels, members[0].Labels)
-	maps.DeleteFunc(labels, func(name, _ string) bool { return IsLabel(name) })
+	maps.Copy(labels, OrdinaryLabels(members[0].Labels))
 	if p.FixedVoters {
 		labels[votersLabel] = votersFixed
 	}
@@ -54,6 +53,17 @@ func (p Policy) Store(members []member.Member) {
 
 // IsLabel reports whether the label with this name stores a choice.
 func IsLabel(name string) bool { return name == votersLabel || name == powerLabel }
+
+// OrdinaryLabels returns a member's labels without those that store a choice. The result may be the
+// argument itself.
+func OrdinaryLabels(labels map[string]string) map[string]string {
+	if labels[votersLabel] == "" && labels[powerLabel] == "" {
+		return labels
+	}
+	labels = maps.Clone(labels)
+	maps.DeleteFunc(labels, func(name, _ string) bool { return IsLabel(name) })
+	return labels
+}
 
 // ExpectsPowerCuts reports whether a robot that stops reporting has probably been switched off. That
 // is the case if the operator has said so, or has chosen only laptops as the voters. Both arguments

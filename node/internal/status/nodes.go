@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -74,7 +75,7 @@ func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
 
 func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
 	w := model.NodeView{
-		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: m.Labels, Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
+		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: policy.OrdinaryLabels(m.Labels), Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
 		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: model.Unheard, Reports: []model.ReportView{},
 	}
 	if w.Labels == nil {

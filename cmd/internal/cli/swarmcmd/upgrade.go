@@ -17,7 +17,7 @@ import (
 
 // NewSwarm returns "starling swarm".
 func NewSwarm(c *cli.Env) *cobra.Command {
-	return cli.Group("swarm", "Enable the features of a newer Starling version", swarmUpgrade(c))
+	return cli.Group("swarm", "Change the swarm's feature level or power mode", swarmPower(c), swarmUpgrade(c))
 }
 
 func swarmUpgrade(c *cli.Env) *cobra.Command {
@@ -36,9 +36,11 @@ its current releases, and installs only Starling updates (component agent).
 Therefore update all members first, including operators' laptops.
 "starling status" lists the members that still need the update.
 
-Members that have been offline for a month do not block the upgrade. The command
-lists them and prompts for confirmation. It waits until any rollout in progress
-has ended and the voters have applied the new level.`,
+The members need not be online at the same time: this laptop and the leader
+remember the levels that members have reported. Members that have been offline
+for a month do not block the upgrade. The command lists them and prompts for
+confirmation. It waits until any rollout in progress has ended and the voters
+have applied the new level.`,
 		Example: `  starling swarm upgrade
   starling swarm upgrade --yes --timeout 10m
   starling swarm upgrade --yes --json`,
@@ -105,7 +107,7 @@ func checkLevelSupported(s *node.Status) error {
 	if s.FeatureLevel == nil || len(s.FeatureLevel.WaitsFor) == 0 {
 		return nil
 	}
-	next := "update Starling on these members"
+	next := "switch on these members, and update Starling on them if it is older; they need not be online at the same time"
 	if i := slices.IndexFunc(s.Warnings, func(w node.Warning) bool { return w.Code == "level_waits" }); i >= 0 {
 		next = s.Warnings[i].Next
 	}
