@@ -85,6 +85,7 @@ type Node struct {
 	departure *mirror.Checker
 	voter     *voter.Voter
 	reports   *reports.Service
+	archive   *reports.Archive
 	admin     *admin.Service
 	packer    *storage.Packer
 	reserve   *storage.Reserve
@@ -208,16 +209,17 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	if err := n.discovery.StartGossip(ctx, n.reports.GossipMeta, n.syncer.AdmitGossip); err != nil {
 		return err
 	}
+	n.archive.Load(c.View())
 	c.MarkReady()
 
 	start(
 		n.records.Recorder.Run, c.Gossip.Run, n.joiner.MeetFounder,
-		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby,
+		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby, n.discovery.SeekVoters,
 		n.joiner.KeepName, n.relay.CheckReachability, n.relay.KeepSessions, n.link.Run,
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
-		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.documents.FetchWanted, n.reports.Advertise,
+		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,

@@ -21,8 +21,8 @@ func (n *Node) snapshot() *status.Snapshot {
 	if s.View == nil {
 		return s
 	}
-	s.Members, s.LeftUnheard, s.Health = c.Members(), c.Gossip.LeftUnheard, n.reports.Health
-	s.Causes = n.reports.Causes
+	s.Members, s.LeftUnheard = c.Members(), c.Gossip.LeftUnheard
+	s.Health, s.Causes = n.archive.LastKnown(s.View, s.Members), n.reports.Causes
 	s.Release, s.Served, s.Seeded = c.Releases.Get, n.transfer.Exchange.Stats, n.images.Seeded
 	if s.View.Electorate != nil {
 		s.Leader, s.LeaderKnown = n.voter.Leader(s.View, s.Members)

@@ -88,8 +88,9 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.departure = &mirror.Checker{Swarm: swarm, RPC: n.rpc, Transfer: n.transfer, Images: n.images, Log: log}
 
 	// Decisions and their inputs.
+	n.archive = &reports.Archive{Cluster: c, Health: health, Log: log}
 	n.voter = voter.New(voter.Config{
-		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Health: health, History: n.history, Log: log,
+		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Archive: n.archive, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Health: health, History: n.history, Log: log,
 	})
 	n.reports = reports.New(reports.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: tracker, Programs: n.programs, Health: health, History: n.history,

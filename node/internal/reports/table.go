@@ -1,6 +1,7 @@
 package reports
 
 import (
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -46,13 +47,15 @@ func NewTable() *Table {
 }
 
 // Merge adds a health report to the table and returns whether the report was new.
-func (h *Table) Merge(r *member.Health, sealed []byte) bool {
+func (h *Table) Merge(r *member.Health, sealed []byte) bool { return h.mergeAt(r, sealed, time.Now()) }
+
+// mergeAt is like Merge for a report that arrived at the given time.
+func (h *Table) mergeAt(r *member.Health, sealed []byte, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if !h.t.Merge(r, sealed) {
 		return false
 	}
-	now := time.Now()
 	s, known := h.robots[r.Robot]
 	if !known || r.Sequence > s.latest.Sequence {
 		if !known || r.Boot != s.latest.Boot {
@@ -65,6 +68,17 @@ func (h *Table) Merge(r *member.Health, sealed []byte) bool {
 	}
 	h.robots[r.Robot], h.all = s, nil
 	return true
+}
+
+// clone returns a table with the newest reports of h.
+func (h *Table) clone() *Table {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	c := &Table{t: member.NewTable(), robots: maps.Clone(h.robots)}
+	for _, r := range h.t.All() {
+		c.t.Merge(&r.Health, r.Sealed)
+	}
+	return c
 }
 
 // isOutdated reports whether r is from an earlier boot. The caller holds h.mu.

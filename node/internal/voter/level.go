@@ -17,8 +17,8 @@ import (
 )
 
 // A swarm starts at the highest feature level that all online members support. The level rises when
-// every member has announced support for the next one. A member that is offline or runs an older
-// build blocks the raise, and status names it.
+// every member has announced support for the next one, at any time (see reports.Archive). A member
+// that has not been seen or runs an older build blocks the raise, and status names it.
 //
 // A false announcement can only delay the swarm or leave the lying member behind, so gossip is
 // sufficient for members that do not vote. Voters must be able to continue at the new level, so the

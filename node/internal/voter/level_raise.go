@@ -75,10 +75,11 @@ func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level u
 	return l.decideRequested(level)
 }
 
-// announcedLevels returns the levels that members have announced in reports and gossip.
+// announcedLevels returns the levels that members have announced in reports and gossip, also to
+// earlier runs of this node.
 func (vt *Voter) announcedLevels(v *verified.View) map[member.Index]announcedLevel {
 	out := map[member.Index]announcedLevel{}
-	for _, r := range vt.Health.All() {
+	for _, r := range append(vt.Archive.Earlier(v), vt.Health.All()...) {
 		if a := out[r.Robot]; a.report == nil || a.report.Sequence < r.Sequence {
 			out[r.Robot] = announcedLevel{report: &r}
 		}

@@ -67,6 +67,7 @@ type Config struct {
 	Cluster   *cluster.State
 	RPC       *rpc.Client
 	Absences  *discovery.Absences
+	Archive   *reports.Archive
 	Documents Documents
 	Syncer    *metadata.Syncer
 	Plans     *plans.Tracker
