@@ -27,7 +27,10 @@ groups:
           next: "Find the machine. If it is permanently lost, run: starling node revoke {{ $labels.member }}"
 
       - alert: StarlingQuorumInDanger
-        expr: max by (swarm) ((starling_deciding_on == starling_deciding_needed < starling_deciding_seats) * on (job, instance) group_left (swarm) starling:watcher)
+        expr: |
+          max by (swarm) (
+            (starling_deciding_on == starling_deciding_needed < starling_deciding_seats unless on (job, instance) starling_intermittent_power == 1)
+            * on (job, instance) group_left (swarm) starling:watcher)
         for: 2m
         labels: {severity: warning}
         annotations:
@@ -35,17 +38,18 @@ groups:
           next: Switch on a voter. starling status lists the offline voters.
 
       # Does not fire if no other member is online. In that case, either all robots are shut down
-      # or StarlingRobotSilent fires.
+      # or StarlingRobotSilent fires. With intermittent power, it fires only if the node warns.
       - alert: StarlingQuorumLost
         expr: |
           max by (swarm) (
-            (starling_deciding_on < starling_deciding_needed and on (job, instance) starling_members{state="alive"} > 1)
+            (starling_deciding_on < starling_deciding_needed and on (job, instance) starling_members{state="alive"} > 1
+              unless on (job, instance) (starling_intermittent_power == 1 unless on (job, instance) starling_warning{code="no_quorum"}))
             * on (job, instance) group_left (swarm) starling:watcher)
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Only {{ $value }} voters are online, so no rollout can start or advance."
-          next: Switch on a voter. starling status lists the offline voters.
+          next: "Switch on a voter, or choose voters that are online: starling voters set laptop"
 
       - alert: StarlingRolloutHeld
         expr: max by (swarm, component) (starling_rollout_held * on (job, instance) group_left (swarm) starling:watcher) == 1

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -133,7 +134,7 @@ var causes = []struct {
 	{node.ErrLocked, Locked, "check the running node with starling status; to stop the service, run: sudo systemctl stop starlingd"},
 	{ErrInUse, Locked, "stop the other process, or set another socket path with \"api\" in the configuration"},
 	{node.ErrPortTaken, Usage, "stop the other process, or set another port with \"listen\" in the configuration; to find the process, run: sudo ss -tulpn"},
-	{node.ErrNoQuorum, NoQuorum, "to see which voters are unreachable, run: starling status"},
+	{node.ErrNoQuorum, NoQuorum, "to see which voters are unreachable, run: starling status; " + model.ChooseVotersHint},
 	{node.ErrOvertaken, Refused, "run the command again, so that it applies to the latest published state"},
 	{node.ErrProposal, Refused, "starling rollout explain"},
 	{node.ErrRefused, Refused, "ask the operator for a new invite: starling invite"},

@@ -121,7 +121,7 @@ func (v *Operator) FetchTrust(ctx context.Context) (*trust.Set, error) {
 // CheckBootstrapped returns an error if the swarm has no voters yet, and so cannot decide anything.
 func (v *Operator) CheckBootstrapped() error {
 	if v.Status.Order == nil {
-		return problem(api.NoQuorum, "add robots with starling invite; for a swarm of fewer than four robots, run: starling bootstrap", "the swarm is not bootstrapped yet: %s", v.Status.Quorum.Text)
+		return problem(api.NoQuorum, "add robots with starling invite; for a swarm of fewer than four robots, run: starling bootstrap; if robots are rarely on together, run: starling voters set laptop", "the swarm is not bootstrapped yet: %s", v.Status.Quorum.Text)
 	}
 	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/model"
 )
 
 const (
@@ -59,7 +60,7 @@ func quorumPossible(q *node.Quorum) bool {
 
 // noQuorum returns an error that states the outcome of the request and names the missing voters.
 func noQuorum(s *node.Status, outcome string) error {
-	return problem(api.NoQuorum, "bring the missing voters online and run the command again; to see which are online, run: starling status",
+	return problem(api.NoQuorum, "bring the missing voters online and run the command again; "+model.ChooseVotersHint,
 		"%s: %s", outcome, s.Quorum.Text)
 }
 

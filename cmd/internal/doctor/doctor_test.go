@@ -108,6 +108,8 @@ func TestDiagnose(t *testing.T) {
 		{"a robot is switched off", []change{paths(offline, 3)}, "warning unreachable r3", "lee cannot reach r3: no response"},
 		{"the named robot is switched off", []change{paths(offline, 2), named(nil)}, "error unreachable r2; skipped not_checked r2", "it did not respond"},
 		{"no member responds", []change{paths(offline, 1, 2, 3)}, "error unreachable r1 r2 r3", "this machine is on the swarm's network"},
+		{"all robots lie on a shelf", []change{paths(offline, 1, 2, 3), func(m *Measurements) { m.Status.IntermittentPower = true }},
+			"note offline r1 r2 r3", "normal with intermittent power"},
 		{"only others reach a robot", []change{paths(offline, 3), paths(func(p *node.CheckupPath) { p.Peer.Online = true }, 3)},
 			"error unreachable r3", "client isolation"},
 		{"behind NAT without relays", []change{paths(func(p *node.CheckupPath) {

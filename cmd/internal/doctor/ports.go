@@ -90,6 +90,10 @@ func (r *report) hiddenFromOlder() bool {
 // addUnreachable reports a member that does not respond at all. A robot that is switched off is only
 // a warning, unless the user has named it or no member responds.
 func (r *report) addUnreachable(p node.CheckupPath, alone bool) {
+	if s := r.Status; s.IntermittentPower && s.MayBeOffline(p.Peer.Role) && !r.Named && !p.Peer.Online {
+		r.add(Ports, Note, "offline", p.Peer, "", "offline, which is normal with intermittent power: "+names)
+		return
+	}
 	severity := Warning
 	if alone || r.Named || p.Peer.Online {
 		severity = Error

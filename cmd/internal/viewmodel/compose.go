@@ -56,6 +56,7 @@ func BuildFrame(l *Responses, before *Frame) *Frame {
 	head := &Head{
 		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Rebootstrapped: s.Order != nil && s.Order.Generation > 1, Frozen: s.Halted, FreezeReason: s.Halt,
 		Warnings: nonNil(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
+		IntermittentPower: s.IntermittentPower,
 	}
 	members := byName(f.Members)
 	for _, r := range rollouts {

@@ -43,6 +43,8 @@ type Head struct {
 	QuorumOK     bool           `json:"quorum_ok"`
 	Quorum       string         `json:"quorum"` // a sentence that describes the quorum
 	Releases     []Release      `json:"releases"`
+	// IntermittentPower is true if a robot that is offline needs no attention.
+	IntermittentPower bool `json:"intermittent_power,omitempty"`
 	// Rollouts holds the latest rollout, followed by any concurrent ones.
 	Rollouts []Rollout `json:"rollouts"`
 	// Past holds up to maxPast other rollouts, newest first. Older recordings lack it.

@@ -52,8 +52,28 @@ tests:
         alertname: StarlingQuorumLost
         exp_alerts:
           - exp_labels: {severity: critical, swarm: orchard}
-            exp_annotations: {summary: "Only 2 voters are online, so no rollout can start or advance.", next: Switch on a voter. starling status lists the offline voters.}
+            exp_annotations: {summary: "Only 2 voters are online, so no rollout can start or advance.", next: "Switch on a voter, or choose voters that are online: starling voters set laptop"}
       - {eval_time: 18m, alertname: StarlingQuorumLost}
+
+  - name: with intermittent power, a lost quorum raises an alert only if the node warns
+    interval: 1m
+    input_series:
+      - {series: 'starling_node_info{job="s",instance="a",swarm="orchard",member="a"}', values: 1x20}
+      - {series: 'starling_member_up{job="s",instance="a",member="a"}', values: 1x20}
+      - {series: 'starling_intermittent_power{job="s",instance="a"}', values: 1x20}
+      - {series: 'starling_members{job="s",instance="a",state="alive"}', values: 3x20}
+      - {series: 'starling_deciding_seats{job="s",instance="a"}', values: 4x20}
+      - {series: 'starling_deciding_needed{job="s",instance="a"}', values: 3x20}
+      - {series: 'starling_deciding_on{job="s",instance="a"}', values: 3x5 2x15}
+      - {series: 'starling_warning{job="s",instance="a",code="no_quorum"}', values: _x12 1x8}
+    alert_rule_test:
+      - {eval_time: 5m, alertname: StarlingQuorumInDanger}
+      - {eval_time: 10m, alertname: StarlingQuorumLost}
+      - eval_time: 15m
+        alertname: StarlingQuorumLost
+        exp_alerts:
+          - exp_labels: {severity: critical, swarm: orchard}
+            exp_annotations: {summary: "Only 2 voters are online, so no rollout can start or advance.", next: "Switch on a voter, or choose voters that are online: starling voters set laptop"}
 
   - name: a condition that several nodes report raises one alert
     interval: 1m

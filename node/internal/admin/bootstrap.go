@@ -31,7 +31,7 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order != nil:
-			return fmt.Errorf("%w: the swarm is already bootstrapped; if too many voters are permanently lost, run: starling recover", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is already bootstrapped; to choose other voters, run: starling voters set laptop (or name members that are online)", model.ErrRequest)
 		case voters < 1 || voters > order.MaxVoters:
 			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}

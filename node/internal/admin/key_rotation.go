@@ -161,7 +161,7 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*
 		}
 	}
 	if len(voters) == 0 {
-		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling recover", model.ErrRequest)
+		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling voters set NAME", model.ErrRequest)
 	}
 	g := v.NextGenesis(voters, next.Reason)
 	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)

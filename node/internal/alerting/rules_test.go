@@ -303,3 +303,16 @@ func TestAMeteredRobotIsPolledLessOften(t *testing.T) {
 		s.change(func() { require.Equal(t, map[member.ID]int{"r01": 12, "r02": 4}, s.asked) })
 	})
 }
+
+func TestIntermittentPowerSilencesOnlyRobots(t *testing.T) {
+	inSwarm(t, 4, func(s *swarm) {
+		s.status.IntermittentPower, s.nodes[4].Role = true, "base"
+		s.status.Quorum = node.Quorum{OK: true, Need: 1, Alive: 1, Voters: []node.Voter{{ID: "r01"}, {ID: "r03", Alive: true}}}
+		s.start(config.Alerts{})
+		s.set("dead", 1)
+		s.set("unheard", 2)
+		s.within(hour)
+		s.set("dead", 4)
+		s.within(11*minute, "begun: r04 has been unreachable for 10m or more, and did not announce a shutdown")
+	})
+}

@@ -45,6 +45,7 @@ func (v *view) page() []byte {
 
 func (p *page) swarm(s *node.Status) {
 	p.one("updates_frozen", "Whether updates are frozen.", boolValue(s.Halted))
+	p.one("intermittent_power", "Whether the power of the robots is cut routinely.", boolValue(s.IntermittentPower))
 	p.one("node_deciding", "Whether this node is a voter.", boolValue(s.Self.Voter))
 	p.one("node_leading", "Whether this node is the leader.", boolValue(s.Self.Leader))
 	if o, q := s.Order, &s.Quorum; o != nil {
@@ -89,8 +90,10 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	}
 	p.family("member_up", "Whether the member is online, as seen by this node.")
 	each(func(_ *node.NodeView, on bool) bool { return on })
-	p.family("member_silent", "Whether the member is unreachable and did not announce a shutdown.")
-	each(func(w *node.NodeView, on bool) bool { return !on && !w.Goodbye })
+	p.family("member_silent", "Whether the member is unreachable and did not announce a shutdown. Always 0 for robots with intermittent power.")
+	each(func(w *node.NodeView, on bool) bool {
+		return !on && !w.Goodbye && !(s.IntermittentPower && w.Role == member.Robot.String())
+	})
 }
 
 func (p *page) rollouts(s *node.Status) {

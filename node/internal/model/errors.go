@@ -15,6 +15,9 @@ import (
 )
 
 // Errors of the API. node/errors.go documents them.
+// ChooseVotersHint is the next step that restores a quorum without the offline voters.
+const ChooseVotersHint = "to continue without the offline voters, run on the operator's laptop: starling voters set laptop (or name members that are online)"
+
 var (
 	ErrConfig      = errors.New("node: invalid configuration")
 	ErrPortTaken   = errors.New("node: the port is in use by another process")

@@ -61,6 +61,12 @@ type Status struct {
 	Prometheus string `json:"prometheus,omitempty"`
 }
 
+// MayBeOffline reports whether it is normal that a member with the given role is offline. That holds
+// for operators' laptops, and for robots if their power is intermittent.
+func (s *Status) MayBeOffline(role string) bool {
+	return role == member.Operator.String() || s.IntermittentPower && role == member.Robot.String()
+}
+
 // A Warning is a problem that needs a person's attention.
 type Warning struct {
 	Code string `json:"code"` // "halted", "alarm", "no_quorum", …

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/model"
 )
 
 // A Severity is the urgency of a condition. The values are those that Prometheus users route by.
@@ -169,24 +170,25 @@ var Conditions = []Condition{
 	{
 		Code:   "no_voters",
 		Cause:  "The swarm is not bootstrapped yet.",
-		Remedy: "Add robots, or run `starling bootstrap`. This is a normal step of the setup.",
+		Remedy: "Add robots, or run `starling bootstrap` or starling voters set laptop. This is a normal step of the setup.",
 		warn: func(c *localCheck) {
 			c.warn(c.View.Order == nil, "no_voters", noVotersHint(c.status.Quorum.Text), "%s", c.status.Quorum.Text)
 		},
 	},
 	{
 		Code: "no_quorum", Rule: "quorum", Severity: Critical, Prometheus: "StarlingQuorumLost",
-		Cause:  "Too few voters are reachable for `quorum_for` (2 minutes), so no rollout can start or advance.",
-		Remedy: "Switch on a voter. If too many voters are permanently lost, run `starling recover`.",
+		Cause:  "Too few voters are reachable for `quorum_for` (2 minutes), so no rollout can start or advance. With intermittent power, only while an update is waiting or a base station that votes is offline.",
+		Remedy: "Switch on a voter, or choose voters that are online, as with starling voters set laptop.",
 		warn: func(c *localCheck) {
 			q := &c.status.Quorum
-			c.warn(c.View.Order != nil && !q.OK && !c.stillDiscovering(q), "no_quorum", noQuorumHint(c.status, c.status.Warnings), "%s, so no rollout can start or advance", q.Text)
+			missing := c.View.Order != nil && !q.OK && !c.stillDiscovering(q) && !mayLackQuorum(c.View, c.status)
+			c.warn(missing, "no_quorum", noQuorumHint(c.status, c.status.Warnings), "%s, so no rollout can start or advance", q.Text)
 		},
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },
 	},
 	{
 		Code: "quorum_at_risk", Rule: "quorum", Severity: Warning, Prometheus: "StarlingQuorumInDanger",
-		Cause:  "Voters are offline for `quorum_for` (2 minutes), and one more failure would lose the quorum.",
+		Cause:  "Voters are offline for `quorum_for` (2 minutes), and one more failure would lose the quorum. Not with intermittent power.",
 		Remedy: "Switch on a voter. `starling status` names the offline voters.",
 		track:  trackQuorumAtRisk,
 	},
@@ -329,7 +331,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "silent", Rule: "silent", Severity: Warning, Prometheus: "StarlingRobotSilent",
-		Cause:  "A robot or base station is unreachable for `silent_for` (10 minutes), and did not announce a shutdown.",
+		Cause:  "A robot or base station is unreachable for `silent_for` (10 minutes), and did not announce a shutdown. With intermittent power, only a base station.",
 		Remedy: "Check the machine's power and network. If it is permanently lost, run `starling node revoke NAME`.",
 		track:  trackSilent,
 	},
@@ -347,7 +349,8 @@ var Conditions = []Condition{
 		Remedy: "Update Starling on those members when you need the new features. The swarm works meanwhile.",
 		warn: func(c *localCheck) {
 			if l := c.status.FeatureLevel; l != nil {
-				c.warn(len(l.WaitsFor) > 0, "level_waits", "update Starling on these members, and switch on those that are offline; if a member is permanently lost, run: starling node revoke NAME", "%s", l.Text)
+				outdated := slices.ContainsFunc(l.WaitsFor, func(m model.LevelWait) bool { return m.Reads > 0 || !c.status.IntermittentPower })
+				c.warn(outdated, "level_waits", "update Starling on these members, and switch on those that are offline; if a member is permanently lost, run: starling node revoke NAME", "%s", l.Text)
 			}
 		},
 	},

@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	// unfreezeHint and quorumHint are the next steps for a freeze and for a missing quorum.
+	// unfreezeHint, voterHint and quorumHint are the next steps for a freeze, for an offline voter and
+	// for a missing quorum.
 	unfreezeHint = "when updates are safe again, run: starling freeze --clear"
-	quorumHint   = "switch on an offline voter, or move it into network range"
+	voterHint    = "switch on an offline voter, or move it into network range"
+	quorumHint   = voterHint + "; " + model.ChooseVotersHint
 	// recoverHint is the next step when the voters cannot continue.
 	recoverHint = "on the operator's laptop, run: starling recover"
 )
@@ -45,7 +47,7 @@ func noVotersHint(text string) string {
 	if strings.Contains(text, model.RelayedCannotVote) {
 		return "add base stations or robots that accept connections, or connect the robots with a VPN; to start with fewer voters, run: starling bootstrap --voters N"
 	}
-	return "switch on offline robots, or add robots (starling invite, then starling join FILE on each); to start with fewer robots, run: starling bootstrap"
+	return "switch on offline robots, or add robots (starling invite, then starling join FILE on each); to start with fewer robots, run: starling bootstrap; if robots are rarely on together, run: starling voters set laptop"
 }
 
 // noQuorumHint returns the next step for the user when too few voters are reachable. The parameter
@@ -61,17 +63,17 @@ func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	if slices.ContainsFunc(worse, func(w model.Warning) bool { return w.Code == "turned_away" || w.Code == "revoked" }) {
 		return "the voters may be online, but they reject this machine; follow the hint about its revocation"
 	}
-	if s.Members.Alive <= 1 && !s.Self.Operator {
-		return "move this machine into network range of the other members; if they reach each other but not this machine, it was revoked; " + model.RejoinHint(false)
+	switch q := &s.Quorum; {
+	case q.Fixed && len(q.Voters) == 1:
+		return fmt.Sprintf("start Starling on %s (on a laptop: starling agent), and move it into network range; %s", q.Voters[0].ID, model.ChooseVotersHint)
+	case s.Members.Alive > 1 || s.IntermittentPower:
+		return quorumHint
+	case s.Self.Operator:
+		return "switch on robots, or move this laptop into their network range; " + model.ChooseVotersHint +
+			"; if the swarm was restored on another laptop, this laptop was revoked, so use the other laptop"
 	}
-	next := quorumHint
-	if s.Members.Alive <= 1 {
-		next = "move this laptop into network range of the robots; if the swarm was restored on another laptop, this laptop was revoked, so use the other laptop"
-	}
-	if s.Order != nil {
-		next += "; if too many voters are permanently lost, " + recoverHint
-	}
-	return next
+	return "move this machine into network range of the other members; " + model.ChooseVotersHint +
+		"; if the others reach each other but not this machine, it was revoked; " + model.RejoinHint(false)
 }
 
 // rolloutHint returns the recommended next step for a rollout.

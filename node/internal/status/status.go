@@ -185,7 +185,7 @@ func (j *Joining) describe(s *model.Status) {
 		s.Text = "is requesting to join swarm " + j.Invite.Swarm
 		if j.Queued {
 			s.Text += ": " + join.Wait.Text()
-			warn("not_joined", s.Text, "switch on an offline voter, or move it into network range of the operator's laptop")
+			warn("not_joined", s.Text, quorumHint)
 			break
 		}
 		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "),

@@ -18,7 +18,7 @@ import (
 
 const (
 	untilUnfrozen = "an operator runs: starling freeze --clear"
-	untilQuorum   = "enough voters are online"
+	untilQuorum   = "enough voters are online, or an operator runs: starling voters set laptop"
 	untilTurnEnds = "each robot has passed or failed its health check"
 )
 

@@ -74,7 +74,7 @@ func trackSilent(c *check) {
 		next = "this node reaches no other member, so check its own network first: starling status"
 	}
 	for _, w := range c.members {
-		if id := string(w.ID); !w.Online() && w.Role != member.Operator.String() && !c.Monitor.Goodbyes[id] {
+		if id := string(w.ID); !w.Online() && !c.Status.MayBeOffline(w.Role) && !c.Monitor.Goodbyes[id] {
 			c.holds(id, "", alert.Description{
 				Text: id + " has been unreachable for " + human.FormatDuration(c.Monitor.SilentFor) + " or more, and did not announce a shutdown", Next: next, Over: id + " is no longer unreachable",
 			}).For = c.Monitor.SilentFor
@@ -138,10 +138,13 @@ func trackLostQuorum(c *check, after time.Duration) {
 }
 
 func trackQuorumAtRisk(c *check) {
+	if c.Status.IntermittentPower {
+		return
+	}
 	if q, off := &c.Status.Quorum, c.offlineVoters(); c.Classify(c.key("", quorumAtRisk)) == alert.Healthy && len(off) > 0 && q.Alive <= q.Need {
 		c.holds("", quorumAtRisk, alert.Description{
 			Text: fmt.Sprintf("the quorum is at risk: %d of %d voters are online, and one more failure would stop all rollouts (offline: %s)", q.Alive, len(q.Voters), strings.Join(off, ", ")),
-			Next: quorumHint, Over: "the quorum is no longer at risk",
+			Next: voterHint, Over: "the quorum is no longer at risk",
 		}).For = c.Monitor.QuorumFor
 	}
 }

@@ -61,6 +61,9 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 		warn(true, "no_network", "connect this machine by cable or Wi-Fi; installed programs keep running meanwhile", "this machine has no network connection: no interface has both a link and an address")
 		return
 	}
+	if m.Alone && mayBeAlone(sn.View, s) {
+		return
+	}
 	if m.Relay.Reachability == model.OutboundOnly && m.Relay.Problem != "" {
 		warn(true, "no_relay", "switch on a member that accepts connections, or update Starling on it; if its address has changed, run: starling node reach ADDRESS",
 			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)

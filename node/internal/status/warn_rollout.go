@@ -42,13 +42,18 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		warn(r.Status == order.Running && r.Stage >= order.Canary && r.Reason != "", "rollout_waits", // for deferred robots
 			"to see the reasons: starling rollout explain; to continue without a robot: starling rollout skip ROBOT", "%s", text)
 		sn.warnBatchBlocked(v, r, p, all, warn)
-		warnSoakStalled(r, p, all, warn)
+		if !expectsPowerCuts(v) {
+			warnSoakStalled(r, p, all, warn)
+		}
 		return
 	}
 	if of.Count() == 0 {
 		of = r.Opened
 	}
-	way, soak := sn.explainBlockers(v, r, p, all().Nodes, of), sn.soakProgress(v, r, p)
+	way, soak := sn.explainBlockers(v, r, p, all().Nodes, suspects(v, r, all().Nodes, of)), sn.soakProgress(v, r, p)
+	if len(way) == 0 && r.Stage >= order.Canary && expectsPowerCuts(v) {
+		return // the rollout continues when robots are switched on
+	}
 	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < expectedWait(r, p)+stallAfter {
 		return // the soak time restarts after a power cut
 	}
@@ -70,7 +75,7 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 	}
 	var why []string
 	next := ""
-	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, missing) {
+	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, suspects(v, r, all().Nodes, missing)) {
 		switch x.Code {
 		case "off", "out_of_reach", "fetching", "trial", "reverting", "window":
 		case "failed", "window_unusable": // these have a warning of their own
@@ -91,7 +96,7 @@ func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *roll
 	}
 	var why []string
 	next := ""
-	for _, x := range sn.explainBlockers(v, r, p, all().Nodes, r.Open) {
+	for _, x := range sn.explainBlockers(v, r, p, all().Nodes, suspects(v, r, all().Nodes, r.Open)) {
 		if stallsBatch(&x) {
 			why, next = append(why, x.Text), x.Next
 		}

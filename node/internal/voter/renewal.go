@@ -142,7 +142,7 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 		}
 		v = now
 	}
-	next := "if too many voters are permanently lost, run: starling recover"
+	next := model.ChooseVotersHint
 	if succession {
 		next = "nothing was changed; run the command again in a minute"
 	}

@@ -168,7 +168,7 @@ func (s *session) explain(err error, shipment *shipcmd.Shipment) error {
 	} else if strings.Contains(p.Reason, "--require-provenance") {
 		adapted.Next = fmt.Sprintf("commit %s to a git repository without other changes, and apply it on a machine whose builder key the plan accepts", s.path)
 	} else if strings.HasPrefix(p.Next, "when the swarm has quorum") {
-		adapted.Next = "when the swarm has quorum, run: " + s.c.CommandLine
+		adapted.Next = "when the swarm has quorum (to get one now: starling voters set laptop), run: " + s.c.CommandLine
 	} else {
 		return err
 	}

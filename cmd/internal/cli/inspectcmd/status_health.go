@@ -50,7 +50,9 @@ func assess(s *node.Status, members []node.NodeView) *swarmHealth {
 			h.addProblem(r.Text, fmt.Sprintf("to continue: starling rollout resume %d; to roll back: starling rollout rollback %[1]d", r.ID))
 		}
 	}
-	if !s.Quorum.OK {
+	if !s.Quorum.OK && s.IntermittentPower {
+		h.caveats = append(h.caveats, "no quorum")
+	} else if !s.Quorum.OK {
 		h.caveats = append(h.caveats, "no quorum yet")
 	} else if s.Quorum.Leader == "" {
 		h.caveats = append(h.caveats, "no leader yet")
@@ -117,7 +119,12 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 		if p == online && m.Metered {
 			h.metered = append(h.metered, string(m.ID))
 		}
-		if all[p] = append(all[p], string(m.ID)); m.Role == member.Robot.String() {
+		if p != online && h.status.MayBeOffline(m.Role) { // how and when it went offline does not matter
+			p = offline
+		} else {
+			all[p] = append(all[p], string(m.ID))
+		}
+		if m.Role == member.Robot.String() {
 			robots[p] = append(robots[p], string(m.ID))
 		}
 	}
@@ -269,6 +276,8 @@ func (h *swarmHealth) headline() (text, color string) {
 		return swarm + " needs attention: " + cli.Plural(len(h.problems), "problem"), cli.Red
 	case len(open) > 0:
 		return swarm + describeActivity(open) + ": " + robots, ""
+	case len(h.caveats) == 0 && h.online != s.Members.Robots && s.IntermittentPower:
+		return swarm + ": " + robots, ""
 	case len(h.caveats) > 0 || h.online != s.Members.Robots:
 		return swarm + ": " + strings.Join(append([]string{robots}, h.caveats...), "; "), cli.Yellow
 	}

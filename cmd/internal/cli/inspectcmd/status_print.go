@@ -64,8 +64,12 @@ func swarmRows(h *swarmHealth) [][]string {
 	if h.warns("no_voters") { // that warning has the same text
 		voters = "none yet"
 	}
+	remedy := ""
+	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && !s.Quorum.Fixed && !h.warns("no_quorum") {
+		remedy = "to ship without these voters, run: starling voters set laptop"
+	}
 	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Relayed", nameList(h.relayed)), labelled("Metered", nameList(h.metered)),
-		labelled("Voters", voters), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
+		labelled("Voters", voters, remedy), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
 	stopped := h.stopped
 	if more := len(stopped) - maxNamed; more > 0 {
 		stopped = append(stopped[:maxNamed:maxNamed], fmt.Sprintf("and %d more; see: starling node ls", more))

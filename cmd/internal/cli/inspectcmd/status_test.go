@@ -71,6 +71,10 @@ func TestStatusHeadline(t *testing.T) {
 		{"completed rollout", func(s *swarm) { s.roll(order.Finished) }, "Swarm orchard is healthy: " + all},
 		{"revoked member", func(s *swarm) { s.nodes = append(s.nodes, node.NodeView{Role: "robot", State: "dead", Revoked: true}) }, "Swarm orchard is healthy: " + all},
 		{"other laptop offline", func(s *swarm) { s.nodes = append(s.nodes, node.NodeView{Role: "operator", State: "dead"}) }, "Swarm orchard is healthy: " + all},
+		{"robots on a shelf", func(s *swarm) { s.IntermittentPower, s.nodes[1].State, s.nodes[2].State = true, "dead", "unheard" }, "Swarm orchard: 1 of 3 robots online"},
+		{"base offline beside a shelf", func(s *swarm) {
+			s.IntermittentPower, s.nodes = true, append(s.nodes, node.NodeView{ID: "base", Role: "base", State: "dead"})
+		}, oneProblem},
 		{"warnings", func(s *swarm) { s.warn("clock"); s.warn("renew") }, "Swarm orchard needs attention: 2 problems"},
 		{"rollout", func(s *swarm) { s.roll(order.Running) }, "Swarm orchard is updating to app 1.2: " + all},
 		{"rollback", func(s *swarm) { s.roll(order.RollingOff) }, "Swarm orchard is rolling back app 1.2: " + all},

@@ -352,7 +352,7 @@ func noteOtherName(c *cli.Env, cfg *config.Config, got string) {
 // notJoined returns the error for a join that timed out or was interrupted.
 func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
 	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), then "+again+"; the invite is still valid for this robot",
+		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), or run on that laptop: starling voters set laptop; then "+again+"; the invite is still valid for this robot",
 			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
 	}
 	cause = cmp.Or(cause, "no response from "+strings.Join(i.Addrs, " or "))

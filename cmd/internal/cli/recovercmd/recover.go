@@ -54,6 +54,8 @@ what has happened, shows its plan, and requires you to type the swarm's name.
 Programs keep running. The swarm state is kept as far as this node knows it. Any
 rollout in progress ends.
 
+If the voters are only switched off, use "starling voters set" instead.
+
 Use --gone if too many voters are permanently lost. Other robots become voters.
 A lost member that returns later follows the new voters.
 
@@ -132,9 +134,9 @@ func promptForScenario(c *cli.Env, v *operator.Operator, o *recoverOptions) erro
 	if o.gone || o.moved {
 		return nil
 	}
-	answer, err := c.AskOptional(v.Status.Quorum.Text + ".\nWhat has happened?\n  1  Too many voters are permanently lost\n  2  A part of the swarm is moving away permanently\nEnter 1 or 2: ")
+	answer, err := c.AskOptional(v.Status.Quorum.Text + ".\nIf the voters are only switched off, run instead: starling voters set laptop\nWhat has happened?\n  1  Too many voters are permanently lost\n  2  A part of the swarm is moving away permanently\nEnter 1 or 2: ")
 	if o.gone, o.moved = answer == "1", answer == "2"; err == nil && !o.gone && !o.moved {
-		return problem.New(api.Usage, "add --gone if voters are permanently lost, or --moved if a part of the swarm is moving away", "nothing was changed: no recovery scenario was selected")
+		return problem.New(api.Usage, "add --gone if voters are permanently lost, or --moved if a part of the swarm is moving away; if the voters are only switched off, run: starling voters set laptop", "nothing was changed: no recovery scenario was selected")
 	}
 	return err
 }
@@ -175,7 +177,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	case len(r.voters) == 0 && slices.ContainsFunc(nodes, func(n node.NodeView) bool { return n.Relayed && !n.Self }):
 		return nil, problem.New(api.Refused, "switch on a robot or base station that accepts connections, and wait until it is online in: starling node ls", "cannot recover: the members that are online are relayed or not allowed to vote")
 	case len(r.voters) == 0:
-		return nil, problem.New(api.Refused, "power on some robots, and wait until they are online in: starling node ls", "cannot recover: no robot that is allowed to vote is online")
+		return nil, problem.New(api.Refused, "power on some robots, and wait until they are online in: starling node ls; or run: starling voters set laptop", "cannot recover: no robot that is allowed to vote is online")
 	case !moved && v.Status.Quorum.OK && v.Status.Alarm == "":
 		return nil, problem.New(api.Refused, "to remove a single robot that is permanently lost, run: starling node revoke NAME", "no recovery is needed: %s", v.Status.Quorum.Text)
 	case moved && len(r.Away) == 0:

@@ -253,7 +253,7 @@ func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(co
 	if s.Order != nil || s.Adopted == 0 {
 		return nil
 	}
-	c.Note("Waiting for the swarm to bootstrap, so that a canary updates first: %s (timeout in %s)\nhint: if no more robots will join, run: starling bootstrap", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
+	c.Note("Waiting for the swarm to bootstrap, so that a canary updates first: %s (timeout in %s)\nhint: if no more robots will join, run: starling bootstrap; if robots are rarely on together, run: starling voters set laptop", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
 	short, cancel := context.WithTimeout(ctx, bootstrapTimeout)
 	defer cancel()
 	for now, err := range all(short) {
@@ -267,6 +267,6 @@ func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(co
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return problem.Ended(ctx, "stopped waiting for the bootstrap; nothing was changed")
 	}
-	return problem.New(api.NoQuorum, "bring more robots online or invite more, or run starling bootstrap for a smaller swarm; then run this command again",
+	return problem.New(api.NoQuorum, "bring more robots online or invite more, or run starling bootstrap for a smaller swarm, or starling voters set laptop if robots are rarely on together; then run this command again",
 		"cannot ship, because the swarm is not bootstrapped yet: %s", s.Quorum.Text)
 }

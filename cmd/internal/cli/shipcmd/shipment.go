@@ -134,7 +134,7 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 		return err
 	}
 	if !out.Published {
-		return problem.New(api.NoQuorum, "when the swarm has quorum, run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
+		return problem.New(api.NoQuorum, "when the swarm has quorum (to get one now: starling voters set laptop), run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
 			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
 	}
 	c.Note("Signed and published %s %s", rel.Component, rel.Version)

@@ -185,7 +185,7 @@ func (t *tempNode) catchUp(ctx context.Context, n *node.Node) error {
 		case <-ctx.Done():
 			return problem.Ended(ctx, "nothing was changed: %s", why)
 		case <-timeout:
-			return problem.New(api.NoQuorum, "check the voters with starling status, and that the member accepts connections on TCP ports 7947 and 7948", "nothing was changed: %s", why)
+			return problem.New(api.NoQuorum, "check the voters with starling status, and that the member accepts connections on TCP ports 7947 and 7948; to choose voters that are always on, run on an operator's laptop: starling voters set NAME", "nothing was changed: %s", why)
 		}
 	}
 }

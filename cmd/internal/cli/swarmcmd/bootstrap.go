@@ -20,7 +20,8 @@ func NewBootstrap(c *cli.Env) *cobra.Command {
 		Short:   "Bootstrap a swarm of fewer than four robots, or re-bootstrap",
 		Long: `Bootstrap the swarm: choose its first voters, the members that agree on
 rollouts. A swarm bootstraps automatically once four robots have joined. Use
-this command if you have fewer robots.
+this command if you have fewer robots. If robots are rarely switched on
+together, run "starling voters set laptop" instead.
 
 With 4 voters the quorum is 3, and one voter may fail or be compromised. With 1
 or 2 voters, all must be online and none may be compromised. The operator's node

@@ -46,9 +46,11 @@ export function FleetView(p: Props) {
 
 function verdict({ robots, counts, troubled }: Fleet): [Shape, string] {
   if (robots.length === 0) return ["idle", "No robots have joined"];
-  if (troubled > 0) return [counts.failing + counts.offline > 0 ? "failed" : "warning", needAttention(troubled)];
+  if (troubled > 0) return [troubled > counts.warning ? "failed" : "warning", needAttention(troubled)];
   if (counts.unknown > 0) return ["idle", `The health of ${count(counts.unknown, "robot")} is unknown`];
   if (counts.updating > 0) return ["busy", `${count(counts.updating, "robot")} ${counts.updating === 1 ? "is" : "are"} updating`];
+  if (counts.offline === robots.length) return ["idle", "No robot is online"];
+  if (counts.offline > 0) return ["done", "All online robots are healthy"];
   return ["done", robots.length === 1 ? "The robot is healthy" : `All ${robots.length} robots are healthy`];
 }
 

@@ -28,8 +28,8 @@ export const programsOf = (m: Member): Program[] => m.programs.filter((p) => p.c
 
 export const settingsOf = (m: Member): string | undefined => m.programs.find((p) => p.component === settingsComponent)?.runs || undefined;
 
-function healthOf(m: Member, releases: Release[]): Health {
-  if (m.mark === "away") return { group: "offline", name: m.presence };
+function healthOf(m: Member, releases: Release[], intermittent: boolean): Health {
+  if (m.mark === "away" || (intermittent && m.presence !== "online")) return { group: "offline", name: m.presence };
   const own = programsOf(m);
   const inState = (...states: string[]) => own.find((p) => states.includes(p.state ?? "unknown"));
   const marked = (mark: Mark) => m.programs.find((p) => p.mark === mark);
@@ -59,11 +59,12 @@ export interface Fleet {
   troubled: number;
 }
 
-export function fleetOf(members: Member[], releases: Release[]): Fleet {
-  const robots = members.filter((m) => m.robot).map((member) => ({ member, health: healthOf(member, releases) }));
+/** With intermittent power, a robot that is offline needs no attention. */
+export function fleetOf(members: Member[], releases: Release[], intermittent: boolean): Fleet {
+  const robots = members.filter((m) => m.robot).map((member) => ({ member, health: healthOf(member, releases, intermittent) }));
   const counts = { failing: 0, offline: 0, warning: 0, unknown: 0, updating: 0, healthy: 0 };
   for (const r of robots) counts[r.health.group]++;
-  return { robots, counts, troubled: counts.failing + counts.offline + counts.warning };
+  return { robots, counts, troubled: counts.failing + (intermittent ? 0 : counts.offline) + counts.warning };
 }
 
 export const needAttention = (n: number): string => `${count(n, "robot")} ${n === 1 ? "needs" : "need"} attention`;

@@ -30,7 +30,8 @@ function Page() {
   const { frame, broken } = useFrame(position, () => go(newest));
   const [chosen, choose] = useState<string | undefined>(undefined);
   const [view, show] = useView();
-  const fleet = useMemo(() => fleetOf(frame?.members ?? [], frame?.head.releases ?? []), [frame?.members, frame?.head.releases]);
+  const intermittent = frame?.head.intermittent_power ?? false;
+  const fleet = useMemo(() => fleetOf(frame?.members ?? [], frame?.head.releases ?? [], intermittent), [frame?.members, frame?.head.releases, intermittent]);
   const [wish, setWish] = useState<{ action: Action; target: Target; turn: number }>();
   const act: Act = (action, target = {}) => setWish((before) => ({ action, target, turn: (before?.turn ?? 0) + 1 }));
   useEffect(() => {

@@ -103,6 +103,7 @@ export interface Head {
   quorum_ok: boolean;
   quorum: string;
   releases: Release[];
+  intermittent_power?: boolean;
   rollouts: Rollout[];
   past?: PastRollout[];
 }
