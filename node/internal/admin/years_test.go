@@ -194,8 +194,9 @@ func TestRenewSoon(t *testing.T) {
 	v.Chain = nil
 	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
 	for i := range v.Roster.Members {
-		v.Roster.Members[i].JoinedAt = 1
+		v.Roster.Members[i].Index, v.Roster.Members[i].JoinedAt = member.Index(i), 1
 	}
+	v.Roster.Members[0].Revoked = true
 	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
 	v.Roster.Members[3].Revoked = true
 	require.Contains(t, RenewalReason(v), "space for only 64 more members")
