@@ -94,7 +94,7 @@ func (t *tally) learn(p order.Proven) error {
 	i := slices.IndexFunc(t.candidates, func(c candidate) bool { return c.order.Index == at })
 	same := i >= 0 && t.candidates[i].statement == p.Certificate.Statement
 	if same {
-		t.accepted = t.candidates[i].state
+		t.accepted, t.certified = t.candidates[i].state, t.candidates[i].state
 	}
 	t.candidates = slices.DeleteFunc(t.candidates, func(c candidate) bool { return c.order.Index <= at })
 	for k, of := range t.pool {

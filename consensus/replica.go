@@ -229,6 +229,14 @@ func (r *Replica) State() *rollout.State { return r.state.Load() }
 // Certified returns the newest certified order. For the genesis order, Certificate is nil.
 func (r *Replica) Certified() order.Proven { return r.proven.Load().newest }
 
+// CertifiedState returns the newest state that this replica has applied and that has a certificate,
+// or nil. It may be older than Certified, for example after a restart without a quorum.
+func (r *Replica) CertifiedState() *rollout.State {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.tally.certified
+}
+
 // Chain returns the certified orders that changed the electorate, oldest first.
 func (r *Replica) Chain() []order.Proven { return r.proven.Load().chain }
 

@@ -39,6 +39,7 @@ type tally struct {
 	applied    uint64                             // index of the last decision applied
 	forgotten  uint64                             // candidates up to this index may have been dropped
 	accepted   *rollout.State                     // newest state that is certified or that this voter signed
+	certified  *rollout.State                     // newest state that is certified; nil until this replica has applied one
 	candidates []candidate                        // by ascending index
 	pool       map[envelope.Key][]SignedStatement // by ascending index
 	evidence   []Evidence
@@ -103,7 +104,7 @@ func (t *tally) apply(s *rollout.State, index uint64) (bool, error) {
 		if cert.Statement != c.statement {
 			return false, diverged(cert.Statement.Index)
 		}
-		t.accepted = s
+		t.accepted, t.certified = s, s
 	}
 	if index <= t.newest() {
 		return false, nil
@@ -213,7 +214,7 @@ func (t *tally) reset(s *rollout.State, l *order.Ledger) error {
 	} else if t.newest() == l.Newest().Order.Index && t.ledger.Newest().Order.Digest() != l.Newest().Order.Digest() {
 		return fmt.Errorf("%w: %s", order.ErrFork, l.Newest().Order.Pointer())
 	}
-	t.applied, t.forgotten, t.accepted, t.candidates = s.Index, s.Index, s, nil
+	t.applied, t.forgotten, t.accepted, t.certified, t.candidates = s.Index, s.Index, s, s, nil
 	return nil
 }
 

@@ -42,6 +42,7 @@ const (
 	Publish Kind = "publish" // rollout.Publish, by role plan
 	Roster  Kind = "roster"  // member.Roster, by role roster
 	Genesis Kind = "genesis" // order.Genesis, by role genesis
+	Carry   Kind = "carry"   // rollout.Carry, by role genesis
 	Health  Kind = "health"  // member.Health, by the robot
 	Report  Kind = "report"  // rollout.Report of a stage sim or hil, by role report
 	Halt    Kind = "halt"    // halt.Token, by role estop
@@ -56,7 +57,7 @@ const (
 
 // maxBody holds the largest body size of each kind, in bytes.
 var maxBody = map[Kind]int{
-	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Health: 512 - 161,
+	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Carry: 126 << 10, Health: 512 - 161,
 	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256, Sample: 320,
 	Command: 256, Receipt: 3 << 10,
 }

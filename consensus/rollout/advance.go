@@ -210,6 +210,7 @@ func (s *State) enterStage(stage order.Stage, wave uint8) {
 		s.dropKept(c)
 	} else {
 		s.keep(r)
+		s.recordSelection(r)
 	}
 	s.end(order.Finished, "")
 }

@@ -61,6 +61,9 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if d.Kind == KindSample && s.Level < MetricsLevel { // reject before stamping, as older builds do
 		return fmt.Errorf("%w: metric samples require feature level %d, but the swarm is at level %d", ErrDecision, MetricsLevel, s.Level)
 	}
+	if d.Kind == KindCarry && s.Level < IntermittentLevel { // likewise
+		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
+	}
 	s.stamp(d.Time)
 	next := s.Clone()
 	next.undoTimeouts()
@@ -72,6 +75,7 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	}
 	next.applyTimeouts()
 	next.publishWaits()
+	next.pruneSelections()
 	next.chooseDisplayed()
 	next.updateOrderIndex(s, d.Kind)
 	*s = *next
@@ -94,7 +98,14 @@ func (s *State) stamp(t int64) {
 
 // apply dispatches d by its kind. It may modify s before it fails, so s must be a copy.
 func (s *State) apply(d *Decision) error {
+	if d.Kind == KindStart || d.Kind == KindIntent {
+		if err := s.dropInheritance(); err != nil {
+			return err
+		}
+	}
 	switch d.Kind {
+	case KindCarry:
+		return s.carry(d.Carry)
 	case KindStart:
 		return s.start(d.Start)
 	case KindIntent:
@@ -132,6 +143,7 @@ func (d *Decision) checkForm() error {
 	}{
 		{d.Start != nil, KindStart}, {len(d.Intent) > 0, KindIntent}, {len(d.Observe) > 0 && d.Kind != KindLevel && d.Kind != KindSample, KindObserve}, {len(d.Publish) > 0, KindPublish},
 		{d.SetVoters != nil, KindSetVoters}, {d.Level != 0, KindLevel}, {len(d.Report) > 0, KindReport}, {len(d.Observe) > 0 && d.Kind == KindSample, KindSample},
+		{len(d.Carry) > 0, KindCarry},
 	} {
 		if f.is {
 			got, set = f.kind, set+1
@@ -159,10 +171,10 @@ func (s *State) orderContent() manifest.Digest {
 }
 
 // updateOrderIndex gives the order a new index in three cases: the order's content has changed, the
-// decision is a checkpoint, or the previous order's time is in the future. In the last case, no
-// voter would sign the previous order. The argument before is the state before the decision.
+// decision is a checkpoint or a carry, or the previous order's time is in the future. In the last
+// case, no voter would sign the previous order. The argument before is the state before the decision.
 func (s *State) updateOrderIndex(before *State, k Kind) {
-	if k != KindCheckpoint && s.OrderTime <= s.Time && s.orderContent() == before.orderContent() {
+	if k != KindCheckpoint && k != KindCarry && s.OrderTime <= s.Time && s.orderContent() == before.orderContent() {
 		return
 	}
 	s.OrderIndex, s.OrderTime = s.Index, s.Time

@@ -34,6 +34,9 @@ func (s *State) check() error {
 	if len(s.Needs) > maxNeeds {
 		return fmt.Errorf("too many releases with dependencies: %d", len(s.Needs))
 	}
+	if len(s.Selections) > maxSelections {
+		return fmt.Errorf("too many selections: %d", len(s.Selections))
+	}
 	for i := range s.Counters {
 		if i > 0 && bytes.Compare(s.Counters[i-1].Key[:], s.Counters[i].Key[:]) >= 0 {
 			return errors.New("the command counters are not sorted")

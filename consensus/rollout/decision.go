@@ -161,9 +161,10 @@ const (
 	KindCheckpoint Kind = 8  // a new order index, so that a snapshot can be certified
 	KindReport     Kind = 9  // of a sim or hil stage
 	KindSample     Kind = 10 // robots' metrics; requires MetricsLevel
+	KindCarry      Kind = 11 // the state of the previous generation; requires IntermittentLevel
 )
 
-var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample"}
+var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample", "carry"}
 
 // String returns the name of k.
 func (k Kind) String() string {
@@ -186,7 +187,8 @@ type Decision struct {
 	Publish   []byte     `cbor:"6,keyasint,omitempty"` // envelope
 	SetVoters *SetVoters `cbor:"7,keyasint,omitempty"`
 	Level     uint       `cbor:"8,keyasint,omitempty"`
-	Report    []byte     `cbor:"9,keyasint,omitempty"` // envelope
+	Report    []byte     `cbor:"9,keyasint,omitempty"`  // envelope
+	Carry     []byte     `cbor:"11,keyasint,omitempty"` // envelope
 }
 
 // Encode returns the log entry.

@@ -66,7 +66,7 @@ func (s *State) concerns(h *member.Health) error {
 	if h.Component != r.Plan.Component || !r.Opened.Has(int(h.Robot)) {
 		return errNotOurs
 	}
-	if h.Generation < s.Generation || (h.Generation == s.Generation && h.Order < r.Start) {
+	if s.predates(h) {
 		return errNotOurs
 	}
 	if at, found := r.record(h.Robot); found && h.Sequence <= r.Records[at].Sequence {

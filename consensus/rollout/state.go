@@ -156,6 +156,9 @@ type Rollout struct {
 	Deferrals deferrals `cbor:"32,keyasint,omitzero"`
 	// WindowWaitAt is the State.Clock since which an update window has been closed, or 0.
 	WindowWaitAt int64 `cbor:"33,keyasint,omitempty"`
+	// Generation is the generation that Start refers to, if the rollout was carried over from an
+	// earlier one. It is 0 otherwise.
+	Generation uint32 `cbor:"34,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.
@@ -200,6 +203,9 @@ type State struct {
 	// Needs holds the dependencies of releases that were started at RecoveryLevel or above, oldest
 	// first. It is never modified in place.
 	Needs []releaseNeeds `cbor:"26,keyasint,omitempty"`
+	// Inheritance is set from the genesis until its Carry arrives. It is never modified in place.
+	Inheritance *Inheritance `cbor:"27,keyasint,omitempty"`
+	Selections  Selections   `cbor:"28,keyasint,omitempty"`
 }
 
 // Fallbacks are the releases, in addition to the previous one, that a component may roll back to.
@@ -215,7 +221,7 @@ type Fallbacks struct {
 func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 	o := &g.Order
 	return &State{
-		Clock: 1, OrderTime: o.Time,
+		Clock: 1, OrderTime: o.Time, Inheritance: inheritanceOf(g, digest),
 		Format: stateFormat(o.Level), Swarm: o.Swarm, Generation: o.Generation, Level: o.Level, Time: o.Time,
 		Electorate: o.Electorate, Parent: digest, Roles: g.Roles, TrustRoot: trustRoot, Trust: o.Trust, Roster: o.Roster,
 		Components: o.Components, Quarantine: o.Quarantine, Counters: g.Counters, Halt: o.Halt, Rollouts: o.Rollouts,
@@ -294,6 +300,9 @@ func (s *State) Order() *order.Order {
 	}
 	if r := s.Rollout; r != nil {
 		o.Rollout = r.inOrder()
+	} else if s.Inheritance != nil {
+		shown := s.Inheritance.Rollout
+		o.Rollout = &shown
 	}
 	return o
 }

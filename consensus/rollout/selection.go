@@ -1,0 +1,103 @@
+package rollout
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// maxSelections bounds State.Selections. At the bound the oldest entry is dropped.
+const maxSelections = 32
+
+// A Selection is the result of a completed partial rollout (Choice.Only): the release, and the robots
+// that should run it instead of the active release.
+type Selection struct {
+	_         struct{} `cbor:",toarray"`
+	Component string
+	Release   manifest.Ref
+	Robots    member.Set
+}
+
+// Selections lets robots catch up with partial rollouts, oldest first. A robot has at most one entry
+// per component. It is empty below IntermittentLevel, and is never modified in place.
+type Selections []Selection
+
+// recordSelection records that the partial rollout r has completed. A robot that is already selected
+// for a newer release keeps that selection, as it would keep the release.
+func (s *State) recordSelection(r *Rollout) {
+	p := &r.Plan
+	if s.Level < IntermittentLevel || p.isDowngrade() {
+		return
+	}
+	added := Selection{Component: p.Component, Release: p.Release, Robots: intersect(p.Choice.Only, r.Extract.Robots)}
+	all := slices.Clone(s.Selections)
+	for i := range all {
+		switch old := &all[i]; {
+		case old.Component != p.Component:
+		case old.Release == p.Release:
+			added.Robots, old.Robots = union(added.Robots, old.Robots), nil
+		case old.Release.Counter > p.Release.Counter:
+			added.Robots = minus(added.Robots, old.Robots)
+		default:
+			old.Robots = minus(old.Robots, added.Robots)
+		}
+	}
+	s.Selections = append(all, added)
+	s.pruneSelections()
+}
+
+// pruneSelections drops the selections that are empty, or whose release is blocked or is not newer
+// than the active release. They do not return if that release is rolled back or unblocked later.
+func (s *State) pruneSelections() {
+	all := slices.DeleteFunc(slices.Clone(s.Selections), func(e Selection) bool {
+		c := s.component(e.Component)
+		return len(e.Robots) == 0 || c == nil || e.Release.Counter <= c.Active.Counter || s.quarantined(e.Release.Digest)
+	})
+	if s.Selections = all[max(0, len(all)-maxSelections):]; len(all) == 0 {
+		s.Selections = nil // matches the decoded form
+	}
+}
+
+// Includes reports whether robot i is selected for any release.
+func (all Selections) Includes(i member.Index) bool {
+	return slices.ContainsFunc(all, func(e Selection) bool { return e.Robots.Has(int(i)) })
+}
+
+// MaySelect reports whether an open partial rollout includes robot i.
+func (s *State) MaySelect(i member.Index) bool {
+	return slices.ContainsFunc(s.openRollouts(), func(r *Rollout) bool { return r.Plan.Choice.Only.Has(int(i)) })
+}
+
+// For returns the release of a component that a completed partial rollout has selected for robot i,
+// if the order o still allows it. The order itself proves the selection while it shows that rollout,
+// at any feature level.
+func (all Selections) For(o *order.Order, i member.Index, component string) (release manifest.Ref, ok bool) {
+	if r := o.Rollout; r != nil && r.Status == order.Finished {
+		all = append(slices.Clip(all), Selection{Component: r.Component, Release: r.Release, Robots: r.Opened})
+	}
+	c := o.Component(component)
+	if c == nil || o.Quarantined(manifest.Digest{}) {
+		return release, false
+	}
+	for _, e := range all {
+		if e.Component == component && e.Robots.Has(int(i)) && e.Release.Counter > max(c.Active.Counter, release.Counter) && !o.Quarantined(e.Release.Digest) {
+			release, ok = e.Release, true
+		}
+	}
+	return release, ok
+}
+
+// Target is like TargetFor, but a robot that has missed a partial rollout catches up with it.
+func (all Selections) Target(o *order.Order, me member.Index, component string, runs manifest.Ref) Target {
+	t := TargetFor(o, me, component, runs)
+	release, ok := all.For(o, me, component)
+	if !ok || release.Counter <= runs.Counter || t.Cause == GoingBack || t.Cause == InRollout && t.Release.Counter > release.Counter {
+		return t
+	}
+	if t.Cause == InRollout && t.May == MayArm { // the rollout's batch waits for this robot
+		return t
+	}
+	return Target{Cause: CatchingUp, Release: release, May: MayArm, Reason: "catching up with the release that was selected for this robot"}
+}

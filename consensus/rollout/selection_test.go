@@ -1,0 +1,46 @@
+package rollout
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+func TestSelectedRobotsCatchUp(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.at(IntermittentLevel)
+	ship := func(version string, counter uint64, only ...member.Index) {
+		g.release(version, counter)
+		if g.plan.Choose(Choice{}); len(only) > 0 {
+			g.plan.Choose(Choice{Generation: 1, Only: setOf(only...)})
+		}
+		require.NoError(t, g.apply(g.startOf(version)))
+		g.finish()
+	}
+	rollBack := func() {
+		require.NoError(t, g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: VerbRollback, Rollout: g.state.Rollouts})}))
+	}
+	// target returns the version that a robot installs if it has been off since release 1.
+	target := func(robot member.Index) string {
+		return g.state.Selections.Target(g.state.Order(), robot, "app", g.releases["1"].Ref()).Release.Version
+	}
+
+	ship("1", 1)
+	ship("north", 2, 4, 5)
+	require.Equal(t, "north", Selections(nil).Target(g.state.Order(), 4, "app", manifest.Ref{}).Release.Version, "the order alone proves the newest selection")
+	ship("south", 3, 5, 6)
+	require.Equal(t, []string{"north", "south", "south", ""}, []string{target(4), target(5), target(6), target(7)})
+	require.Equal(t, Stay, g.state.Selections.Target(g.state.Order(), 4, "app", g.releases["south"].Ref()).Cause, "a selection never downgrades")
+
+	rollBack()
+	require.Equal(t, []string{"north", "", ""}, []string{target(4), target(5), target(6)})
+
+	outdated := g.state.Selections
+	ship("all", 4)
+	require.Equal(t, "all", outdated.Target(g.state.Order(), 4, "app", g.releases["1"].Ref()).Release.Version)
+	rollBack()
+	require.Empty(t, target(4), "the selection ended when a newer release became active")
+}
