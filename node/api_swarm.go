@@ -87,6 +87,14 @@ func (n *Node) BeginAnew(ctx context.Context, after uint32, voters int) error {
 	return n.admin.BeginAnew(ctx, after, voters)
 }
 
+// SetVoters chooses the swarm's voters, or returns the choice to Starling. It requires an operator's
+// node, but no quorum, and it also bootstraps a new swarm. Like BeginAnew it starts a generation. If
+// the result has Carried set, open rollouts continue as soon as this node reaches a quorum of the new
+// voters. Otherwise they end.
+func (n *Node) SetVoters(ctx context.Context, q VotersRequest) (*VotersChange, error) {
+	return n.admin.SetVoters(ctx, q)
+}
+
 // Leads reports whether this node is the Raft leader, and in which term. The result comes from the
 // local replica, not from gossip.
 func (n *Node) Leads() (term uint64, leads bool) { return n.voter.Leads() }

@@ -53,6 +53,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/statecopy"
 	"github.com/starling-swarm/starling/node/internal/status"
 	"github.com/starling-swarm/starling/node/internal/storage"
 	"github.com/starling-swarm/starling/node/internal/transfer"
@@ -83,6 +84,7 @@ type Node struct {
 	transfer  *transfer.Service
 	mirror    *mirror.Mirror
 	departure *mirror.Checker
+	stateCopy *statecopy.Copy
 	voter     *voter.Voter
 	reports   *reports.Service
 	archive   *reports.Archive
@@ -180,6 +182,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	k.SetPullInterval(c.Timing.Pull)
 	c.Keeper = k
 	stored := k.View()
+	n.stateCopy.Load()
 	n.transfer.ApplyLimits()
 	start(k.Run)
 
@@ -219,7 +222,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
-		n.voter.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
+		n.voter.Run, n.stateCopy.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,

@@ -21,7 +21,7 @@ func (n *Node) snapshot() *status.Snapshot {
 	if s.View == nil {
 		return s
 	}
-	s.Members, s.LeftUnheard = c.Members(), c.Gossip.LeftUnheard
+	s.Members, s.LeftUnheard, s.Selections = c.Members(), c.Gossip.LeftUnheard, n.stateCopy.Selections()
 	s.Health, s.Causes = n.archive.LastKnown(s.View, s.Members), n.reports.Causes
 	s.Release, s.Served, s.Seeded = c.Releases.Get, n.transfer.Exchange.Stats, n.images.Seeded
 	if s.View.Electorate != nil {

@@ -106,6 +106,8 @@ type (
 	Revocation     = admin.Revocation
 	Succession     = admin.Succession
 	Successors     = admin.Successors
+	VotersChange   = admin.VotersChange
+	VotersRequest  = admin.VotersRequest
 )
 
 // Types for local images: importing, exporting, listing, verifying and removing them, delta packs,
@@ -196,6 +198,7 @@ const (
 	MaxInviteLife       = admin.MaxInviteLife
 	MaxPublicationBytes = admin.MaxPublicationBytes
 	ReplacementSchema   = admin.ReplacementSchema
+	VotersChangeSchema  = admin.VotersChangeSchema
 
 	DefaultProfile = cluster.DefaultProfile
 	SpareLabel     = cluster.SpareLabel

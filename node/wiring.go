@@ -29,6 +29,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/statecopy"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/storage"
 	"github.com/starling-swarm/starling/node/internal/transfer"
@@ -89,8 +90,10 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Decisions and their inputs.
 	n.archive = &reports.Archive{Cluster: c, Health: health, Log: log}
+	n.stateCopy = &statecopy.Copy{Cluster: c, RPC: n.rpc, Log: log}
 	n.voter = voter.New(voter.Config{
 		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Archive: n.archive, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Health: health, History: n.history, Log: log,
+		Selections: n.stateCopy.Selections,
 	})
 	n.reports = reports.New(reports.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: tracker, Programs: n.programs, Health: health, History: n.history,
@@ -99,6 +102,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.admin = admin.New(admin.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
 		RelayAddresses: n.relay.InviteAddresses,
+		StateCopy:      n.stateCopy,
 		Disconnect:     func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
 	})
 	n.packer = storage.NewPacker(n.images, n.admin.Signer)
@@ -131,7 +135,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	// The interface between the components and the node.
 	n.host = &updates.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
-		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited,
+		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
 		Windows: updates.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
 		Permits: &updates.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
@@ -146,6 +150,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 
 	// Callbacks to higher services.
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
+	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.OnCommit("") }
 	n.discovery.Contact = n.syncer.Pull
 	n.documents.OnPlan = n.transfer.ApplyLimits
 	n.documents.OnWanted = func(k join.DocumentKind, err error) {
@@ -163,7 +168,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.relay.Protocols(), []rpc.Protocol{joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), []rpc.Protocol{joinNow},
 	)...)
 	return n
 }

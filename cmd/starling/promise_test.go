@@ -29,6 +29,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/voterscmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/demo"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
@@ -62,6 +63,7 @@ func TestKeys(t *testing.T) {
 		configcmd.EditSchema: configcmd.EditResult{}, configcmd.DiffSchema: configcmd.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
 		"starling.amended/v1": keycmd.ChangeResult{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
 		"starling.operator/v1": operatorcmd.JoinResult{}, "starling.operators/v1": operatorcmd.OperatorList{}, "starling.recovery/v1": recovercmd.RecoverResult{},
+		"starling.voters/v1": voterscmd.Result{},
 		"starling.invite/v1": invitecmd.Invitation{}, "starling.join/v1": joincmd.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": rolloutcmd.PlanResult{},
 		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": watchcmd.RolloutResult{}, "starling.signed/v1": releasecmd.SignResult{}, "starling.step/v1": watchcmd.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},

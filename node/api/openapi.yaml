@@ -1408,6 +1408,30 @@ paths:
                 contentMediaType: application/octet-stream
         default:
           $ref: '#/components/responses/Problem'
+  /v1/voters:
+    post:
+      operationId: setVoters
+      tags: [swarm]
+      summary: Choose the voters
+      description: Needs no quorum. Only on an operator's node.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/VotersRequest'
+            example:
+              names: [laptop]
+              dry_run: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/VotersChange'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/operator-key:
     post:
       operationId: setOperatorKey
@@ -4112,6 +4136,62 @@ components:
           type: boolean
         self:
           type: boolean
+    VotersChange:
+      type: object
+      description: A VotersChange is the result of a VotersRequest.
+      required: [schema, voters, need, fixed, changed, offline, laptops, outdated, carried]
+      properties:
+        schema:
+          type: string
+          const: starling.voters-change/v1
+        voters:
+          type: array
+          items:
+            type: string
+        need:
+          type: integer
+          description: the size of a quorum
+        fixed:
+          type: boolean
+          description: false if Starling replaces the voters automatically
+        changed:
+          type: boolean
+          description: '`changed` is false if the swarm already has these voters, with a quorum.'
+        offline:
+          type: array
+          items:
+            type: string
+          description: '`offline`, `laptops` and `outdated` are the voters that are offline, that are operators'' nodes, and that run a version of Starling which does not know about fixed voters.'
+        laptops:
+          type: array
+          items:
+            type: string
+          description: '`offline`, `laptops` and `outdated` are the voters that are offline, that are operators'' nodes, and that run a version of Starling which does not know about fixed voters.'
+        outdated:
+          type: array
+          items:
+            type: string
+          description: '`offline`, `laptops` and `outdated` are the voters that are offline, that are operators'' nodes, and that run a version of Starling which does not know about fixed voters.'
+        known_until:
+          type: string
+          format: date-time
+          description: '`known_until` is set if no quorum of the previous voters is online. It is the time of the newest decision that this node could find. Any later decision is lost.'
+        carried:
+          type: boolean
+          description: '`carried` is true if the new voters continue from the previous voters'' state. Otherwise the open rollouts end, and robots that have missed a partial rollout do not catch up with it.'
+    VotersRequest:
+      type: object
+      description: A VotersRequest chooses the swarm's voters.
+      additionalProperties: false
+      properties:
+        names:
+          type: array
+          items:
+            type: string
+          description: '`names` are the voters; "laptop" is this operator''s node. If it is empty, Starling chooses the voters, and replaces them automatically.'
+        dry_run:
+          type: boolean
+          description: '`dry_run` returns the result without changing anything.'
     Wait:
       type: object
       description: A Wait describes what the update of a component is waiting for.

@@ -125,6 +125,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 
 	l.robot("r02")
 	c.must(op, "POST /v1/nodes/r02/revoke", "")
+	c.must(op, "POST /v1/voters", "")
 	c.must(op, "POST /v1/nodes/r02/replace", "")
 	c.must(op, "GET /v1/nodes", "")
 	for route, well := range c.well {

@@ -180,6 +180,8 @@ var swarmRoutes = []route{
 		in: powerRequest{}, example: `{"intermittent": true}`, text: "Needs no quorum." + ofOperator},
 	{pattern: "POST /v1/handover", id: "handOver", summary: "Export the data that another laptop needs to take over", out: octets("An encoded `node.Handover`."),
 		text: "Used by `starling key backup`. The response is secret." + ofOperator},
+	{pattern: "POST /v1/voters", id: "setVoters", summary: "Choose the voters", out: node.VotersChange{},
+		in: node.VotersRequest{}, example: `{"names": ["laptop"], "dry_run": true}`, text: "Needs no quorum." + ofOperator},
 	{pattern: "POST /v1/operator-key", id: "setOperatorKey", summary: "Replace the signing key", out: Outcome{},
 		in: octets("An Ed25519 private key of 64 bytes."), text: "Used by `starling key rotate`. The key must already be authorized." + ofOperator},
 }

@@ -44,7 +44,7 @@ var documents = map[string]string{
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1",
 	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema,
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,
-	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
+	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "VotersChange": node.VotersChangeSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
 }
 
 func nameOf(t reflect.Type) string {

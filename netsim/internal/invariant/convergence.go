@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
@@ -92,9 +93,29 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.historyOf(p)
+	if v := p.Robot.LastView(); v != nil && v.Me() != nil && o.Level >= rollout.IntermittentLevel && v.Me().Labels[member.PinLabel(p.Component)] == "" {
+		for _, x := range c.selections(p.Component, v.Self) {
+			r := x.last.Rollout
+			if x.id == o.Rollouts && o.Rollout != nil && r.Release.Counter > max(a.Active.Counter, s.Committed.Counter) && !o.Quarantined(r.Release.Digest) && !h.release(r.Release.Digest).reverted {
+				return unsettled(s, false, true, r.Release.Version)
+			}
+		}
+	}
 	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.mayKeep(o, p, s.Committed) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
+}
+
+// selections returns the completed partial rollouts of a component that included robot i. The caller
+// holds mu.
+func (c *Checker) selections(component string, i member.Index) (out []*rolloutHistory) {
+	for _, x := range c.orders.rollouts {
+		r := x.last.Rollout
+		if p := c.plans[r.Plan]; p != nil && x.component == component && r.Status == order.Finished && p.plan.Choice.Only.Has(int(i)) && p.eligible.Has(int(i)) {
+			out = append(out, x)
+		}
+	}
+	return out
 }
 
 // allReachable reports whether the updated robots of a rollout are all in the largest connected

@@ -204,6 +204,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		h.out = p.Robot.Starts()
 	}
 	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Order, stopped: haltReason(v), noVoter: c.noVoterReachable(p.Robot, v)}
+	s.selected = slices.ContainsFunc(c.selections(p.Component, v.Self), func(x *rolloutHistory) bool { return x.last.Rollout.Release == to })
 	if pr := proofOf(v); pr != nil {
 		s.proofErr = pr.check()
 	}

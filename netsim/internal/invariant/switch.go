@@ -26,6 +26,8 @@ type switching struct {
 	stopped string
 	// noVoter is why no other voter can have permitted the switch, or empty.
 	noVoter string
+	// selected is true if a completed partial rollout has selected the robot for the release.
+	selected bool
 	// proofErr is the result of verifying the certificate of order.
 	proofErr error
 }
@@ -61,7 +63,7 @@ func (s *switching) forbidden() string {
 		}
 		return fmt.Sprintf("rollout %d is %s in swarm state %s, and the robot is %sin the open batch", r.ID, r.Status, s.order.Pointer(), not(r.Open.Has(int(s.me))))
 	}
-	if c := s.order.Component(s.component); c == nil || c.Active.Digest != s.to.Digest {
+	if c := s.order.Component(s.component); c == nil || c.Active.Digest != s.to.Digest && !s.selected {
 		return fmt.Sprintf("the release is neither active nor rolling out in swarm state %s", s.order.Pointer())
 	}
 	return ""
@@ -113,7 +115,7 @@ func (s *switching) downgrade() string {
 // notInBatch describes a switch that no order has allowed, or returns "". It uses the orders of the
 // whole swarm, not only those that the robot knows.
 func (b *orders) notInBatch(s *switching) string {
-	if b.active[s.to.Digest] {
+	if b.active[s.to.Digest] || s.selected {
 		return ""
 	}
 	for _, c := range b.rollouts {

@@ -106,7 +106,7 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 		if r := ad.Voter.Replica(); r != nil {
 			g.Counters = r.State().Counters
 		}
-		return ad.writeGenesis(ctx, g)
+		return ad.writeGenesis(ctx, g, nil)
 	})
 }
 
@@ -163,7 +163,11 @@ func founders(v *verified.View, members map[member.Index]gossip.Member, want int
 }
 
 func (ad *Service) writeFirstGenesis(ctx context.Context, v *verified.View, voters []order.Voter, reason string) error {
-	g := &order.Genesis{
+	return ad.writeGenesis(ctx, ad.firstGenesis(v, voters, reason), nil)
+}
+
+func (ad *Service) firstGenesis(v *verified.View, voters []order.Voter, reason string) *order.Genesis {
+	return &order.Genesis{
 		Format: order.GenesisFormat, Reason: reason, Roles: v.Trust.Roles(),
 		Order: order.Order{
 			Format: order.Format, Swarm: v.Swarm, Generation: 1, Level: voter.FirstLevel(ad.Cluster.Level(), ad.Cluster.Members()), Time: v.Now().Unix(),
@@ -171,12 +175,11 @@ func (ad *Service) writeFirstGenesis(ctx context.Context, v *verified.View, vote
 			Components: baseline(v.Trust), Halt: v.HaltCounter,
 		},
 	}
-	return ad.writeGenesis(ctx, g)
 }
 
 // writeGenesis signs and stores g, the document that starts a generation with its first voters and
-// its initial state.
-func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis) error {
+// its initial state. If g names a new roster, that signed roster is stored in the same step.
+func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis, roster []byte) error {
 	if g.Order.Generation == 0 {
 		return errCounterExhausted
 	}
@@ -184,7 +187,7 @@ func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis) error {
 		return err
 	}
 	e := g.Seal().Sign(ad.Signer())
-	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Genesis: e.Encode()}); err != nil {
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Genesis: e.Encode(), Roster: roster}); err != nil {
 		return err
 	}
 	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s; voters: %d", model.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})

@@ -62,7 +62,7 @@ func (ad *Service) Renew(ctx context.Context) error {
 		if r := ad.Voter.Replica(); r != nil {
 			g.Counters = r.State().Counters
 		}
-		if err := ad.writeGenesis(ctx, g); err != nil {
+		if err := ad.writeGenesis(ctx, g, nil); err != nil {
 			return err
 		}
 		return ad.freeSlots(ctx, ad.Cluster.View())

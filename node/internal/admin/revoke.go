@@ -104,16 +104,13 @@ func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index)
 		delete(me.Labels, cluster.SpareLabel)
 	}
 	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's key may have been lost with its creator
-	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 || next.GossipKey == 0 {
+	if next.GossipKey == 0 {
 		return errCounterExhausted
 	}
-	if err := next.Check(); err != nil {
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
 		return err
 	}
-	if err := envelope.Fits(envelope.Roster, next); err != nil {
-		return err
-	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer())
 	keys := append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...)
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
 		return err

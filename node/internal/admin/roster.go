@@ -94,17 +94,25 @@ func freeName(r *member.Roster, requested string) member.ID {
 
 // SignRoster signs the roster given as next and stores it as the successor of the roster in v.
 func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *member.Roster) error {
-	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
-		return errCounterExhausted
-	}
-	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
 		return err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer())
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
 		return err
 	}
 	return ad.checkNotSuperseded(e)
+}
+
+// sealRoster makes the roster given as next the successor of the roster in v, and signs it.
+func (ad *Service) sealRoster(v *verified.View, next *member.Roster) (*envelope.Envelope, error) {
+	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
+		return nil, errCounterExhausted
+	}
+	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
+		return nil, err
+	}
+	return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer()), nil
 }
 
 // checkNotSuperseded returns an error if another roster has superseded e, the roster that this node

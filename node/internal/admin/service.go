@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metadata"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/statecopy"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/internal/voter"
@@ -37,6 +38,7 @@ type Config struct {
 	Discovery *discovery.Service
 	Syncer    *metadata.Syncer
 	Voter     *voter.Voter
+	StateCopy *statecopy.Copy
 	History   *history.Log
 	// NodeByID returns the status of a member.
 	NodeByID func(member.ID) (*model.NodeView, error)
@@ -109,6 +111,7 @@ func (ad *Service) Run(ctx context.Context) error {
 	g.Go(func() error { return ad.serve(ctx) })
 	g.Go(func() error { return ad.publisher.run(ctx) })
 	g.Go(func() error { return ad.finishRestore(ctx) })
+	g.Go(func() error { return ad.carrier().run(ctx) })
 	return g.Wait()
 }
 

@@ -96,7 +96,7 @@ func newLongRun(t *testing.T, robots int) *longRun {
 			Format: order.Format, Swarm: v.Swarm, Generation: 1, Level: order.Level, Time: time.Now().Unix(),
 			Electorate: order.Electorate{Version: 1, Voters: voters}, Roster: v.RosterRef, Trust: v.Trust.Ref(),
 		},
-	}))
+	}, nil))
 	d.robot = d.node(d.joined(1))
 	d.record = recordfile.New(d.robot.Cluster.Dir.Path("state", "app", "record"), "app")
 	require.NoError(t, os.MkdirAll(d.robot.Cluster.Dir.Path("state", "app"), 0o700))
@@ -446,7 +446,7 @@ func (d *longRun) renew() {
 	g := v.NextGenesis(v.Electorate.Voters, "the operator renewed the generation")
 	g.Counters = d.voters.leader().State().Counters
 	d.voters.end()
-	require.NoError(d.t, d.op.writeGenesis(d.t.Context(), g))
+	require.NoError(d.t, d.op.writeGenesis(d.t.Context(), g, nil))
 	require.NoError(d.t, d.op.freeSlots(d.t.Context(), d.op.Cluster.View()))
 	d.startReplicas()
 }

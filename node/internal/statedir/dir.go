@@ -38,6 +38,7 @@ var (
 //	pending-invite   the invite of a node that has not joined yet
 //	*.copy      backups of key, membership and genesis; *.damaged: the files that they replaced
 //	trust, roster, genesis, orders   the latest verified documents
+//	certified-state   a copy of the voters' state; carry: that state, until new voters have it
 //	trust-base  the last decided trust metadata, while the file trust is undecided
 //	halt        the newest halt token; freeze: the freeze service's copy
 //	boots       the node's boot counter

@@ -186,7 +186,7 @@ const oneAtATime = "voters update one at a time"
 // explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
 	rep := model.ReportOf(w, name)
-	t := rollout.TargetFor(v.Order, w.Index, name, sn.refOf(running(rep)))
+	t := sn.Selections.Target(v.Order, w.Index, name, sn.refOf(running(rep)))
 	if rep == nil && w.Self && !sn.HasComponents {
 		explainAs(x, "no_payload", "add the robot's components to its robot.yaml", "%s runs no program", w.ID)
 		return

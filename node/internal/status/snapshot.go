@@ -41,6 +41,8 @@ type Snapshot struct {
 	// State and Term are those of this node's Raft replica. State is nil without a replica.
 	State *rollout.State
 	Term  uint64
+	// Selections are the partial rollouts with which robots may catch up, as far as this node knows.
+	Selections rollout.Selections
 	// Bootstrap describes what the swarm is waiting for while it has no voters.
 	Bootstrap string
 

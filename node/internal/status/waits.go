@@ -154,7 +154,7 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 			continue
 		}
 		name, voter := string(m.ID), takesTurns(v, h.Robot)
-		t := rollout.TargetFor(v.Order, h.Robot, component, sn.refOf(h.Running))
+		t := sn.Selections.Target(v.Order, h.Robot, component, sn.refOf(h.Running))
 		rollingBack[name] = rollback || h.Phase == member.Reverting || t.Cause == rollout.GoingBack
 		if h.Phase == member.Trial || h.Phase == member.Reverting && !h.Held {
 			if voter {

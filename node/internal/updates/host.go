@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/component"
@@ -48,6 +49,8 @@ type Host struct {
 	Windows   Windows
 	History   *history.Log
 	Metrics   Metrics
+	// Selections returns the partial rollouts with which this robot may catch up.
+	Selections func() rollout.Selections
 	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.
 	AwaitsConfig func(*verified.View) bool
 	// OnStep is node.Config.FailPoint. It may be nil.

@@ -28,7 +28,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	if behind && component != manifest.AgentComponent { // the agent must still update, or it would never catch up
 		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this robot supports %d: update Starling", v.Order.Level, ho.Cluster.Level())}, nil
 	}
-	t := rollout.TargetFor(v.Order, v.Self, component, running)
+	t := ho.Selections().Target(v.Order, v.Self, component, running)
 	if t.Cause == rollout.Stay {
 		return update.Unwanted{Reason: t.Reason}, nil
 	}

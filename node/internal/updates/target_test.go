@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/update"
@@ -15,7 +16,7 @@ import (
 // A machine whose build is too old for the swarm's feature level keeps its releases, but still
 // receives a newer agent.
 func TestAMachineLeftBehindIsGivenANewerStarling(t *testing.T) {
-	n := &Host{Cluster: &cluster.State{MaxLevel: 1}}
+	n := &Host{Cluster: &cluster.State{MaxLevel: 1}, Selections: func() rollout.Selections { return nil }}
 	v := clustertest.View(3, func(o *order.Order) {
 		o.Level = 2
 		o.Components = []order.Component{{Name: "agent", Active: clustertest.Ref("1.1", 2)}, {Name: "app", Active: clustertest.Ref("1.1", 2)}}

@@ -164,6 +164,14 @@ func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
 		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Intent, envelope.Intent) }
 	case rollout.KindPublish:
 		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Publish, envelope.Publish) }
+	case rollout.KindCarry:
+		return func(v *verified.View, d *rollout.Decision) error {
+			e, err := envelope.Decode(d.Carry, envelope.Carry)
+			if err != nil {
+				return err
+			}
+			return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Genesis)
+		}
 	case rollout.KindReport:
 		return func(v *verified.View, d *rollout.Decision) error {
 			e, err := envelope.Decode(d.Report, envelope.Report)

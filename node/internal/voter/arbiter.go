@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -83,7 +84,10 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
 	if c == nil {
 		return "the swarm has no such component"
 	}
-	if c.Active.Digest != a.Release && !ab.Cluster.Releases.Intermediate(v, c.Active, a.Release, ab.Documents.Want) {
+	leadsTo := func(goal manifest.Ref) bool {
+		return goal.Digest == a.Release || ab.Cluster.Releases.Intermediate(v, goal, a.Release, ab.Documents.Want)
+	}
+	if selected, ok := ab.Selections().For(v.Order, a.Robot, a.Component); !(ok && leadsTo(selected)) && !leadsTo(c.Active) {
 		return "the release is neither active nor on a known upgrade path"
 	}
 	if a.Empty { // nothing is running yet, so the switch interrupts nothing

@@ -56,7 +56,8 @@ func (vt *Voter) check(prev, next *rollout.State) error {
 	if next.Rollout == nil {
 		return nil
 	}
-	if prev.Rollout == nil || prev.Rollout.ID != next.Rollout.ID {
+	// The operator has signed all of a carried rollout, and the documents of its start may be gone.
+	if carried := next.Rollout.Generation != 0; !carried && (prev.Rollout == nil || prev.Rollout.ID != next.Rollout.ID) {
 		if err := vt.checkStart(v, next.Rollout); err != nil {
 			return err
 		}

@@ -73,7 +73,9 @@ type Config struct {
 	Plans     *plans.Tracker
 	Health    *reports.Table
 	History   *history.Log
-	Log       *slog.Logger
+	// Selections returns the partial rollouts with which robots may catch up.
+	Selections func() rollout.Selections
+	Log        *slog.Logger
 }
 
 // A Voter is a node's voter role. Every node has one. It runs a replica only while the node is in

@@ -36,28 +36,14 @@ func rolloutLs(c *cli.Env) *cobra.Command {
   starling rollout ls --dir ./orchard`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			var skipped uint64
-			list := func(cl *api.Client, ctx context.Context) (*node.Rollouts, error) {
-				s, err := cl.Status(ctx)
-				if err != nil {
-					return nil, err
-				}
-				if s.Order != nil {
-					skipped = uint64(s.Order.Generation) - 1
-				}
-				return cl.Rollouts(ctx)
-			}
-			return cli.Query(cmd.Context(), c, list, func(all *node.Rollouts) {
+			return cli.Query(cmd.Context(), c, (*api.Client).Rollouts, func(all *node.Rollouts) {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
 					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), statusName(r), cli.OrDash(formatStage(r)), formatReason(r)})
 				}
 				c.Table(rows)
-				c.Print("%s started in total, as seen by %s", cli.Plural(int(all.Started-min(skipped, all.Started)), "rollout"), all.SeenBy)
-				if skipped > 0 {
-					c.Print("The swarm is in generation %d: %s", skipped+1, skipsNumbers)
-				}
+				c.Print("%s known to %s", cli.Plural(len(all.Rollouts), "rollout"), all.SeenBy)
 			})
 		},
 	}

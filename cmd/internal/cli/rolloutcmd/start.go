@@ -115,12 +115,8 @@ func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Dr
 		return err
 	}
 	r, err := v.Start(ctx, p, o)
-	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && !c.JSON {
-		c.Note("The swarm was re-bootstrapped after the last rollout: %s", skipsNumbers)
+	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && r.ID > 1 && !c.JSON {
+		c.Note("The swarm was re-bootstrapped after the last rollout: that skips one rollout ID, which invalidates commands that were signed before it")
 	}
 	return r, err
 }
-
-// skipsNumbers is the message that explains gaps in rollout numbers: each re-bootstrap of the swarm
-// skips one number.
-const skipsNumbers = "each re-bootstrap skips one rollout ID, which invalidates commands that were signed before it"

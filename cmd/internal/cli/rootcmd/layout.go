@@ -20,7 +20,7 @@ const otherCommands = "Other commands"
 
 // commandGroups lists the top-level commands by role.
 var commandGroups = []section{
-	{"Set up a swarm", "init agent invite join adopt bootstrap swarm"},
+	{"Set up a swarm", "init agent invite join adopt bootstrap voters swarm"},
 	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
 	{"Configure robots (operator)", "config secret"},
 	{"Monitor and diagnose", "status doctor node program logs metrics alerts ui record audit preserve"},

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/voterscmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 )
 
@@ -54,7 +55,7 @@ Getting started:
 	c.AddGlobalFlags(root)
 	act := uicmd.Actions(c)
 	root.AddCommand(
-		swarmcmd.NewInit(c), swarmcmd.NewBootstrap(c), swarmcmd.NewSwarm(c),
+		swarmcmd.NewInit(c), swarmcmd.NewBootstrap(c), voterscmd.New(c), swarmcmd.NewSwarm(c),
 		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
 		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
 		releasecmd.NewRelease(c), shipcmd.NewShip(c), reportcmd.NewReport(c), benchcmd.NewBench(c),

@@ -437,8 +437,6 @@ func HintNext(c *cli.Env, r *node.RolloutView) {
 func HintMissing(c *cli.Env, r *node.RolloutView) {
 	switch {
 	case len(r.Missing) == 0:
-	case r.Status == order.Finished.String() && r.Counts != nil && r.Counts.Apart > 0:
-		c.Hint("the pending robots keep their release, because this was a partial rollout; to update them, run: starling rollout start %s/%s --only %s", r.Component, &r.Release, strings.Join(r.Missing, ","))
 	case r.Status != order.Finished.String():
 		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", r.Missing[0])
 	default:
