@@ -58,7 +58,7 @@ func (s *State) step() (wait string) {
 		s.enterStage(r.nextStage(r.Stage, r.Wave))
 		return ""
 	}
-	if s.followWindows() || s.gather() {
+	if s.fillVacancies() || s.followWindows() || s.gather() {
 		return ""
 	}
 	if r.gathers() {
@@ -73,6 +73,10 @@ func (s *State) step() (wait string) {
 		return ""
 	}
 	if s.closeMissedBatch() {
+		return ""
+	}
+	if len(r.Open) > 0 && len(s.interruptedRobots()) > 0 {
+		r.Open = nil // so that orders show the reason
 		return ""
 	}
 	if batch, why, closed := s.nextBatch(); len(batch) > 0 {
@@ -112,9 +116,9 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	if len(r.Recalled) > 0 {
 		return nil, fmt.Sprintf("%s: waiting for a report from %s, which may have started to update", stageDisplayName(r.Stage, r.Wave), robots(r.Recalled)), false
 	}
-	candidates := minus(r.cohort(), r.Opened)
+	candidates := minus(minus(r.cohort(), r.Opened), s.bypassed())
 	if len(candidates) == 0 && (r.Stage == order.Canary || r.Stage == order.Wave) && s.Clock-r.BatchAt >= RetrySeconds && s.lacksEvidence() {
-		candidates = s.needTimedRetry(s.retryCandidates())
+		candidates = s.needTimedRetry(minus(s.retryCandidates(), s.bypassed()))
 	}
 	if candidates = union(candidates, s.dueForExtraTurn()); len(candidates) == 0 {
 		return nil, "", false
@@ -122,7 +126,7 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	if why, closed := s.takeTurn(); why != "" || closed {
 		return nil, why, closed
 	}
-	switching := s.switchingFor()
+	switching := union(s.switchingFor(), s.interruptedRobots())
 	if batch = r.chooseBatch(candidates, switching, &s.Electorate); len(batch) == 0 {
 		why = fmt.Sprintf("%s: waiting for %s (of an earlier batch) to finish updating", stageDisplayName(r.Stage, r.Wave), robots(switching))
 	}
@@ -147,6 +151,9 @@ func (s *State) retryCandidates() member.Set {
 func (s *State) openBatch(batch member.Set) {
 	r := s.Rollout
 	extra := intersect(batch, s.dueForExtraTurn())
+	if s.Level >= IntermittentLevel {
+		r.Excused = minus(r.Excused, minus(batch, r.Opened)) // they were excused for being offline
+	}
 	r.Open, r.Opened, r.Deferred = batch, union(r.Opened, batch), minus(r.Deferred, batch)
 	r.BatchAt, r.Gathered = s.Clock, false
 	if r.Batch < 1<<16-1 {
@@ -199,6 +206,10 @@ func (s *State) passStage() (wait string) {
 // enterStage starts a stage. Entering order.Done completes the rollout.
 func (s *State) enterStage(stage order.Stage, wave uint8) {
 	r := s.Rollout
+	if s.Level >= IntermittentLevel && (r.Stage == order.Canary || r.Stage == order.Wave) {
+		r.Opened = union(r.Opened, r.cohort()) // its offline robots are deferred, and get extra turns
+		s.updateDeferred()
+	}
 	r.Stage, r.Wave, r.StageAt, r.BatchAt, r.Open = stage, wave, s.Clock, s.Clock, nil
 	if stage != order.Done {
 		return

@@ -64,6 +64,9 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if d.Kind == KindCarry && s.Level < IntermittentLevel { // likewise
 		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
 	}
+	if len(d.Offline) > 0 && (s.Level < IntermittentLevel || d.Kind != KindAdvance || !isNormalized(d.Offline)) { // older builds cannot decode it
+		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, IntermittentLevel)
+	}
 	s.stamp(d.Time)
 	next := s.Clone()
 	next.undoTimeouts()
@@ -113,7 +116,11 @@ func (s *State) apply(d *Decision) error {
 	case KindObserve:
 		return s.observe(d.Observe)
 	case KindAdvance:
-		return s.advance()
+		changed := s.setOffline(d.Offline)
+		if err := s.advance(); !changed || !errors.Is(err, ErrNotYet) {
+			return err
+		}
+		return nil
 	case KindPublish:
 		return s.publish(d.Publish)
 	case KindSetVoters:

@@ -28,6 +28,9 @@ func (s *State) check() error {
 	if err := s.Order().Check(); err != nil {
 		return err
 	}
+	if !isNormalized(s.Offline) {
+		return errors.New("malformed set of offline robots")
+	}
 	if len(s.Counters) > order.MaxCounters {
 		return fmt.Errorf("too many command counters: %d", len(s.Counters))
 	}
@@ -134,7 +137,7 @@ func (s *State) checkRollout() error {
 		return fmt.Errorf("a batch is in progress while the rollout is %s", r.Status)
 	case (r.Held != Nobody) != (r.Status == order.Held):
 		return fmt.Errorf("hold cause %d does not match status %s", r.Held, r.Status)
-	case r.Batch == 0 && len(r.Opened) > 0:
+	case r.Batch == 0 && len(r.Opened) > 0 && s.Level < IntermittentLevel: // see enterStage
 		return errors.New("robots are recorded as allowed to update before the first batch")
 	case r.violatesVoterRule(r.Open, &s.Electorate):
 		return errors.New("a voter shares its batch with other robots")

@@ -29,11 +29,17 @@ type Choice struct {
 	Replaces uint64 `cbor:"5,keyasint" json:"replaces"`
 	// InUse makes soak time count only while a robot is in use.
 	InUse bool `cbor:"6,keyasint" json:"in_use"`
+	// Fixed are robots that never take the place of an offline robot in an earlier stage, because
+	// they cannot test the release. It requires IntermittentPlanFormat.
+	Fixed member.Set `cbor:"7,keyasint,omitempty" json:"-"`
+	// Substitutes, if not empty, are the only robots that may take the place of an offline canary.
+	// Otherwise any robot may, unless First names the canaries. It requires IntermittentPlanFormat.
+	Substitutes member.Set `cbor:"8,keyasint,omitempty" json:"-"`
 }
 
 // IsZero reports whether c selects nothing. A zero Choice is omitted from the plan's encoding.
 func (c Choice) IsZero() bool {
-	return c.Generation == 0 && len(c.First)+len(c.Last)+len(c.Only)+len(c.Together) == 0 && c.Replaces == 0 && !c.InUse
+	return c.Generation == 0 && len(c.First)+len(c.Last)+len(c.Only)+len(c.Together)+len(c.Fixed)+len(c.Substitutes) == 0 && c.Replaces == 0 && !c.InUse
 }
 
 // Choose sets the plan's Choice and updates its Format to match.
@@ -45,6 +51,8 @@ func (p *Plan) Choose(c Choice) {
 // minFormat returns the lowest format that can represent p.
 func (p *Plan) minFormat() uint {
 	switch {
+	case p.OnSilence != 0 || len(p.Choice.Fixed)+len(p.Choice.Substitutes) > 0:
+		return IntermittentPlanFormat
 	case !p.Window.IsZero():
 		return WindowPlanFormat
 	case len(p.Metrics) > 0:
@@ -65,7 +73,7 @@ func (c *Choice) check(bad func(string, ...any)) {
 	if c.Generation == 0 {
 		bad("robots are selected, but the swarm's generation is missing")
 	}
-	for _, set := range []member.Set{c.First, c.Last, c.Only, c.Together} {
+	for _, set := range []member.Set{c.First, c.Last, c.Only, c.Together, c.Fixed, c.Substitutes} {
 		if !isNormalized(set) {
 			bad("a set of robots has more than %d entries, or trailing zero bytes", member.MaxMembers)
 		}

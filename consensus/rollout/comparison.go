@@ -106,6 +106,9 @@ func (s *State) compare(g gate) (wait string, passed bool) {
 		if c = s.newComparison(g); c == nil {
 			return "", true
 		}
+		if subset(c.Trial, s.switchedOff(c.Trial)) {
+			return fmt.Sprintf("%s: waiting for the metrics of %s (offline)", g.name, robots(c.Trial)), false
+		}
 		r.Comparison = c
 	case c.Judged: // it passed, or the operator has resumed
 		return "", true
@@ -129,7 +132,7 @@ func (s *State) newComparison(g gate) *Comparison {
 	for _, i := range members(minus(s.robotsWith(intersect(g.cohort, r.Opened), committed, silent), r.Excused)) {
 		at, _ := r.record(i)
 		if rec := &r.Records[at]; rec.healthy() >= g.SoakSeconds {
-			if ran = ran.With(int(i)); !rec.Leaving && s.statusOf(i) == committed {
+			if ran = ran.With(int(i)); !rec.Leaving && !s.Offline.Has(int(i)) && s.statusOf(i) == committed {
 				there = there.With(int(i))
 			}
 		}
@@ -150,7 +153,7 @@ func (s *State) newComparison(g gate) *Comparison {
 		c.Seconds = max(1, min(c.Seconds, r.Records[at].healthy()))
 		others = union(others, r.sameKind(i, r.Extract.Robots))
 	}
-	c.Control = r.pickCompared(minus(others, union(union(r.Opened, r.Bench), union(r.Skipped, r.Plan.Choice.Last))))
+	c.Control = r.pickCompared(minus(others, union(union(r.Opened, r.Bench), union(union(r.Skipped, s.Offline), r.Plan.Choice.Last))))
 	return c
 }
 

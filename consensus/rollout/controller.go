@@ -39,6 +39,10 @@ type Reported struct {
 	Sealed []byte
 }
 
+// Presence lists the robots that the leader cannot reach. It replaces the previous list, and has no
+// effect below IntermittentLevel.
+type Presence struct{ Offline member.Set }
+
 // SnapshotDue signals that the log should be compacted, which requires a certified index.
 type SnapshotDue struct{}
 
@@ -47,6 +51,7 @@ type Tick struct{}
 
 func (StateChanged) event() {}
 func (Reported) event()     {}
+func (Presence) event()     {}
 func (SnapshotDue) event()  {}
 func (Tick) event()         {}
 
@@ -54,6 +59,7 @@ func (e StateChanged) String() string { return fmt.Sprintf("state at %d", e.Stat
 func (e Reported) String() string {
 	return fmt.Sprintf("robot %d: %s %s", e.Health.Robot, e.Health.Phase, e.Health.Result)
 }
+func (e Presence) String() string  { return "offline: " + robots(e.Offline) }
 func (SnapshotDue) String() string { return "snapshot due" }
 func (Tick) String() string        { return "tick" }
 
@@ -67,6 +73,7 @@ func (Tick) String() string        { return "tick" }
 type Controller struct {
 	state       *State
 	inbox       inbox
+	offline     member.Set         // from the last Presence
 	proposedAt  map[Kind]time.Time // time of the outstanding proposal of each kind
 	since       time.Time          // arrival of the first relevant report; zero if none
 	emptyAt     int64              // timestamp of the last report selection, if it was empty
@@ -88,6 +95,7 @@ func NewController() *Controller {
 // Step records e and returns the resulting decisions in order. now is the node's best estimate of
 // the time, and must not be earlier than the newest certified order.
 func (c *Controller) Step(now time.Time, e Event) []Decision {
+	_, isChange := e.(StateChanged)
 	switch e := e.(type) {
 	case StateChanged:
 		c.changed(now, e.State)
@@ -95,6 +103,9 @@ func (c *Controller) Step(now time.Time, e Event) []Decision {
 		if c.state != nil && c.state.component(e.Health.Component) != nil {
 			c.inbox.add(e)
 		}
+	case Presence:
+		isChange = !slices.Equal(c.offline, normalize(e.Offline))
+		c.offline = normalize(e.Offline)
 	case SnapshotDue:
 		c.due = true
 	}
@@ -105,7 +116,6 @@ func (c *Controller) Step(now time.Time, e Event) []Decision {
 	if d, ok := c.observe(now, e); ok {
 		out = append(out, d)
 	}
-	_, isChange := e.(StateChanged)
 	if d, ok := c.advance(now, isChange); ok {
 		out = append(out, d)
 	}
@@ -212,6 +222,9 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	}
 	c.lastAdvance = now
 	d := Decision{Format: DecisionFormat, Kind: KindAdvance, Time: c.clock(now)}
+	if c.state.Level >= IntermittentLevel {
+		d.Offline = c.offline
+	}
 	quiet := now.Sub(c.lastChange) >= c.pulse() && c.ticking()
 	next := c.state.Clone()
 	err := next.Apply(c.state.Index+1, &d)
@@ -220,7 +233,7 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	case !quiet && (err != nil || early):
 		return Decision{}, false
 	case early:
-		d.Kind = KindCheckpoint // only advance the clock
+		d.Kind, d.Offline = KindCheckpoint, nil // only advance the clock
 	}
 	return c.propose(now, d), true
 }

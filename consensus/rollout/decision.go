@@ -189,6 +189,9 @@ type Decision struct {
 	Level     uint       `cbor:"8,keyasint,omitempty"`
 	Report    []byte     `cbor:"9,keyasint,omitempty"`  // envelope
 	Carry     []byte     `cbor:"11,keyasint,omitempty"` // envelope
+	// Offline lists the robots that the leader cannot reach. Only an advance has it, from
+	// IntermittentLevel on.
+	Offline member.Set `cbor:"13,keyasint,omitempty"`
 }
 
 // Encode returns the log entry.

@@ -116,10 +116,10 @@ func (s *State) showsReadiness(h *member.Health, t int64) bool {
 }
 
 // onlineRecord returns the record of robot i. It returns nil if the robot has not reported within
-// the silence deadline or has announced a shutdown.
+// the silence deadline, has announced a shutdown, or is listed as offline.
 func (s *State) onlineRecord(i member.Index) *Record {
 	r := s.Rollout
-	if at, found := r.record(i); found && !r.Records[at].Leaving && s.Clock-r.Records[at].SeenAt < int64(r.Plan.SilenceDeadlineSeconds) {
+	if at, found := r.record(i); found && !s.Offline.Has(int(i)) && !r.Records[at].Leaving && s.Clock-r.Records[at].SeenAt < int64(r.Plan.SilenceDeadlineSeconds) {
 		return &r.Records[at]
 	}
 	return nil
@@ -212,7 +212,7 @@ func (s *State) closeMissedBatch() (closed bool) {
 	}
 	for _, i := range members(s.robotsWith(r.Open, deferred)) {
 		ready := s.isReady(i)
-		if !ready && !r.Deferrals.Extra.Has(int(i)) || r.Deferrals.OutsideWindow.Has(int(i)) {
+		if !ready && !r.Deferrals.Extra.Has(int(i)) || r.Deferrals.OutsideWindow.Has(int(i)) || s.Offline.Has(int(i)) {
 			continue
 		}
 		r.Deferrals.addMiss(i)
@@ -255,10 +255,11 @@ func (s *State) awaited() (all, busy member.Set) {
 	return normalize(all), normalize(busy)
 }
 
-// awaitsDeferred reports whether the current stage waits for deferred robots; see awaited.
+// awaitsDeferred reports whether the current stage waits for deferred or offline robots; see awaited
+// and awaitedOffline.
 func (s *State) awaitsDeferred() bool {
 	all, _ := s.awaited()
-	return len(all) > 0
+	return len(all)+len(s.awaitedOffline()) > 0
 }
 
 // deferralReason describes which deferred robots the stage waits for, and how the wait ends. It
@@ -266,8 +267,8 @@ func (s *State) awaitsDeferred() bool {
 func (s *State) deferralReason() string {
 	r := s.Rollout
 	all, busy := s.awaited()
-	if len(all) == 0 {
-		return ""
+	if why := s.offlineReason(); len(all) == 0 || len(busy) == 0 && why != "" {
+		return why
 	}
 	until := "until the plan expires at " + time.Unix(r.Plan.Expires, 0).UTC().Format("2006-01-02 15:04 UTC")
 	switch {
@@ -281,7 +282,7 @@ func (s *State) deferralReason() string {
 	return fmt.Sprintf("no robot of this stage has updated yet; waiting for %s (deferred) %s; skip or resume to continue without waiting", robots(all), until)
 }
 
-// publishWaits copies windowWait or deferralReason into the Reason of each running rollout that has
+// publishWaits copies the reason for waiting into the Reason of each running rollout that has
 // no open batch, so that orders show it.
 func (s *State) publishWaits() {
 	if s.Level < RecoveryLevel {
@@ -292,7 +293,8 @@ func (s *State) publishWaits() {
 			continue
 		}
 		if r.Reason = ""; len(r.Open) == 0 {
-			r.Reason = truncate(cmp.Or(s.withRollout(r).windowWait(), s.withRollout(r).deferralReason()))
+			w := s.withRollout(r)
+			r.Reason = truncate(cmp.Or(w.windowWait(), w.interruptionReason(), w.deferralReason(), w.soakReason()))
 		}
 	}
 }

@@ -68,7 +68,7 @@ func describeRunning(r *order.Rollout, stage string) string {
 		return stage + ", waiting for a signed result"
 	case r.Open.Count() > 0:
 		return stage + ", updating " + robots(r.Open)
-	case len(r.Opened) == 0:
+	case len(r.Opened) == 0 && r.Reason == "":
 		return stage + ", waiting to start the first batch"
 	case r.Reason == "" && r.Stage != order.Soak:
 		return stage + ", soaking"

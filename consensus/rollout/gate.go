@@ -112,20 +112,21 @@ func (s *State) mayRevert(bad member.Set) bool {
 // The gate normally does not wait for robots that have shut down. There are two exceptions. If all
 // robots that committed have since shut down, the gate waits for them. If no robot has committed,
 // the gate waits for robots that shut down during their trial, because a release that shuts robots
-// down cleanly cannot be distinguished from the end of a work shift.
+// down cleanly cannot be distinguished from the end of a work shift. If the
+// plan holds on silence, a robot that is offline after its commit is treated as shut down.
 func (s *State) passBlocker(g gate) string {
 	r := s.Rollout
 	bad := minus(s.robotsWith(g.cohort, failed, lost), r.Excused)
 	good := s.robotsWith(intersect(g.cohort, r.Opened), committed, silent)
 	var quiet, soaked, short member.Set
-	sum := s.exposure(good)
+	sum, off := s.exposure(good), s.switchedOff(good)
 	for _, i := range members(good) {
 		at, _ := r.record(i)
 		rec := &r.Records[at]
 		switch {
 		case rec.healthy() >= g.SoakSeconds:
 			soaked = soaked.With(int(i))
-		case r.Excused.Has(int(i)) || rec.Leaving || r.Deferrals.Late.Has(int(i)):
+		case r.Excused.Has(int(i)) || rec.Leaving || off.Has(int(i)) || r.Deferrals.Late.Has(int(i)):
 		case s.statusOf(i) == silent:
 			quiet = quiet.With(int(i))
 		default:
@@ -135,6 +136,10 @@ func (s *State) passBlocker(g gate) string {
 	missing := r.unprovenVariant(g.cohort, soaked)
 	switch {
 	case planted.Is("skip-gate") && g.canary:
+	case len(s.interruptedRobots()) > 0:
+		return g.name + ": " + s.interruptionReason()
+	case g.canary && len(s.awaitedOffline()) > 0:
+		return g.name + ": " + s.offlineReason()
 	case bad.Count()+quiet.Count() > g.Limit(g.cohort.Count()):
 		return fmt.Sprintf("%s: waiting to hear from %s", g.name, robots(quiet))
 	case short.Count() > 0:

@@ -233,6 +233,41 @@ func TestGolden(t *testing.T) {
 
 	g = golden(t, 6, windowLog)
 	require.Equal(t, order.Expired, g.state.Rollout.Status)
+
+	g = golden(t, 7, intermittentLog)
+	require.Equal(t, order.Finished, g.state.Rollout.Status)
+}
+
+// intermittentLog builds a level 7 log. It covers a replaced canary, an interrupted trial, soak time
+// from earlier boots, a wave that waits for offline robots, and robots in storage.
+func intermittentLog(t *testing.T) *rig {
+	g := newRig(t, 10, 4, 1)
+	g.at(7)
+	g.release("1.0", 1)
+	g.plan.Expires = epoch0 + 2000
+	g.plan.InstallDeadlineSeconds = 60
+	g.plan.Choose(Choice{Generation: 1, First: setOf(5), Substitutes: setOf(5, 6), Fixed: setOf(9)})
+	g.plan.HoldOnSilence()
+	require.NoError(t, g.apply(g.startOf("1.0")))
+	online := func(robots ...member.Index) {
+		g.offline = minus(g.state.Rollout.all(), setOf(robots...))
+		require.NoError(t, g.advance())
+	}
+	online(5, 6)
+	online(6)
+	g.onTrial(g.state.Rollout, setOf(6))
+	online()
+	require.NoError(t, g.observe(g.health(6, func(h *member.Health) {
+		h.Phase, h.Result, h.Running, h.Boot, h.Healthy = member.Committed, member.Good, h.Release, 2, 200
+		h.SetHealthyBefore(1000)
+	})))
+	online(6)
+	online(7)
+	require.Equal(t, setOf(7), g.state.Rollout.Open)
+	require.NoError(t, g.observe(g.commits(60, 7)...))
+	g.pass(1000)
+	online()
+	return g
 }
 
 // golden compares the states that a log produces with testdata, and returns the final rig.

@@ -7,11 +7,11 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// inbox holds the newest report and the newest failure report for each robot and component. It has
-// at most 2 × member.MaxMembers × order.MaxComponents entries.
+// inbox holds the newest report, the newest failure report and the last report of the previous boot
+// for each robot and component. It has at most 3 × member.MaxMembers × order.MaxComponents entries.
 type inbox struct {
-	newest, failed map[source]Reported
-	opened         uint64 // index of the order that opened the newest batch, or later
+	newest, failed, lastBoot map[source]Reported
+	opened                   uint64 // index of the order that opened the newest batch, or later
 }
 
 type source struct {
@@ -19,7 +19,9 @@ type source struct {
 	component string
 }
 
-func newInbox() inbox { return inbox{newest: map[source]Reported{}, failed: map[source]Reported{}} }
+func newInbox() inbox {
+	return inbox{newest: map[source]Reported{}, failed: map[source]Reported{}, lastBoot: map[source]Reported{}}
+}
 
 // add stores a health report, unless a newer report from the same robot about the same component is
 // known.
@@ -27,6 +29,8 @@ func (b *inbox) add(e Reported) {
 	k := source{e.Health.Robot, e.Health.Component}
 	if old, found := b.newest[k]; found && e.Health.Sequence <= old.Health.Sequence {
 		return
+	} else if found && e.Health.Boot != old.Health.Boot {
+		b.lastBoot[k] = old
 	}
 	b.newest[k] = e
 	if e.Health.Result == member.Failed {
@@ -66,12 +70,23 @@ func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) 
 	if e, found := b.failed[k]; found && s.lacks(e.Health) {
 		return e, true
 	}
+	if e, found := b.lastBoot[k]; found && s.concerns(e.Health) == nil && s.addsSoakTime(e.Health) {
+		return e, true
+	}
 	e, found := b.newest[k]
 	if !found || s.concerns(e.Health) != nil || b.outdated(s, e.Health) {
 		return e, false
 	}
 	// A report from before the newest batch does not show that its robot is still online.
 	return e, s.matters(e.Health, t, exposed) || e.Health.Order >= b.opened && s.showsReadiness(e.Health, t)
+}
+
+// addsSoakTime reports whether h shows healthy seconds that the log lacks. They would be lost if a
+// report of the robot's next boot were logged first.
+func (s *State) addsSoakTime(h *member.Health) bool {
+	at, found := s.Rollout.record(h.Robot)
+	after := s.merged(h)
+	return found && after.healthy() > s.Rollout.Records[at].healthy()
 }
 
 // mayMatter reports whether a new report from robot i could give selectReports something to return

@@ -160,11 +160,13 @@ func (s *State) resume() error {
 	if err := r.checkInProgress(); err != nil {
 		return err
 	}
+	excused := r.Excused
 	for _, i := range members(minus(r.Opened, s.outsideWindow())) { // waiting for a window is no problem
 		if st := s.statusOf(i); st == failed || st == lost || st == silent || (st == deferred && !r.Open.Has(int(i))) {
 			r.Excused = union(r.Excused, setOf(i))
 		}
 	}
+	s.excuseOffline(excused)
 	passed := r.Held == ByPass
 	r.BatchAt, r.StageAt = s.Clock, s.Clock // restart the batch and stage deadlines
 	r.Status, r.Held, r.Reason = order.Running, Nobody, ""

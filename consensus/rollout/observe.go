@@ -144,6 +144,9 @@ func (s *State) merged(h *member.Health) Record {
 		rec.ArmedAt = s.Clock
 	}
 	rec.mergeHealthy(h)
+	if s.Level >= IntermittentLevel && rec.committed() {
+		rec.Before = max(rec.Before, h.HealthyBefore())
+	}
 	s.mergeResult(&rec, &was, h, about)
 	return rec
 }
@@ -182,6 +185,9 @@ func satAdd(a, b uint32) uint32 {
 // reports a failure, rolls back on its own, or stops running the release.
 func (s *State) mergeResult(rec, was *Record, h *member.Health, about bool) {
 	had := was.Running
+	if was.Phase == member.Trial && s.Rollout.Plan.HoldsOnSilence() {
+		had = false // the power may have failed just before the switch
+	}
 	unasked := s.Rollout.checkInProgress() == nil
 	why := ""
 	switch {

@@ -18,6 +18,9 @@ const (
 	WatchedPlanFormat = 4
 	// WindowPlanFormat is the format of a plan with a Window.
 	WindowPlanFormat = 5
+	// IntermittentPlanFormat is the format of a plan with OnSilence, Choice.Fixed or
+	// Choice.Substitutes.
+	IntermittentPlanFormat = 6
 	// MaxWaves bounds the waves of a plan.
 	MaxWaves = 16
 	// MaxFloors bounds the availability floors of a plan.
@@ -141,6 +144,10 @@ type Plan struct {
 	Metrics []Watch `cbor:"31,keyasint,omitempty" json:"metrics,omitempty"`
 	// Window limits when batches open and robots switch. It requires WindowPlanFormat.
 	Window window.Window `cbor:"32,keyasint,omitzero" json:"window,omitzero"`
+	// OnSilence is Hold if robots lose their power routinely. A robot that stops reporting during its
+	// update then holds its stage until it returns. With 0 it counts as failed after the silence
+	// deadline. Hold requires IntermittentPlanFormat.
+	OnSilence Then `cbor:"33,keyasint,omitempty" json:"on_silence,omitempty"`
 }
 
 // DefaultPlan returns a cautious plan: 5 % canaries that soak for 2 hours and 20 robot-hours, waves
@@ -221,6 +228,9 @@ func (p *Plan) Check() error {
 	if p.Prefetch > FetchAll || p.OnOperatorLost == Revert || p.OnOperatorLost > FinishHold {
 		bad("invalid value for \"prefetch\" (%d) or \"on_operator_lost\" (%d)", p.Prefetch, p.OnOperatorLost)
 	}
+	if p.OnSilence > Hold {
+		bad("invalid value for \"on_silence\" (%d)", p.OnSilence)
+	}
 	if len(p.Floors) > MaxFloors || len(p.Reason) > 200 || len(p.Waived) > 200 {
 		bad("more than %d availability floors, or a reason longer than 200 bytes", MaxFloors)
 	}
@@ -244,7 +254,7 @@ func (p *Plan) Seal() *envelope.Envelope {
 // given keys.
 func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.Envelope, error) {
 	var p Plan
-	e, err := open(data, envelope.Plan, swarm, keys, WindowPlanFormat, &p)
+	e, err := open(data, envelope.Plan, swarm, keys, IntermittentPlanFormat, &p)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -40,7 +40,8 @@ type rig struct {
 	releases map[string]*manifest.Release
 	now      int64 // Unix seconds to stamp
 	log      [][]byte
-	check    bool // verify the invariants after each decision
+	offline  member.Set // listed in each advance
+	check    bool       // verify the invariants after each decision
 }
 
 // newRig returns a swarm of n robots, the first of which are voters. If models is 2, odd robots are
@@ -253,7 +254,7 @@ func (g *rig) observe(reports ...[]byte) error {
 	return nil
 }
 
-func (g *rig) advance() error { return g.apply(&Decision{Kind: KindAdvance}) }
+func (g *rig) advance() error { return g.apply(&Decision{Kind: KindAdvance, Offline: g.offline}) }
 
 // pass advances the time, with enough decisions for Clock to keep up.
 func (g *rig) pass(seconds int64) {

@@ -10,13 +10,14 @@ import (
 type robotStatus uint8
 
 const (
-	waiting   robotStatus = iota // has not armed
-	inFlight                     // armed, on trial or rolling back
-	committed                    // committed the release and reported recently
-	silent                       // committed, but has stopped reporting
-	deferred                     // cannot switch yet: busy, offline, disk full or unreachable
-	failed                       // reported a failure or is back on the old release
-	lost                         // silent since it armed, or never finished its trial
+	waiting     robotStatus = iota // has not armed
+	inFlight                       // armed, on trial or rolling back
+	committed                      // committed the release and reported recently
+	silent                         // committed, but has stopped reporting
+	deferred                       // cannot switch yet: busy, offline, disk full or unreachable
+	failed                         // reported a failure or is back on the old release
+	lost                           // silent since it armed, or never finished its trial
+	interrupted                    // replaces lost if the plan holds on silence; see isInterrupted
 )
 
 // statusOf returns the status of robot i. Missing reports count against a robot only after the
@@ -40,6 +41,8 @@ func (s *State) statusOf(i member.Index) robotStatus {
 		return committed
 	case !rec.Leaving && r.Open.Has(int(i)) && r.gathers():
 		return waiting // for the rest of its group; see together.go
+	case s.isInterrupted(rec):
+		return interrupted
 	case rec.Leaving || rec.Result == member.Deferred, r.Deferrals.blockedByWindow(i) && !r.Bench.Has(int(i)):
 		return deferred
 	case rec.Phase == member.Armed && quiet:
@@ -94,7 +97,7 @@ func (s *State) absent(i member.Index) bool {
 // is waiting until the install deadline of its batch, and deferred after that.
 func (s *State) notArmed(i member.Index) robotStatus {
 	r := s.Rollout
-	if s.absent(i) {
+	if s.absent(i) || s.Offline.Has(int(i)) && s.bypassed().Has(int(i)) {
 		return deferred
 	}
 	if d := &r.Deferrals; d.Extra.Has(int(i)) && (d.Locked.Has(int(i)) || s.Clock-r.BatchAt >= extraTurnSeconds) {

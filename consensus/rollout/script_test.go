@@ -79,6 +79,17 @@ func (p *scriptRunner) play() string {
 	case "advance":
 		p.g.pass(int64(p.num("after", 0)))
 		return p.result(p.g.advance())
+	case "offline": // offline [ROBOT…] is an advance with a new list of offline robots
+		p.g.offline = setOf(p.robots()...)
+		return p.result(p.g.advance())
+	case "cohorts":
+		var all [][]int
+		for _, c := range p.g.state.Rollout.Cohorts {
+			all = append(all, c.All())
+		}
+		return fmt.Sprint(all)
+	case "armed": // whether a voter may permit the robot's switch
+		return fmt.Sprint(p.g.state.HasArmed(p.g.state.Rollout.ID, p.robots()[0]))
 	case "wait":
 		p.g.pass(int64(p.num("for", 0)))
 		return ""
@@ -219,7 +230,7 @@ func (p *scriptRunner) release() string {
 func (p *scriptRunner) plan() string {
 	for _, a := range p.d.CmdArgs {
 		c := p.g.plan.Choice
-		if set, found := map[string]*member.Set{"first": &c.First, "last": &c.Last, "only": &c.Only, "together": &c.Together}[a.Key]; found {
+		if set, found := map[string]*member.Set{"first": &c.First, "last": &c.Last, "only": &c.Only, "together": &c.Together, "fixed": &c.Fixed, "substitutes": &c.Substitutes}[a.Key]; found {
 			*set = nil
 			for _, v := range a.Vals {
 				i, err := strconv.Atoi(v)
@@ -262,11 +273,12 @@ var planFields = map[string]func(*rig, int){
 	"floor":         func(g *rig, n int) { g.plan.Floors = []Floor{{Label: "model", Value: "mk1", MinAvailable: uint16(n)}} },
 	"replaces":      func(g *rig, n int) { g.plan.Choose(Choice{Generation: 1, Replaces: uint64(n)}) },
 	"anybody":       func(g *rig, n int) { g.plan.Choose(Choice{}) },
+	"silence_holds": func(g *rig, n int) { g.plan.HoldOnSilence() },
 	"seed":          func(g *rig, n int) { g.plan.Seed[0] = byte(n) },
 }
 
 // reports: report ROBOT… [of=ROLLOUT] phase=trial [result=failed] [healthy=N] [boot=N] [leaving]
-// [locked] [reason=a-b-c] [old]. Without "old", a robot in trial or committed runs the
+// [locked] [before=N] [reason=a-b-c] [old]. Without "old", a robot in trial or committed runs the
 // release.
 func (p *scriptRunner) reports() [][]byte {
 	var out [][]byte
@@ -286,6 +298,7 @@ func (p *scriptRunner) reports() [][]byte {
 				h.Running = h.Release
 			}
 			h.Healthy, h.Boot, h.Leaving = uint32(p.num("healthy", 0)), uint64(p.num("boot", 1)), p.d.HasArg("leaving")
+			h.SetHealthyBefore(uint32(p.num("before", 0)))
 			h.Held = p.d.HasArg("locked")
 			if v := p.vals("reason"); v != nil {
 				h.Reason = strings.ReplaceAll(v[0], "-", " ")

@@ -36,19 +36,26 @@ func (s *State) skip(set member.Set) error {
 	r.Recalled = minus(r.Recalled, set)
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return set.Has(int(rec.Robot)) })
 	if r.Stage <= order.Canary && !planted.Is("skip-the-canaries") {
-		r.replaceCanaries(canaries, &s.Electorate)
+		r.replaceCanaries(canaries, union(s.Offline, r.Plan.Choice.Fixed), &s.Electorate)
 	}
 	return nil
 }
 
 // replaceCanaries replaces each canary in the set gone with a robot of the same variant from a
-// later wave, if there is such a robot. It prefers non-voters.
-func (r *Rollout) replaceCanaries(gone member.Set, e *order.Electorate) {
+// later wave, if there is such a robot. It prefers robots outside the set unavailable, and then
+// non-voters.
+func (r *Rollout) replaceCanaries(gone, unavailable member.Set, e *order.Electorate) {
+	better := func(a, b int) bool {
+		if unavailable.Has(a) != unavailable.Has(b) {
+			return unavailable.Has(b)
+		}
+		return e.Has(member.Index(b)) && !e.Has(member.Index(a))
+	}
 	for _, i := range members(gone) {
 		best, from := -1, 0
 		for w := 1; w < len(r.Cohorts); w++ {
 			for _, n := range minus(r.Cohorts[w], r.Plan.Choice.Together).All() {
-				if r.Extract.stratum(member.Index(n)).Variant == r.Extract.stratum(i).Variant && (best < 0 || e.Has(member.Index(best)) && !e.Has(member.Index(n))) {
+				if r.Extract.stratum(member.Index(n)).Variant == r.Extract.stratum(i).Variant && (best < 0 || better(n, best)) {
 					best, from = n, w
 				}
 			}

@@ -24,7 +24,10 @@ func (p *Plan) StallSeconds() int64 {
 // open until the plan expires, and nobody would be alerted.
 func (s *State) stalled() string {
 	r := s.Rollout
-	if r.Stage < order.Canary || r.Stage > order.Soak || r.WindowWaitAt != 0 || len(minus(r.cohort(), r.Opened))+len(r.Recalled) > 0 {
+	if r.Stage < order.Canary || r.Stage > order.Soak || r.WindowWaitAt != 0 || len(minus(minus(r.cohort(), r.Opened), s.bypassed()))+len(r.Recalled) > 0 {
+		return ""
+	}
+	if len(minus(s.switchedOff(r.cohort()), r.Excused))+len(s.interruptedRobots()) > 0 {
 		return ""
 	}
 	g := r.gateOf(r.Stage, r.Wave)

@@ -206,6 +206,9 @@ type State struct {
 	// Inheritance is set from the genesis until its Carry arrives. It is never modified in place.
 	Inheritance *Inheritance `cbor:"27,keyasint,omitempty"`
 	Selections  Selections   `cbor:"28,keyasint,omitempty"`
+	// Offline holds the robots that the leader could not reach at the last advance. It is empty below
+	// IntermittentLevel.
+	Offline member.Set `cbor:"32,keyasint,omitempty"`
 }
 
 // Fallbacks are the releases, in addition to the previous one, that a component may roll back to.

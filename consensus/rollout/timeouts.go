@@ -59,7 +59,7 @@ func (s *State) undoTimeouts() {
 // final soak stage does not expire. A stage that waits for deferred robots or a window does.
 func (s *State) expired() bool {
 	r := s.Rollout
-	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), r.Opened) || s.awaitsDeferred() || s.windowWait() != "")
+	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), union(r.Opened, intersect(r.cohort(), s.bypassed()))) || s.awaitsDeferred() || s.windowWait() != "")
 }
 
 // expire ends a rollout whose plan has expired.
