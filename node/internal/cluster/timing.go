@@ -99,6 +99,10 @@ func (t Timing) IdleTimeout(class pace.Class) time.Duration {
 	return max(t.idle, (order.MaxVoters+1)*RolloutRecipientRounds*t.Report)
 }
 
+// OfflineAfter returns how long the reports of a robot that gossip suspects must be missing before a
+// rollout continues without it.
+func (t Timing) OfflineAfter() time.Duration { return 2*t.Report + t.Dial }
+
 // HedgeDelay returns how long to wait for a member's response before sending the same request to
 // the next member as well.
 func (t Timing) HedgeDelay() time.Duration { return t.Call / 10 }

@@ -30,7 +30,7 @@ const reportRepeats = 3
 // Send sends this robot's health reports, after each change and periodically.
 func (rs *Service) Send(ctx context.Context) error {
 	defer close(rs.done)
-	rs.inUse = hoursInUse{}
+	rs.inUse, rs.soaks = hoursInUse{}, map[string]*soakCounter{}
 	boots, err := rs.Cluster.Dir.NextBoot(time.Now())
 	if err != nil {
 		rs.Log.Error("start not counted; the clock must do", "err", err)
@@ -54,6 +54,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		h.Generation, h.Order = v.Pointer().Generation, v.Pointer().Index
 		h.Leaving = rs.Cluster.Leaving.Load()
 		rs.countInUse(v, h)
+		rs.countSoak(v, h)
 		deferPinned(v, h)
 		rs.deferUnable(v, h)
 		reason := status.FullReason()

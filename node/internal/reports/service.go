@@ -67,10 +67,11 @@ type Service struct {
 	Sequence  atomic.Uint64 // the sequence number of this robot's last report
 	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
 
-	newerReport atomic.Uint64 // the next sequence must be higher; see handleNewerReport
-	inUse       hoursInUse    // used by Send only
-	failures    chan []byte   // failure reports to forward; new ones are dropped when it is full
-	sendNow     chan struct{} // capacity 1
+	newerReport atomic.Uint64           // the next sequence must be higher; see handleNewerReport
+	inUse       hoursInUse              // used by Send only
+	soaks       map[string]*soakCounter // by component; used by Send only
+	failures    chan []byte             // failure reports to forward; new ones are dropped when it is full
+	sendNow     chan struct{}           // capacity 1
 	done        chan struct{}
 }
 

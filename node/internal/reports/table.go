@@ -125,6 +125,15 @@ func (h *Table) newest(i member.Index, component string, grace time.Duration) (m
 	return r, s.at, true
 }
 
+// LastHeard returns whether a robot's latest report announced a shutdown, and when it arrived. The
+// time is zero if there is no report.
+func (h *Table) LastHeard(i member.Index) (leaving bool, at time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	s := h.robots[i]
+	return s.latest.Leaving, s.at
+}
+
 // latest returns a robot's report with the highest sequence number.
 func (h *Table) latest(i member.Index) (member.Report, bool) {
 	h.mu.Lock()

@@ -45,7 +45,7 @@ var (
 //	peers       the last known member addresses; ports: the last listen ports
 //	docs/       plans, releases, manifests and provenance, by digest
 //	raft/       a voter's log
-//	slots/, state/<component>/   images, the update record and the most recent pack
+//	slots/, state/<component>/   images, the update record, the soak time and the most recent pack
 //	images/     the cache of imported images and packs
 //	audit/      the audit log, on nodes that record one; see package audit
 //	history     one JSON line per event, append-only; history.1: the rotated file

@@ -41,13 +41,14 @@ func (ab *arbiter) handleArm(ctx context.Context, peer envelope.Key, request []b
 		return nil, err
 	}
 	upToDate := a.Empty || ab.Voter.awaitUpToDate(ctx)
+	ab.awaitLogged(ctx, a)
 	v := ab.Cluster.View()
 	m := v.Member(peer)
 	if m == nil || m.Index != a.Robot || !v.IsVoter() {
 		return nil, model.ErrStranger
 	}
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
-	if upToDate { // otherwise Index stays 0, so the robot treats this voter as behind and retries
+	if upToDate && !ab.isUnlogged(v, a) { // otherwise Index stays 0, so the robot treats this voter as behind and retries
 		why := ab.armRefusal(v, a)
 		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, human.Clip(why, member.MaxReason)
 	}

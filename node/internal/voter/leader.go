@@ -56,6 +56,10 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 			go func() { results <- r.Propose(ctx, &d) }()
 		}
 	}
+	online := presence{Config: &vt.Config, since: time.Now()}
+	if e, ok := online.scan(r.State()); ok {
+		do(e)
+	}
 	do(rollout.StateChanged{State: r.State()})
 	for _, rep := range vt.Health.AllWithFailures() {
 		do(rollout.Reported{Health: &rep.Health, Sealed: rep.Sealed})
@@ -63,7 +67,11 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for r.IsLeader() {
-		if s := r.State(); s != seen {
+		s := r.State()
+		if e, ok := online.scan(s); ok { // first, so that a new rollout starts with online robots
+			do(e)
+		}
+		if s != seen {
 			seen = s
 			do(rollout.StateChanged{State: s})
 			if len(s.Polls()) > 0 {
