@@ -140,6 +140,9 @@ func (p *Planner) checkCanaries(voters order.Electorate) error {
 func (p *Planner) keepCanaries(plan *rollout.Plan, x rollout.Extract, first member.Set) bool {
 	if p.namesRobots() {
 		c := plan.Choice
+		if len(c.First)+len(c.Substitutes) == 0 && p.handlesOffline() { // drawn canaries stay replaceable
+			c.Substitutes = x.Robots
+		}
 		c.Generation, c.First, c.Last = p.Swarm.Status.Order.Generation, first, c.Last.Minus(first).Trim()
 		plan.Choose(c)
 		return true

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -22,6 +23,8 @@ type Selection struct {
 	// Affected, if not empty, are the only robots that the release changes; see [fleetconfig.Changes].
 	// The canaries are drawn among them, and the other robots go last.
 	Affected member.Set
+	// OnSilence selects how the rollout treats a robot that stops reporting during its update.
+	OnSilence Silence
 }
 
 // UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
@@ -56,7 +59,8 @@ type Planner struct {
 // feature level [rollout.ChoiceLevel], plans cannot name robots: Choose then only validates the
 // selection, and Divide searches for a suitable seed instead.
 func (p *Planner) Choose(plan *rollout.Plan) error {
-	if err := p.focus(plan); err != nil {
+	named := len(p.Selection.Canaries.Names) > 0
+	if err := cmp.Or(p.chooseOnSilence(plan), p.focus(plan)); err != nil {
 		return err
 	}
 	c, err := p.selected(plan.Component)
@@ -77,6 +81,9 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 		return err
 	}
 	c.Last = p.unavailable(plan.Component).Union(p.unaffected()).Minus(c.First).Trim()
+	if err := p.limitSubstitutes(plan.Component, &c, named); err != nil {
+		return err
+	}
 	if !c.IsZero() {
 		c.Generation = p.Swarm.Status.Order.Generation
 		plan.Choose(c)

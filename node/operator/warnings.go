@@ -3,7 +3,6 @@ package operator
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -35,9 +34,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 	if w := p.diskSpaceWarning(v); w != "" {
 		out = append(out, w)
 	}
-	if len(p.offline) > 0 {
-		out = append(out, fmt.Sprintf("offline now: %s; %s", human.JoinFirst(p.offline, 8, " "), p.describeOfflineWait(v.Roster)))
-	}
+	out = append(out, p.offlineWarnings(v)...)
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary has the same model and role labels as %s; consider adding one of these robots to --canary", human.JoinFirst(unlike, 8, " ")))
 	}
@@ -73,20 +70,6 @@ func offlineRobots(all *node.Nodes, p *rollout.Preview) []string {
 		}
 	}
 	return out
-}
-
-// describeOfflineWait describes the longest time that a batch waits for the offline robots.
-func (p *Draft) describeOfflineWait(roster *member.Roster) string {
-	var waits uint32
-	for _, name := range p.offline {
-		if m := roster.ByID(member.ID(name)); m != nil {
-			waits = max(waits, p.Plan.SecondsWaitedFor(m.Index))
-		}
-	}
-	if waits < p.Plan.InstallDeadlineSeconds {
-		return fmt.Sprintf("a batch waits %s for an offline robot, then continues without it", human.FormatDuration(time.Duration(waits)*time.Second))
-	}
-	return fmt.Sprintf("a batch waits up to %s for an offline robot (--install-deadline)", human.FormatDuration(time.Duration(waits)*time.Second))
 }
 
 // unlikeCanaries returns the robots in the waves that differ from every canary in their model and

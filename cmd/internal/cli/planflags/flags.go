@@ -11,6 +11,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // Flags holds the flags of a plan as the user has typed them.
@@ -29,13 +31,14 @@ type Flags struct {
 	soak, robotHours, waveSoak, finalSoak                 string
 	minHealthy, healthyDeadline, silenceDeadline          string
 	installDeadline, expires, lease                       string
-	maxRate, onlyWhen, window                             string
+	maxRate, onlyWhen, window, onSilence                  string
 	prefetch, onLost, onCanaryFail, onWaveFail, holdAfter string
 	floors                                                []string
 	quick, careful, sim, benchResult                      bool
 	waived                                                string
 	soakValue                                             soakFlag
 
+	swarm *node.Status      // see Suit; nil if unknown
 	lines map[string]string // the position of each flag in File, such as field.yaml:3
 }
 
@@ -66,6 +69,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	f.StringVar(&k.minHealthy, "min-healthy", "1m", "time for which a robot must be healthy in its trial before it commits the release")
 	f.StringVar(&k.healthyDeadline, "healthy-deadline", "15m", "roll back a robot that has not passed its trial within this time")
 	f.StringVar(&k.silenceDeadline, "silence-deadline", "30m", "count a robot as failed if it stops reporting for this time during its update; must exceed --healthy-deadline")
+	f.StringVar(&k.onSilence, "on-silence", "auto", "action when a robot stops reporting during its update: hold (wait until it returns), fail (after --silence-deadline), or auto (hold if the swarm expects power cuts)")
 	f.StringVar(&k.installDeadline, "install-deadline", "2h", "defer a robot to a later batch if it is not ready to update within this time")
 	f.StringVar(&k.prefetch, "prefetch", "next", "robots that may download ahead of their update: stage (the current stage), next (also the next stage) or all")
 	f.StringVar(&k.maxRate, "max-rate", "", "limit each node's image uploads and downloads during the rollout: a `RATE` such as 200KiB/s, or up=RATE,down=RATE,peer=RATE")
@@ -120,6 +124,9 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.CanaryGate.ExposureSeconds = uint64(r.robotHours(k.robotHours))
 	if f := k.Cmd.Flags(); f.Changed("soak") && !f.Changed("robot-hours") && !k.quick {
 		p.CanaryGate.ExposureSeconds = 10 * uint64(p.CanaryGate.SoakSeconds)
+		if k.isIntermittent() {
+			p.CanaryGate.ExposureSeconds = 0
+		}
 	}
 	p.WaveGate.SoakSeconds, p.SoakGate.SoakSeconds = r.seconds("--wave-soak", k.waveSoak), r.seconds("--final-soak", k.finalSoak)
 	p.WaveGate.MaxFailures, p.SoakGate.MaxFailures = k.maxFailures, k.maxFailures
@@ -137,6 +144,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.Prefetch = choose(r, "--prefetch", k.prefetch, map[string]rollout.Prefetch{"stage": rollout.FetchStage, "next": rollout.FetchNext, "all": rollout.FetchAll})
 	p.OnOperatorLost = choose(r, "--on-operator-lost", k.onLost, map[string]rollout.Then{"advance": rollout.Advance, "hold": rollout.Hold, "finish": rollout.FinishHold})
 	p.CanaryGate.OnFail, p.WaveGate.OnFail = r.onFail("--on-canary-fail", k.onCanaryFail), r.onFail("--on-wave-fail", k.onWaveFail)
+	k.OnSilence = choose(r, "--on-silence", k.onSilence, map[string]operator.Silence{"auto": operator.SilenceDefault, "fail": operator.SilenceFails, "hold": operator.SilenceHolds})
 	r.holdAfter(&p, k.holdAfter)
 	for _, f := range k.floors {
 		p.Floors = append(p.Floors, r.floors(f)...)

@@ -1,10 +1,14 @@
 package planflags
 
 import (
+	"maps"
+
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
 )
 
 // quickDefaults are the flag defaults with --quick. The plan has the same stages as in production,
@@ -22,16 +26,41 @@ var carefulDefaults = map[string]string{
 	"waves": "5%,10%,25%,50%,100%", "batch": "10%", "wave-soak": "4h", "final-soak": "72h", "expires": "30d",
 }
 
-// preset applies the defaults of --quick or --careful to the flags that were not set.
+// intermittentDefaults are the flag defaults in a swarm that expects power cuts. They suit robots that
+// are on for about ten minutes a day: a wave passes within one such period, and the canaries in two.
+var intermittentDefaults = map[string]string{
+	"soak": "15m", "robot-hours": "0", "wave-soak": "3m", "final-soak": "15m", "expires": "30d",
+}
+
+// Suit makes Plan use the defaults that suit the swarm.
+func (k *Flags) Suit(swarm *node.Status) { k.swarm = swarm }
+
+func (k *Flags) isIntermittent() bool {
+	return k.swarm != nil && k.swarm.Order != nil && k.swarm.IntermittentPower
+}
+
+// preset applies the swarm's defaults and those of --quick or --careful to the flags that were not set.
 func (k *Flags) preset() error {
 	defaults := map[string]string{}
+	if k.isIntermittent() {
+		maps.Copy(defaults, intermittentDefaults)
+	}
+	// Below IntermittentLevel, only deadlines keep a batch from waiting for an offline robot. From
+	// RecoveryLevel on, a short install deadline is harmless, because a slow robot gets an extra turn.
+	byDeadlines := k.isIntermittent() && k.swarm.Order.Level < rollout.IntermittentLevel && k.swarm.Order.Level >= rollout.RecoveryLevel
+	if byDeadlines {
+		defaults["soak"], defaults["final-soak"], defaults["silence-deadline"] = "5m", "3m", "2h"
+	}
 	switch {
 	case k.quick && k.careful:
 		return problem.Usage("--quick and --careful cannot be used together")
 	case k.quick:
-		defaults = quickDefaults
+		maps.Copy(defaults, quickDefaults)
 	case k.careful:
-		defaults = carefulDefaults
+		maps.Copy(defaults, carefulDefaults)
+	}
+	if byDeadlines && k.together == "" {
+		defaults["install-deadline"] = "30s"
 	}
 	for name, value := range defaults {
 		if f := k.Cmd.Flags().Lookup(name); !f.Changed {

@@ -49,7 +49,7 @@ func (w *selectionFlags) checkGiven(r *reader, f *pflag.FlagSet) {
 
 // CheckSigned rejects the flags that select robots or times. They cannot change a plan that is signed.
 func (k *Flags) CheckSigned() error {
-	for _, name := range []string{"only", "together", "canary", "floor", "window"} {
+	for _, name := range []string{"only", "together", "canary", "floor", "window", "on-silence"} {
 		if k.Cmd.Flags().Changed(name) {
 			return problem.New(api.Usage, "sign a new plan: starling rollout plan RELEASE --"+name+" VALUE -o FILE",
 				"--%s cannot change a signed plan", name)

@@ -123,6 +123,7 @@ func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name st
 	if err != nil {
 		return nil, err
 	}
+	k.Suit(v.Status)
 	plan, err := k.Plan(now)
 	if err != nil {
 		return nil, err

@@ -44,7 +44,14 @@ func PrintPlan(c *cli.Env, v *operator.Operator, p *Plan) {
 	if w := p.Plan.Window; !w.IsZero() {
 		field("Window", formatWindow(w, time.Now()))
 	}
-	field("Duration", formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now())+transferCaveat(p.Preview.Earliest, &p.Cost))
+	duration := formatEarliest(p.Preview.Earliest, p.Plan.Choice.InUse, time.Now())
+	if v.Status.IntermittentPower || p.Plan.HoldsOnSilence() {
+		duration = "at least " + human.FormatDuration(p.Preview.Earliest) + " with robots switched on; soak times count only while a robot is on"
+	}
+	field("Duration", duration+transferCaveat(p.Preview.Earliest, &p.Cost))
+	if p.Plan.HoldsOnSilence() {
+		field("Power", "a robot that loses power during its update holds its stage until it returns (--on-silence)")
+	}
 	field("Expires", time.Unix(p.Plan.Expires, 0).Format("2006-01-02 15:04"))
 	if name := p.signerName(c, v); name != "" {
 		field("Signer", name)

@@ -55,6 +55,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if err != nil {
 		return err
 	}
+	k.Suit(v.Status)
 	plan, err := k.Plan(now)
 	if err != nil {
 		return err
