@@ -16,6 +16,9 @@ import (
 	planning "github.com/starling-swarm/starling/node/operator"
 )
 
+// silences maps the values of Ship.OnSilence to those of the planner.
+var silences = map[string]planning.Silence{"auto": planning.SilenceDefault, "hold": planning.SilenceHolds, "fail": planning.SilenceFails}
+
 // queryRobots requests facts and free disk space from all robots, as the starling command does
 // before it makes a plan. It returns the robots that lack disk space for r. A rollout cannot start
 // until the slowest robot has responded. On lossy links, this wait accounts for most of the delay
@@ -61,7 +64,7 @@ func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario
 	}
 	planner := planning.Planner{
 		Swarm: planning.Swarm{Status: n.Status(), Roster: v.Roster}, Nodes: n.Nodes().Nodes, Release: r.Release,
-		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace, Affected: o.w.affectedBy(r, v)},
+		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace, Affected: o.w.affectedBy(r, v), OnSilence: silences[s.OnSilence]},
 		PlanOf:    o.planOf, Random: rand.NewChaCha8(o.w.random("plan", r.spec.Ref())),
 	}
 	for _, id := range full {

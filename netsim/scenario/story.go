@@ -115,6 +115,9 @@ type Ship struct {
 	HealthyDeadline time.Duration `yaml:"healthy_deadline" default:"1m"`
 	SilenceDeadline time.Duration `yaml:"silence_deadline" default:"2m"`
 	InstallDeadline time.Duration `yaml:"install_deadline" default:"2h" min:"1s"`
+	// OnSilence is the action when a robot stops reporting during its update. With "auto", the stage
+	// holds if the swarm expects power cuts.
+	OnSilence string `yaml:"on_silence" default:"auto" oneof:"auto hold fail"`
 
 	// Prefetch selects which robots may download the image before their stage opens.
 	Prefetch string `yaml:"prefetch" default:"next" oneof:"stage next all"`

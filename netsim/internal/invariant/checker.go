@@ -175,6 +175,9 @@ func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 func (c *Checker) Step() {
 	now := c.now()
 	c.noteReachable(now)
+	if now%livenessEvery < StepInterval {
+		c.noteAway()
+	}
 	c.report(c.checkLeaders())
 	c.report(c.checkStuck(now))
 	c.report(c.withWeakLink(c.checkLiveness(now)))

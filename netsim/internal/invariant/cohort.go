@@ -179,8 +179,9 @@ func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
 
 // outsideCohorts describes the robots that have been in a batch although the plan assigns them to
 // neither the current stage nor an earlier stage. Robots that replace a skipped canary are allowed.
-// It returns "" if there are no such robots.
-func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string {
+// So are robots that take the place of a robot in the set away. It returns "" if there are no such
+// robots.
+func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped, away member.Set) string {
 	cohorts, standIns := p.cohorts, p.skippedCanaries(skipped)
 	last := -1
 	switch r.Stage {
@@ -204,7 +205,8 @@ func (p *signedPlan) outsideCohorts(r *order.Rollout, skipped member.Set) string
 			out = out.Without(i)
 		}
 	}
-	if out.Count() > 0 {
+	vacant := allowed.Minus(r.Opened)
+	if out = p.withoutSubstitutes(r.Stage, out, vacant.Minus(vacant.Minus(away))); out.Count() > 0 {
 		return fmt.Sprintf("rollout %d opened a batch for the robots with IDs %v in %s, but these robots are not assigned to its stages", r.ID, out.All(), format.Stage(r))
 	}
 	return ""

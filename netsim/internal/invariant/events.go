@@ -77,7 +77,11 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if plan == nil {
 		return list
 	}
-	if text := plan.outsideCohorts(r, c.skipped[r.ID]); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
+	var away member.Set
+	if v.Order.Level >= rollout.IntermittentLevel && plan.outsideCohorts(r, c.skipped[r.ID], nil) != "" {
+		away = c.wasAway(plan)
+	}
+	if text := plan.outsideCohorts(r, c.skipped[r.ID], away); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
 		list = append(list, newFinding("same-cohort", "%s: %s", m.Name, text))
 	}
 	for _, stage := range over {
@@ -116,9 +120,10 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 				continue
 			}
 			t := c.historyOf(p).release(r.Release.Digest)
+			justStarted := plan.plan.HoldsOnSilence() && time.Since(robot.StartedAt()) < limitsOf(c.cfg.Profile, 1).order // the leader may still list it as offline
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
-				present: robot.Up() && v.Roster.At(member.Index(i)) != nil, late: c.orders.rollouts[r.ID].late.Has(i),
+				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: c.orders.rollouts[r.ID].late.Has(i),
 			})
 		}
 	}
@@ -222,6 +227,11 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	}
 	if text := c.orders.notInBatch(s); text != "" {
 		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
+	}
+	if o := v.Order; o != nil && o.Rollout != nil && o.Rollout.Release == to {
+		if text := c.tooManyCanaries(o, v.Self); text != "" {
+			list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
+		}
 	}
 	if text := c.outOfStep(p, s); text != "" {
 		list = append(list, newFinding("in-step", "%s", text))

@@ -19,6 +19,8 @@ type signedPlan struct {
 	longOffline []string         // see Checker.longOffline
 	present     member.Set       // online robots that could have been canaries
 	off         map[*Machine]int // start counts of the robots that were offline
+	away        member.Set       // see Checker.noteAway
+	tested      member.Set       // robots that activated the release in the canary stage
 }
 
 // includes reports whether the plan's robot selection includes a robot.

@@ -114,9 +114,9 @@ func TestCohorts(t *testing.T) {
 				}
 			}
 			canary := &order.Rollout{ID: 1, Stage: order.Canary, Opened: got.cohorts[0]}
-			require.Empty(t, got.outsideCohorts(canary, nil))
+			require.Empty(t, got.outsideCohorts(canary, nil, nil))
 			canary.Opened = canary.Opened.Clone().With(n + 1)
-			require.Contains(t, got.outsideCohorts(canary, nil), "not assigned to its stages")
+			require.Contains(t, got.outsideCohorts(canary, nil, nil), "not assigned to its stages")
 		}
 	}
 }
@@ -127,11 +127,18 @@ func TestStandIns(t *testing.T) {
 	opened := func(who ...int) *order.Rollout {
 		return &order.Rollout{ID: 1, Stage: order.Canary, Opened: setOf(who...)}
 	}
-	require.Contains(t, p.outsideCohorts(opened(1), nil), "[1]", "nobody was skipped")
-	require.Contains(t, p.outsideCohorts(opened(1), setOf(2)), "[1]", "no canary was")
-	require.Empty(t, p.outsideCohorts(opened(1), setOf(0)))
-	require.Contains(t, p.outsideCohorts(opened(3), setOf(0)), "[3]", "of another variant")
-	require.Contains(t, p.outsideCohorts(opened(1, 2), setOf(0)), "[2]", "two for one")
+	require.Contains(t, p.outsideCohorts(opened(1), nil, nil), "[1]", "nobody was skipped")
+	require.Contains(t, p.outsideCohorts(opened(1), setOf(2), nil), "[1]", "no canary was")
+	require.Empty(t, p.outsideCohorts(opened(1), setOf(0), nil))
+	require.Contains(t, p.outsideCohorts(opened(3), setOf(0), nil), "[3]", "of another variant")
+	require.Contains(t, p.outsideCohorts(opened(1, 2), setOf(0), nil), "[2]", "two for one")
+
+	require.Empty(t, p.outsideCohorts(opened(1), nil, setOf(0)), "the canary was offline")
+	require.Contains(t, p.outsideCohorts(opened(1), nil, setOf(2)), "[1]", "no canary was offline")
+	require.Contains(t, p.outsideCohorts(opened(3), nil, setOf(0)), "[3]", "of another variant")
+	require.Contains(t, p.outsideCohorts(opened(0, 1), nil, setOf(0)), "[1]", "the canary has kept its place")
+	p.plan.Choice.First = setOf(0)
+	require.Contains(t, p.outsideCohorts(opened(1), nil, setOf(0)), "[1]", "the operator has named the canary")
 	require.True(t, p.hasSubstitute(setOf(0, 1)))
 	require.False(t, p.hasSubstitute(setOf(0, 1, 2)), "the last of its variant")
 	require.False(t, p.hasSubstitute(setOf(1)), "no canary")

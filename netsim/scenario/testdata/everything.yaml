@@ -77,6 +77,7 @@ story:
       expires: 24h
       lease: 10m
       on_operator_lost: hold
+      on_silence: hold
       on_canary_fail: hold
       on_wave_fail: revert
       hold_after: wave

@@ -1,0 +1,80 @@
+package invariant
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// From rollout.IntermittentLevel on, an online robot may take the place of an offline robot of an
+// earlier stage. This file checks such exchanges against what really happened to the robots.
+
+// noteAway records, for each plan, the robots that a leader may have considered offline since the
+// plan was made. A weak link or a compromised member can make any robot appear offline.
+func (c *Checker) noteAway() {
+	var away member.Set
+	everyone := len(c.live.core) == 0
+	if !everyone {
+		_, _, loss := c.cfg.Network.Weakest(c.live.core[0].Host)
+		everyone = loss >= weakLoss
+	}
+	for _, r := range c.robots() {
+		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || !slices.Contains(c.live.core, r)) {
+			away = away.With(int(v.Self))
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.plans {
+		if p.away = p.away.Union(away); len(c.adversaries) > 0 {
+			p.away = p.eligible
+		}
+	}
+}
+
+// wasAway returns the robots of plan p that have been offline, or have restarted, since about the time
+// when it was made. The caller holds mu.
+func (c *Checker) wasAway(p *signedPlan) member.Set {
+	away := p.away
+	for _, r := range c.robots() {
+		if v := r.LastView(); v != nil && (r.Node() == nil || r.StartedAt().Unix() >= p.plan.Created-int64(limitsOf(c.cfg.Profile, 1).order.Seconds())) {
+			away = away.With(int(v.Self))
+		}
+	}
+	return away
+}
+
+// withoutSubstitutes removes from the set extra each robot that can have taken the place of a robot in
+// the set vacant. Each place counts once.
+func (p *signedPlan) withoutSubstitutes(stage order.Stage, extra, vacant member.Set) member.Set {
+	c := &p.plan.Choice
+	for _, i := range extra.Minus(c.Fixed).Minus(c.Together).All() {
+		mayBeCanary := c.Substitutes.Has(i) || c.Substitutes.Count()+c.First.Count() == 0
+		for _, place := range vacant.All() {
+			if stage != order.Canary || mayBeCanary && p.variants[i] == p.variants[place] {
+				extra, vacant = extra.Without(i), vacant.Without(place)
+				break
+			}
+		}
+	}
+	return extra
+}
+
+// tooManyCanaries records that a robot activates the release of the order's rollout. It describes the
+// violation if more robots have done so in the canary stage than the plan has canaries. The caller
+// holds mu.
+func (c *Checker) tooManyCanaries(o *order.Order, robot member.Index) string {
+	r := o.Rollout
+	p := c.plans[r.Plan]
+	if p == nil || o.Level < rollout.IntermittentLevel || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[r.ID].voters != p.voters {
+		return ""
+	}
+	p.tested = p.tested.With(int(robot))
+	if n, limit := p.tested.Minus(c.skipped[r.ID]).Count(), p.cohorts[0].Count(); n > limit {
+		return fmt.Sprintf("%d robots have activated the release in the canary stage of rollout %d, but the plan has %d canaries", n, r.ID, limit)
+	}
+	return ""
+}
