@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/schedule"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/component"
@@ -50,6 +51,7 @@ type station struct {
 //
 //   - The voters have accepted this node's trust metadata and roster. They have the plans of open
 //     rollouts, because a plan is part of the decision that starts its rollout.
+//   - The other voters have a quorum without this node, or no rollout or robot needs one.
 //   - Each image that a robot has yet to install is complete on a base station or on enough robots.
 //   - If a base station is working, one also has the delta packs, and the variants that no robot has.
 func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
@@ -75,6 +77,7 @@ func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
 	if building && slices.ContainsFunc(stations, func(s station) bool { return s.images != nil }) {
 		out.Missing = append(out.Missing, "a delta pack is still being built")
 	}
+	out.Missing = append(out.Missing, neededAsVoter(v, len(releases) > 0)...)
 	slices.Sort(holders)
 	switch holders = slices.Compact(holders); {
 	case len(out.Missing) > 0:
@@ -102,6 +105,24 @@ func (c *Checker) unpublished(v *verified.View) []string {
 		missing = append(missing, "the voters have not accepted the newest member list yet")
 	}
 	return missing
+}
+
+// neededAsVoter lists what would stop because this node is offline as a voter. robotsPending is true
+// if some robot has yet to install a release, for which it needs a voter's permission.
+func neededAsVoter(v *verified.View, robotsPending bool) []string {
+	if v.Order == nil {
+		return nil
+	}
+	r, voters := v.Order.Rollout, len(v.Electorate.Voters)
+	switch open := r != nil && (r.Status == order.Running || r.Status == order.Held); {
+	case open && v.Order.Index == 0:
+		return []string{fmt.Sprintf("the new voters have not received rollout %d yet", r.ID)}
+	case open && v.IsVoter() && voters-1 < order.Quorum(voters):
+		return []string{fmt.Sprintf("rollout %d needs this node as a voter", r.ID)}
+	case robotsPending && v.IsVoter() && voters == 1:
+		return []string{"this node is the only voter, and robots need a voter to update"}
+	}
+	return nil
 }
 
 // heldTargets returns the targets that robots may download from this node. An open rollout replaces
