@@ -106,7 +106,11 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 		if r := ad.Voter.Replica(); r != nil {
 			g.Counters = r.State().Counters
 		}
-		return ad.writeGenesis(ctx, g, nil)
+		roster, err := ad.recordFixed(v, g, false)
+		if err != nil {
+			return err
+		}
+		return ad.writeGenesis(ctx, g, roster)
 	})
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -76,7 +77,7 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
 	was := v.Trust.Roles()
 	v.Trust = next.Trust
-	roster, err := rotatedRoster(v, next.Members, docs)
+	roster, err := rotatedRoster(v, next, docs)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +121,7 @@ func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.
 // rotatedRoster returns the roster that replaces v's roster after a key rotation. If a member is
 // newly revoked, or if the gossip key's sequence number had to be reset (see nextCounter), it also
 // adds a new gossip key to docs.
-func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.MetaReply) (*member.Roster, error) {
+func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
 	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)
 	epoch, err := nextCounter(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
@@ -128,8 +129,13 @@ func rotatedRoster(v *verified.View, change func([]member.Member), docs *join.Me
 		return nil, err
 	}
 	next.Epoch, next.Previous = epoch, v.RosterRef.Digest
-	if change != nil {
-		change(next.Members)
+	if to.Members != nil {
+		to.Members(next.Members)
+	}
+	stays := func(s order.Voter) bool { return next.ByKey(s.Key) != nil }
+	if p := policy.Of(next); p.FixedVoters && v.Electorate != nil && (len(to.Voters) > 0 || !slices.ContainsFunc(v.Electorate.Voters, stays)) {
+		p.FixedVoters = false // the operator has not named the next voters
+		p.Store(next.Members)
 	}
 	last := uint64(max(v.GossipKey, v.Roster.GossipKey))
 	number, err := nextCounter(last, math.MaxUint32, true, v.Trust.Ref().Root) // always void: a valid key may have carried over an attacker's number

@@ -181,16 +181,9 @@ func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats 
 	} else {
 		g = v.NextGenesis(seats, reason)
 	}
-	var roster []byte
-	if p := policy.Of(v.Roster); p.FixedVoters != fixed {
-		next := nextRoster(v.Roster)
-		p.FixedVoters = fixed
-		p.Store(next.Members)
-		e, err := ad.sealRoster(v, next)
-		if err != nil {
-			return err
-		}
-		roster, g.Order.Roster = e.Encode(), order.RosterRef{Epoch: next.Epoch, Digest: e.Digest()}
+	roster, err := ad.recordFixed(v, g, fixed)
+	if err != nil {
+		return err
 	}
 	if carried != nil {
 		announceCarry(g, carried)
@@ -203,6 +196,24 @@ func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats 
 		g.Counters = r.State().Counters
 	}
 	return ad.writeGenesis(ctx, g, roster)
+}
+
+// recordFixed returns the signed roster that records whether the voters of g are fixed, and makes g
+// name it. It returns nil if the current roster already says so.
+func (ad *Service) recordFixed(v *verified.View, g *order.Genesis, fixed bool) ([]byte, error) {
+	p := policy.Of(v.Roster)
+	if p.FixedVoters == fixed {
+		return nil, nil
+	}
+	next := nextRoster(v.Roster)
+	p.FixedVoters = fixed
+	p.Store(next.Members)
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
+		return nil, err
+	}
+	g.Order.Roster = order.RosterRef{Epoch: next.Epoch, Digest: e.Digest()}
+	return e.Encode(), nil
 }
 
 // requestedVoters resolves the names of a VotersRequest, sorted by index.
