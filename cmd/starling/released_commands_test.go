@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -24,9 +25,15 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 	s := newTerminal(t, released)
 	old := s.leader()
 	if !old.runsFirstRelease() {
-		s.usesEveryFeature()
+		level := old.buildLevel()
+		s.usesEveryFeature(level)
+		if level >= rollout.WindowLevel {
+			s.choosesVoters(old)
+			s.upgrades(old, int(level))
+			return
+		}
 		s.defersSettings(old)
-		s.upgrades(old, 4)
+		s.upgrades(old, int(level))
 		old.until("catches up with the settings", runs("fleet-config", "1"))
 		return
 	}
@@ -41,12 +48,33 @@ func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
 
 // usesEveryFeature runs the commands that the first release rejects, while a robot of the released
 // version is the leader.
-func (s *terminal) usesEveryFeature() {
-	s.operator.until("sees feature level 4", func(st *node.Status) bool { return st.Order.Level == 4 })
+func (s *terminal) usesEveryFeature(level uint) {
+	s.operator.until("sees the released feature level", func(st *node.Status) bool { return st.Order.Level == level })
 	s.source("1.3")
 	s.types(0, "starling ship ./1.3 --version 1.3 --plan quick.yaml --yes")
 	s.choosesRobots()
 	s.rollsOutBeside()
+}
+
+// choosesVoters makes the laptop the only voter during a rollout, whose canary runs the released
+// version. That robot then votes in a set of named voters.
+func (s *terminal) choosesVoters(old *machine) {
+	s.source("2.3")
+	s.types(0, "starling ship ./2.3 --version 2.3 --plan quick.yaml --canary %s --soak 1h --detach --yes", old.name)
+	old.until("runs 2.3", runs("app", "2.3"))
+	starts := old.starts()
+	require.Regexp(s.t, `rollout \d+ continues as rollout \d+`, s.types(0, "starling voters set laptop --yes"))
+	old.until("follows the laptop", func(st *node.Status) bool {
+		return len(st.Quorum.Voters) == 1 && st.Rollout != nil && slices.Equal(st.Rollout.Opened, []string{old.name})
+	})
+	require.Equal(s.t, starts, old.starts(), "the canary keeps running")
+
+	require.Contains(s.t, s.types(0, "starling voters set laptop %s --yes", old.name), "update Starling on "+old.name)
+	s.source("2.4")
+	s.types(0, "starling ship ./2.4 --version 2.4 --plan quick.yaml --replace --yes")
+	s.types(0, "starling voters set auto --yes")
+	s.version = "2.4"
+	s.settle()
 }
 
 // defersSettings applies a setting while the leader runs a version without settings, windows and remote

@@ -121,12 +121,15 @@ func (m *machine) until(what string, is func(*node.Status) bool) {
 
 // runsFirstRelease reports whether the machine runs the first release, which reads no feature level
 // above 2 and no file name with a backslash.
-func (m *machine) runsFirstRelease() bool {
+func (m *machine) runsFirstRelease() bool { return m.buildLevel() <= 2 }
+
+// buildLevel returns the highest feature level that the machine supports.
+func (m *machine) buildLevel() uint {
 	m.t.Helper()
 	s, err := m.client.Status(m.t.Context())
 	require.NoError(m.t, err)
 	require.NotNil(m.t, s.Order)
-	return s.Order.BuildLevel <= 2
+	return s.Order.BuildLevel
 }
 
 // runs returns a condition that holds when a machine runs this version of a component and has
