@@ -332,6 +332,11 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 			}
 		}
 	}
+	if p.DespiteQuarantine {
+		if err := o.sendWithdrawal(ctx, n, &rollout.Withdrawal{Component: p.Component, Releases: []manifest.Ref{p.Release}, Rollouts: v.Order.Rollouts + 1, Reinstate: true}); err != nil {
+			return err
+		}
+	}
 	a.proposes(sealed.Digest(), v.Order)
 	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
 }

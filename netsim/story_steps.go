@@ -7,9 +7,12 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
 )
 
 // doStep makes one attempt at a step.
@@ -110,7 +113,39 @@ func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback,
 		}
 		in.To = r.Ref()
 	}
+	n, err := o.activeNode()
+	if err != nil {
+		return err
+	}
+	if v := n.View(); v.Order != nil && v.Order.Rollout != nil && !n.Status().Quorum.OK {
+		return o.withdraw(ctx, n, in, a)
+	}
 	return o.submitIntent(ctx, in, a)
+}
+
+// withdraw rolls the last rollout back without a quorum. If that rollout is already rolled back, it
+// rolls back the active release.
+func (o *operator) withdraw(ctx context.Context, n *node.Node, in rollout.Intent, a *attempt) error {
+	now := n.View().Effective()
+	r := now.Rollout
+	d := &rollout.Withdrawal{Component: r.Component, Releases: []manifest.Ref{r.Release}, To: cmp.Or(in.To, r.From), Rollouts: now.Rollouts, Reason: in.Reason}
+	if r.Status == order.Reverted {
+		if d.Releases[0] = now.Component(r.Component).Active; in.To.IsZero() || in.To == d.Releases[0] {
+			return nil
+		}
+	}
+	if in.Rollout = r.ID; len(a.intents) == 0 { // otherwise an earlier try has proposed the intent
+		a.intents = [][]byte{o.signIntent(in)}
+	}
+	d.Intent = a.intents[0]
+	return o.sendWithdrawal(ctx, n, d)
+}
+
+func (o *operator) sendWithdrawal(ctx context.Context, n *node.Node, d *rollout.Withdrawal) error {
+	d.Format, d.Swarm = rollout.WithdrawalFormat, o.w.swarm
+	o.w.checks.OnWithdraw(d)
+	_, err := n.Withdraw(ctx, d.Seal().Sign(o.key).Encode())
+	return err
 }
 
 // rebootstrap starts the next generation of the swarm.

@@ -140,6 +140,13 @@ func (n *Node) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	return n.freezes.Halt(ctx, token)
 }
 
+// Withdraw stores a signed rollout.Withdrawal, which is a rollback that needs no quorum, and sends it
+// to every reachable member. The members pass it on, and the voters record it when they have a
+// quorum. If the document is invalid, the error wraps ErrRequest.
+func (n *Node) Withdraw(ctx context.Context, sealed []byte) (*RollbackDelivery, error) {
+	return n.rollbacks.Withdraw(ctx, sealed)
+}
+
 // Succeed applies a key rotation, given as an encoded Succession, which then spreads from this node
 // to the other members. The error wraps ErrOvertaken if the swarm has made a decision since the key
 // rotation was signed.

@@ -77,6 +77,7 @@ type Node struct {
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
+	rollbacks *metadata.Withdrawals
 	programs  *programs.Set
 	settings  *robotconfig.Service
 	reviewer  *robotconfig.Reviewer
@@ -226,6 +227,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
+		n.rollbacks.Spread, n.voter.RecordWithdrawals,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run, n.reviewer.Run)

@@ -206,3 +206,10 @@ const (
 
 // AllConditions lists the known conditions.
 var AllConditions = model.AllConditions
+
+type (
+	// A RollbackDelivery lists the members that have received a rollback without a quorum.
+	RollbackDelivery = model.RollbackDelivery
+	// A PendingRollback is a rollback that the voters have yet to record.
+	PendingRollback = model.PendingRollback
+)

@@ -47,7 +47,7 @@ func (n *Node) View() *View {
 	out := &View{
 		Swarm: v.Swarm, Root: v.Root, Self: v.Self, ID: v.ID,
 		Trust: v.Trust, Roster: v.Roster, RosterRef: v.RosterRef,
-		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Order, Electorate: v.Electorate,
+		Genesis: v.Genesis, GenesisRef: v.GenesisRef, Order: v.Certified(), Electorate: v.Electorate,
 		Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm,
 		verified: v, me: v.Me(), votes: v.IsVoter(),
 	}
@@ -57,6 +57,10 @@ func (n *Node) View() *View {
 
 // Pointer returns the position of the newest verified order, or zero if there is none.
 func (v *View) Pointer() order.Pointer { return v.verified.Pointer() }
+
+// Effective returns the order that this node follows. It differs from Order while the voters have
+// yet to record a rollback that was signed without a quorum, and is then not certified.
+func (v *View) Effective() *order.Order { return v.verified.Order }
 
 // Me returns this node's entry in the roster, or nil if it has none or has been revoked.
 func (v *View) Me() *member.Member { return v.me }

@@ -69,6 +69,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: faults, Log: log})
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
+	n.rollbacks = &metadata.Withdrawals{Cluster: c, RPC: n.rpc, History: n.history, Log: log}
 
 	// Programs and images.
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
@@ -138,7 +139,8 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
 		Windows: updates.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
 		Permits: &updates.Permits{
-			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Sequence: n.reports.Sequence.Load, Log: log,
+			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Reports: n.reports,
+			Withdrawals: n.rollbacks, Log: log,
 		},
 	}
 	n.retrier = &updates.Retrier{Host: n.host, RPC: n.rpc}
@@ -168,7 +170,7 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.stateCopy.Protocols(), n.relay.Protocols(), []rpc.Protocol{joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), []rpc.Protocol{joinNow},
 	)...)
 	return n
 }

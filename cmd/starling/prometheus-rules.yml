@@ -159,6 +159,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A quorum is online but has elected no leader for a minute."
           next: "Let the voters connect to each other: turn off client isolation and open the control port."
+      - alert: StarlingRollbackUnrecorded
+        expr: max by (swarm, member, name) (starling_condition{code="rollback_unrecorded"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollback was signed without a quorum. Robots follow it, but the voters have not recorded it yet."
+          next: "Switch on a voter. If the warning stays although there is a quorum, run starling rollback again."
       - alert: StarlingRolloutStalled
         expr: max by (swarm, member, name) (starling_condition{code="rollout_stands"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

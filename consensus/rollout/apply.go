@@ -64,6 +64,9 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if d.Kind == KindCarry && s.Level < IntermittentLevel { // likewise
 		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
 	}
+	if d.Kind == KindWithdraw && s.Level < IntermittentLevel { // likewise
+		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
+	}
 	if len(d.Offline) > 0 && (s.Level < IntermittentLevel || d.Kind != KindAdvance || !isNormalized(d.Offline)) { // older builds cannot decode it
 		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, IntermittentLevel)
 	}
@@ -131,6 +134,8 @@ func (s *State) apply(d *Decision) error {
 		return nil
 	case KindReport:
 		return s.report(d.Report)
+	case KindWithdraw:
+		return s.withdraw(d.Withdrawal, d.Active)
 	case KindSample:
 		return s.sample(d.Observe)
 	}
@@ -151,6 +156,7 @@ func (d *Decision) checkForm() error {
 		{d.Start != nil, KindStart}, {len(d.Intent) > 0, KindIntent}, {len(d.Observe) > 0 && d.Kind != KindLevel && d.Kind != KindSample, KindObserve}, {len(d.Publish) > 0, KindPublish},
 		{d.SetVoters != nil, KindSetVoters}, {d.Level != 0, KindLevel}, {len(d.Report) > 0, KindReport}, {len(d.Observe) > 0 && d.Kind == KindSample, KindSample},
 		{len(d.Carry) > 0, KindCarry},
+		{len(d.Withdrawal)+len(d.Active) > 0, KindWithdraw},
 	} {
 		if f.is {
 			got, set = f.kind, set+1

@@ -34,6 +34,9 @@ func (s *State) check() error {
 	if len(s.Counters) > order.MaxCounters {
 		return fmt.Errorf("too many command counters: %d", len(s.Counters))
 	}
+	if len(s.Reinstated) > maxReinstated {
+		return fmt.Errorf("too many reinstated releases: %d", len(s.Reinstated))
+	}
 	if len(s.Needs) > maxNeeds {
 		return fmt.Errorf("too many releases with dependencies: %d", len(s.Needs))
 	}

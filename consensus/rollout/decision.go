@@ -162,9 +162,10 @@ const (
 	KindReport     Kind = 9  // of a sim or hil stage
 	KindSample     Kind = 10 // robots' metrics; requires MetricsLevel
 	KindCarry      Kind = 11 // the state of the previous generation; requires IntermittentLevel
+	KindWithdraw   Kind = 12 // records a rollback that was signed without a quorum; requires IntermittentLevel
 )
 
-var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample", "carry"}
+var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample", "carry", "withdraw"}
 
 // String returns the name of k.
 func (k Kind) String() string {
@@ -192,6 +193,10 @@ type Decision struct {
 	// Offline lists the robots that the leader cannot reach. Only an advance has it, from
 	// IntermittentLevel on.
 	Offline member.Set `cbor:"13,keyasint,omitempty"`
+	// Withdrawal is an envelope. Active is the encoded active release, if the withdrawal's target is
+	// one of its fallbacks.
+	Withdrawal []byte `cbor:"12,keyasint,omitempty"`
+	Active     []byte `cbor:"14,keyasint,omitempty"`
 }
 
 // Encode returns the log entry.

@@ -96,6 +96,14 @@ func (s *State) strandedKept(earlier *State) int {
 	return slices.IndexFunc(s.Kept, func(k Kept) bool { return s.aboveActive(k) && s.lostNeed(earlier, k.Digest) != "" })
 }
 
+// blockStranded blocks the releases in Kept that have lost a dependency since the earlier state.
+func (s *State) blockStranded(earlier *State) {
+	for i := s.strandedKept(earlier); i >= 0; i = s.strandedKept(earlier) {
+		k := s.Kept[i]
+		s.quarantine(k.Component, manifest.Ref{Counter: k.Counter, Digest: k.Digest})
+	}
+}
+
 // stranded describes an active release or an open rollout that has lost a dependency since the
 // earlier state, and the remedy. It returns "" if there is none.
 func (s *State) stranded(earlier *State) string {
@@ -127,10 +135,7 @@ func (s *State) rollbackWithNeeds(in *Intent) error {
 	if err := s.rollback(in); err != nil {
 		return err
 	}
-	for i := s.strandedKept(earlier); i >= 0; i = s.strandedKept(earlier) {
-		k := s.Kept[i]
-		s.quarantine(k.Component, manifest.Ref{Counter: k.Counter, Digest: k.Digest})
-	}
+	s.blockStranded(earlier)
 	if why := s.stranded(earlier); why != "" {
 		return fmt.Errorf("%w: %s", ErrForbidden, why)
 	}

@@ -153,6 +153,7 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	s.Rollouts = r.ID
 	s.display(r)
 	s.recordNeeds(rel.Needs)
+	s.reinstate()
 	s.renewLease()
 	return errors.Join(s.checkOrderSize(), s.checkStateSize())
 }

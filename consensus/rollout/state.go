@@ -206,6 +206,9 @@ type State struct {
 	// Inheritance is set from the genesis until its Carry arrives. It is never modified in place.
 	Inheritance *Inheritance `cbor:"27,keyasint,omitempty"`
 	Selections  Selections   `cbor:"28,keyasint,omitempty"`
+	// Reinstated holds the releases whose block was overridden at IntermittentLevel or above, oldest
+	// first, so that an earlier Withdrawal cannot be replayed. It is never modified in place.
+	Reinstated []Reinstated `cbor:"29,keyasint,omitempty"`
 	// Offline holds the robots that the leader could not reach at the last advance. It is empty below
 	// IntermittentLevel.
 	Offline member.Set `cbor:"32,keyasint,omitempty"`

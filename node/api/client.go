@@ -164,6 +164,11 @@ func (c *Client) Halt(ctx context.Context, token []byte) (*node.Halting, error) 
 	return send[node.Halting](ctx, c, "/v1/halt", token)
 }
 
+// Withdraw distributes a signed rollout.Withdrawal, which is a rollback that needs no quorum.
+func (c *Client) Withdraw(ctx context.Context, sealed []byte) (*node.RollbackDelivery, error) {
+	return send[node.RollbackDelivery](ctx, c, "/v1/withdrawals", sealed)
+}
+
 // Import imports the images of a .star file. The node must be able to read the file.
 func (c *Client) Import(ctx context.Context, path string) (*Imported, error) {
 	path, err := filepath.Abs(path)

@@ -37,7 +37,7 @@ func TestKeys(t *testing.T) {
 		node.GateSchema: node.GateView{}, node.ConditionsSchema: node.Conditions{}, node.PacksSchema: node.Packs{},
 		node.StoreSchema: node.StoreView{}, node.StoreCheckSchema: node.StoreCheck{}, node.CollectedSchema: node.Collected{}, node.RoomSchema: node.Room{}, node.WorksSchema: node.Works{},
 		node.MetricsSchema: node.MetricsView{}, node.FactsSchema: node.Facts{}, node.DepartureSchema: node.Departure{}, "POST /v1/metrics": measured{},
-		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{},
+		"starling.revocation/v1": node.Revocation{}, node.ReachSchema: node.Reached{}, "starling.halt/v1": node.Halting{}, "starling.rollback-delivery/v1": node.RollbackDelivery{},
 		"starling.imported/v1": Imported{}, "starling.health/v1": Health{}, DoneSchema: Outcome{}, ProblemSchema: Problem{},
 		node.LogsSchema: node.Logs{}, "POST /v1/logs": node.LogsRequest{}, node.EvidenceSchema: node.EvidencePiece{}, "POST /v1/preserve": node.EvidenceRequest{},
 		node.OwnSchema: node.OwnView{}, node.CourseSchema: node.Course{}, node.LinksSchema: node.Links{},

@@ -338,6 +338,10 @@ func (s *Server) postProgram(r *http.Request, q node.ProgramRequest) (any, error
 	return s.n.SetProgram(r.Context(), q)
 }
 
+func (s *Server) postWithdrawal(r *http.Request, data []byte) (any, error) {
+	return s.n.Withdraw(r.Context(), data)
+}
+
 func (s *Server) postHalt(r *http.Request, data []byte) (any, error) {
 	return s.n.Halt(r.Context(), data)
 }

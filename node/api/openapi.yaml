@@ -1088,6 +1088,30 @@ paths:
                 $ref: '#/components/schemas/Halting'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/withdrawals:
+    post:
+      operationId: withdraw
+      tags: [swarm]
+      summary: Roll back a release without a quorum
+      description: The voters record the rollback when they have a quorum. The response lists the members that have received the document.
+      x-group: true
+      requestBody:
+        description: A signed `rollout.Withdrawal` in its envelope.
+        content:
+          application/octet-stream:
+            schema:
+              type: string
+              contentMediaType: application/octet-stream
+        required: true
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RollbackDelivery'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/nodes/{id}/program/ticket:
     post:
       operationId: programTicket
@@ -3109,6 +3133,17 @@ components:
         out:
           type: boolean
           description: '`out` reports that this node excludes the peer, which it does for some minutes after `last`.'
+    PendingRollback:
+      type: object
+      description: A PendingRollback is a rollback that was signed without a quorum. Robots follow it, and the rest of the status includes its effect, but the voters have not recorded it yet.
+      required: [release]
+      properties:
+        release:
+          $ref: '#/components/schemas/ReleaseName'
+        to:
+          $ref: '#/components/schemas/ReleaseName'
+        reason:
+          type: string
     PiecesView:
       type: object
       description: A PiecesView shows which parts of an image a member has downloaded and verified.
@@ -3527,6 +3562,28 @@ components:
           type: integer
           format: int64
           description: '`lack_bytes` must be freed before the robot can download the release, and is 0 if there is enough space. `reserve_bytes` is the space that images may not use.'
+    RollbackDelivery:
+      type: object
+      description: A RollbackDelivery lists the other members by whether they have received a rollback without a quorum.
+      required: [schema, received, offline, too_old]
+      properties:
+        schema:
+          type: string
+          const: starling.rollback-delivery/v1
+        received:
+          type: array
+          items:
+            type: string
+        offline:
+          type: array
+          items:
+            type: string
+          description: other members pass it on when these return
+        too_old:
+          type: array
+          items:
+            type: string
+          description: these roll back only after the voters have recorded it
     RollbackRequest:
       type: object
       description: A RollbackRequest rolls back a component of this robot.
@@ -3875,6 +3932,11 @@ components:
           items:
             $ref: '#/components/schemas/RolloutView'
           description: '`beside` lists the concurrent rollouts of other components that this node knows.'
+        pending_rollbacks:
+          type: array
+          items:
+            $ref: '#/components/schemas/PendingRollback'
+          description: '`pending_rollbacks` lists the rollbacks that the voters have not recorded yet, oldest first.'
         waits:
           type: array
           items:

@@ -151,6 +151,8 @@ var swarmRoutes = []route{
 		in: octets("An encoded `rollout.Decision` that carries an operator's signed intent."), text: "Responds when the voters have applied the decision, within a minute."},
 	{pattern: "POST /v1/halt", id: "freeze", summary: "Freeze or unfreeze all updates", out: node.Halting{},
 		in: octets("A signed `halt.Token` in its envelope."), text: "Needs no quorum. The response lists the members that have received the token."},
+	{pattern: "POST /v1/withdrawals", id: "withdraw", summary: "Roll back a release without a quorum", out: node.RollbackDelivery{},
+		in: octets("A signed `rollout.Withdrawal` in its envelope."), text: "The voters record the rollback when they have a quorum. The response lists the members that have received the document."},
 	{pattern: "POST /v1/nodes/{id}/program/ticket", id: "programTicket", summary: "Request the ticket for a remote restart, stop or start", params: aMember, out: node.ProgramTicket{},
 		in: ticketRequest{}, example: `{"component": "app"}`, text: "The ticket is valid for one command, for a few seconds." + ofOperator},
 	{pattern: "POST /v1/nodes/{id}/program", id: "controlProgram", summary: "Restart, stop or start a robot's program", params: aMember, out: node.ProgramResult{},

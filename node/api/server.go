@@ -16,7 +16,7 @@
 //	GET  /v1/gate?component=C /v1/conditions /v1/alerts
 //	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
 //	POST /v1/room                                              (an encoded release)
-//	POST /v1/decisions /v1/trust /v1/halt /v1/publish /v1/succession (signed, binary)
+//	POST /v1/decisions /v1/trust /v1/halt /v1/withdrawals /v1/publish /v1/succession (signed, binary)
 //	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/voters /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/power /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
@@ -205,6 +205,7 @@ func (s *Server) routes() {
 	post("/v1/rollback", withJSON(s.postRollback))
 	post("/v1/program", withJSON(s.postProgram))
 	post("/v1/halt", withBytes(int64(envelope.MaxBytes(envelope.Halt)), s.postHalt))
+	post("/v1/withdrawals", withBytes(int64(envelope.MaxBytes(envelope.Withdrawal)), s.postWithdrawal))
 	post("/v1/publish", withBytes(node.MaxPublicationBytes, s.postPublish))
 	post("/v1/succession", withBytes(node.MaxPublicationBytes, s.postSuccession))
 	post("/v1/operator-key", withBytes(ed25519.PrivateKeySize, s.postOperatorKey))

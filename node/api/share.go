@@ -76,14 +76,14 @@ func withCaller(ctx context.Context, c net.Conn) context.Context {
 
 // groupRoutes lists the POST routes that the socket's group may use:
 //   - routes that the robot's own program needs (gate, conditions, metrics)
-//   - routes that are authorized by a signature (halt, decisions)
+//   - routes that are authorized by a signature (halt, decisions, withdrawals)
 //   - room, which only reads but has an input that is too large for a URL
 //
 // All other POST routes are restricted to the machine's owner: root, or the user that runs the
 // node. A program is trusted no more than the network. It could otherwise bypass the update lock
 // and roll back to a vulnerable release (rollback), make root read any file (import), or use up
 // disk space and remove images that other robots need (store, packs).
-var groupRoutes = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/room", "/v1/metrics"}
+var groupRoutes = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisions", "/v1/withdrawals", "/v1/room", "/v1/metrics"}
 
 // authorize rejects requests that members of the socket's group may not send.
 func (s *Server) authorize(next http.Handler) http.Handler {

@@ -57,6 +57,8 @@ const (
 	Presence Kind = 17 // a Contact; the name is "INDEX"
 	Decision Kind = 18 // a rollout.Decision that a voter has applied, named by its pointer
 	Receipt  Kind = 19 // an envelope with a control.Receipt; the name is "INDEX"; it supersedes nothing
+
+	Withdrawal Kind = 20 // an envelope with a rollout.Withdrawal that the voters have not recorded; it supersedes nothing
 )
 
 // A Record is one event in the audit log.

@@ -15,11 +15,12 @@ import (
 // dependentTimeout limits the wait for one release's dependencies, because a rollback is urgent.
 const dependentTimeout = 3 * time.Second
 
-// A withdrawal is a rollback of a component from one release to the release with counter to.
+// A withdrawal is a rollback of a component from one release to another.
 type withdrawal struct {
 	component string
 	from      manifest.Ref
-	to        uint64
+	to        manifest.Ref
+	partial   bool // it also removes the releases of completed partial rollouts
 }
 
 // breaks reports whether the release r of another component needs a release that w removes. It
@@ -32,7 +33,7 @@ func (w withdrawal) breaks(ctx context.Context, v *Operator, r *node.ReleaseName
 	defer cancel()
 	rel, _, err := v.FetchRelease(ctx, r.Ref())
 	return err == nil && slices.ContainsFunc(rel.Needs, func(n manifest.Need) bool {
-		return n.Component == w.component && w.to < n.Counter && n.Counter <= w.from.Counter
+		return n.Component == w.component && w.to.Counter < n.Counter && n.Counter <= w.from.Counter
 	})
 }
 
@@ -73,8 +74,7 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 			continue
 		}
 		kept := aboveActive(all, c.Name, c.Active.Ref()) // from a partial, replaced or expired rollout
-		blocked := slices.ContainsFunc(v.Status.Quarantine, func(q node.ReleaseName) bool { return q.Digest == kept.Digest })
-		if r := (&node.ReleaseName{Version: kept.Version, Counter: kept.Counter, Digest: kept.Digest}); !kept.IsZero() && !blocked && w.breaks(ctx, v, r) {
+		if r := (&node.ReleaseName{Version: kept.Version, Counter: kept.Counter, Digest: kept.Digest}); !kept.IsZero() && !v.isBlocked(kept.Digest) && w.breaks(ctx, v, r) {
 			return refuse(c.Name, r, fmt.Sprintf("%s--to %s/%s", first, c.Name, c.Active.Version))
 		}
 	}

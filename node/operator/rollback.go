@@ -28,7 +28,7 @@ type RollbackRequest struct {
 	Confirm func(question string) error
 }
 
-// A RollbackResult describes a rollback that the swarm has decided. Robots may still be switching.
+// A RollbackResult describes a rollback that has started. Robots may still be switching.
 type RollbackResult struct {
 	// Rollout is the rollout that is rolled back; follow it with [Watch].
 	Rollout *node.RolloutView
@@ -36,14 +36,24 @@ type RollbackResult struct {
 	// rollout. Follow the change with [AwaitRollback].
 	Component string
 	From, To  manifest.Ref
+	// Delivery is set if the rollback was sent without a quorum. The voters record it later.
+	Delivery *node.RollbackDelivery
 }
 
 // Rollback returns all robots to an earlier release, and blocks the release that is rolled back. It
-// works during a rollout, after it, and while updates are frozen.
+// works during a rollout, after it, while updates are frozen, and without a quorum.
 func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
 	id, to := q.ID, q.Version
 	if q.Component != "" && to == "" {
 		return nil, problem(api.Usage, "starling release ls", "no rollback target is specified for component %s", q.Component)
+	}
+	if p := v.Status.PendingRollbacks; len(p) > 0 && id == 0 && to == "" && v.Status.Quorum.OK && v.Status.Order.Level < rollout.IntermittentLevel {
+		if q.Confirm != nil {
+			if err := q.Confirm(fmt.Sprintf("Record the rollback of %s %s?", p[0].Release.Component, p[0].Release.Version)); err != nil {
+				return nil, err
+			}
+		}
+		return v.recordPending(ctx, p[0])
 	}
 	var err error
 	if id == 0 && to != "" && q.Component == "" {
@@ -110,16 +120,16 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, rebootstrapError(all, comp, was)
 		}
 	}
-	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, r.From.Ref()).Counter}
+	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, r.From.Ref())}
 	if beyond {
-		what, w.from = was.Version, was
+		what, w.from, w.partial = was.Version, was, in.To == v.Swarm().Active(comp)
 	}
 	if beyond || r.Status != order.RollingOff.String() {
 		if err := v.checkDependents(ctx, w); err != nil {
 			return nil, err
 		}
 	}
-	if err := v.AwaitQuorum(ctx); err != nil {
+	if err := v.AwaitQuorum(ctx); err != nil && !(v.hasWithdrawals() && isUndecided(err)) {
 		return nil, err
 	}
 	if q.Confirm != nil {
@@ -127,14 +137,15 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, err
 		}
 	}
-	if err := v.Submit(ctx, in); err != nil {
+	delivery, err := v.submitRollback(ctx, in, w)
+	if err != nil {
 		return nil, err
 	}
-	if beyond {
-		return &RollbackResult{Component: comp, From: was, To: in.To}, v.awaitActive(ctx, comp, in.To)
+	if beyond || delivery != nil && (v.Status.Rollout == nil || v.Status.Rollout.ID != r.ID) { // the status does not show the rollout
+		return &RollbackResult{Component: comp, From: w.from, To: w.to, Delivery: delivery}, v.awaitActive(ctx, comp, w.to)
 	}
 	r, err = v.AwaitIntent(ctx, in)
-	return &RollbackResult{Rollout: r}, err
+	return &RollbackResult{Rollout: r, Delivery: delivery}, err
 }
 
 // AwaitRollback waits for robots to stop running the given release, which has been rolled back. It

@@ -218,6 +218,9 @@ func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutVie
 			return nil, err
 		}
 	}
+	if err := v.reinstate(ctx, p.Plan); err != nil {
+		return nil, err
+	}
 	in := rollout.Intent{Verb: rollout.VerbStart, Plan: p.sealed.Digest(), Extract: p.extract.Digest()}
 	err = v.submit(ctx, in, func(signed []byte) *rollout.Decision {
 		s.Intent = signed

@@ -139,6 +139,9 @@ type Refused struct {
 	Reason string
 	// Turn is true if the robot only has to wait for other robots to switch first.
 	Turn bool
+	// Queued is true if TurnEnded will follow, so that the request need not be repeated soon. It
+	// requires Turn.
+	Queued bool
 }
 
 // TurnEnded signals that another robot has finished switching. If the Arm with this Op was refused

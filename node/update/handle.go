@@ -153,6 +153,9 @@ func (u *Updater) onRefused(e Refused) {
 	}
 	u.turnTries++
 	u.prepTries, u.prepAt = 0, u.now.Add(min(backoff(u.turnTries), turnBackoff))
+	if e.Queued {
+		u.prepAt = u.now.Add(max(backoff(u.turnTries), turnBackoff))
+	}
 	u.rec.Reason, u.rec.Result = clip(e.Reason), member.Unknown
 }
 

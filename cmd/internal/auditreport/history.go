@@ -54,6 +54,10 @@ func (w *recorderLog) history(component string, m *member.Member, from time.Time
 			if !e.Time.Before(from) && e.roster != nil {
 				s.decision(e)
 			}
+		case audit.Withdrawal:
+			if err := s.withdrawal(e, e.Data, "robots follow before the voters record it"); err != nil {
+				s.fault("a rollback without a quorum failed verification: %v", err)
+			}
 		case audit.Switch, audit.Report:
 			if h := w.report(e, m); h != nil && h.Component == component {
 				s.add(e, "", "%s %s", m.ID, w.describeReport(h))
@@ -178,6 +182,8 @@ func (s *history) decision(e entry) {
 			err = s.started(e, d.Start)
 		case rollout.KindIntent:
 			err = s.intent(e, d.Intent)
+		case rollout.KindWithdraw:
+			err = s.withdrawal(e, d.Withdrawal, "the voters record it")
 		case rollout.KindReport:
 			err = s.tested(e, d.Report)
 		case rollout.KindObserve, rollout.KindSample:
@@ -225,6 +231,19 @@ func (s *history) intent(e entry, data []byte) error {
 	}
 	s.add(e, "signed command "+sealed.Digest().Short(), "%s requests %s%s", names(by), what, because(in.Reason))
 	return nil
+}
+
+// withdrawal adds a rollback that was signed without a quorum, with its state at the time of e.
+func (s *history) withdrawal(e entry, data []byte, state string) error {
+	var w rollout.Withdrawal
+	sealed, by, err := s.signedBy(e.sets, data, envelope.Withdrawal, envelope.SwarmScope(s.swarm.name), planRole)
+	if err == nil {
+		err = sealed.Open(rollout.WithdrawalFormat, &w)
+	}
+	if err == nil && w.Component == s.component && len(w.Releases) > 0 {
+		s.add(e, "signed command "+sealed.Digest().Short(), "%s rolls back %s without a quorum (%s)%s", names(by), w.Releases[0].Version, state, because(w.Reason))
+	}
+	return err
 }
 
 func (s *history) tested(e entry, data []byte) error {

@@ -18,6 +18,8 @@ const StepInterval = time.Second
 // A Checker checks the invariants of one run. One goroutine calls Step, OnVerified, OnEvent,
 // OnRollout and Core. The other methods are safe for concurrent use.
 type Checker struct {
+	withdrawals withdrawals // guarded by mu
+
 	cfg  Config
 	live liveness // owned by the goroutine that calls Step
 

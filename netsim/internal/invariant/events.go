@@ -208,7 +208,10 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	} else if !resumes {
 		h.out = p.Robot.Starts()
 	}
-	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Order, stopped: haltReason(v), noVoter: c.noVoterReachable(p.Robot, v)}
+	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Effective(), stopped: haltReason(v)}
+	if !s.leavesBlocked() { // a rollback needs no voter
+		s.noVoter = c.noVoterReachable(p.Robot, v)
+	}
 	s.selected = slices.ContainsFunc(c.selections(p.Component, v.Self), func(x *rolloutHistory) bool { return x.last.Rollout.Release == to })
 	if pr := proofOf(v); pr != nil {
 		s.proofErr = pr.check()
@@ -225,7 +228,10 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if text := s.downgrade(); text != "" {
 		list = append(list, newFinding("never-backwards", "%s: %s", p.Robot.Name, text))
 	}
-	if text := c.orders.notInBatch(s); text != "" {
+	if text := c.withdrawals.check(p.Robot, s); text != "" {
+		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
+	}
+	if text := c.orders.notInBatch(s); text != "" && !c.withdrawals.isTarget(to) {
 		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
 	}
 	if o := v.Order; o != nil && o.Rollout != nil && o.Rollout.Release == to {
@@ -307,7 +313,7 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 			}
 		}
 	}
-	if s.order != nil && s.order.Electorate.Has(s.me) {
+	if s.order != nil && s.order.Electorate.Has(s.me) && !(s.leavesBlocked() && c.withdrawals.lackedQuorum(c.now())) {
 		if text := quorumAtRisk(&s.order.Electorate, all); text != "" {
 			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))
 		}

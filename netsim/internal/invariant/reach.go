@@ -46,6 +46,9 @@ func (c *Checker) noteReachable(now time.Duration) {
 		if v == nil || v.Electorate == nil || v.Roster == nil || !slices.ContainsFunc(r.Payloads, (*Payload).Armed) {
 			continue
 		}
+		if v.Votes() && c.connectedSeats(r, v) < quorumOf(len(v.Electorate.Voters)) {
+			c.withdrawals.noQuorumAt = now
+		}
 		for _, voter := range c.reachableVoters(r, v) {
 			if u := voter.View(); u == nil || !v.Pointer().Before(u.Pointer()) {
 				c.voterReachable[r] = now

@@ -72,7 +72,12 @@ func (s *switching) forbidden() string {
 // isRollback reports whether the switch takes a robot off a release that the swarm has rolled back,
 // while updates are halted. A halt does not forbid such a switch.
 func (s *switching) isRollback() bool {
-	return s.stopped == underHalt && s.order != nil && rollout.TargetOf(s.order, s.me, s.component, s.from.Digest).Cause == rollout.GoingBack
+	return s.stopped == underHalt && s.leavesBlocked()
+}
+
+// leavesBlocked reports whether the switch takes a robot off a release that was rolled back.
+func (s *switching) leavesBlocked() bool {
+	return s.order != nil && rollout.TargetOf(s.order, s.me, s.component, s.from.Digest).Cause == rollout.GoingBack
 }
 
 func not(is bool) string {

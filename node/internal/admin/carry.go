@@ -33,7 +33,10 @@ func (ad *Service) carrier() carrier { return carrier{ad.Cluster, ad.Proposer, a
 
 // announceCarry changes the genesis g so that its generation continues from the state s.
 func announceCarry(g *order.Genesis, s *rollout.State) {
-	shown := *s.Order().Rollout
+	o := s.Order()
+	// A pending withdrawal is not in s. It must stay pending, so that the new voters record it.
+	g.Order.Components, g.Order.Quarantine = o.Components, o.Quarantine
+	shown := *o.Rollout
 	shown.Open = nil // no robot switches until the new voters have the state
 	g.Order.Rollout = &shown
 	keepRolloutIDs(g, s.Rollouts, s.Counters)

@@ -156,7 +156,7 @@ func (ad *Service) stateToCarry(ctx context.Context, v *verified.View) *rollout.
 		ad.Log.Info("no voter has sent the swarm state; using this node's copy", "err", err)
 	}
 	if s := ad.StateCopy.State(); s != nil {
-		return s.Follow(v.Order)
+		return s.Follow(v.Certified())
 	}
 	return nil
 }

@@ -13,7 +13,8 @@ func Signal(c chan struct{}) {
 	}
 }
 
-// A Broadcast wakes all waiting goroutines. It can be used any number of times.
+// A Broadcast wakes all waiting goroutines. It can be used any number of times. The zero value is
+// ready to use.
 type Broadcast struct {
 	mu sync.Mutex // guards c
 	c  chan struct{}
@@ -26,6 +27,9 @@ func NewBroadcast() *Broadcast { return &Broadcast{c: make(chan struct{})} }
 func (b *Broadcast) Next() <-chan struct{} {
 	b.mu.Lock()
 	defer b.mu.Unlock()
+	if b.c == nil {
+		b.c = make(chan struct{})
+	}
 	return b.c
 }
 
@@ -33,6 +37,8 @@ func (b *Broadcast) Next() <-chan struct{} {
 func (b *Broadcast) Wake() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	close(b.c)
-	b.c = make(chan struct{})
+	if b.c != nil {
+		close(b.c)
+		b.c = nil
+	}
 }

@@ -295,8 +295,8 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
 			r.log.Warn("hook after a refusal", "err", e)
 		}
-		var turn TurnError
-		return update.Refused{Op: a.Op, Reason: err.Error(), Turn: errors.As(err, &turn)}
+		queued := errors.As(err, new(QueueError))
+		return update.Refused{Op: a.Op, Reason: err.Error(), Turn: queued || errors.As(err, new(TurnError)), Queued: queued}
 	}
 	return update.Granted{Op: a.Op}
 }

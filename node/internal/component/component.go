@@ -84,8 +84,8 @@ type Node interface {
 	// AwaitGroup waits until all robots that switch together with this one are ready. The program keeps
 	// running during the wait.
 	AwaitGroup(ctx context.Context, component string, to manifest.Ref) error
-	// AwaitTurnEnd returns true once another voter has finished switching. It returns false when ctx
-	// ends, or if this node cannot observe that.
+	// AwaitTurnEnd returns true once another voter has finished switching, or a voter has a place for
+	// this robot. It returns false when ctx ends.
 	AwaitTurnEnd(ctx context.Context) bool
 	// Arm returns nil if the voters permit this robot to switch now. empty means that no release is
 	// running yet.

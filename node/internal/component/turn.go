@@ -9,9 +9,18 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// turnWatchTimeout is how long after a refusal the end of another robot's turn is awaited. It exceeds
-// the state machine's backoff, whose next request starts a new watch.
-const turnWatchTimeout = 5 * time.Second
+// turnWatchTimeout is how long after a refusal the end of another robot's turn is awaited, and
+// queueWatchTimeout is the same for a queued robot. They exceed the state machine's backoff, whose
+// next request starts a new watch.
+const (
+	turnWatchTimeout  = 5 * time.Second
+	queueWatchTimeout = 65 * time.Second
+)
+
+// A QueueError is like a TurnError, but the voter will notify this robot when it is its turn.
+type QueueError string
+
+func (e QueueError) Error() string { return string(e) }
 
 // armInTurn requests permission to switch, and sends the response to the state machine. If it is
 // another robot's turn, it also signals the end of that turn. The watch starts before the request,
@@ -26,10 +35,13 @@ func (r *Runner) armInTurn(ctx context.Context, g *errgroup.Group, a update.Arm)
 	})
 	e := r.arm(ctx, a)
 	r.send(ctx, e)
+	timeout := turnWatchTimeout
 	if refused, _ := e.(update.Refused); !refused.Turn {
 		return
+	} else if refused.Queued {
+		timeout = queueWatchTimeout
 	}
-	defer time.AfterFunc(turnWatchTimeout, cancel).Stop()
+	defer time.AfterFunc(timeout, cancel).Stop()
 	if <-ended {
 		r.send(ctx, update.TurnEnded{Op: a.Op})
 	}

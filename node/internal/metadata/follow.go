@@ -31,7 +31,7 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 			if !announced.Before(at) { // abandon a generation that was bootstrapped with a revoked key
 				sy.Cluster.Gossip.Retract()
 			}
-			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Order.Digest()})
+			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Certified().Digest()})
 			announced, genesis = at, v.GenesisRef
 		}
 		sy.requestNamedDocuments(v)
@@ -86,7 +86,7 @@ func (sy *Syncer) PullAnnounced(ctx context.Context) error {
 func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	v := sy.Cluster.View()
 	since, key := v.Pointer(), v.KeyOf(h.From)
-	if v.Order != nil && since == h.Pointer.Pointer && h.Digest != v.Order.Digest() {
+	if v.Order != nil && since == h.Pointer.Pointer && h.Digest != v.Certified().Digest() {
 		since = order.Pointer{} // two orders for one index: the member must prove its own
 	}
 	if key.IsZero() || !since.Before(h.Pointer.Pointer) {

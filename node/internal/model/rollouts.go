@@ -86,3 +86,19 @@ type Wait struct {
 // String returns the reason and the end condition. The text contains no times, so it stays the same
 // during the wait.
 func (w Wait) String() string { return w.Reason + "; waiting until " + w.Until }
+
+// A PendingRollback is a rollback that was signed without a quorum. Robots follow it, and the rest of
+// the status includes its effect, but the voters have not recorded it yet.
+type PendingRollback struct {
+	Release ReleaseName  `json:"release"`
+	To      *ReleaseName `json:"to,omitempty"`
+	Reason  string       `json:"reason,omitempty"`
+}
+
+// A RollbackDelivery lists the other members by whether they have received a rollback without a quorum.
+type RollbackDelivery struct {
+	Schema   string   `json:"schema"`
+	Received []string `json:"received"`
+	Offline  []string `json:"offline"` // other members pass it on when these return
+	TooOld   []string `json:"too_old"` // these roll back only after the voters have recorded it
+}

@@ -45,6 +45,8 @@ type Status struct {
 	Rollout    *RolloutView     `json:"rollout,omitempty"` // the most recently started rollout
 	// Beside lists the concurrent rollouts of other components that this node knows.
 	Beside []RolloutView `json:"beside,omitempty"`
+	// PendingRollbacks lists the rollbacks that the voters have not recorded yet, oldest first.
+	PendingRollbacks []PendingRollback `json:"pending_rollbacks,omitempty"`
 	// Waits lists what rollouts, rollbacks and robots that catch up are waiting for.
 	Waits []Wait `json:"waits,omitempty"`
 	// Others lists the releases that robots run although they are not active, according to the

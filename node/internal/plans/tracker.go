@@ -121,6 +121,9 @@ func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	slices.SortStableFunc(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
 	var out []*verified.View
 	for _, r := range open {
+		if v.Withdrawals.Of(r.Release.Digest) != nil {
+			continue
+		}
 		was, o, w := *r, *v.Order, *v
 		was.Open, o.Rollout, w.Order = nil, &was, &o // its last known state, but without an open batch
 		out = append(out, &w)

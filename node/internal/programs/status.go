@@ -23,9 +23,9 @@ func (ps *Set) ClosedGate() string {
 	return ""
 }
 
-// MaySwitchWhileFrozen reports whether a component of this robot may switch releases despite a
-// freeze.
-func (ps *Set) MaySwitchWhileFrozen(v *verified.View, component string) bool {
+// MustRollBack reports whether a component of this robot must leave its release. It may do so
+// despite a freeze.
+func (ps *Set) MustRollBack(v *verified.View, component string) bool {
 	r, err := ps.Find(component)
 	return err == nil && r.MustRollBack(v)
 }

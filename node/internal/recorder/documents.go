@@ -45,6 +45,11 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	r.documentsChecked = false
 	r.recordIfChanged(audit.Genesis, at, "", v.SealedGenesis)
 	r.recordIfChanged(audit.Halt, at, "", v.SealedHalt)
+	for _, w := range v.Withdrawals.Pending {
+		if was == nil || was.Withdrawals.Of(w.Releases[0].Digest) == nil {
+			r.record(audit.Withdrawal, at, "", w.Sealed)
+		}
+	}
 	for _, p := range v.Chain {
 		if name := p.Order.Pointer().String(); !r.has(audit.Seats, name) {
 			r.record(audit.Seats, at, name, proof(p))

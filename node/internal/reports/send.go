@@ -6,10 +6,12 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -99,8 +101,12 @@ func (rs *Service) Send(ctx context.Context) error {
 		rs.rotateRecipient(round)
 		v := rs.Cluster.View()
 		isMetered, batch = metered.applies(v), nil
+		grantor, switching := rs.grantor.Load(), rs.isSwitching()
 		for _, r := range rs.Programs.Visible() {
 			send(r.Report)
+		}
+		if !switching {
+			rs.grantor.CompareAndSwap(grantor, nil)
 		}
 		if rs.reportsLevel(rs.Cluster.View()) {
 			send(levelReport)
@@ -127,6 +133,19 @@ func (rs *Service) SendNow() {
 	rs.History.NotifyChange()
 }
 
+// ReportTo sends this robot's reports directly to the voter that has permitted its switch, until the
+// switch has ended. In a large swarm, a forwarded report would delay the next robot by seconds. A
+// voter passes its own key, and then reports directly to all voters, because they hold its lock.
+func (rs *Service) ReportTo(voter envelope.Key) { rs.grantor.Store(&voter) }
+
+// isSwitching reports whether a component is requesting a switch or is between two releases.
+func (rs *Service) isSwitching() bool {
+	return slices.ContainsFunc(rs.Programs.Components, func(r *component.Runner) bool {
+		p := r.Status().Phase
+		return p == member.Armed || p == member.Trial || p == member.Reverting
+	})
+}
+
 func randomUint64() uint64 {
 	var b [8]byte
 	if _, err := rand.Read(b[:]); err != nil {
@@ -137,9 +156,9 @@ func randomUint64() uint64 {
 
 // deliver sends one of this robot's reports to its recipients.
 func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte, routine bool) {
-	v := rs.Cluster.View()
+	v, grantor := rs.Cluster.View(), rs.grantor.Load()
 	switch {
-	case !rs.Cluster.IsLarge(v) || h.Result == member.Failed || h.Leaving:
+	case !rs.Cluster.IsLarge(v) || h.Result == member.Failed || h.Leaving || grantor != nil && *grantor == v.Key:
 		rs.RPC.PushWhile(ctx, g, reportProtocol, sealed, func() bool {
 			newest, _, _ := rs.Health.Newest(h.Robot, h.Component)
 			return newest.Sequence == h.Sequence
@@ -148,7 +167,9 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 		rs.Relay.Add(h, sealed, routine)
 	case v.Electorate != nil: // there are no voters before the genesis
 		g.TryGo(func() error {
-			rs.deliverToOne(ctx, g, v, sealed)
+			if grantor == nil || !rs.deliverToGrantor(ctx, grantor, sealed) {
+				rs.deliverToOne(ctx, g, v, sealed)
+			}
 			return nil
 		})
 	}
@@ -171,6 +192,17 @@ func roundsPerRecipient(o *order.Order) int {
 		return cluster.RolloutRecipientRounds
 	}
 	return cluster.RecipientRounds
+}
+
+// deliverToGrantor sends a report to the voter that ReportTo has named, and reports whether it has
+// arrived. A voter that is unreachable gets no further reports in this way.
+func (rs *Service) deliverToGrantor(ctx context.Context, voter *envelope.Key, sealed []byte) bool {
+	err := rs.relayTo(ctx, *voter, &Message{Format: Format, Sealed: [][]byte{sealed}})
+	if err != nil {
+		rs.Log.Debug("not delivered, trying another voter", "peer", voter.Short(), "err", err)
+		rs.grantor.CompareAndSwap(voter, nil)
+	}
+	return err == nil
 }
 
 // deliverToOne sends a report to the first voter that responds. Each robot starts at a different

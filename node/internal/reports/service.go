@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster"
@@ -66,6 +67,8 @@ type Service struct {
 	Causes    *Causes
 	Sequence  atomic.Uint64 // the sequence number of this robot's last report
 	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
+
+	grantor atomic.Pointer[envelope.Key] // see ReportTo
 
 	newerReport atomic.Uint64           // the next sequence must be higher; see handleNewerReport
 	inUse       hoursInUse              // used by Send only

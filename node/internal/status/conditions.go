@@ -187,6 +187,12 @@ var Conditions = []Condition{
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },
 	},
 	{
+		Code: "rollback_unrecorded", Rule: "quorum", Severity: Warning, For: linger, scope: wholeSwarm,
+		Cause:  "A rollback was signed without a quorum. Robots follow it, but the voters have not recorded it yet.",
+		Remedy: "Switch on a voter. If the warning stays although there is a quorum, run `starling rollback` again.",
+		warn:   warnUnrecordedRollback,
+	},
+	{
 		Code: "quorum_at_risk", Rule: "quorum", Severity: Warning, Prometheus: "StarlingQuorumInDanger",
 		Cause:  "Voters are offline for `quorum_for` (2 minutes), and one more failure would lose the quorum. Not with intermittent power.",
 		Remedy: "Switch on a voter. `starling status` names the offline voters.",

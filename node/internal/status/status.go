@@ -60,6 +60,9 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 			}
 			s.Quarantine = append(s.Quarantine, *model.ReleaseByDigest(v, d))
 		}
+		for _, w := range v.Withdrawals.Pending {
+			s.PendingRollbacks = append(s.PendingRollbacks, model.PendingRollback{Release: *model.ReleaseByRef(w.Component, w.Releases[0]), To: model.ReleaseByRef(w.Component, w.To), Reason: w.Reason})
+		}
 		if s.Rollout = sn.rolloutOf(v); s.Rollout != nil {
 			s.Beside = sn.concurrent(v)
 		}
@@ -74,7 +77,7 @@ func (sn *Snapshot) viewOrder(v *verified.View, rosterPending bool) *model.Order
 	o := v.Order
 	at := time.Unix(o.Time, 0).UTC()
 	view := &model.OrderView{
-		Generation: o.Generation, Index: o.Index, Digest: o.Digest(), Level: o.Level, BuildLevel: sn.Level,
+		Generation: o.Generation, Index: o.Index, Digest: v.Certified().Digest(), Level: o.Level, BuildLevel: sn.Level,
 		Time: at, AgeSeconds: max(int64(v.Now().Sub(at)/time.Second), 0),
 	}
 	if before := o.Roster; rosterPending {

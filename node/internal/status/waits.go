@@ -188,7 +188,10 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 	}
 	switch {
 	case len(voters) > 0 && !sn.Quorum().OK:
-		return model.Wait{Reason: "no quorum, so these voters cannot update: " + nameList(voters), Until: untilQuorum}
+		if stuck := slices.DeleteFunc(slices.Clone(voters), func(name string) bool { return rollingBack[name] }); len(stuck) > 0 {
+			return model.Wait{Reason: "no quorum, so these voters cannot update: " + nameList(stuck), Until: untilQuorum}
+		}
+		return busyWait(slices.Concat(switching, voters, others), rollingBack)
 	case len(voters) > 0:
 		return model.Wait{Reason: describeTurns(switching, voters), Until: untilTurnEnds}
 	case len(switching)+len(others) > 0:

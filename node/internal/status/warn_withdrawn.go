@@ -106,6 +106,17 @@ func leftRelease(robot string, r *model.ReportView) string {
 	return fmt.Sprintf("%s is no longer on a withdrawn release of %s", robot, r.Component)
 }
 
+// warnUnrecordedRollback warns about each rollback that the voters have yet to record.
+func warnUnrecordedRollback(c *localCheck) {
+	next := "the voters record it automatically when they have a quorum"
+	if c.status.Quorum.OK {
+		next = "if this warning stays, run: starling rollback"
+	}
+	for _, p := range c.status.PendingRollbacks {
+		c.warn(true, "rollback_unrecorded", next, "%s %s was rolled back without a quorum: robots follow the rollback, but the voters have not recorded it yet", p.Release.Component, p.Release.Version)
+	}
+}
+
 // findBlockedRelease finds the robots that have not left a blocked release.
 func findBlockedRelease(c *check) {
 	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {

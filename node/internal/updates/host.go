@@ -86,6 +86,9 @@ func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty boo
 		return component.TurnError(turn)
 	}
 	text = strings.TrimPrefix(text, model.ErrNoAck.Error()+": ")
+	if errors.As(err, new(queuedError)) {
+		return component.QueueError(text)
+	}
 	if ho.queuesForRollback(name, text) {
 		return component.TurnError(text)
 	}

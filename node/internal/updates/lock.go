@@ -10,6 +10,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -19,6 +21,10 @@ import (
 // acknowledgements from the other voters. A request to an unreachable voter can take longer than
 // maxAckAge, so earlier acknowledgements may have to be requested again.
 const maxAckAge = 2 * time.Second
+
+// maxLockMisses is the number of attempts after which a voter rolls back without the lock, if other
+// voters are online but unable to decide.
+const maxLockMisses = 4
 
 // A lockAck is a voter's acknowledgement.
 type lockAck struct {
@@ -92,6 +98,48 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 		}
 	}
 	return fmt.Errorf("%w: %w", model.ErrNoAck, quorumError(need, len(voters), unreachable, errs))
+}
+
+// acquireLockForRollback is like acquireLock, but also returns nil if too few voters can decide,
+// because there is then no quorum to protect. A voter that gossip considers alive may only have
+// missed a request, so it counts as unable after maxLockMisses attempts.
+func (pm *Permits) acquireLockForRollback(ctx context.Context, v *verified.View, request func(order.Voter) error) error {
+	decided := map[member.Index]bool{} // for each voter that was contacted
+	err := pm.acquireLock(ctx, v, func(to order.Voter) error {
+		err := request(to)
+		decided[to.Member] = err == nil || errors.Is(err, errSwitchRefused)
+		return err
+	})
+	if err == nil || ctx.Err() != nil || pm.Cluster.View().Pointer() != v.Pointer() {
+		pm.lockMisses.Store(0)
+		return err
+	}
+	var members map[member.Index]gossip.Member
+	if pm.Cluster.IsReady() {
+		members = pm.Cluster.Members()
+	}
+	offline, unable := 0, 0
+	for _, seat := range v.Electorate.Voters {
+		ok, contacted := decided[seat.Member]
+		switch g, heard := members[seat.Member]; {
+		case ok:
+		case seat.Member != v.Self && members != nil && (!heard || g.State != gossip.Alive):
+			offline++
+		case contacted:
+			unable++
+		}
+	}
+	spare := len(v.Electorate.Voters) - order.Quorum(len(v.Electorate.Voters))
+	if offline+unable <= spare {
+		pm.lockMisses.Store(0)
+		return err
+	}
+	if offline <= spare && pm.lockMisses.Add(1) < maxLockMisses {
+		return err
+	}
+	pm.lockMisses.Store(0)
+	pm.Log.Info("rolls back without the voter lock", "err", err)
+	return nil
 }
 
 // quorumError explains why a voter has too few acknowledgements. errs are the failures other than an

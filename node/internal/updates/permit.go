@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
 	"github.com/starling-swarm/starling/node/internal/programs"
+	"github.com/starling-swarm/starling/node/internal/reports"
 	"github.com/starling-swarm/starling/node/internal/rpc"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/internal/voter"
@@ -45,11 +46,14 @@ type Permits struct {
 	Freezes  *metadata.Freezes
 	Plans    *plans.Tracker
 	Programs *programs.Set
-	// Sequence returns the sequence number of this robot's last health report.
-	Sequence func() uint64
-	Log      *slog.Logger
+	Reports  *reports.Service
+	// Withdrawals passes rollbacks that are not recorded yet to voters.
+	Withdrawals *metadata.Withdrawals
+	Log         *slog.Logger
 
-	refusals atomic.Uint32 // counts the refused catch-up requests
+	catchUp catchUpState
+	// lockMisses counts the consecutive attempts at a rollback in which no quorum could decide.
+	lockMisses atomic.Uint32
 }
 
 // Request requests the voters' permission for this robot to switch releases now. A robot that is
@@ -79,14 +83,15 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 
 // checkFreeze returns an error if a freeze prevents the component from switching.
 func (pm *Permits) checkFreeze(v *verified.View, component string) error {
-	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MaySwitchWhileFrozen(v, component) {
+	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MustRollBack(v, component) {
 		return fmt.Errorf("frozen: %s", v.HaltReason)
 	}
 	return nil
 }
 
 // requestOnce sends the request to switch to each voter until a voter acknowledges it. If this
-// robot is a voter itself, it needs acknowledgements from a quorum; see acquireLock.
+// robot is a voter itself, it needs acknowledgements from a quorum; see acquireLock. A rollback
+// proceeds without the acknowledgements if the voters are unable to give them.
 func (pm *Permits) requestOnce(ctx context.Context, component string, release manifest.Ref, empty bool) error {
 	v := pm.Cluster.View()
 	switch err := pm.checkFreeze(v, component); {
@@ -103,29 +108,47 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	if err != nil {
 		return err
 	}
-	if voter.NeedsLock(v, v.Self, empty) {
-		return pm.acquireLock(ctx, v, func(to order.Voter) error { return pm.requestAck(ctx, v, to, sealed) })
+	catchUp := !empty && !plans.InOpenBatch(v, release)
+	rollback, needsLock := catchUp && pm.Programs.MustRollBack(v, component), voter.NeedsLock(v, v.Self, empty)
+	request := func(to order.Voter) error {
+		if rollback && len(v.Withdrawals.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
+			if err := pm.Withdrawals.Exchange(ctx, to.Key); err != nil {
+				return err
+			}
+		}
+		if catchUp && !needsLock {
+			return pm.requestQueued(ctx, v, to, sealed)
+		}
+		return pm.requestAck(ctx, v, to, sealed)
+	}
+	switch {
+	case needsLock:
+		acquire := pm.acquireLock
+		if rollback {
+			acquire = pm.acquireLockForRollback
+		}
+		if err = acquire(ctx, v, request); err == nil {
+			pm.Reports.ReportTo(v.Key)
+		}
+		return err
+	case catchUp:
+		return pm.requestPlace(ctx, v, rollback, request)
 	}
 	voters := v.Electorate.Voters
-	catchUp := !empty && !plans.InOpenBatch(v, release)
 	var others []order.Voter
-	for _, i := range pm.voterOrder(len(voters), catchUp) {
+	for _, i := range mrand.Perm(len(voters)) { // a random sequence spreads the load
 		if voters[i].Member != v.Self || len(voters) == 1 {
 			others = append(others, voters[i])
 		}
 	}
-	if !catchUp && pm.Cluster.IsEager(v) {
+	if pm.Cluster.IsEager(v) {
 		return pm.requestAnyAck(ctx, v, others, sealed)
 	}
 	var errs []error
 	for _, to := range others {
-		err := pm.requestAck(ctx, v, to, sealed)
+		err := request(to)
 		if err == nil {
 			return nil
-		}
-		if catchUp && errors.Is(err, errSwitchRefused) {
-			pm.refusals.Add(1)
-			return fmt.Errorf("%w: %s: %w", model.ErrNoAck, v.NameOf(to.Member), err)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -155,8 +178,8 @@ func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters [
 // armRequest builds and signs this robot's request to switch.
 func (pm *Permits) armRequest(v *verified.View, component string, release manifest.Ref, empty bool) (*envelope.Envelope, error) {
 	a := &order.Armed{
-		Format: order.ArmFormat, Robot: v.Self, Generation: v.Order.Generation, Index: v.Order.Index, Order: v.Order.Digest(),
-		Component: component, Release: release.Digest, Empty: empty, Sequence: pm.Sequence(),
+		Format: order.ArmFormat, Robot: v.Self, Generation: v.Order.Generation, Index: v.Order.Index, Order: v.Certified().Digest(),
+		Component: component, Release: release.Digest, Empty: empty, Sequence: pm.Reports.Sequence.Load(),
 	}
 	if _, err := rand.Read(a.Nonce[:]); err != nil {
 		return nil, fmt.Errorf("cannot create the request to activate: %w", err)
@@ -164,29 +187,16 @@ func (pm *Permits) armRequest(v *verified.View, component string, release manife
 	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
 }
 
-// voterOrder returns the sequence in which to contact the voters. For a switch within a batch the
-// sequence is random, which spreads the load.
-//
-// For a catch-up (a switch outside a batch), all robots contact the same voter first and accept its
-// decision. That voter's limit on concurrent catch-ups then applies to the whole swarm. A
-// compromised voter may refuse without reason, so after a refusal the next attempt starts with the
-// next voter.
-func (pm *Permits) voterOrder(voters int, catchUp bool) []int {
-	if !catchUp {
-		return mrand.Perm(voters)
-	}
-	out := make([]int, voters)
-	for i := range out {
-		out[i] = (i + int(pm.refusals.Load())) % voters
-	}
-	return out
-}
-
 func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
-	response, err := pm.callArm(ctx, v, to, sealed.Encode())
+	response, err := pm.callArm(ctx, v, to, voter.ArmProtocol, sealed.Encode())
 	if err != nil {
 		return err
 	}
+	return pm.checkAck(ctx, v, to, sealed, response)
+}
+
+// checkAck returns nil if a voter's response permits the switch that sealed requests.
+func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope, response []byte) error {
 	ack, err := order.OpenAck(response, v.Swarm, to, sealed.Digest())
 	if err != nil {
 		return err
@@ -207,14 +217,14 @@ func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Vo
 }
 
 // callArm sends the request to a voter. A request to this node bypasses the network.
-func (pm *Permits) callArm(ctx context.Context, v *verified.View, to order.Voter, request []byte) ([]byte, error) {
+func (pm *Permits) callArm(ctx context.Context, v *verified.View, to order.Voter, protocol string, request []byte) ([]byte, error) {
 	if to.Member == v.Self {
 		select {
 		case <-pm.Cluster.Ready(): // components start before the voter is ready
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		return pm.RPC.Dispatch(ctx, pm.Cluster.Key(), voter.ArmProtocol, request)
+		return pm.RPC.Dispatch(ctx, pm.Cluster.Key(), protocol, request)
 	}
-	return pm.RPC.Call(ctx, to.Key, voter.ArmProtocol, request, voter.MaxArmBytes)
+	return pm.RPC.Call(ctx, to.Key, protocol, request, voter.MaxArmBytes)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,18 +21,48 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-func TestWhoIsAskedFirst(t *testing.T) {
-	n, v := newPermits(t), clustertest.FourVoters(5)
-	require.Equal(t, []int{0, 1, 2, 3}, n.voterOrder(4, true))
-	n.refusals.Add(1)
-	require.Equal(t, []int{1, 2, 3, 0}, n.voterOrder(4, true), "a voter that refuses may lie")
-	require.ElementsMatch(t, []int{0, 1, 2, 3}, n.voterOrder(4, false))
+func TestCatchUpsStayWithOneVoterUntilItRefuses(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(0)
+	n.Cluster.Keeper.SetView(*v)
+	asks := func(response error) (voter member.Index) {
+		require.Error(t, n.requestPlace(t.Context(), v, true, func(to order.Voter) error {
+			voter = to.Member
+			return response
+		}))
+		return voter
+	}
+	require.EqualValues(t, 1, asks(errSwitchRefused))
+	for range maxQueuedRefusals {
+		require.EqualValues(t, 2, asks(queuedError{errSwitchRefused}))
+	}
+	require.EqualValues(t, 3, asks(queuedError{errSwitchRefused}), "a voter that never wakes the robot is passed over")
+}
 
-	fresh := manifest.Ref{Digest: manifest.Sum([]byte("1.1"))}
-	require.False(t, plans.InOpenBatch(v, fresh))
-	v.Order.Rollout = &order.Rollout{Release: fresh, Open: member.Set{}.With(5)}
-	require.True(t, plans.InOpenBatch(v, fresh))
-	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
+func TestOnlyARollbackProceedsWithoutVoters(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(0)
+	n.Cluster.Keeper.SetView(*v)
+	n.Log = slog.New(slog.DiscardHandler)
+	offline := func(order.Voter) error { return p2p.ErrUnreachable }
+	require.ErrorIs(t, n.requestPlace(t.Context(), v, false, offline), model.ErrNoAck)
+	require.NoError(t, n.requestPlace(t.Context(), v, true, offline))
+}
+
+func TestVoterRollsBackWithoutTheLockOnlyWithoutAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newPermits(t), clustertest.FourVoters(2)
+		n.Cluster.Keeper.SetView(*v)
+		n.Log = slog.New(slog.DiscardHandler)
+		attempts := func(response error) int {
+			for i := 1; i <= 2*maxLockMisses; i++ {
+				if n.acquireLockForRollback(t.Context(), v, func(order.Voter) error { return response }) == nil {
+					return i
+				}
+			}
+			return 0
+		}
+		require.Zero(t, attempts(errSwitchRefused), "another voter holds the lock")
+		require.Equal(t, maxLockMisses, attempts(p2p.ErrUnreachable))
+	})
 }
 
 // A voter needs a quorum of acknowledgements, whichever voters lie or are unreachable.
@@ -124,4 +155,12 @@ func TestATurnIsForOneOrder(t *testing.T) {
 
 func newPermits(t *testing.T) *Permits {
 	return &Permits{Cluster: clustertest.State(t, &verified.View{})}
+}
+
+func TestInOpenBatch(t *testing.T) {
+	v, fresh := clustertest.FourVoters(5), manifest.Ref{Digest: manifest.Sum([]byte("1.1"))}
+	require.False(t, plans.InOpenBatch(v, fresh))
+	v.Order.Rollout = &order.Rollout{Release: fresh, Open: member.Set{}.With(5)}
+	require.True(t, plans.InOpenBatch(v, fresh))
+	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
 }

@@ -3,6 +3,7 @@ package updates
 import (
 	"context"
 	"errors"
+	"math/rand/v2"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
@@ -22,7 +23,7 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 			return nil
 		}
 		voters := v.Electorate.Voters
-		to := voters[pm.voterOrder(len(voters), false)[0]]
+		to := voters[rand.IntN(len(voters))]
 		sealed, err := pm.armRequest(v, component, release, false)
 		if err != nil {
 			return err

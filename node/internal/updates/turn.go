@@ -9,14 +9,15 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voter"
 )
 
-// AwaitTurnEnd blocks until another voter reports that it has finished switching, and returns true.
-// It returns false when ctx ends, and at once if this robot is not a voter, because only voters
-// receive those reports.
+// AwaitTurnEnd blocks until this robot should repeat a refused request, and returns true. A voter
+// should when another voter reports that it has finished switching. Any other robot should when the
+// voter that queued it has a free place. AwaitTurnEnd returns false when ctx ends.
 func (ho *Host) AwaitTurnEnd(ctx context.Context) bool {
 	var before member.Set
+	woken := ho.Permits.catchUp.woken.Next()
 	for {
-		changed, v := ho.History.Changed(), ho.Cluster.ReadyView()
-		if v == nil || v.Order == nil || !v.IsVoter() {
+		changed, v := ho.History.Changed(), ho.Cluster.LoadedView()
+		if v == nil || v.Order == nil {
 			return false
 		}
 		now := ho.switchingVoters(v)
@@ -25,6 +26,8 @@ func (ho *Host) AwaitTurnEnd(ctx context.Context) bool {
 		}
 		before = now
 		select {
+		case <-woken:
+			return true
 		case <-changed:
 		case <-ctx.Done():
 			return false
@@ -45,8 +48,9 @@ func (ho *Host) switchingVoters(v *verified.View) (out member.Set) {
 	return out
 }
 
-// queuesForRollback reports whether a refusal only means that other robots are rolling back first.
-// Such a robot repeats its request soon instead of backing off, if extra requests are cheap.
+// queuesForRollback reports whether an older voter's refusal only means that other robots are rolling
+// back first. That voter will not wake this robot, so the robot repeats its request soon instead of
+// backing off, if extra requests are cheap.
 func (ho *Host) queuesForRollback(component, refusal string) bool {
 	v, r := ho.Cluster.View(), ho.Programs.Named(component)
 	return strings.Contains(refusal, voter.CatchUpsFull) && ho.Cluster.IsEager(v) && r != nil && r.MustRollBack(v)

@@ -39,11 +39,12 @@ type Keeper struct {
 	view         atomic.Pointer[View]
 
 	// The fields below are owned by Run, and by Open before that.
-	state  View
-	bundle *trust.Bundle
-	ledger *order.Ledger
-	halt   *halt.File
-	own    bool // the offer being processed was created locally
+	state       View
+	bundle      *trust.Bundle
+	ledger      *order.Ledger
+	halt        *halt.File
+	withdrawals withdrawalTable
+	own         bool // the offer being processed was created locally
 	// haltKeys is the trust metadata against which halt was last checked.
 	haltKeys *trust.Set
 	// undecided is true if no order refers to bundle yet. base is then the newest bundle that an
@@ -59,6 +60,8 @@ type offer struct {
 	reply *join.MetaReply
 	own   bool       // created or imported locally, not received from a peer
 	done  chan error // capacity 1
+	// withdrawals are signed documents, which a MetaReply cannot carry.
+	withdrawals [][]byte
 }
 
 // alarm is the content of the file "alarm": why this robot has suspended updates, and in which
@@ -122,6 +125,9 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 			log.Warn("an alarm that is over is still on the disk", "err", err)
 		}
 	}
+	if err := k.loadWithdrawals(); err != nil {
+		log.Error("stored rollbacks refused, waiting for other members to send them", "err", err)
+	}
 	k.publish()
 	return k, nil
 }
@@ -142,7 +148,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.publish()
 		case o := <-k.offers:
 			k.own = o.own
-			err := k.Apply(o.reply, true)
+			err := errors.Join(k.Apply(o.reply, true), k.acceptWithdrawals(o.withdrawals))
 			k.publish()
 			o.done <- err
 		}
@@ -152,16 +158,17 @@ func (k *Keeper) Run(ctx context.Context) error {
 // Offer verifies and stores the new documents in r. The error describes the rejected documents.
 // Valid documents are stored even if others are rejected.
 func (k *Keeper) Offer(ctx context.Context, r *join.MetaReply) error {
-	return k.put(ctx, offer{r, false, make(chan error, 1)})
+	return k.put(ctx, offer{reply: r})
 }
 
 // OfferLocal is like Offer, for documents that this node's operator has created. They are accepted
 // before the swarm has decided on them.
 func (k *Keeper) OfferLocal(ctx context.Context, r *join.MetaReply) error {
-	return k.put(ctx, offer{r, true, make(chan error, 1)})
+	return k.put(ctx, offer{reply: r, own: true})
 }
 
 func (k *Keeper) put(ctx context.Context, o offer) error {
+	o.done = make(chan error, 1)
 	select {
 	case k.offers <- o:
 	case <-ctx.Done():
@@ -195,6 +202,7 @@ func (k *Keeper) publish() {
 		v.Proven, v.Chain = k.ledger.Newest(), k.ledger.Chain()
 		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
+		v.Withdrawals, v.Order = k.withdrawals.amend(v.Order, k.docs)
 	}
 	v.KeysInUse = k.rotation.ring(v.GossipKeys)
 	old := k.view.Load()
@@ -223,7 +231,7 @@ func (k *Keeper) SetView(v View) {
 // same reports whether two views are equal in all fields that subscribers react to.
 func (v *View) same(w *View) bool {
 	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
-		v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
+		v.Withdrawals.Digest == w.Withdrawals.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
 // Apply verifies and applies the documents in r, each after the documents that authenticate it. It

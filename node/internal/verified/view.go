@@ -26,6 +26,8 @@ type View struct {
 	// Genesis and Order are nil until the generation has started.
 	Genesis    *order.Genesis
 	GenesisRef manifest.Digest
+	// Order is the newest certified order, as amended by the pending withdrawals. Its digest is
+	// meaningless to other members; see Certified.
 	Order      *order.Order
 	Electorate *order.Electorate
 	// Halted is true if updates are frozen or the halt file is unreadable. Alarm is set if this
@@ -33,6 +35,8 @@ type View struct {
 	Halted     bool
 	HaltReason string
 	Alarm      string
+	// Withdrawals holds the rollbacks that were signed without a quorum.
+	Withdrawals Withdrawals
 
 	Key           envelope.Key // this node's public key
 	Proven        order.Proven
@@ -60,6 +64,14 @@ func (v *View) Pointer() order.Pointer {
 		return order.Pointer{}
 	}
 	return v.Order.Pointer()
+}
+
+// Certified returns the newest order as the voters have signed it, or nil.
+func (v *View) Certified() *order.Order {
+	if len(v.Withdrawals.Pending) > 0 {
+		return v.Proven.Order
+	}
+	return v.Order
 }
 
 // Me returns this node's roster entry, or nil if it is not a member.

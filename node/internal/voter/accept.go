@@ -67,6 +67,12 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 			return a
 		}
 	}
+	if d.Kind == rollout.KindWithdraw {
+		if err := vt.addActiveRelease(ctx, r.State(), d); err != nil {
+			a.Text = human.Clip("the leader cannot check the rollback target: "+err.Error(), 1<<10)
+			return a
+		}
+	}
 	if d.Start != nil { // store the documents that this voter needs to check the order
 		if _, err := vt.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err == nil {
 			_, err = vt.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan)
@@ -162,6 +168,8 @@ func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
 		}
 	case rollout.KindIntent:
 		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Intent, envelope.Intent) }
+	case rollout.KindWithdraw:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Withdrawal, envelope.Withdrawal) }
 	case rollout.KindPublish:
 		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Publish, envelope.Publish) }
 	case rollout.KindCarry:

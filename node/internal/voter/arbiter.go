@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -30,12 +29,22 @@ type arbiter struct {
 func newArbiter(vt *Voter) *arbiter {
 	return &arbiter{
 		Config: &vt.Config, Voter: vt,
-		catchups: catchups{at: map[member.Index]time.Time{}}, voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
+		catchups:  catchups{places: map[member.Index]place{}, changed: make(chan struct{}, 1)},
+		voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
 	}
 }
 
 // handleArm responds to a robot's request to switch releases with a signed acknowledgement.
 func (ab *arbiter) handleArm(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	return ab.acknowledge(ctx, peer, request, false)
+}
+
+// handleQueue is like handleArm, but queues the robot if it only lacks a place; see QueueProtocol.
+func (ab *arbiter) handleQueue(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	return ab.acknowledge(ctx, peer, request, true)
+}
+
+func (ab *arbiter) acknowledge(ctx context.Context, peer envelope.Key, request []byte, queue bool) ([]byte, error) {
 	a, e, err := order.OpenArmed(request, ab.Cluster.View().Swarm, peer)
 	if err != nil {
 		return nil, err
@@ -48,56 +57,66 @@ func (ab *arbiter) handleArm(ctx context.Context, peer envelope.Key, request []b
 		return nil, model.ErrStranger
 	}
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
+	var response []byte
+	if queue {
+		response = []byte{0}
+	}
 	if upToDate && !ab.isUnlogged(v, a) { // otherwise Index stays 0, so the robot treats this voter as behind and retries
-		why := ab.armRefusal(v, a)
+		why, needsPlace := ab.armRefusal(v, a)
+		if needsPlace {
+			if why = ab.grantCatchUp(v, a, queue); why != "" && queue {
+				response[0] = Queued
+			}
+		}
 		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, human.Clip(why, member.MaxReason)
 	}
-	return ack.Seal(v.Swarm).Sign(ab.Cluster.PrivateKey).Encode(), nil
+	return append(response, ack.Seal(v.Swarm).Sign(ab.Cluster.PrivateKey).Encode()...), nil
 }
 
-// armRefusal returns the reason why the robot may not switch, or "" if it may.
-func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) string {
+// armRefusal returns the reason why the robot may not switch, or "". If needsPlace is true, the
+// robot may switch only if grantCatchUp has a place for it.
+func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, needsPlace bool) {
 	at := order.Pointer{Generation: a.Generation, Index: a.Index}
 	switch {
-	case v.Halted && !planted.Is("ignore-halt") && !ab.maySwitchWhileFrozen(v, a.Robot, a.Component):
-		return "frozen: " + v.HaltReason
+	case v.Halted && !planted.Is("ignore-halt") && !ab.rollsBack(v, a.Robot, a.Component):
+		return "frozen: " + v.HaltReason, false
 	case v.Alarm != "":
-		return "updates are suspended: conflicting swarm states"
+		return "updates are suspended: conflicting swarm states", false
 	case at.Before(v.Pointer()):
-		return "the robot's swarm state is outdated"
+		return "the robot's swarm state is outdated", false
 	case v.Pointer().Before(at):
-		return "the voter's swarm state is outdated"
-	case a.Order != v.Order.Digest():
-		return "the swarm states differ"
+		return "the voter's swarm state is outdated", false
+	case a.Order != v.Certified().Digest():
+		return "the swarm states differ", false
 	case v.Order.Quarantined(a.Release):
-		return "the release is blocked"
+		return "the release is blocked", false
 	}
 	if r := v.Order.Rollout; r != nil && r.Release.Digest == a.Release && !r.Status.Final() {
 		if r.Status != order.Running || (!r.Open.Has(int(a.Robot)) && !planted.Is("any-batch")) {
-			return "the robot's batch is not in progress"
+			return "the robot's batch is not in progress", false
 		}
 		if why := ab.groupRefusal(v, a.Robot); why != "" {
-			return why
+			return why, false
 		}
-		return ab.grantLock(v, a)
+		return ab.grantLock(v, a), false
 	}
 	c := v.Order.Component(a.Component)
 	if c == nil {
-		return "the swarm has no such component"
+		return "the swarm has no such component", false
 	}
 	leadsTo := func(goal manifest.Ref) bool {
 		return goal.Digest == a.Release || ab.Cluster.Releases.Intermediate(v, goal, a.Release, ab.Documents.Want)
 	}
 	if selected, ok := ab.Selections().For(v.Order, a.Robot, a.Component); !(ok && leadsTo(selected)) && !leadsTo(c.Active) {
-		return "the release is neither active nor on a known upgrade path"
+		return "the release is neither active nor on a known upgrade path", false
 	}
 	if a.Empty { // nothing is running yet, so the switch interrupts nothing
-		return ab.majorityRollbackRefusal(v, a)
+		return ab.majorityRollbackRefusal(v, a), false
 	}
 	if NeedsLock(v, a.Robot, a.Empty) {
-		return ab.grantLock(v, a)
+		return ab.grantLock(v, a), false
 	}
-	return ab.grantCatchUp(v, a)
+	return "", true
 }
 
 // majorityRollbackRefusal decides whether a robot that runs no release yet may install the active
@@ -121,9 +140,9 @@ func (ab *arbiter) majorityRollbackRefusal(v *verified.View, a *order.Armed) str
 	return fmt.Sprintf("the release failed on %d robots and runs on none: roll it back or ship a fix", failed)
 }
 
-// maySwitchWhileFrozen reports whether the robot's last reported release was rolled back. The robot
+// rollsBack reports whether the robot's last reported release was rolled back. The robot
 // may leave such a release even while updates are frozen.
-func (ab *arbiter) maySwitchWhileFrozen(v *verified.View, robot member.Index, component string) bool {
+func (ab *arbiter) rollsBack(v *verified.View, robot member.Index, component string) bool {
 	h, _, heard := ab.Health.Newest(robot, component)
 	return heard && v.RolledBack(robot, component, h.Running)
 }

@@ -40,8 +40,7 @@ func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
 func TestAFewCatchUpAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
-		n.catchups.at = map[member.Index]time.Time{}
-		ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}) }
+		ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}, false) }
 		const wait = "2 robots are between two releases already; wait"
 		require.Empty(t, ask(0))
 		require.Empty(t, ask(0), "it asks again")
@@ -50,10 +49,39 @@ func TestAFewCatchUpAtATime(t *testing.T) {
 		n.receiveReport(4, 2, "maps", member.Committed)
 		require.Empty(t, ask(5))
 		require.Equal(t, wait, ask(2))
-		n.catchups.leave(5)
+		n.receiveReport(5, 1, "maps", member.Committed)
+		require.Equal(t, wait, ask(2), "the report is about another component")
+		n.receiveReport(5, 2, "app", member.Committed)
 		require.Empty(t, ask(2))
 		time.Sleep(catchUpTimeout + time.Second)
 		require.Empty(t, ask(5), "nobody waits for ever")
+	})
+}
+
+func TestFreePlacesGoToTheLongestWaiting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newVoter(t).arbiter
+		ask := func(i member.Index, queue bool) string {
+			return n.catchups.enter(&order.Armed{Robot: i, Component: "app"}, nil, 1, queue)
+		}
+		due := func() []member.Index {
+			robots, _ := n.catchups.reserve(nil, time.Second)
+			return robots
+		}
+		require.Empty(t, ask(5, true))
+		require.NotEmpty(t, ask(9, false), "an older build cannot be woken")
+		for _, i := range []member.Index{6, 7, 6, 8} {
+			require.NotEmpty(t, ask(i, true))
+		}
+		require.Empty(t, due())
+		n.receiveReport(5, 1, "app", member.Committed)
+		require.Equal(t, []member.Index{6}, due())
+		require.NotEmpty(t, ask(7, true), "the place is reserved")
+		n.catchups.cancel(6)
+		require.Equal(t, []member.Index{7}, due())
+		time.Sleep(2 * time.Second)
+		require.Equal(t, []member.Index{8}, due(), "the reservation has expired")
+		require.Empty(t, ask(8, true))
 	})
 }
 
@@ -62,6 +90,7 @@ func (n *arbiter) receiveReport(robot member.Index, sequence uint64, component s
 	h := &member.Health{Robot: robot, Boot: 1, Sequence: sequence, Component: component, Phase: p}
 	n.Health.Merge(h, nil)
 	n.voterLock.observe(h)
+	n.catchups.observe(h)
 }
 
 func TestVotersTakeTurns(t *testing.T) {

@@ -42,6 +42,14 @@ const (
 	accuseProtocol = "/starling/accuse/1"
 	// ArmProtocol carries a robot's request for permission to switch.
 	ArmProtocol = "/starling/arm/1"
+	// QueueProtocol is like ArmProtocol, for a switch outside a batch. The response starts with one
+	// more byte, which is Queued if the voter will call WakeProtocol when a place is free.
+	QueueProtocol = "/starling/arm/2"
+	Queued        = 1
+	// WakeProtocol notifies a queued robot that it should repeat its request. The request is the byte
+	// wakeFormat, and the response is empty.
+	WakeProtocol = "/starling/wake/1"
+	wakeFormat   = 1
 	// ProposeProtocol carries a Proposal.
 	ProposeProtocol = "/starling/propose/1"
 )
@@ -122,6 +130,7 @@ func (vt *Voter) Protocols() []rpc.Protocol {
 		{Name: seatProtocol, MaxRequest: maxSeatBytes, Handler: vt.handleSeat},
 		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handleAccusation},
 		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleArm},
+		{Name: QueueProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleQueue},
 		// Not idempotent: the second copy of a proposal would be refused as a repetition.
 		{Name: ProposeProtocol, MaxRequest: maxProposeBytes, Handler: vt.handleProposal},
 		{Name: renewProtocol, MaxRequest: maxRenewBytes, Handler: vt.handleRenewal},
@@ -147,9 +156,7 @@ func (vt *Voter) Recheck() {
 // Observe passes a new health report to the arbiter and to the leader's controller.
 func (vt *Voter) Observe(h *member.Health, sealed []byte) {
 	vt.arbiter.voterLock.observe(h)
-	if h.Phase == member.Committed || h.Phase == member.Reverted {
-		vt.arbiter.catchups.leave(h.Robot)
-	}
+	vt.arbiter.catchups.observe(h)
 	select {
 	case vt.reports <- rollout.Reported{Health: h, Sealed: sealed}:
 	default: // only a leader reads the channel
@@ -230,6 +237,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	g.Go(func() error { return vt.exchangeOrders(ctx, r) })
 	g.Go(func() error { return vt.keepAppliedStarts(ctx, r, applied) })
 	g.Go(func() error { return vt.lead(ctx, r) })
+	g.Go(func() error { return vt.arbiter.wakeWaiters(ctx) })
 	g.Go(func() error { return vt.maintainVoters(ctx, r) })
 	g.Go(func() error {
 		defer cancel()

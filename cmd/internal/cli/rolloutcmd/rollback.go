@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
@@ -32,6 +33,9 @@ rolled back is blocked.
 After a rollout has ended, --to selects the previous release or a fallback
 release of the active release. If the latest rollout is already rolled back,
 --to rolls back the active release.
+
+A rollback needs no quorum. Without one, it spreads from member to member like
+a freeze, and the voters record it when they have a quorum again.
 
 The command waits until every robot that can roll back automatically has done so.
 
@@ -67,7 +71,7 @@ This needs no key, no quorum and no network.`,
 	cmd.Flags().StringVar(&to, "to", "", "roll back to this version: the previous release, or a fallback release of the active release")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the rollback, recorded in the history")
 	cmd.Flags().BoolVar(&local, "local", false, "roll back only this robot")
-	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the voters have accepted the rollback, without waiting for robots")
+	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollback has started, without waiting for robots")
 	cmd.Flags().StringVar(&component, "component", "", "component to roll back with --local (default: the only component)")
 	return cmd
 }
@@ -112,6 +116,9 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	if err == nil && (back.Component == fleetconfig.Component || back.Rollout != nil && back.Rollout.Component == fleetconfig.Component) {
 		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
 	}
+	if err == nil && back.Delivery != nil {
+		noteDelivery(c, back.Delivery)
+	}
 	switch {
 	case err != nil:
 		return err
@@ -127,6 +134,22 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 		return err
 	}
 	return awaitRolledBack(ctx, c, v.Client, back.Component, back.From)
+}
+
+// noteDelivery states which members have received a rollback without a quorum.
+func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
+	const maxNames = 12
+	c.Note("No quorum: the rollback was sent directly to %s. The voters record it when they have a quorum.", cli.Plural(len(d.Received), "member"))
+	if len(d.Offline) > 0 {
+		c.Note("Offline: %s. They roll back when they reach a member that has the rollback.", human.JoinFirst(d.Offline, maxNames, ", "))
+	}
+	if len(d.Received) == 0 {
+		c.Note("warning: only this machine has the rollback; keep its node running until a robot is online")
+	}
+	if len(d.TooOld) > 0 {
+		c.Note("warning: these members run an older version of Starling, and roll back only when there is a quorum: %s", human.JoinFirst(d.TooOld, maxNames, ", "))
+		c.Hint("to roll such a robot back now, run on it: sudo starling rollback --local")
+	}
 }
 
 // watchRollback shows the progress of a rollback until all robots that can roll back automatically
