@@ -117,3 +117,18 @@ func starts(w *world, s Slot) (n int) {
 	}
 	return n
 }
+
+// TestPowerCutLateInAShortTrial cuts the power when the deadline no longer allows a full trial.
+func TestPowerCutLateInAShortTrial(t *testing.T) {
+	w := newWorld(t, -1, false).withBaseline()
+	defer w.tell()
+	w.quiet = time.Hour
+	tight := wants("v2", 2, 1)
+	tight.MinHealthy, tight.HealthyDeadline = 10*time.Minute, 15*time.Minute
+	w.order = func() []Event { return []Event{tight} }
+	w.fly(9*time.Minute, false)
+	require.Equal(t, member.Trial, w.u.Record().Phase)
+	w.play(time.Hour)
+	require.Empty(t, w.failed())
+	require.Equal(t, "v2", w.runs())
+}

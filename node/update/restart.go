@@ -81,6 +81,12 @@ func (u *Updater) resumeTrial(e Restarted) {
 	default:
 		r.Attempts--
 		u.charged, u.resumed = bootCharge{attempts: 1, steps: 1}, true
+		if left <= u.minHealthy() {
+			// The interruption has left too little time to pass. The trial gets more, but keeps the
+			// charge, so a release that takes the machine down every time still runs out of attempts.
+			u.trialEnd = u.now.Add(min(2*u.minHealthy(), time.Duration(r.HealthyDeadline)*time.Second))
+			u.charged = bootCharge{}
+		}
 		switch {
 		case u.up:
 		case e.Running: // the link moved, but the old payload is still running
