@@ -139,7 +139,14 @@ func (s *State) followShown(to *order.Rollout) {
 	r.Stage, r.Wave, r.Batch, r.StageAt, r.BatchAt = to.Stage, to.Wave, to.Batch, s.Clock, s.Clock
 	r.Open, r.Opened, r.Recalled, r.Comparison = nil, union(r.Opened, to.Opened), nil, nil
 	// These robots have probably finished since. Their old records would count as lost.
-	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return !rec.committed() && rec.Result != member.Failed })
+	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool {
+		return !rec.committed() && rec.Result != member.Failed && !s.isInterrupted(&rec)
+	})
+	for _, i := range members(r.Opened) {
+		if at, found := r.record(i); !found && r.Stage == order.Canary { // it may have switched, so it keeps its place
+			r.Records = slices.Insert(r.Records, at, Record{Robot: i, ArmedAt: s.Clock})
+		}
+	}
 	if r.Stage == order.Canary || r.Stage == order.Wave { // robots of later waves may have stood in for offline ones
 		r.Cohorts = slices.Clone(r.Cohorts)
 		for w := int(r.Wave) + 1; w < len(r.Cohorts); w++ {

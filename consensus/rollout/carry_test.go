@@ -101,6 +101,21 @@ func TestCarryClosesABatchOfNewVoters(t *testing.T) {
 	require.Equal(t, order.Finished, g.state.Rollout.Status)
 }
 
+func TestFollowKeepsACanaryThatMayHaveSwitched(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.at(IntermittentLevel)
+	g.release("1", 1)
+	require.NoError(t, g.apply(g.startOf("1")))
+	outdated := g.state.Clone()
+	require.NoError(t, g.advance())
+	canaries := g.state.Rollout.Open
+
+	require.NoError(t, g.carry(g.rebootstrap(outdated.Follow(g.state.Order()), 9), "operator"))
+	g.offline = canaries
+	require.NoError(t, g.advance())
+	require.Equal(t, canaries, g.state.Rollout.Opened)
+}
+
 func TestFollow(t *testing.T) {
 	base, canary := canaryRig(t)
 	intent := func(g *rig, verb Verb) {
