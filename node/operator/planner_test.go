@@ -240,3 +240,45 @@ func TestAnEmptySelectorDoesNotSelectAllRobots(t *testing.T) {
 		require.ErrorContains(t, f.Choose(&f.plan), "--only", "%#v", only)
 	}
 }
+
+func TestSilenceFollowsTheSwarm(t *testing.T) {
+	for _, c := range []struct {
+		level              uint
+		intermittent, hold bool
+		choice             Silence
+	}{
+		{level: rollout.IntermittentLevel},
+		{level: rollout.IntermittentLevel, choice: SilenceHolds, hold: true},
+		{level: rollout.IntermittentLevel, intermittent: true, hold: true},
+		{level: rollout.IntermittentLevel, intermittent: true, choice: SilenceFails},
+		{level: rollout.WindowLevel, intermittent: true},
+	} {
+		f := newFleet(t, c.level)
+		f.Swarm.Status.IntermittentPower, f.Selection.OnSilence = c.intermittent, c.choice
+		_, err := f.try()
+		require.NoError(t, err)
+		require.Equal(t, c.hold, f.plan.HoldsOnSilence(), "%+v", c)
+	}
+	f := newFleet(t, rollout.WindowLevel)
+	f.Selection.OnSilence = SilenceHolds
+	_, err := f.try()
+	require.ErrorContains(t, err, "requires feature level 7")
+}
+
+func TestSubstitutesRespectTheSelection(t *testing.T) {
+	choice := func(level uint, canaries string, affected member.Set) rollout.Choice {
+		f := newFleet(t, level)
+		f.Selection.Canaries, f.Selection.Affected = f.selector(canaries), affected
+		_, err := f.try()
+		require.NoError(t, err)
+		return f.plan.Choice
+	}
+	require.Empty(t, choice(rollout.IntermittentLevel, "r05", nil).Substitutes)
+	require.Equal(t, []int{1, 3, 5, 7, 9, 11, 13, 15, 17, 19}, choice(rollout.IntermittentLevel, "site=yard", nil).Substitutes.All())
+
+	affected := member.Set(nil).With(6).With(7)
+	c := choice(rollout.IntermittentLevel, "", affected)
+	require.Equal(t, []int{6, 7}, c.Substitutes.Minus(c.Fixed).All(), "the offline robot 7 may replace the drawn canary")
+	c = choice(rollout.WindowLevel, "", affected)
+	require.Empty(t, c.Substitutes.Union(c.Fixed), "older voters cannot read these sets")
+}

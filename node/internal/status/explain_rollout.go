@@ -106,8 +106,9 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 		if m == nil || m.Labels["role"] == "hil" || !ok || !hasCommitted(&h, r) || h.Program().NotRunning() {
 			continue
 		}
-		run, sum = append(run, robot{string(m.ID), h.Healthy}), sum+uint64(h.Healthy)
-		if h.Healthy < g.SoakSeconds {
+		healthy := h.HealthyBefore() + h.Healthy
+		run, sum = append(run, robot{string(m.ID), healthy}), sum+uint64(healthy)
+		if healthy < g.SoakSeconds {
 			short = append(short, run[len(run)-1])
 		}
 	}

@@ -83,7 +83,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 	case strings.HasPrefix(r.Reason, rollout.ReasonInterrupted):
 		return model.Wait{Reason: "a robot went offline during its update", Until: "it returns and passes its trial, or an operator runs: starling rollout skip ROBOT"}
 	case strings.HasPrefix(r.Reason, rollout.ReasonOffline):
-		return model.Wait{Reason: "the robots of this stage are offline", Until: "a robot is switched on, or an operator runs: starling rollout resume"}
+		return model.Wait{Reason: "the robots of this stage are offline", Until: "a robot is switched on, or an operator runs: starling rollout skip ROBOT"}
 	case r.Reason != "": // the order names the robots and the end of the wait
 		return model.Wait{Reason: "no robot of this stage has updated yet", Until: "a deferred robot is ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	case r.Opened.Count() == 0:
@@ -116,7 +116,7 @@ func (sn *Snapshot) stageWait(v *verified.View, r *order.Rollout, p *rollout.Pla
 		case !heard:
 			steady = false
 		case hasCommitted(&h, r):
-			healthy := time.Duration(h.Healthy)*time.Second + sn.Now.Sub(at)
+			healthy := time.Duration(h.HealthyBefore()+h.Healthy)*time.Second + sn.Now.Sub(at)
 			left, sum, soaking = max(left, time.Duration(g.SoakSeconds)*time.Second-healthy), sum+healthy, soaking+1
 			steady = steady && sn.isOnline(v, h.Robot) && !h.Program().NotRunning() && !h.Program().Failing()
 		case h.Result != member.Failed:

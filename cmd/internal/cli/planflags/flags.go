@@ -59,7 +59,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	k.soak, k.soakValue.time = "2h", &k.soak
 	f.Var(&k.soakValue, "soak", "time for which each canary must stay healthy before the waves start")
 	f.StringVar(&k.Metrics, "metrics", "", "hold the rollout if one of these metrics rises by 20%, or changes by the given limit: path_error_m,cpu_percent=+50%,speed_mps=-10%")
-	f.StringVar(&k.robotHours, "robot-hours", "20", "total healthy time required across all canaries, in hours or as a duration such as 90m (10 times the value of --soak if only that flag is set)")
+	f.StringVar(&k.robotHours, "robot-hours", "20", "total healthy time required across all canaries, in hours or as a duration such as 90m (10 times the value of --soak if only that flag is set, and 0 if the swarm expects power cuts)")
 	f.StringVar(&k.waves, "waves", "10%,20%,40%,100%", "cumulative percentages of robots to update in each wave")
 	f.StringVar(&k.waveSoak, "wave-soak", "30m", "time for which each robot of a wave must stay healthy before the next stage")
 	f.StringVar(&k.finalSoak, "final-soak", "24h", "time for which all robots must stay healthy before the rollout completes")
