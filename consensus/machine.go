@@ -68,7 +68,7 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	if err = errors.Join(err, from.Close()); err != nil {
 		return err
 	}
-	s, l, err := openSnapshot(data, r.freshLedger)
+	s, l, err := openSnapshot(data, r.knownLedger)
 	if err != nil {
 		return err
 	}

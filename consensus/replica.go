@@ -8,7 +8,7 @@
 // only cause delay.
 //
 // Raft traffic is also untrusted. Only certified voters may connect, entries that would crash Raft
-// are rejected, and a snapshot is accepted only with a certificate chain from the genesis.
+// are rejected, and a snapshot is accepted only with a certificate that chains to the genesis.
 //
 //	r, err := consensus.New(consensus.Config{Dir: dir, Key: key, Genesis: g, …})
 //	go r.Run(ctx)
@@ -103,15 +103,19 @@ func New(cfg Config) (*Replica, error) {
 	}
 	start := rollout.NewState(cfg.Genesis, cfg.GenesisDigest, cfg.TrustRoot)
 	r.state.Store(start)
-	r.tally = newTally(r.freshLedger(), start)
+	r.tally = newTally(order.NewLedger(cfg.Genesis, cfg.Genesis.Seal()), start)
 	if err := r.open(); err != nil {
 		return nil, errors.Join(err, r.release())
 	}
 	return r, nil
 }
 
-func (r *Replica) freshLedger() *order.Ledger {
-	return order.NewLedger(r.cfg.Genesis, r.cfg.Genesis.Seal())
+// knownLedger returns a copy of the ledger, for reading.
+func (r *Replica) knownLedger() *order.Ledger {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := *r.tally.ledger
+	return &l
 }
 
 // open locks the directory and loads the signing log and the certificates.
@@ -132,8 +136,13 @@ func (r *Replica) open() error {
 	if r.signingLog, err = openSigningLog(filepath.Join(r.cfg.Dir, signingLogFile), r.cfg.GenesisDigest); err != nil {
 		return err
 	}
+	// The node has verified Known, and verifying years of voter changes again would take too long.
+	older := max(0, len(r.cfg.Known)-2) // the last two may both be the newest change
+	if r.tally.ledger, err = r.tally.ledger.WithChain(r.cfg.Known[:older]); err != nil {
+		return fmt.Errorf("consensus: a swarm state in Config.Known: %w", err)
+	}
 	r.loadProof()
-	for _, p := range r.cfg.Known {
+	for _, p := range r.cfg.Known[older:] {
 		if err := r.tally.learn(p); !nothingNew(err) {
 			return fmt.Errorf("consensus: a swarm state in Config.Known: %w", err)
 		}
@@ -158,11 +167,11 @@ func (r *Replica) loadProof() {
 	}
 	var l *order.Ledger
 	if err == nil {
-		l, err = p.open(r.freshLedger)
+		l, err = p.open(r.tally.ledger)
 	}
 	if err != nil {
 		r.log.Warn("certificates unreadable, starting from the genesis", "err", err)
-	} else {
+	} else if r.tally.newest() < l.Newest().Order.Index {
 		r.tally.ledger = l
 	}
 	r.publish()
@@ -190,7 +199,7 @@ func (r *Replica) lost() error {
 
 // publish makes the ledger's contents visible through Certified and Chain.
 func (r *Replica) publish() {
-	r.proven.Store(&provenance{newest: r.tally.ledger.Newest(), chain: slices.Clone(r.tally.ledger.Chain())})
+	r.proven.Store(&provenance{newest: r.tally.ledger.Newest(), chain: slices.Clip(r.tally.ledger.Chain())})
 }
 
 // Close stops Run, waits for it, and unlocks the directory.

@@ -154,7 +154,7 @@ func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
 		case <-ticker.C: // a full disk may have space again
 		}
 		r.mu.Lock()
-		newest, chain := r.tally.ledger.Newest(), slices.Clone(r.tally.ledger.Chain())
+		newest, chain := r.tally.ledger.Newest(), slices.Clip(r.tally.ledger.Chain())
 		r.mu.Unlock()
 		if newest.Order.Pointer() == r.Certified().Order.Pointer() {
 			continue

@@ -20,15 +20,29 @@ import (
 const (
 	// SnapshotFormat is the newest format of snapshots this build reads and writes.
 	SnapshotFormat = 1
-	// MaxChain bounds the voter changes in one generation. At the bound Propose rejects further
-	// changes, and a new genesis is needed.
+	// MaxChain bounds the voter changes in a snapshot, and in one generation below
+	// rollout.IntermittentLevel; see ChainLimit.
 	MaxChain = 128
 	// MaxSnapshotBytes bounds a snapshot. A typical snapshot is below 64 KiB.
 	MaxSnapshotBytes = rollout.MaxStateBytes + (MaxChain+1)*(order.MaxBytes+order.MaxCertificateBytes) + 1<<10
 
 	maxProofBytes = MaxSnapshotBytes - rollout.MaxStateBytes
 	snapshotsKept = 2
+	// maxLongChain replaces MaxChain from rollout.IntermittentLevel on. It lasts 15 years at six
+	// changes a day, and keeps the chain smaller than audit.MaxBytes, because audits contain it.
+	maxLongChain = 1 << 15
+	// proofLinks is the number of voter changes in a proof from rollout.IntermittentLevel on.
+	proofLinks = 8
 )
+
+// ChainLimit returns how often the voters can change in one generation at a feature level. At the
+// limit Propose rejects further changes, and a new genesis is needed.
+func ChainLimit(level uint) int {
+	if level >= rollout.IntermittentLevel {
+		return maxLongChain
+	}
+	return MaxChain
+}
 
 // A certifiedOrder is an order with its certificate, encoded.
 type certifiedOrder struct {
@@ -37,8 +51,9 @@ type certifiedOrder struct {
 	Certificate []byte
 }
 
-// proof is the certificate chain from the genesis to the newest certified order. It is also the
-// content of the file "certified".
+// proof is the certificate chain that leads to the newest certified order. It is also the content
+// of the file "certified". From rollout.IntermittentLevel on it has only the last voter changes,
+// and a replica gets the earlier ones from its node, through Config.Known and AddCertified.
 type proof struct {
 	Format uint             `cbor:"0,keyasint"`
 	Chain  []certifiedOrder `cbor:"1,keyasint"`
@@ -56,6 +71,9 @@ type snapshot struct {
 
 func newProof(chain []order.Proven, newest order.Proven) proof {
 	p := proof{Format: SnapshotFormat}
+	if newest.Order.Level >= rollout.IntermittentLevel {
+		chain = chain[max(0, len(chain)-proofLinks):]
+	}
 	for _, c := range chain {
 		p.Chain = append(p.Chain, certifiedOrder{Order: c.Order.Encode(), Certificate: c.Certificate.Encode()})
 	}
@@ -65,18 +83,21 @@ func newProof(chain []order.Proven, newest order.Proven) proof {
 	return p
 }
 
-// open verifies every certificate of the proof. It starts from a ledger that holds only the
-// genesis, which it gets by calling the function fresh.
-func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
+// open verifies every certificate of the proof, and returns a new ledger that ends with the proof.
+// The ledger given as known supplies the genesis and the voter changes before the proof's first.
+func (p *proof) open(known *order.Ledger) (*order.Ledger, error) {
 	if p.Format != SnapshotFormat || len(p.Chain) > MaxChain {
 		return nil, fmt.Errorf("proof: %w: %d voter changes", canonical.ErrTooLarge, len(p.Chain))
 	}
-	l := fresh()
+	l, err := known.WithChain(nil)
+	if err != nil {
+		return nil, err
+	}
 	links := p.Chain
 	if p.Newest != nil {
 		links = append(links[:len(links):len(links)], *p.Newest)
 	}
-	for _, k := range links {
+	for i, k := range links {
 		o, err := order.Decode(k.Order)
 		if err != nil {
 			return nil, err
@@ -85,6 +106,11 @@ func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 		if err != nil {
 			return nil, err
 		}
+		if chain := known.Chain(); i == 0 && len(p.Chain) > 0 {
+			if l, err = known.WithChain(chain[:len(chain)-len(order.ChangesAfter(chain, o.Electorate.Version-1))]); err != nil {
+				return nil, err
+			}
+		}
 		if err := l.Accept(order.Proven{Order: o, Certificate: c}); err != nil {
 			return nil, err
 		}
@@ -92,9 +118,9 @@ func (p *proof) open(fresh func() *order.Ledger) (*order.Ledger, error) {
 	return l, nil
 }
 
-// openSnapshot verifies a snapshot from the genesis on, and returns its state and ledger. Errors
-// wrap ErrForged.
-func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *order.Ledger, error) {
+// openSnapshot verifies a snapshot against the known voter changes, and returns its state and
+// ledger. Errors wrap ErrForged.
+func openSnapshot(data []byte, known func() *order.Ledger) (*rollout.State, *order.Ledger, error) {
 	forged := func(err error) (*rollout.State, *order.Ledger, error) {
 		return nil, nil, fmt.Errorf("%w: %w", ErrForged, err)
 	}
@@ -102,7 +128,7 @@ func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *ord
 	if err := canonical.DecodeFormat(data, MaxSnapshotBytes, "snapshot", SnapshotFormat, &s); err != nil {
 		return forged(err)
 	}
-	l, err := s.Proof.open(fresh)
+	l, err := s.Proof.open(known())
 	if err != nil {
 		return forged(err)
 	}
@@ -124,11 +150,11 @@ func openSnapshot(data []byte, fresh func() *order.Ledger) (*rollout.State, *ord
 // a snapshot that Restore rejects, and then fail on it at the next start.
 type store struct {
 	raft.SnapshotStore
-	fresh func() *order.Ledger
+	known func() *order.Ledger
 	fits  func(raft.Configuration, *order.Ledger) error
 }
 
-func openStore(dir string, log hclog.Logger, fresh func() *order.Ledger, fits func(raft.Configuration, *order.Ledger) error) (*store, error) {
+func openStore(dir string, log hclog.Logger, known func() *order.Ledger, fits func(raft.Configuration, *order.Ledger) error) (*store, error) {
 	if err := sweepSnapshots(dir); err != nil {
 		log.Warn("what is left of unfinished snapshots was not removed", "err", err)
 	}
@@ -136,7 +162,7 @@ func openStore(dir string, log hclog.Logger, fresh func() *order.Ledger, fits fu
 	if err != nil {
 		return nil, fmt.Errorf("%w: open snapshots: %v", ErrDamaged, err)
 	}
-	return &store{SnapshotStore: files, fresh: fresh, fits: fits}, nil
+	return &store{SnapshotStore: files, known: known, fits: fits}, nil
 }
 
 // sweepSnapshots removes partial snapshots left by a power failure. Raft ignores them but never
@@ -192,7 +218,7 @@ func (k *checkedSink) Close() error {
 		return nil
 	}
 	k.closed = true
-	state, l, err := openSnapshot(k.data.Bytes(), k.store.fresh)
+	state, l, err := openSnapshot(k.data.Bytes(), k.store.known)
 	if err == nil && state.Index != k.index {
 		err = fmt.Errorf("%w: the state is at index %d, expected %d", ErrForged, state.Index, k.index)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/order/ordertest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
@@ -155,6 +156,26 @@ func TestOpenSnapshot(t *testing.T) {
 			require.ErrorIs(t, err, ErrForged)
 			require.Nil(t, got)
 		})
+	}
+}
+
+// A long chain is not part of a proof, so a replica opens it with the changes that its node knows.
+func TestProofOfALongChain(t *testing.T) {
+	h := ordertest.Begin(key(9), order.Roles{}, order.Order{Swarm: "test", Generation: 1}, "start")
+	chain := h.Changes(MaxChain + 20)
+	p := newProof(chain, chain[len(chain)-1])
+	require.Len(t, p.Chain, proofLinks)
+	for known, opens := range map[int]bool{0: false, len(chain) - proofLinks - 1: false, len(chain) - proofLinks: true, len(chain): true} {
+		from, err := order.NewLedger(h.Genesis, h.Sealed).WithChain(chain[:known])
+		require.NoError(t, err)
+		l, err := p.open(from)
+		if !opens {
+			require.ErrorIs(t, err, order.ErrUncertified, known)
+			continue
+		}
+		require.NoError(t, err, known)
+		require.Len(t, l.Chain(), len(chain))
+		require.Len(t, from.Chain(), known)
 	}
 }
 

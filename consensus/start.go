@@ -46,7 +46,7 @@ func (r *Replica) start(ctx context.Context) (_ *engine, _ chan raft.Observation
 		}
 	}()
 	e.disk.applied, e.disk.restored = func() uint64 { return r.State().Index }, r.restored.Load
-	if e.store, err = openStore(r.cfg.Dir, conf.Logger, r.freshLedger, fitsLedger); err != nil {
+	if e.store, err = openStore(r.cfg.Dir, conf.Logger, r.knownLedger, fitsLedger); err != nil {
 		return nil, nil, err
 	}
 	timeout := rpcTimeout(r.cfg.Heartbeat)
@@ -146,7 +146,7 @@ func fitsLedger(c raft.Configuration, l *order.Ledger) error {
 	if isTransitional(c, &l.Genesis().Order.Electorate) {
 		return nil
 	}
-	for _, p := range l.Chain() {
+	for _, p := range slices.Backward(l.Chain()) {
 		if isTransitional(c, &p.Order.Electorate) {
 			return nil
 		}

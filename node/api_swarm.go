@@ -116,7 +116,7 @@ func (n *Node) Reach(ctx context.Context, address string) (*Reached, error) {
 }
 
 // Renew starts the swarm's next generation with the current voters. Renewal is needed because the
-// set of voters can change only consensus.MaxChain times in one generation. After a renewal, the
+// set of voters can change only consensus.ChainLimit times in one generation. After a renewal, the
 // roster indexes of revoked members are reused for new members.
 //
 // First, a quorum of the voters must confirm that this node knows all their decisions. They give

@@ -27,6 +27,26 @@ func NewLedger(g *Genesis, e *envelope.Envelope) *Ledger {
 	return &Ledger{genesis: g, digest: e.Digest(), newest: Proven{Order: &g.Order}}
 }
 
+// WithChain returns a new ledger of the same generation that has followed the given voter changes,
+// oldest first. It checks that they are consecutive, but verifies no signatures: a Ledger must have
+// accepted them before.
+func (l *Ledger) WithChain(chain []Proven) (*Ledger, error) {
+	next := &Ledger{genesis: l.genesis, digest: l.digest, newest: Proven{Order: &l.genesis.Order}, chain: slices.Clip(chain)}
+	for i, p := range chain {
+		if p.Certificate == nil || p.Order.Electorate.Version != next.newest.Order.Electorate.Version+1 || i == 0 && p.Order.Parent != l.digest {
+			return nil, fmt.Errorf("%w: %s is not the next change of voters", ErrUncertified, p.Order.Pointer())
+		}
+		next.newest = p
+	}
+	return next, nil
+}
+
+// ChangesAfter returns the part of a Ledger's chain that follows the given version of the
+// electorate.
+func ChangesAfter(chain []Proven, version uint32) []Proven {
+	return chain[min(uint64(max(version, 1)-1), uint64(len(chain))):] // the first change creates version 2
+}
+
 // Newest returns the newest verified order.
 func (l *Ledger) Newest() Proven { return l.newest }
 

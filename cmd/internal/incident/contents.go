@@ -20,13 +20,14 @@ type entry struct {
 	bytes  int64
 	tail   []byte // the whole content of a short file
 	budget *int   // the remaining memory budget of its folder
+	whole  bool   // the file is kept even if it is long
 }
 
 func (e *entry) Write(p []byte) (int, error) {
 	e.bytes += int64(len(p))
 	if *e.budget >= len(p) {
 		*e.budget += len(e.tail)
-		if e.tail = append(e.tail, p...); len(e.tail) > 2*tailBytes {
+		if e.tail = append(e.tail, p...); len(e.tail) > 2*tailBytes && !e.whole {
 			e.tail = slices.Clone(e.tail[len(e.tail)-tailBytes:])
 		}
 		*e.budget -= len(e.tail)
@@ -52,7 +53,7 @@ func (c contents) add(name string) *entry {
 	if c.budget[folder] == nil {
 		c.budget[folder] = new(tailBudget)
 	}
-	e := &entry{hash: sha256.New(), budget: c.budget[folder]}
+	e := &entry{hash: sha256.New(), budget: c.budget[folder], whole: name == folder+"documents/chain/later"}
 	if rest := name[len(folder):]; strings.HasPrefix(rest, "logs/") || strings.HasPrefix(rest, "daemon/") || strings.HasPrefix(rest, "documents/manifest/") {
 		e.budget = new(0) // large, and not needed for the summary
 	}

@@ -11,11 +11,13 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // The functions in this file report only signatures that they have verified.
@@ -160,17 +162,26 @@ func (s *summary) newest(folder string) (order.Proven, error) {
 	if err != nil {
 		return order.Proven{}, err
 	}
-	var steps [][2]string
+	var steps, later []join.Proof
+	read := func(name, certificate string) {
+		steps = append(steps, join.Proof{Order: s.data(folder + name), Certificate: s.data(folder + certificate)})
+	}
 	for i := 0; s.files[fmt.Sprintf("%schain/%03d.order", folder, i)] != nil; i++ {
-		steps = append(steps, [2]string{fmt.Sprintf("chain/%03d.order", i), fmt.Sprintf("chain/%03d.certificate", i)})
+		read(fmt.Sprintf("chain/%03d.order", i), fmt.Sprintf("chain/%03d.certificate", i))
+	}
+	if data := s.data(folder + "chain/later"); data != nil {
+		if err := canonical.Decode(data, len(data), &later); err != nil {
+			return order.Proven{}, err
+		}
+		steps = append(steps, later...)
 	}
 	if s.files[folder+"order"] != nil {
-		steps = append(steps, [2]string{"order", "order.certificate"})
+		read("order", "order.certificate")
 	}
 	ledger := order.NewLedger(g, e)
 	for _, step := range steps {
-		o, err := order.Decode(s.data(folder + step[0]))
-		c, bad := order.DecodeCertificate(s.data(folder + step[1]))
+		o, err := order.Decode(step.Order)
+		c, bad := order.DecodeCertificate(step.Certificate)
 		if err = errors.Join(err, bad); err == nil {
 			err = ledger.Accept(order.Proven{Order: o, Certificate: c})
 		}

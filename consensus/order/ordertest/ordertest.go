@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -32,6 +33,19 @@ func Begin(operator ed25519.PrivateKey, roles order.Roles, start order.Order, re
 	}
 	v.Sealed = v.Genesis.Seal().Sign(operator)
 	return v
+}
+
+// Changes returns a chain of n certified voter changes. Each gives the last voter a new server ID.
+func (v *Voters) Changes(n int) (chain []order.Proven) {
+	parent := v.Sealed.Digest()
+	for i := range n {
+		p := v.Certify(uint64(i+1), len(v.keys), func(o *order.Order) {
+			o.Parent, o.Electorate = parent, order.Electorate{Version: uint32(i + 2), Voters: slices.Clone(o.Electorate.Voters)}
+			o.Electorate.Voters[len(v.keys)-1].Server = fmt.Sprint("again-", i)
+		})
+		chain, parent = append(chain, p), p.Order.Digest()
+	}
+	return chain
 }
 
 // Certify returns a certified copy of the genesis order with the given index. If the function

@@ -13,19 +13,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
-// The swarm should start a new generation (see Service.Renew) after manyChanges changes of voters,
-// or when at most fewSlots roster slots are free.
-const (
-	manyChanges = consensus.MaxChain * 3 / 4
-	fewSlots    = member.MaxMembers / 16
-)
+// The swarm should start a new generation (see Service.Renew) when at most fewSlots roster slots
+// are free, or after three quarters of the allowed changes of voters.
+const fewSlots = member.MaxMembers / 16
 
 // RenewalReason returns the reason why a new generation should start soon, or "" if there is none.
 func RenewalReason(v *verified.View) string {
 	switch changes := len(v.Chain); {
 	case v.Order == nil || v.Roster == nil:
-	case changes >= manyChanges:
-		return fmt.Sprintf("the voters have changed %d times since the last bootstrap; after %d changes, lost voters can no longer be replaced", changes, consensus.MaxChain)
+	case changes >= consensus.ChainLimit(v.Order.Level)*3/4:
+		return fmt.Sprintf("the voters have changed %d times since the last bootstrap; after %d changes, lost voters can no longer be replaced", changes, consensus.ChainLimit(v.Order.Level))
 	case slotsLeft(v.Roster) <= fewSlots && slices.ContainsFunc(v.Roster.Members, reclaimable):
 		return fmt.Sprintf("the member list has space for only %d more members; revoked members keep their entries until the swarm is re-bootstrapped", slotsLeft(v.Roster))
 	}
@@ -37,7 +34,7 @@ func RenewalReason(v *verified.View) string {
 func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) && m.Index != 0 }
 
 // Renew starts the next generation with the current voters. Renewal is needed because one
-// generation allows only consensus.MaxChain changes of voters. Renew also frees the roster indexes
+// generation allows only consensus.ChainLimit changes of voters. Renew also frees the roster indexes
 // of revoked members.
 //
 // First, a quorum of voters must confirm that this node knows all their decisions. They give this

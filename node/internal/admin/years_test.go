@@ -38,6 +38,7 @@ var sizeLimits = map[string]int64{
 	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
 	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members
 	"orders":        256,      // 1.1 KiB per change of voters, at most 128 per generation
+	"chain":         48 << 10, // 1.1 KiB per change of voters, at most consensus.ChainLimit per generation
 	"docs/manifest": 64 << 10, // 1,024 manifests, each 1/1,600 of its image
 	"docs/release":  1 << 10,  // 1,024 releases
 	"docs/plan":     64,       // 64 plans
@@ -186,11 +187,15 @@ func (d *longRun) measure() sizes {
 // RenewalReason warns before a generation's limits are reached.
 func TestRenewSoon(t *testing.T) {
 	v := &verified.View{Order: &order.Order{Generation: 3}, Roster: &member.Roster{Members: make([]member.Member, 20)}}
-	v.Chain = make([]order.Proven, manyChanges-1)
+	v.Chain = make([]order.Proven, 95)
 	require.Empty(t, RenewalReason(v))
 	v.Chain = append(v.Chain, order.Proven{})
 	require.Contains(t, RenewalReason(v), "96 times since the last bootstrap")
-	require.Greater(t, consensus.MaxChain, manyChanges)
+	v.Order.Level = order.Level
+	v.Chain = make([]order.Proven, 10*365*6) // ten years with a change of shift every day
+	require.Empty(t, RenewalReason(v))
+	v.Chain = make([]order.Proven, consensus.ChainLimit(order.Level)*3/4)
+	require.Contains(t, RenewalReason(v), "after 32768 changes")
 	v.Chain = nil
 	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
 	for i := range v.Roster.Members {

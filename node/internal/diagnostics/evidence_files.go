@@ -12,7 +12,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/evidence"
 	"github.com/starling-swarm/starling/node/internal/logs"
@@ -105,7 +107,11 @@ func (w evidenceWriter) decisions(ctx context.Context) {
 	some("roster", w.v.SealedRoster)
 	some("genesis", w.v.SealedGenesis)
 	some("halt", w.v.SealedHalt)
-	for i, p := range verified.EncodeProofs(w.v.Chain...) {
+	chain := verified.EncodeProofs(w.v.Chain...)
+	if len(chain) > consensus.MaxChain { // one file each would exceed evidence.MaxFiles
+		some("chain/later", canonical.Encode(chain[consensus.MaxChain:]))
+	}
+	for i, p := range chain[:min(len(chain), consensus.MaxChain)] {
 		some(fmt.Sprintf("chain/%03d.order", i), p.Order)
 		some(fmt.Sprintf("chain/%03d.certificate", i), p.Certificate)
 	}

@@ -26,7 +26,22 @@ func (sy *Syncer) Pull(ctx context.Context, from envelope.Key, addr string) erro
 // that position is before this node's newest order, the request also covers the proof of an order
 // that this node already has.
 func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string, since order.Pointer) error {
-	v := sy.Cluster.View()
+	for {
+		v := sy.Cluster.View()
+		err := sy.pullOnce(ctx, v, from, addr, since)
+		// A reply holds at most order.MaxChain voter changes, so a full reply means that more may follow.
+		now, had := sy.Cluster.View(), len(v.Chain)
+		if now.GenesisRef != v.GenesisRef {
+			had = 0
+		}
+		if len(now.Chain) < had+order.MaxChain {
+			return err
+		}
+	}
+}
+
+// pullOnce sends one request for the metadata that v lacks.
+func (sy *Syncer) pullOnce(ctx context.Context, v *verified.View, from envelope.Key, addr string, since order.Pointer) error {
 	q := join.MetaRequest{Format: join.MetaFormat, Roster: v.RosterRef.Digest, Genesis: v.GenesisRef, Order: since, Halt: v.HaltCounter, Gossip: v.GossipKey}
 	if v.Trust != nil {
 		q.Trust = v.Trust.Ref().Digest

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -51,10 +52,10 @@ func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
 		r.Genesis = v.SealedGenesis
 		q.Voters = 0
 	}
-	for _, p := range v.Chain {
-		if p.Order.Electorate.Version > q.Voters && len(r.Chain) < 64 {
-			r.Chain = append(r.Chain, verified.EncodeProofs(p)...)
-		}
+	lacks := order.ChangesAfter(v.Chain, q.Voters)
+	r.Chain = verified.EncodeProofs(lacks[:min(len(lacks), order.MaxChain)]...)
+	if len(lacks) > order.MaxChain {
+		return // the requester cannot verify the newest order yet, and requests the next changes
 	}
 	if planted.Is("far-behind") && v.Pointer().Index > q.Order.Index+8 {
 		return

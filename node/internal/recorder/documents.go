@@ -50,10 +50,12 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 			r.record(audit.Withdrawal, at, "", w.Sealed)
 		}
 	}
-	for _, p := range v.Chain {
-		if name := p.Order.Pointer().String(); !r.has(audit.Seats, name) {
-			r.record(audit.Seats, at, name, proof(p))
-		}
+	recorded := len(v.Chain)
+	for recorded > 0 && !r.has(audit.Seats, v.Chain[recorded-1].Order.Pointer().String()) {
+		recorded--
+	}
+	for _, p := range v.Chain[recorded:] {
+		r.record(audit.Seats, at, p.Order.Pointer().String(), proof(p))
 	}
 	if v.Proven.Certificate != nil {
 		r.recordIfChanged(audit.Order, at, "", proof(v.Proven))

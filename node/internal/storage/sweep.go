@@ -13,7 +13,7 @@ import (
 // Sweep removes the temporary files of writes that a power loss interrupted. It only removes files
 // with names that the node itself generates.
 func Sweep(dir statedir.Dir, log *slog.Logger) {
-	folders := []string{dir.Path(), dir.Path("images"), dir.Path("invites"), dir.Path("raft")}
+	folders := []string{dir.Path(), dir.Path("images"), dir.Path("invites"), dir.Path("raft"), dir.Path("chain")}
 	for _, above := range []string{"docs", "state", "slots"} { // one subdirectory per document kind or component
 		entries, err := os.ReadDir(dir.Path(above))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -54,6 +54,7 @@ type Keeper struct {
 	ownRoster bool // this process created the current roster
 	rotation  keyRotation
 	saved     order.Pointer // the newest order on disk
+	pages     chainPages
 }
 
 type offer struct {
@@ -73,7 +74,7 @@ type alarm struct {
 
 // Open loads the stored documents and verifies them again.
 func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Logger) (*Keeper, error) {
-	k := &Keeper{dir: d, docs: NewDocuments(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt"))}
+	k := &Keeper{dir: d, docs: NewDocuments(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt")), pages: chainPages{dir: d}}
 	k.state = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
 	if err := k.halt.Err(); err != nil {
 		log.Error("halted", "err", err)

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -15,7 +16,7 @@ import (
 // storedOrders is the content of the file "orders".
 type storedOrders struct {
 	Format uint         `cbor:"0,keyasint"`
-	Chain  []join.Proof `cbor:"1,keyasint"`
+	Chain  []join.Proof `cbor:"1,keyasint"` // the voter changes that are not in chainPages
 	Order  []join.Proof `cbor:"2,keyasint"`
 }
 
@@ -54,8 +55,27 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 		k.state.Alarm = ""
 	}
 	k.ledger, k.state.SealedGenesis = order.NewLedger(g, e), r.Genesis
+	if !keep {
+		k.loadPages()
+	} else if err := k.pages.clear(); err != nil {
+		k.log.Warn("the voter changes of the previous generation were not removed", "err", err)
+	}
 	k.log.Info("generation started", "generation", g.Order.Generation, "voters", len(g.Order.Electorate.Voters))
 	return nil
+}
+
+// loadPages advances a new ledger over the stored pages of voter changes.
+func (k *Keeper) loadPages() {
+	chain, unreadable := k.pages.load(k.ledger)
+	l, err := k.ledger.WithChain(chain)
+	if err == nil {
+		k.ledger = l
+	} else {
+		k.pages.links = 0
+	}
+	if err := errors.Join(unreadable, err); err != nil {
+		k.log.Error("orders unreadable, asking other members", "err", err)
+	}
 }
 
 // acceptOrders accepts the chain of voter changes and the newest order. If an order is rejected,
@@ -72,7 +92,12 @@ func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
 	if k.saved == newest.Order.Pointer() || newest.Certificate == nil { // the genesis order has no certificate and is stored with the genesis
 		return refused
 	}
-	s := storedOrders{Format: 1, Chain: EncodeProofs(k.ledger.Chain()...), Order: EncodeProofs(newest)}
+	if newest.Order.Level >= rollout.IntermittentLevel { // older builds do not read pages
+		if err := k.pages.save(k.ledger); err != nil {
+			k.log.Warn("older voter changes not moved out of the file of orders, trying again with the next order", "err", err)
+		}
+	}
+	s := storedOrders{Format: 1, Chain: EncodeProofs(k.ledger.Chain()[k.pages.links:]...), Order: EncodeProofs(newest)}
 	if err := durable.WriteVital(k.dir.Path("orders"), canonical.Encode(s), 0o600); err != nil {
 		return errors.Join(refused, err) // retried with the next offer
 	}

@@ -35,7 +35,7 @@ but a rollout in progress ends. Robots that learn of the new generation ignore
 the old voters, so make sure that those voters do not resume elsewhere.
 
 With --renew, re-bootstrap with the same voters when "starling status"
-recommends it. A generation allows 128 changes of voters, and revoked members
+recommends it. A generation limits the changes of voters, and revoked members
 stay in the member list until the next generation. Nothing else changes.`,
 		Example: `  starling bootstrap --voters 1
   starling bootstrap --voters 4 --after 1
