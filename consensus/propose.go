@@ -94,6 +94,15 @@ func (r *Replica) HandOver(ctx context.Context) error {
 	return nil
 }
 
+// HandOverTo is like HandOver, but the given voter becomes the leader.
+func (r *Replica) HandOverTo(ctx context.Context, to order.Voter) error {
+	e := r.engine.Load()
+	if e == nil {
+		return ErrStopped
+	}
+	return r.leadershipError(r.transfer(ctx, e, func(v order.Voter) bool { return v == to }))
+}
+
 // transfer moves leadership to the most up-to-date certified voter for which the given filter
 // returns true. The choice is not left to Raft, which could select a server that has joined Raft
 // but is not a certified voter yet. The other voters would reject such a leader.

@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -76,6 +77,42 @@ func (r *Replica) Prepared(v order.Voter) bool {
 	return e != nil && suffrage(e.raft.GetConfiguration().Configuration(), v) == raft.Voter
 }
 
+// Unseated returns the Raft servers that are not certified voters: those that are being added, and
+// removed voters that Raft still counts. Their Member fields are zero.
+func (r *Replica) Unseated() (out []order.Voter) {
+	e := r.engine.Load()
+	if e == nil {
+		return nil
+	}
+	voters := r.Certified().Order.Electorate.Voters
+	for _, s := range e.raft.GetConfiguration().Configuration().Servers {
+		key, server, err := parseAddress(s.Address)
+		if err == nil && !slices.ContainsFunc(voters, func(v order.Voter) bool { return address(v) == s.Address }) {
+			out = append(out, order.Voter{Key: key, Server: server})
+		}
+	}
+	return out
+}
+
+// RemoveUnseated removes the servers that Unseated lists from Raft at once, even if PrepareVoter has
+// added them recently. It keeps the server of except, which may be nil. Call it on the leader before
+// a change, so that Raft's majority never depends on a server that has shut down.
+func (r *Replica) RemoveUnseated(ctx context.Context, except *order.Voter) error {
+	e := r.engine.Load()
+	if e == nil {
+		return ErrStopped
+	}
+	r.mu.Lock()
+	maps.DeleteFunc(r.prepared, func(server string, _ time.Time) bool { return except == nil || server != except.Server })
+	r.mu.Unlock()
+	for range r.Unseated() {
+		if err := r.reconfigureOnce(ctx, e); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // holdServer prevents reconfigure from removing a server during the next preparedFor heartbeat
 // intervals.
 func (r *Replica) holdServer(server string) {
@@ -87,7 +124,7 @@ func (r *Replica) holdServer(server string) {
 // caughtUp waits until v has acknowledged the log's current last index.
 func (r *Replica) caughtUp(ctx context.Context, e *engine, v order.Voter) error {
 	goal := e.raft.LastIndex()
-	ticker := time.NewTicker(max(r.cfg.Heartbeat/4, 5*time.Millisecond))
+	ticker := time.NewTicker(max(r.cfg.Heartbeat/100, 5*time.Millisecond))
 	defer ticker.Stop()
 	for e.guard.acknowledged(raft.ServerID(v.Server)) < goal {
 		r.holdServer(v.Server)
@@ -130,7 +167,7 @@ func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters
 	switch {
 	case r.State().Electorate.Version != certified:
 		return fmt.Errorf("%w: the last voter change is not signed by a quorum yet", ErrRefused)
-	case length >= MaxChain:
+	case length >= ChainLimit(r.State().Level):
 		return fmt.Errorf("%w: the voters have changed %d times, which is the limit; to reset the count, run: starling bootstrap --renew", ErrRefused, length)
 	case d.Add == nil:
 		return nil
@@ -196,6 +233,7 @@ func (r *Replica) reconfigureOnce(ctx context.Context, e *engine) error {
 			return r.HandOver(ctx) // the next leader removes this one
 		}
 		r.log.Info("voter removed from raft", "server", server)
+		defer e.guard.CloseStreams() // Raft would pool its streams to the server, with their buffers, for ever
 		return r.leadershipError(e.await(ctx, e.raft.RemoveServer(s.ID, 0, r.cfg.Heartbeat)))
 	}
 	return nil

@@ -107,6 +107,7 @@ type Node struct {
 
 	lock       *flock.Flock // locks the state directory
 	leaderless status.LeaderlessTimer
+	left       atomic.Bool // Leave has been called
 	lastView   atomic.Pointer[View]
 	close      func() error // runs once
 }
@@ -269,23 +270,38 @@ func (n *Node) Ping(ctx context.Context) error {
 	return nil
 }
 
-// Leave announces a planned shutdown, so that the swarm counts neither the node's absence nor the
-// exit of its programs as a failure. It transfers the leadership if this node is the leader,
-// notifies the voters, and then notifies all members.
-//
-// Call Leave before cancelling Run; it does not stop Run itself. It returns ctx's error if ctx ends
-// first. Further calls do nothing.
-func (n *Node) Leave(ctx context.Context) error {
+// Resign is the first step of Leave. If the node is a voter, an online member takes its seat, so
+// that the swarm keeps its quorum. Resign waits at most five seconds for that, and logs a failure.
+// Call it before Leave only to give the two steps separate deadlines. Further calls do nothing.
+func (n *Node) Resign(ctx context.Context) {
 	if n.cluster.Leaving.Swap(true) {
-		return nil
+		return
 	}
 	for _, r := range n.programs.All() { // first, because the programs may be exiting already
 		r.Shutdown()
 	}
 	if !n.cluster.IsReady() {
-		return nil
+		return
 	}
 	n.reports.SendNow()
+	if err := n.voter.Resign(ctx); err != nil {
+		n.cfg.Log.Info("shutting down as a voter", "reason", err)
+	}
+}
+
+// Leave announces a planned shutdown, so that the swarm counts neither the node's absence nor the
+// exit of its programs as a failure. It hands over the node's seat (see Resign), transfers the
+// leadership if this node is still the leader, notifies the voters, and then notifies all members.
+//
+// Call Leave before cancelling Run; it does not stop Run itself. It returns ctx's error if ctx ends
+// first. Further calls do nothing.
+func (n *Node) Leave(ctx context.Context) error {
+	if n.left.Swap(true) {
+		return nil
+	}
+	if n.Resign(ctx); !n.cluster.IsReady() {
+		return nil
+	}
 	share, cancel := context.WithTimeout(ctx, n.cluster.Timing.Call/4) // the remaining time is for gossip
 	defer cancel()
 	if r := n.voter.Replica(); r != nil {

@@ -104,7 +104,8 @@ func (c *SetVoters) verifyEndorsement(s *State, msg []byte, sig envelope.Signatu
 }
 
 // minVoters is the fewest voters that removals may leave; three tolerate one crash. Smaller swarms
-// must swap voters or start a new generation.
+// must swap voters or start a new generation. From IntermittentLevel on, one voter is enough, and
+// the endorsing voters decide when a swarm may have so few.
 const minVoters = 3
 
 // setVoters applies an endorsed voter change. Additions are limited by order.MaxVoters and removals
@@ -136,8 +137,12 @@ func (s *State) changeVoters(d *SetVoters) error {
 		voters = append(voters, *d.Add)
 		slices.SortStableFunc(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	}
-	if len(voters) > order.MaxVoters || len(voters) < min(minVoters, len(old)) {
-		return fmt.Errorf("%w: cannot change from %d to %d voters: a swarm needs %d to %d voters, and a swarm with fewer voters can only replace them", ErrElectorate, len(old), len(voters), minVoters, order.MaxVoters)
+	fewest := minVoters
+	if s.Level >= IntermittentLevel {
+		fewest = 1
+	}
+	if len(voters) > order.MaxVoters || len(voters) < min(fewest, len(old)) {
+		return fmt.Errorf("%w: cannot change from %d to %d voters: a swarm needs %d to %d voters, and a swarm with fewer voters can only replace them", ErrElectorate, len(old), len(voters), fewest, order.MaxVoters)
 	}
 	s.Electorate = order.Electorate{Version: s.Electorate.Version + 1, Voters: voters}
 	return s.checkOrderSize()

@@ -139,11 +139,12 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	return errors.Join(g.Wait(), systemd.close())
 }
 
-// leave announces that this node is shutting down. It waits at most leaveTimeout, and only logs a
-// failure.
+// leave hands over this node's seat, and announces that the node is shutting down. The announcement
+// takes at most leaveTimeout. Failures are only logged.
 func leave(n *node.Node, systemd *notifier, log *slog.Logger) {
 	systemd.send(log, "STOPPING=1\nSTATUS=shutting down")
-	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout) // the caller's context is already cancelled
+	n.Resign(context.Background()) // the caller's context is already cancelled
+	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	if err := n.Leave(ctx); err != nil {
 		log.Warn("goodbye not heard by everybody", "err", err)

@@ -15,9 +15,11 @@
 // passes quickly through the completed steps.
 //
 // The leader is not trusted. A voter is removed only if a quorum of voters cannot reach it
-// themselves, or find it revoked in the roster. Candidates are ranked by a hash that changes with
-// each voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader
-// skip at most two candidates.
+// themselves, have received its resignation, or find it revoked in the roster; only a base station
+// may take the seat of a robot that responds. Candidates are ranked by a hash that changes with each
+// voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader skip at
+// most two candidates. The leader uses that freedom to prefer members that are usually online, so
+// the voters need not agree on their observations.
 //
 // Voters that the operator has chosen (policy.Policy.FixedVoters) keep their seats. Only a revoked
 // voter is replaced, and a voter that lost its log is added again.
@@ -56,7 +58,7 @@ const (
 	maxSkipped = 2
 	// maxCandidateQueries limits how many higher-ranked candidates a voter queries.
 	maxCandidateQueries = 8
-	// reservedChanges is how many of the consensus.MaxChain changes are reserved for voters that
+	// reservedChanges is how many of the consensus.ChainLimit changes are reserved for voters that
 	// are revoked or have lost their log.
 	reservedChanges = 32
 )
@@ -69,10 +71,12 @@ type Cause uint8
 const (
 	becauseRevoked  Cause = 1 // the voter's key is revoked
 	becauseLost     Cause = 2 // the voter reports that it has lost its log
-	becauseDead     Cause = 3 // the voter is unreachable
-	becauseTooFew   Cause = 4 // there are only one or two voters, so none may fail
-	becauseOperator Cause = 5 // the voter is an operator's node, and a robot can take over
-	becauseFew      Cause = 6 // there are fewer than InitialVoters voters
+	becauseLeaving  Cause = 3 // the voter has resigned, or is unreachable during a hand-over
+	becauseDead     Cause = 4 // the voter is unreachable
+	becauseTooFew   Cause = 5 // there are only one or two voters, so none may fail
+	becauseOperator Cause = 6 // the voter is an operator's node, and a robot can take over
+	becauseFew      Cause = 7 // there are fewer than InitialVoters voters
+	becauseBase     Cause = 8 // the voter is a robot, and a base station can take over
 )
 
 func (c Cause) String() string {
@@ -81,6 +85,10 @@ func (c Cause) String() string {
 		return "revoked"
 	case becauseLost:
 		return "the voter's Raft log was lost"
+	case becauseLeaving:
+		return "a voter is shutting down"
+	case becauseBase:
+		return "a base station is online more often than a robot"
 	case becauseDead:
 		return "the voter was unreachable for too long"
 	case becauseTooFew, becauseFew:
@@ -101,6 +109,7 @@ type Timeouts struct {
 type Status struct {
 	Unreachable time.Duration // time since its replica last responded; voters only
 	LogLost     bool          // it reports that it has lost its log
+	Resigned    bool          // it has reported to this voter that it is shutting down
 	Left        bool          // it announced its shutdown through gossip
 	Uptime      time.Duration // how long gossip has reported it alive; 0 if it is not alive
 	Relayed     bool          // it is online through relays
@@ -115,22 +124,36 @@ type Snapshot struct {
 	Timeouts Timeouts
 	Excluded map[member.Index]bool // members that recently failed to become voters
 	Changes  int                   // how many more changes this generation allows
+	Self     member.Index          // the voter that has this knowledge
+	// Online holds the values of Attendance.Online. If it is nil, the best-ranked candidate is chosen.
+	Online map[member.Index]time.Duration
 }
 
 // Change is one change of the voter set, with its cause.
 type Change struct {
 	remove *member.Index // nil adds a voter without removing one
-	Add    order.Voter
+	Add    *order.Voter  // nil removes a voter without adding one
 	why    Cause
 }
 
 // SetVoters returns the decision that applies the change.
 func (c *Change) SetVoters() *rollout.SetVoters {
-	return &rollout.SetVoters{Remove: c.remove, Add: &c.Add}
+	return &rollout.SetVoters{Remove: c.remove, Add: c.Add}
 }
 
-// Decide returns the change that the leader should make now, if any. A change affects one seat, and
-// never reduces the number of voters.
+// Subject returns the member that the change adds, or else the member that it removes.
+func (c *Change) Subject() member.Index {
+	if c.Add != nil {
+		return c.Add.Member
+	}
+	return *c.remove
+}
+
+// Removes reports whether the change takes the seat of member i.
+func (c *Change) Removes(i member.Index) bool { return c.remove != nil && *c.remove == i }
+
+// Decide returns the change that the leader should make now, if any. A change affects one seat.
+// Only a hand-over reduces the number of voters.
 func (s *Snapshot) Decide() (Change, bool) {
 	type wish struct {
 		remove *member.Index
@@ -140,7 +163,7 @@ func (s *Snapshot) Decide() (Change, bool) {
 	if why, err := s.cause(nil); err == nil {
 		wishes = append(wishes, wish{nil, why})
 	}
-	for _, v := range s.State.Electorate.Voters {
+	for _, v := range s.departureOrder() {
 		if why, err := s.cause(&v.Member); err == nil {
 			wishes = append(wishes, wish{&v.Member, why})
 		}
@@ -150,30 +173,58 @@ func (s *Snapshot) Decide() (Change, bool) {
 		if s.Changes <= reservedChanges && w.why > becauseLost {
 			continue
 		}
-		takers := s.candidates(w.remove, w.why)
+		takers := s.candidates(w.remove, w.why, s.minUptime(w.why))
 		if w.remove == nil && len(s.State.Electorate.Voters) == 1 && len(takers) < 2 {
 			continue // two voters tolerate no failure, so a single voter is more available
 		}
 		if len(takers) > 0 {
-			m := takers[0]
+			m := s.mostOnline(takers, w.remove)
 			if m.Role == member.Operator && !s.State.Electorate.Has(m.Index) && s.robotEligibleSoon(w.remove, w.why) {
 				continue // wait for the robot, because a laptop is often offline
 			}
 			if m.Role == member.Operator && w.why == becauseDead && s.Members[*w.remove].Relayed {
 				continue // the relayed voter still votes, and is online more often than a laptop
 			}
-			return Change{w.remove, s.voter(m), w.why}, true
+			in := s.voter(m)
+			return Change{w.remove, &in, w.why}, true
+		}
+	}
+	for _, v := range s.departureOrder() {
+		if s.Changes > reservedChanges && s.checkShrink(v.Member) == nil {
+			return Change{&v.Member, nil, becauseLeaving}, true
 		}
 	}
 	return Change{}, false
 }
 
+// minUptime returns how long a candidate must have been online. A hand-over cannot wait, and the
+// next shift may have just started.
+func (s *Snapshot) minUptime(why Cause) time.Duration {
+	if why == becauseLeaving {
+		return 0
+	}
+	return s.Timeouts.MinUptime
+}
+
+// mostOnline returns the member that is online most often among the candidates that the voters would
+// endorse. A member that is always online keeps its seat, so such members collect the seats over time.
+func (s *Snapshot) mostOnline(candidates []*member.Member, remove *member.Index) *member.Member {
+	best := candidates[0]
+	if remove != nil && best.Index == *remove {
+		return best // it has lost its log
+	}
+	for _, m := range candidates[:min(len(candidates), maxSkipped+1)] {
+		if m.Role == best.Role && s.Online[m.Index] > s.Online[best.Index] {
+			best = m
+		}
+	}
+	return best
+}
+
 // robotEligibleSoon reports whether an online robot will become a candidate once it has been online
 // long enough.
 func (s *Snapshot) robotEligibleSoon(remove *member.Index, why Cause) bool {
-	t := *s
-	t.Timeouts.MinUptime = 0
-	soon := t.candidates(remove, why)
+	soon := s.candidates(remove, why, 0)
 	return len(soon) > 0 && soon[0].Role != member.Operator
 }
 
@@ -188,7 +239,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 			return 0, errFixed
 		case len(seats) >= InitialVoters:
 			return 0, fmt.Errorf("the swarm already has %d voters", len(seats))
-		case s.rolloutActive():
+		case s.rolloutActive() && s.State.Level < rollout.IntermittentLevel: // no hand-over has reduced the voters
 			return 0, fmt.Errorf("no voter is added until rollout %d has ended", s.State.Rollout.ID)
 		case len(seats) < 3:
 			return becauseTooFew, nil
@@ -211,8 +262,12 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return becauseLost, nil
 	case s.Fixed():
 		return 0, errFixed
+	case s.HandingOver() && !s.staying(seats[i]):
+		return becauseLeaving, nil
 	case at.Unreachable >= timeout:
 		return becauseDead, nil
+	case s.yieldsToBase(*remove):
+		return becauseBase, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
 		return 0, fmt.Errorf("member %d responded %s ago, and a voter is replaced only after %s", *remove, at.Unreachable.Round(time.Second), timeout)
 	case s.rolloutActive():
@@ -258,12 +313,13 @@ func (s *Snapshot) voter(m *member.Member) order.Voter {
 	return order.Voter{Member: m.Index, Key: m.Key, Server: id}
 }
 
-// candidates returns the eligible and available members for the seat, best first.
-func (s *Snapshot) candidates(remove *member.Index, why Cause) []*member.Member {
+// candidates returns the eligible members for the seat that have been online for minUptime, best
+// first.
+func (s *Snapshot) candidates(remove *member.Index, why Cause, minUptime time.Duration) []*member.Member {
 	var out []*member.Member
 	for i := range s.Roster.Members {
 		m := &s.Roster.Members[i]
-		up, least := s.Members[m.Index].Uptime, s.Timeouts.MinUptime
+		up, least := s.Members[m.Index].Uptime, minUptime
 		if why == becauseLost && m.Index == *remove {
 			least = 1 // it has been online all along, so any uptime is enough
 		}

@@ -278,18 +278,18 @@ func TestObjection(t *testing.T) {
 			a[c.Add.Member] = Response{Server: "r5-v9", Ready: true}
 		}, "does not respond to this voter"},
 		{"a friend of the leader's, the last of all", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
-			last := s.candidates(c.Remove, becauseDead)
+			last := s.candidates(c.Remove, becauseDead, testUp)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			a[in.Member] = Response{Server: in.Server, Ready: true}
 		}, "better candidates"},
 		{"the third best, for links differ", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
-			in := s.voter(s.candidates(c.Remove, becauseDead)[maxSkipped])
+			in := s.voter(s.candidates(c.Remove, becauseDead, testUp)[maxSkipped])
 			c.Add = &in
 			a[in.Member] = Response{Server: in.Server, Ready: true}
 		}, ""},
 		{"the last of all, and the others do not answer here either", func(s *Snapshot, c *rollout.SetVoters, a map[member.Index]Response) {
-			last := s.candidates(c.Remove, becauseDead)
+			last := s.candidates(c.Remove, becauseDead, testUp)
 			in := s.voter(last[len(last)-1])
 			c.Add = &in
 			clear(a)

@@ -24,6 +24,8 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
 		return fmt.Errorf("the Raft server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)
+	case why == becauseBase && m.Role != member.Base:
+		return fmt.Errorf("member %d responded, and only a base station may take its seat", *remove)
 	case m.Role == member.Operator && !s.operatorEligible(in.Member, remove, why):
 		return fmt.Errorf("%s is the operator's node, and robots are available as voters", m.ID)
 	}
@@ -36,13 +38,14 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 // operatorEligible reports whether an operator's node, given as "in", may become a voter. Such a
 // node is usually a laptop and often offline. It may therefore be added only if the quorum size
 // stays the same. It may replace another voter only if fewer than InitialVoters robots would remain
-// as voters, and never if that voter is being replaced merely for being an operator's node.
+// as voters, and never in a hand-over or if that voter is being replaced merely for being an
+// operator's node.
 func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why Cause) bool {
 	seats := s.State.Electorate.Voters
 	switch {
 	case remove == nil:
 		return order.Quorum(len(seats)+1) == order.Quorum(len(seats))
-	case why == becauseOperator:
+	case why == becauseOperator, why == becauseLeaving:
 		return false
 	case *remove == in:
 		return true
@@ -60,18 +63,17 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 // why not. The map answers holds fresh responses from the proposed voter and from the members that
 // BetterCandidates returns.
 func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Response) error {
-	if c.Add == nil {
-		return errors.New("a voter is removed only if another member replaces it")
-	}
-	why, err := s.cause(c.Remove)
+	why, err := s.checkCause(c)
 	if err != nil {
 		return err
 	}
-	if err := s.checkEligible(*c.Add, c.Remove, why); err != nil {
-		return err
-	}
-	if a := answers[c.Add.Member]; a.Server != c.Add.Server {
-		return fmt.Errorf("member %d does not respond to this voter with Raft server ID %q", c.Add.Member, c.Add.Server)
+	if c.Add != nil {
+		if err := s.checkEligible(*c.Add, c.Remove, why); err != nil {
+			return err
+		}
+		if a := answers[c.Add.Member]; a.Server != c.Add.Server {
+			return fmt.Errorf("member %d does not respond to this voter with Raft server ID %q", c.Add.Member, c.Add.Server)
+		}
 	}
 	var passed []member.ID
 	for _, m := range s.BetterCandidates(c) {
@@ -80,35 +82,47 @@ func (s *Snapshot) CheckChange(c *rollout.SetVoters, answers map[member.Index]Re
 		}
 	}
 	if len(passed) > maxSkipped {
-		return fmt.Errorf("members %v are ready and are better candidates for voter than member %d", passed, c.Add.Member)
+		return fmt.Errorf("members %v are ready and are better candidates for the seat", passed)
 	}
 	return nil
 }
 
+// checkCause returns the cause of a proposed change, or an error if the change has none.
+func (s *Snapshot) checkCause(c *rollout.SetVoters) (Cause, error) {
+	switch {
+	case c.Add != nil:
+		return s.cause(c.Remove)
+	case c.Remove == nil:
+		return 0, errors.New("the change is empty")
+	}
+	return becauseLeaving, s.checkShrink(*c.Remove)
+}
+
 // BetterCandidates returns at most maxCandidateQueries candidates that rank above the proposed
 // voter, best first. These candidates must have been online for twice the usual minimum uptime,
-// because each voter sees a member come online at a different time.
+// because each voter sees a member come online at a different time. In a hand-over, a sixth of the
+// usual minimum is enough. If the change adds no voter, every candidate is better.
 //
 // Online status comes from gossip. If gossip falsely reports a member as dead, the leader can
 // choose a lower-ranked candidate, but only among the members that the roster allows to vote.
 func (s *Snapshot) BetterCandidates(c *rollout.SetVoters) []*member.Member {
-	if c.Add == nil {
-		return nil
-	}
-	why, err := s.cause(c.Remove)
+	why, err := s.checkCause(c)
 	if err != nil || (why == becauseLost && *c.Remove == c.Add.Member) {
 		return nil
 	}
-	t := *s
-	t.Timeouts.MinUptime *= 2
-	all := t.candidates(c.Remove, why)
-	in := s.Roster.At(c.Add.Member)
-	all = slices.DeleteFunc(all, func(m *member.Member) bool { return in == nil || m.Index == in.Index || s.compare(m, in) >= 0 })
+	all := s.candidates(c.Remove, why, max(2*s.minUptime(why), s.Timeouts.MinUptime/6))
+	if c.Add != nil {
+		in := s.Roster.At(c.Add.Member)
+		all = slices.DeleteFunc(all, func(m *member.Member) bool { return in == nil || m.Index == in.Index || s.compare(m, in) >= 0 })
+	}
 	return all[:min(len(all), maxCandidateQueries)]
 }
 
 // Describe returns a human-readable description of a change.
 func (s *Snapshot) Describe(c *Change) string {
+	if c.Add == nil {
+		return fmt.Sprintf("%s is no longer a voter: %s, and no member can take the seat", s.Roster.Members[*c.remove].ID, c.why)
+	}
 	in := s.Roster.Members[c.Add.Member].ID
 	if c.remove == nil {
 		return fmt.Sprintf("%s becomes a voter: %s", in, c.why)

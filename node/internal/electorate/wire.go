@@ -15,6 +15,7 @@ const (
 	Inquire Kind = 1 // report the replica's state and the readiness to become a voter
 	Invite  Kind = 2 // start a non-voting replica with the ID in Server
 	Endorse Kind = 3 // sign Change if it is acceptable
+	Resign  Kind = 4 // the sender is shutting down; sent from rollout.IntermittentLevel on
 )
 
 // Request is sent by a voter to other voters and to candidates.
@@ -36,6 +37,6 @@ type Response struct {
 	Lost   string `cbor:"2,keyasint"`
 	// Ready is true if the member is ready to become a voter.
 	Ready       bool                `cbor:"3,keyasint"`
-	Refusal     string              `cbor:"4,keyasint"` // human-readable reason for rejecting Invite or Endorse
+	Refusal     string              `cbor:"4,keyasint"` // human-readable reason for rejecting the request
 	Endorsement *envelope.Signature `cbor:"5,keyasint"`
 }

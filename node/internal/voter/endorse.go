@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -36,12 +37,12 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) 
 	s := &electorate.Snapshot{
 		State: state, Roster: roster, Newest: v.Roster, Members: map[member.Index]electorate.Status{},
 		Timeouts: electorate.Timeouts{DeadAfter: vt.Cluster.Timing.VoterDead, MinUptime: vt.Cluster.Timing.VoterUp}, Excluded: map[member.Index]bool{},
-		Changes: consensus.MaxChain - len(r.Chain()),
+		Changes: consensus.ChainLimit(state.Level) - len(r.Chain()), Self: v.Self,
 	}
 	now := time.Now()
 	for _, g := range vt.Cluster.Gossip.Members() {
 		at := electorate.Status{Left: useLeft && g.State == gossip.Left}
-		if g.State == gossip.Alive {
+		if g.State == gossip.Alive && g.Meta.Flags&gossip.FlagLeaving == 0 {
 			at.Uptime, at.Relayed = max(now.Sub(g.Since), 1), g.Relayed
 		}
 		s.Members[g.Index] = at
@@ -51,6 +52,7 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) 
 		at.Unreachable, at.LogLost = vt.Liveness.Unreachable(seat.Key, now)
 		s.Members[seat.Member] = at
 	}
+	vt.handOver.addTo(s)
 	return s, nil
 }
 
@@ -79,7 +81,7 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 	}
 	c := rollout.SetVoters{Remove: q.Change.Remove, Add: q.Change.Add}
 	c.Endorse(state, vt.Cluster.PrivateKey)
-	vt.Log.Info("change of voters endorsed", "leader", peer.Short(), "enters", c.Add.Member)
+	vt.Log.Info("change of voters endorsed", "leader", peer.Short(), "version", state.Electorate.Version+1)
 	return &c.Endorsed[0], nil
 }
 
@@ -88,13 +90,10 @@ func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.R
 // also probes the incoming member and all better candidates to see whether they are ready.
 func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *rollout.SetVoters) error {
 	v, state := vt.Cluster.View(), r.State()
-	if c.Add == nil {
-		return errors.New("the change adds no voter")
-	}
 	if r.Certified().Order.Electorate.Version != state.Electorate.Version {
 		return errors.New("the last change of voters is not signed by a quorum yet")
 	}
-	if !r.Prepared(*c.Add) {
+	if c.Add != nil && !r.Prepared(*c.Add) {
 		return fmt.Errorf("member %d is not in this voter's Raft configuration yet", c.Add.Member)
 	}
 	vt.Liveness.Watch(&state.Electorate, time.Now())
@@ -102,18 +101,23 @@ func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *
 	if err != nil {
 		return err
 	}
-	keys := []envelope.Key{c.Add.Key}
-	if c.Remove != nil {
-		for _, seat := range state.Electorate.Voters {
-			if seat.Member == *c.Remove {
-				keys = append(keys, seat.Key)
-			}
-		}
+	members := s.BetterCandidates(c)
+	if c.Add != nil {
+		members = append(members, s.Roster.At(c.Add.Member))
 	}
-	for _, m := range s.BetterCandidates(c) {
-		keys = append(keys, m.Key)
+	if c.Remove != nil && !(s.HandingOver() && s.Excluded[*c.Remove]) {
+		members = append(members, s.Roster.At(*c.Remove))
 	}
-	responses := vt.probeAll(ctx, v, keys)
+	members = slices.DeleteFunc(members, func(m *member.Member) bool { return m == nil }) // unknown or revoked
+	var responses map[member.Index]electorate.Response
+	if s.HandingOver() {
+		responses = vt.probeBriefly(ctx, s, members)
+	} else {
+		responses = vt.probeAll(ctx, members)
+	}
+	if err := ctx.Err(); err != nil { // the missing responses would let the leader skip candidates
+		return err
+	}
 	if s, err = vt.snapshot(r, v, false); err != nil { // include the probe results
 		return err
 	}
@@ -121,14 +125,13 @@ func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *
 }
 
 // probeAll probes members concurrently. The result omits members that do not respond.
-func (vt *Voter) probeAll(ctx context.Context, v *verified.View, keys []envelope.Key) map[member.Index]electorate.Response {
+func (vt *Voter) probeAll(ctx context.Context, members []*member.Member) map[member.Index]electorate.Response {
 	var mu sync.Mutex // guards out
 	out := map[member.Index]electorate.Response{}
 	var g errgroup.Group
-	for _, k := range keys {
+	for _, m := range members {
 		g.Go(func() error {
-			a, err := vt.probeVoter(ctx, k)
-			if m := v.Member(k); err == nil && m != nil {
+			if a, err := vt.probeVoter(ctx, m.Key); err == nil {
 				mu.Lock()
 				out[m.Index] = a
 				mu.Unlock()

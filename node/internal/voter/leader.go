@@ -22,6 +22,7 @@ func (vt *Voter) lead(ctx context.Context, r *consensus.Replica) error {
 			vt.Log.Info("leads", "term", r.Term())
 			vt.History.Record(model.Event{Kind: "leader", Member: string(vt.Cluster.ID()), Text: fmt.Sprintf("became the leader (term %d)", r.Term())})
 			vt.History.NotifyChange()
+			async.Signal(vt.wakeLeader)
 			if err := vt.runController(ctx, r); err != nil {
 				return err
 			}

@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	// seatProtocol carries probes, invitations and endorsement requests. Each request has one
-	// response.
+	// seatProtocol carries probes, invitations, endorsement requests and resignations. Each request
+	// has one response.
 	seatProtocol = "/starling/seat/1"
 	// maxSeatBytes limits a request or response, which holds at most a change and a signature.
 	maxSeatBytes = 2 << 10
@@ -53,6 +53,8 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 		err = vt.acceptInvitation(ctx, peer, &q)
 	case q.Kind == electorate.Endorse && q.Change != nil:
 		sig, err = vt.endorse(ctx, peer, &q)
+	case q.Kind == electorate.Resign:
+		err = vt.acceptResignation(ctx, peer, &q)
 	case q.Kind != electorate.Inquire:
 		err = errors.New("unknown request")
 	}
@@ -89,6 +91,8 @@ func (vt *Voter) probeVoter(ctx context.Context, k envelope.Key) (electorate.Res
 	if err != nil {
 		a = electorate.Response{}
 	}
-	vt.Liveness.Record(k, a, time.Now())
+	if !errors.Is(ctx.Err(), context.Canceled) { // a cancelled probe proves nothing
+		vt.Liveness.Record(k, a, time.Now())
+	}
 	return a, err
 }

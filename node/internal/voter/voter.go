@@ -10,6 +10,7 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -104,11 +105,14 @@ type Voter struct {
 	wasUpToDate atomic.Bool           // the voter knows which order is the newest
 	seating     seating
 	endorsing   chan struct{} // full while the voter considers a change of voters
+	handOver    handOver
+	wakeLeader  chan struct{} // capacity 1; makes maintainVoters decide again
 
 	// The fields below are used only by Run.
-	swept    uint64          // the generation that RemoveOldLogs last processed
-	sweptFor manifest.Digest // the genesis digest of that generation
-	damaged  int             // consecutive failures of the replica on its directory
+	swept      uint64          // the generation that RemoveOldLogs last processed
+	sweptFor   manifest.Digest // the genesis digest of that generation
+	attendance electorate.Attendance
+	damaged    int // consecutive failures of the replica on its directory
 }
 
 // New returns a Voter without a replica.
@@ -117,6 +121,7 @@ func New(cfg Config) *Voter {
 		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.ProbesPerTimeout),
 		accusations: &accusations{Cluster: cfg.Cluster, History: cfg.History, Log: cfg.Log},
 		reports:     make(chan rollout.Reported, 256), seatChanged: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
+		handOver: handOver{resigned: map[envelope.Key]resignation{}, unready: map[envelope.Key]time.Time{}}, wakeLeader: make(chan struct{}, 1),
 	}
 	vt.arbiter = newArbiter(vt)
 	return vt
@@ -238,6 +243,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	g.Go(func() error { return vt.keepAppliedStarts(ctx, r, applied) })
 	g.Go(func() error { return vt.lead(ctx, r) })
 	g.Go(func() error { return vt.arbiter.wakeWaiters(ctx) })
+	g.Go(func() error { return vt.watchVoters(ctx, r) })
 	g.Go(func() error { return vt.maintainVoters(ctx, r) })
 	g.Go(func() error {
 		defer cancel()
@@ -265,14 +271,16 @@ func KnownOrders(v *verified.View) []order.Proven {
 func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error {
 	for {
 		if p := r.Certified(); p.Certificate != nil && vt.Cluster.View().Pointer().Before(p.Order.Pointer()) {
-			reply := &join.MetaReply{Chain: verified.EncodeProofs(r.Chain()...), Order: verified.EncodeProofs(p)}
+			lacks := order.ChangesAfter(r.Chain(), vt.Cluster.View().Electorate.Version)
+			reply := &join.MetaReply{Chain: verified.EncodeProofs(lacks...), Order: verified.EncodeProofs(p)}
 			if err := vt.Cluster.Keeper.Offer(ctx, reply); err != nil && ctx.Err() == nil {
 				vt.Log.Error("certified order not kept", "err", err)
 			}
 		}
 		v := vt.Cluster.View()
 		if v.Proven.Certificate != nil && r.Certified().Order.Pointer().Before(v.Pointer()) {
-			for _, p := range KnownOrders(v) { // voter changes first: the replica may not know the newest order's signers
+			lacks := order.ChangesAfter(v.Chain, r.Certified().Order.Electorate.Version)
+			for _, p := range append(slices.Clip(lacks), v.Proven) { // voter changes first: the replica may not know the newest order's signers
 				if err := r.AddCertified(p); err != nil {
 					vt.Log.Debug("certified order not taken", "err", err)
 				}
@@ -282,6 +290,7 @@ func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error
 		case <-ctx.Done():
 			return nil
 		case <-r.NewCertificate():
+			async.Signal(vt.wakeLeader)
 		case <-v.Superseded:
 			r.Recheck()
 		}
