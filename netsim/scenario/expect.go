@@ -51,6 +51,9 @@ type Expect struct {
 	// FreezeWithin limits the time from each halt step until every running robot has the freeze. Zero
 	// disables the check.
 	FreezeWithin time.Duration `yaml:"freeze_within"`
+	// QuorumWithin limits how long the swarm may lack a quorum or a leader while four members that
+	// may be voters are on. Zero disables the check.
+	QuorumWithin time.Duration `yaml:"quorum_within"`
 	// Warnings lists the codes of the only warnings that a node may show for a minute or longer, or
 	// is "none". Empty disables the check. It requires World.RecordWarnings.
 	Warnings []string `yaml:"warnings,one"`

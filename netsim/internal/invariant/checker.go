@@ -42,6 +42,7 @@ type Checker struct {
 	harmed         map[string]bool                 // see OnHarm
 	groups         []*group                        // robots that switch together, oldest first
 	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
+	longestOutage  Outage
 }
 
 // New returns a Checker for a world that has no machines or releases yet.
@@ -180,6 +181,7 @@ func (c *Checker) Step() {
 	if now%livenessEvery < StepInterval {
 		c.noteAway()
 	}
+	c.measureOutage(now)
 	c.report(c.checkLeaders())
 	c.report(c.checkStuck(now))
 	c.report(c.withWeakLink(c.checkLiveness(now)))

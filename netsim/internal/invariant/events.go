@@ -214,7 +214,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	}
 	s.selected = slices.ContainsFunc(c.selections(p.Component, v.Self), func(x *rolloutHistory) bool { return x.last.Rollout.Release == to })
 	if pr := proofOf(v); pr != nil {
-		s.proofErr = pr.check()
+		s.proofErr = pr.check(c.orders.links)
 	}
 	if resumes {
 		return nil // the switch was permitted before a restart

@@ -23,6 +23,7 @@ type liveness struct {
 	moved    time.Duration       // when newest last changed
 	stage    string              // the progress of the last rollout, as text
 	advanced time.Duration       // when stage last changed
+	quorumAt time.Duration       // when the swarm last had a quorum, or too few members for one
 	queried  map[*Machine]uint64 // the last completed rollout for which the node's status was checked
 }
 

@@ -19,6 +19,7 @@ type orders struct {
 	active   map[manifest.Digest]bool
 	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
 	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
+	links    checkedLinks
 	newest   *order.Order
 	since    time.Duration // when newest was first seen
 }
@@ -64,8 +65,13 @@ func newOrders() *orders {
 	return &orders{
 		at: map[order.Pointer]decided{}, genesis: map[uint32]generationStart{}, rollouts: map[uint64]*rolloutHistory{},
 		active: map[manifest.Digest]bool{}, expires: map[manifest.Digest]int64{}, replaces: map[manifest.Digest]uint64{},
+		links: checkedLinks{},
 	}
 }
+
+// checkedLinks holds the voter changes whose chain from the genesis has been verified. Verifying the
+// whole chain for each order would take most of the time of a run with many changes.
+type checkedLinks map[order.Statement]bool
 
 // A proof is an order with the certificate chain that links it to the genesis.
 type proof struct {
@@ -99,7 +105,7 @@ func signers(c *order.Certificate, e *order.Electorate) int {
 
 // check verifies the chain of voter sets (electorates) from the genesis to the newest order, and
 // returns the first error. It is deliberately independent of order.Ledger.
-func (p *proof) check() error {
+func (p *proof) check(checked checkedLinks) error {
 	voters, parent := p.genesis.Order.Electorate, p.digest
 	proven := func(o *order.Order, c *order.Certificate, by *order.Electorate) error {
 		if c == nil {
@@ -113,7 +119,14 @@ func (p *proof) check() error {
 		}
 		return nil
 	}
-	for _, link := range p.chain {
+	n := len(p.chain)
+	for n > 0 && (p.chain[n-1].Certificate == nil || !checked[p.chain[n-1].Certificate.Statement]) {
+		n--
+	}
+	if n > 0 {
+		voters, parent = p.chain[n-1].Order.Electorate, p.chain[n-1].Order.Digest()
+	}
+	for _, link := range p.chain[n:] {
 		o := link.Order
 		if o.Electorate.Version != voters.Version+1 || o.Parent != parent {
 			return fmt.Errorf("state %s changes the voter set from version %d to %d out of sequence", o.Pointer(), voters.Version, o.Electorate.Version)
@@ -123,7 +136,7 @@ func (p *proof) check() error {
 				return err
 			}
 		}
-		voters, parent = o.Electorate, o.Digest()
+		voters, parent, checked[link.Certificate.Statement] = o.Electorate, o.Digest(), true
 	}
 	o := p.newest.Order
 	switch {
@@ -156,7 +169,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 		return nil, nil
 	}
 	b.at[at] = d
-	if err := p.check(); err != nil {
+	if err := p.check(b.links); err != nil {
 		findings = append(findings, newFinding("one-order", "%s accepted a state that is not certified: %v", who, err))
 	}
 	findings = append(findings, b.checkGenesis(who, p)...)

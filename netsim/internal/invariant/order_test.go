@@ -96,7 +96,7 @@ func TestProof(t *testing.T) {
 		"signed by those replaced": {proofFor(signed(after, 1, 2, 3), signed(swap, 0, 1, 2)), "2 of 4 voters"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			err := c.p.check()
+			err := c.p.check(checkedLinks{})
 			if c.want == "" {
 				require.NoError(t, err)
 				return

@@ -4,6 +4,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/consensus"
@@ -45,7 +46,7 @@ func overLimit(who string, sizes []size) (list []finding) {
 func sizesOf(v *node.View) []size {
 	genesis, chain, newest := v.Proof()
 	list := []size{{"the bootstrap document", len(genesis), maxGenesisBytes}, {"the member list", v.RosterBytes(), maxRosterBytes}}
-	for _, p := range append(chain[:len(chain):len(chain)], newest) {
+	for _, p := range append(slices.Clone(chain[max(0, len(chain)-1):]), newest) {
 		if p.Order != nil {
 			list = append(list, size{"order " + p.Order.Pointer().String(), len(p.Order.Encode()), order.MaxBytes})
 		}

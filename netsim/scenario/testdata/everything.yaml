@@ -160,5 +160,6 @@ expect:
   airtime_ratio: 1.2
   metered_per_month: 200MB
   freeze_within: 5s
+  quorum_within: 15s
   warnings: halted
   no_program_stops: true
