@@ -20,7 +20,7 @@ func TestVotersHandOverTheirSeats(t *testing.T) {
 		"to the next shift":                     {faults: `{at: 1m, for: 4m, pick: cart, shifts: {size: 4, length: 1m, overlap: 15s}}`},
 		"to a base":                             {bases: 1, faults: `{at: 1m, for: 7m, pick: cart, shifts: {size: 4, length: 2m, gap: 10s}}`},
 		"after a power cut":                     {bases: 1, faults: `{at: 115s, for: 3m, pick: random 1 of followers, switch_off: {silent: true}}, {at: 1m, for: 3m, pick: cart, shifts: {size: 4, length: 1m, gap: 10s}}`},
-		"beside a voter that has just returned": {faults: `{at: 1m, for: 50s, pick: random 1 of followers, switch_off: {silent: true}}, {at: 115s, for: 2m, pick: [cart-1, cart-2, cart-3, cart-4], switch_off: {}}`},
+		"beside a voter that has just returned": {faults: `{at: 1m, for: 1m, pick: cart-4, switch_off: {silent: true}}, {at: 125s, for: 2m, pick: voters but cart-4, switch_off: {}}`},
 		"not without notice":                    {faults: `{at: 1m, for: 2m, pick: cart, shifts: {size: 4, length: 1m, silent: true}}`, unmet: true},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -71,7 +71,9 @@ func (s *swarm) prepare(leader *testNode, in order.Voter) error {
 	if err != nil {
 		return err
 	}
-	return r.PrepareVoter(s.ctx, in)
+	ctx, cancel := context.WithTimeout(s.ctx, leader.cluster.Timing.Call) // the leader's own loop may remove the server meanwhile
+	defer cancel()
+	return r.PrepareVoter(ctx, in)
 }
 
 // expectRefusal requests a voter's endorsement of a change. It returns an error unless the voter
@@ -122,7 +124,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 				c       *rollout.SetVoters
 				because string
 			}{
-				{c, "responded"}, {&rollout.SetVoters{Remove: &out}, "the change adds no voter"}, {&rollout.SetVoters{Add: &in}, "the swarm already has 4 voters"},
+				{c, "responded"}, {&rollout.SetVoters{Remove: &out}, "only if another member replaces it"}, {&rollout.SetVoters{Add: &in}, "the swarm already has 4 voters"},
 			} {
 				if err := s.expectRefusal(leader, m, ask.c, ask.because); err != nil {
 					return err
