@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -94,13 +95,20 @@ func (r *Replica) HandOver(ctx context.Context) error {
 	return nil
 }
 
-// HandOverTo is like HandOver, but the given voter becomes the leader.
-func (r *Replica) HandOverTo(ctx context.Context, to order.Voter) error {
+// HandOverTo is like HandOver, but the first of the given voters that is up to date becomes the
+// leader. A transfer to a voter that has just restarted could block the log for a heartbeat. If all
+// of them lag, it chooses the one that lags least.
+func (r *Replica) HandOverTo(ctx context.Context, voters []order.Voter) error {
 	e := r.engine.Load()
 	if e == nil {
 		return ErrStopped
 	}
-	return r.leadershipError(r.transfer(ctx, e, func(v order.Voter) bool { return v == to }))
+	if i := slices.IndexFunc(voters, func(v order.Voter) bool {
+		return e.guard.acknowledged(raft.ServerID(v.Server)) >= r.Certified().Order.Index
+	}); i >= 0 {
+		voters = voters[i : i+1]
+	}
+	return r.leadershipError(r.transfer(ctx, e, func(v order.Voter) bool { return slices.Contains(voters, v) }))
 }
 
 // transfer moves leadership to the most up-to-date certified voter for which the given filter

@@ -28,13 +28,11 @@ func (s *Snapshot) staying(v order.Voter) bool {
 	return !at.Resigned && at.Unreachable == 0 && !s.revoked(v)
 }
 
-// Successor returns the voter that a leader that has resigned transfers its leadership to.
-func (s *Snapshot) Successor() (order.Voter, bool) {
-	staying := slices.DeleteFunc(slices.Clone(s.State.Electorate.Voters), func(v order.Voter) bool { return !s.staying(v) })
-	if len(staying) == 0 {
-		return order.Voter{}, false
-	}
-	return slices.MinFunc(staying, func(a, b order.Voter) int { return s.compare(s.Roster.At(a.Member), s.Roster.At(b.Member)) }), true
+// Successors returns the voters that can lead once the leader gives up its own seat, best first.
+func (s *Snapshot) Successors() []order.Voter {
+	staying := slices.DeleteFunc(slices.Clone(s.State.Electorate.Voters), func(v order.Voter) bool { return !s.staying(v) || v.Member == s.Self })
+	slices.SortStableFunc(staying, func(a, b order.Voter) int { return s.compare(s.Roster.At(a.Member), s.Roster.At(b.Member)) })
+	return staying
 }
 
 // Shortlist returns the best candidates for the seats in a hand-over, at most n.

@@ -48,6 +48,9 @@ func (s *Snapshot) settle(t *testing.T) (changes []string) {
 		require.NoError(t, s.CheckChange(c.SetVoters(), s.allReady(c.SetVoters())))
 		require.NoError(t, c.SetVoters().Endorsable(s.State))
 		require.NotEmpty(t, s.Describe(&c))
+		for _, v := range s.Successors() {
+			require.False(t, s.Members[v.Member].Resigned)
+		}
 		e := &s.State.Electorate
 		e.Version++
 		e.Voters = slices.DeleteFunc(e.Voters, func(v order.Voter) bool { return c.Removes(v.Member) })

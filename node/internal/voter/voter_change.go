@@ -162,7 +162,7 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 	if !ok {
 		return
 	}
-	if next, found := s.Successor(); found && c.Removes(s.Self) && next.Member != s.Self {
+	if next := s.Successors(); c.Removes(s.Self) && len(next) > 0 {
 		if err := r.HandOverTo(ctx, next); err != nil {
 			vt.Log.Debug("lead not handed over", "err", err)
 		}
