@@ -170,7 +170,7 @@ var Conditions = []Condition{
 	{
 		Code:   "no_voters",
 		Cause:  "The swarm is not bootstrapped yet.",
-		Remedy: "Add robots, or run `starling bootstrap` or starling voters set laptop. This is a normal step of the setup.",
+		Remedy: "Add robots, or run `starling bootstrap` or `starling voters set laptop`. This is a normal step of the setup.",
 		warn: func(c *localCheck) {
 			c.warn(c.View.Order == nil, "no_voters", noVotersHint(c.status.Quorum.Text), "%s", c.status.Quorum.Text)
 		},
@@ -178,7 +178,7 @@ var Conditions = []Condition{
 	{
 		Code: "no_quorum", Rule: "quorum", Severity: Critical, Prometheus: "StarlingQuorumLost",
 		Cause:  "Too few voters are reachable for `quorum_for` (2 minutes), so no rollout can start or advance. With intermittent power, only while an update is waiting or a base station that votes is offline.",
-		Remedy: "Switch on a voter, or choose voters that are online, as with starling voters set laptop.",
+		Remedy: "Switch on a voter, or choose voters that are online, as with `starling voters set laptop`.",
 		warn: func(c *localCheck) {
 			q := &c.status.Quorum
 			missing := c.View.Order != nil && !q.OK && !c.stillDiscovering(q) && !mayLackQuorum(c.View, c.status)
@@ -219,7 +219,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code:   "rollout_waits",
-		Cause:  "A robot in the current batch is offline or lacks the component, or a wave is waiting for deferred robots.",
+		Cause:  "A robot in the current batch is offline or lacks the component, or a stage is waiting for deferred robots or for an interrupted update. With intermittent power, an offline robot counts only during its update.",
 		Remedy: "`starling rollout explain` shows the reasons. If the wait lasts, the rule `rollout_stands` raises an alert.",
 	},
 	{

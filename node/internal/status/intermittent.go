@@ -2,9 +2,11 @@ package status
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/policy"
@@ -33,6 +35,11 @@ func mayLackQuorum(v *verified.View, s *model.Status) bool {
 		m := v.Roster.At(w.Index)
 		return !w.Alive && m != nil && m.Role == member.Base
 	})
+}
+
+// awaitsPower reports whether a rollout only waits until robots are switched on, as expected.
+func awaitsPower(v *verified.View, r *order.Rollout) bool {
+	return expectsPowerCuts(v) && strings.HasPrefix(r.Reason, rollout.ReasonOffline) // frozen text of the replicated state
 }
 
 // suspects returns those of the robots whose lack of progress in the rollout r may be a fault. With

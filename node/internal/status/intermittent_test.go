@@ -42,6 +42,11 @@ func TestRobotsOnAShelfNeedNoAttention(t *testing.T) {
 	f := shelf(policy.Policy{FixedVoters: true}, laptop)
 	require.Empty(t, f.warningsAlone())
 
+	f.View.Order.Rollout.Reason = rollout.ReasonOffline + ": switch on r01"
+	require.Empty(t, f.warningsAlone())
+	f.View.Order.Rollout.Reason = rollout.ReasonInterrupted + ": r01 must be online"
+	require.Contains(t, f.warningsAlone()["rollout_waits"].Text, "r01 must be online")
+
 	f.report(1, member.ProgramRunning, member.Health{Running: release11, Release: release11, Phase: member.Trial})
 	stalled := f.warningsAlone()["rollout_stands"]
 	require.Contains(t, stalled.Text, "r01 has been unreachable", "the release may have broken it")

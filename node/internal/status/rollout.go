@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/plans"
@@ -204,7 +203,7 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 		robot := member.Index(i)
 		name := v.NameOf(robot)
 		h, _, _ := sn.Health.Newest(robot, r.Component)
-		if g, seen := sn.Members[robot]; seen && g.State > gossip.Suspect {
+		if _, seen := sn.Members[robot]; !sn.isOnline(v, robot) && (seen || expectsPowerCuts(v)) {
 			name, state = name+": offline", "installed"
 		} else if h.Program().NotRunning() {
 			state = "installed"

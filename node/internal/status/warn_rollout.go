@@ -38,9 +38,12 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		return
 	}
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open
-	if still < expectedWait(r, p)+stallAfter {
-		warn(r.Status == order.Running && r.Stage >= order.Canary && r.Reason != "", "rollout_waits", // for deferred robots
+	warnReason := func() { // about deferred robots, or an interrupted update
+		warn(r.Status == order.Running && r.Stage >= order.Canary && r.Reason != "" && !awaitsPower(v, r), "rollout_waits",
 			"to see the reasons: starling rollout explain; to continue without a robot: starling rollout skip ROBOT", "%s", text)
+	}
+	if still < expectedWait(r, p)+stallAfter {
+		warnReason()
 		sn.warnBatchBlocked(v, r, p, all, warn)
 		if !expectsPowerCuts(v) {
 			warnSoakStalled(r, p, all, warn)
@@ -52,6 +55,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	}
 	way, soak := sn.explainBlockers(v, r, p, all().Nodes, suspects(v, r, all().Nodes, of)), sn.soakProgress(v, r, p)
 	if len(way) == 0 && r.Stage >= order.Canary && expectsPowerCuts(v) {
+		warnReason()
 		return // the rollout continues when robots are switched on
 	}
 	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < expectedWait(r, p)+stallAfter {
