@@ -53,7 +53,7 @@ func (w *World) notConverged(is func(p *payload, s invariant.PayloadState) strin
 			continue
 		}
 		for _, p := range r.payloads {
-			if text := is(p, w.truth.stateOf(p)); text != "" {
+			if text := is(p, w.restingState(p)); text != "" {
 				list = append(list, r.name+" "+text)
 				break
 			}

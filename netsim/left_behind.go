@@ -22,7 +22,7 @@ func (w *World) leftBehind() []Left {
 	for _, r := range w.allRobots() {
 		for _, p := range r.payloads {
 			c := o.Component(p.component)
-			s := w.truth.stateOf(p)
+			s := w.restingState(p)
 			if c == nil || p.isSettings() && c.Active.IsZero() || s.Running == c.Active && s.Committed == c.Active {
 				continue
 			}
@@ -33,6 +33,16 @@ func (w *World) leftBehind() []Left {
 		}
 	}
 	return list
+}
+
+// restingState returns the state of a payload. A robot that is switched off counts as running the
+// release that it has committed, unless it is in a trial.
+func (w *World) restingState(p *payload) invariant.PayloadState {
+	s := w.truth.stateOf(p)
+	if p.r.switchedOff.Load() > 0 && !s.Trial {
+		s.Running = s.Committed
+	}
+	return s
 }
 
 // missingRobots lists, for each shipped release, the targeted robots that have not committed it.

@@ -99,6 +99,8 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		return o.rotate(ctx, *s.Rotate)
 	case s.Genesis != nil:
 		return w.rebootstrap(ctx, o, s.Genesis)
+	case s.Voters != nil:
+		return w.setVoters(ctx, o, s.Voters)
 	}
 	key, _ := s.Action()
 	return fmt.Errorf("the simulator does not support the step %q", key)
@@ -160,6 +162,34 @@ func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesi
 	}
 	voters := cmp.Or(s.Voters, w.scenario.World.Voters.Count)
 	return n.BeginAnew(ctx, v.Order.Generation, voters)
+}
+
+// setVoters chooses the voters, like "starling voters set".
+func (w *World) setVoters(ctx context.Context, o *operator, s *scenario.SetVoters) error {
+	n, err := o.activeNode()
+	if err != nil {
+		return err
+	}
+	var q node.VotersRequest
+	for _, name := range w.pick(s.Pick, w.random("voters").number()) {
+		q.Names = append(q.Names, member.ID(name))
+	}
+	if s.Pick != nil && len(q.Names) == 0 {
+		return fmt.Errorf("%q selects no machine", s.Pick)
+	}
+	if _, err := n.SetVoters(ctx, q); err != nil {
+		return err
+	}
+	w.checks.OnVotersSet(s.Pick != nil)
+	counters := n.View().Genesis.Counters // later commands must have higher counters
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, c := range counters {
+		for _, each := range w.operators {
+			each.intents = max(each.intents, c.Value)
+		}
+	}
+	return nil
 }
 
 // inviteLate adds the robots of groups that are marked late.

@@ -15,23 +15,24 @@ type Step struct {
 	// By names the acting operator. Empty means the first operator.
 	By string `yaml:"by"`
 
-	Ship     *Ship     `yaml:"ship"`     // publish if needed, and start a rollout
-	Publish  *Ref      `yaml:"publish"`  // only add a release to the trust metadata
-	Pause    *string   `yaml:"pause"`    // pause the current rollout; the text is the reason
-	Resume   *string   `yaml:"resume"`   // resume, also past a gate that is holding
-	Renew    *string   `yaml:"renew"`    // renew the operator's lease
-	Rollback *Rollback `yaml:"rollback"` // roll back all robots
-	Halt     *string   `yaml:"halt"`     // freeze updates; needs no quorum
-	Clear    *string   `yaml:"clear"`    // lift the freeze
-	Leave    *Pick     `yaml:"leave"`    // take operators' laptops offline
-	Return   *Pick     `yaml:"return"`   // bring them back online
-	Revoke   *Pick     `yaml:"revoke"`   // revoke robots' membership permanently
-	Skip     *Pick     `yaml:"skip"`     // continue the open rollouts without these robots
-	Retry    *Pick     `yaml:"retry"`    // make robots try the active release again
-	Label    *Label    `yaml:"label"`
-	Invite   *Invite   `yaml:"invite"`  // let late groups join
-	Genesis  *Genesis  `yaml:"genesis"` // re-bootstrap after the quorum is lost
-	Rotate   *string   `yaml:"rotate"`  // rotate the operator's key; the text is the reason
+	Ship     *Ship      `yaml:"ship"`     // publish if needed, and start a rollout
+	Publish  *Ref       `yaml:"publish"`  // only add a release to the trust metadata
+	Pause    *string    `yaml:"pause"`    // pause the current rollout; the text is the reason
+	Resume   *string    `yaml:"resume"`   // resume, also past a gate that is holding
+	Renew    *string    `yaml:"renew"`    // renew the operator's lease
+	Rollback *Rollback  `yaml:"rollback"` // roll back all robots
+	Halt     *string    `yaml:"halt"`     // freeze updates; needs no quorum
+	Clear    *string    `yaml:"clear"`    // lift the freeze
+	Leave    *Pick      `yaml:"leave"`    // take operators' laptops offline
+	Return   *Pick      `yaml:"return"`   // bring them back online
+	Revoke   *Pick      `yaml:"revoke"`   // revoke robots' membership permanently
+	Skip     *Pick      `yaml:"skip"`     // continue the open rollouts without these robots
+	Retry    *Pick      `yaml:"retry"`    // make robots try the active release again
+	Label    *Label     `yaml:"label"`
+	Invite   *Invite    `yaml:"invite"`  // let late groups join
+	Genesis  *Genesis   `yaml:"genesis"` // re-bootstrap after the quorum is lost
+	Voters   *SetVoters `yaml:"voters"`  // choose the voters; needs no quorum
+	Rotate   *string    `yaml:"rotate"`  // rotate the operator's key; the text is the reason
 }
 
 // Rollback rolls back to the previous release, or to one of the fallback releases.
@@ -56,6 +57,11 @@ type Invite struct {
 // Genesis re-bootstraps the swarm with the given number of voters. Zero means World.Voters.Count.
 type Genesis struct {
 	Voters int `yaml:"voters" max:"7"`
+}
+
+// SetVoters makes the selected machines the voters. If Pick is nil, the swarm chooses its voters.
+type SetVoters struct {
+	Pick *Pick `yaml:"pick"`
 }
 
 // A Ship is a rollout plan, with the same option names as the command line. Omitted options get the

@@ -30,7 +30,7 @@ func (c *checker) story() {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, "step", setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, rotate")
+			c.failActionCount(path, "step", setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate")
 			continue
 		}
 		c.step(path, step, invited)

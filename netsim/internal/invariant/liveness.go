@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -25,7 +26,12 @@ type liveness struct {
 	advanced time.Duration       // when stage last changed
 	quorumAt time.Duration       // when the swarm last had a quorum, or too few members for one
 	queried  map[*Machine]uint64 // the last completed rollout for which the node's status was checked
+
+	chosenVoters atomic.Bool // see OnVotersSet
 }
+
+// OnVotersSet records whether the operator has chosen the voters, or has left the choice to the swarm.
+func (c *Checker) OnVotersSet(chosen bool) { c.live.chosenVoters.Store(chosen) }
 
 // The core is recomputed and most liveness invariants are checked every livenessEvery. Membership
 // lists are compared less often, because that takes quadratic time.
@@ -273,7 +279,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 }
 
 // checkVoterCount checks that the largest connected group (see Core) eventually has the intended
-// number of voters.
+// number of voters, unless the operator has chosen the voters.
 func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
 	can, there := 0, 0
 	for _, m := range c.live.core {
@@ -289,7 +295,7 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 		}
 	}
 	want := min(c.cfg.Voters, defaultVoters, can)
-	so := there >= want || len(c.UnderWay(o)) > 0
+	so := there >= want || c.live.chosenVoters.Load() || len(c.UnderWay(o)) > 0
 	if c.live.late.overdue("voters", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
 		return []finding{newFinding("voters-at-last", "the number of available voters is %d after %s, but could be %d", there, within.voters, want)}
 	}

@@ -102,6 +102,7 @@ story:
   - {label: {pick: cart-1, set: {role: ""}}}
   - {invite: {groups: [new], over: 30s}}
   - {genesis: {voters: 4}}
+  - {voters: {pick: base}}
   - {rotate: yearly}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
