@@ -27,7 +27,8 @@ With continuous power, the default, a robot that goes offline without a clean
 shutdown raises an alert, and fails its trial.
 
 Power is always intermittent while only laptops are voters. The choice needs no
-quorum, and lasts until it is changed.`,
+quorum, and lasts until it is changed. See the guide "Fleets that are mostly
+off" in the manual.`,
 		Example: `  starling swarm power
   starling swarm power intermittent
   starling swarm power continuous --json`,
