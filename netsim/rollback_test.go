@@ -90,3 +90,35 @@ expect: {active: "%s"}
 		})
 	}
 }
+
+// No voter and no operator is online when the relayed robots and cart-6 return.
+func TestRollbackSpreadsFromRobotToRobot(t *testing.T) {
+	slowtest.Skip(t)
+	r := runScenario(t, `
+name: spreads
+about: A test.
+duration: 16m
+world: {voters: {prefer: cart-1 cart-2 cart-3 cart-4}}
+fleet:
+  - {name: cart, count: 6}
+  - {name: rover, count: 2, radio: lte, nat: true, metered: true}
+releases: [{version: "1.0", size: 4KiB, installed: true}, {version: "1.1", size: 4KiB}]
+story:
+  - {after: joined, ship: {version: "1.1", waves: [100%]}}
+  - {at: 7m, rollback: {reason: drives into walls}}
+  - {at: 8m, leave: operator}
+faults:
+  - {at: 6m, pick: cart-1 cart-2 cart-3 cart-4, crash: {restart: 7m}}
+  - {at: 6m, pick: cart-6 rover-2, crash: {restart: 3m}}
+expect: {active: "1.0", reverted: "1.1"}
+`, nil)
+	require.Empty(t, r.report.Violations)
+	require.Empty(t, r.report.Unmet)
+	limits := map[string]time.Duration{"cart-5": 8 * time.Minute, "rover-1": 8 * time.Minute, "cart-6": 10 * time.Minute, "rover-2": 11 * time.Minute}
+	for _, x := range r.report.Switches {
+		if limit, ok := limits[x.Robot]; ok && x.Release == "1.0" {
+			t.Logf("%s switches at %.0f s", x.Robot, x.At)
+			require.Less(t, x.At, limit.Seconds(), x.Robot)
+		}
+	}
+}

@@ -18,7 +18,7 @@ import (
 func BenchmarkRollback(b *testing.B) {
 	const robots = 100
 	s := &agedSwarm{b: b, dir: b.TempDir()}
-	s.starling("init", "orchard", "--profile", "lan")
+	s.starling("init", "orchard", "--profile", "local")
 	operator := api.Dial(s.start("operator", "home", "agent").socket())
 	defer operator.Close()
 	s.await("orchard", "status")

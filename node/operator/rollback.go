@@ -84,7 +84,8 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		return nil, problem(api.Refused, next,
 			"nothing to roll back: %s", r.Text)
 	}
-	if to == "" && r.Final && v.isFirstRelease(r.Component) {
+	kept := r.From != nil && r.From.Digest == v.Swarm().Active(r.Component).Digest // a partial or expired rollout
+	if to == "" && r.Final && !kept && v.isFirstRelease(r.Component) {
 		next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
 		if r.Component == manifest.AgentComponent {
 			next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
