@@ -117,7 +117,6 @@ expect: {active: "1.0", reverted: "1.1"}
 	limits := map[string]time.Duration{"cart-5": 8 * time.Minute, "rover-1": 8 * time.Minute, "cart-6": 10 * time.Minute, "rover-2": 11 * time.Minute}
 	for _, x := range r.report.Switches {
 		if limit, ok := limits[x.Robot]; ok && x.Release == "1.0" {
-			t.Logf("%s switches at %.0f s", x.Robot, x.At)
 			require.Less(t, x.At, limit.Seconds(), x.Robot)
 		}
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,7 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
+)
+
+var (
+	benchRobots  = flag.Int("robots", 100, "number of robots in BenchmarkRollback")
+	benchProfile = flag.String("profile", "lan", "network profile in BenchmarkRollback")
 )
 
 // BenchmarkRollback measures a rollout to 100 robots, each in its own process, and its rollback. Both
@@ -16,9 +23,9 @@ import (
 //
 //	go test -run '^$' -bench BenchmarkRollback -benchtime 1x -timeout 30m ./cmd/starling
 func BenchmarkRollback(b *testing.B) {
-	const robots = 100
+	robots := *benchRobots
 	s := &agedSwarm{b: b, dir: b.TempDir()}
-	s.starling("init", "orchard", "--profile", "local")
+	s.starling("init", "orchard", "--profile", *benchProfile, "--listen", "127.0.0.1:0")
 	operator := api.Dial(s.start("operator", "home", "agent").socket())
 	defer operator.Close()
 	s.await("orchard", "status")
@@ -26,8 +33,11 @@ func BenchmarkRollback(b *testing.B) {
 	s.starling("invite", "--uses", fmt.Sprint(robots), "-o", "invite.json")
 	for i := range robots {
 		name := fmt.Sprint("r", i+1)
-		s.start("robot", name, "join", "invite.json", "--dir", name, "--name", name, "--run")
-		s.await(name+" ", "node", "ls")
+		s.start("robot", name, "join", "invite.json", "--dir", name, "--name", name, "--listen", "127.0.0.1:0", "--run")
+		require.Eventually(b, func() bool {
+			_, err := operator.Node(b.Context(), member.ID(name))
+			return err == nil
+		}, patience, 100*time.Millisecond, "%s has not joined", name)
 	}
 	allRun := func(version string) bool {
 		all, err := operator.Nodes(b.Context())
