@@ -67,7 +67,7 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if d.Kind == KindWithdraw && s.Level < IntermittentLevel { // likewise
 		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
 	}
-	if len(d.Offline) > 0 && (s.Level < IntermittentLevel || d.Kind != KindAdvance || !isNormalized(d.Offline)) { // older builds cannot decode it
+	if len(d.Offline)+len(d.Witnesses) > 0 && (s.Level < IntermittentLevel || d.Kind != KindAdvance || !isNormalized(d.Offline) || len(d.Witnesses) > order.MaxVoters) { // older builds cannot decode it
 		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, IntermittentLevel)
 	}
 	s.stamp(d.Time)
@@ -120,6 +120,7 @@ func (s *State) apply(d *Decision) error {
 		return s.observe(d.Observe)
 	case KindAdvance:
 		changed := s.setOffline(d.Offline)
+		s.countWitnesses(d.Witnesses)
 		if err := s.advance(); !changed || !errors.Is(err, ErrNotYet) {
 			return err
 		}

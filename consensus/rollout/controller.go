@@ -43,6 +43,10 @@ type Reported struct {
 // effect below IntermittentLevel.
 type Presence struct{ Offline member.Set }
 
+// Witnessed delivers the voters' lists of offline robots; see State.NeedsWitnesses. It replaces the
+// previous lists.
+type Witnessed struct{ Witnesses []Witness }
+
 // SnapshotDue signals that the log should be compacted, which requires a certified index.
 type SnapshotDue struct{}
 
@@ -52,6 +56,7 @@ type Tick struct{}
 func (StateChanged) event() {}
 func (Reported) event()     {}
 func (Presence) event()     {}
+func (Witnessed) event()    {}
 func (SnapshotDue) event()  {}
 func (Tick) event()         {}
 
@@ -60,6 +65,7 @@ func (e Reported) String() string {
 	return fmt.Sprintf("robot %d: %s %s", e.Health.Robot, e.Health.Phase, e.Health.Result)
 }
 func (e Presence) String() string  { return "offline: " + robots(e.Offline) }
+func (e Witnessed) String() string { return fmt.Sprintf("%d witnesses", len(e.Witnesses)) }
 func (SnapshotDue) String() string { return "snapshot due" }
 func (Tick) String() string        { return "tick" }
 
@@ -74,6 +80,7 @@ type Controller struct {
 	state       *State
 	inbox       inbox
 	offline     member.Set         // from the last Presence
+	witnesses   []Witness          // from the last Witnessed
 	proposedAt  map[Kind]time.Time // time of the outstanding proposal of each kind
 	since       time.Time          // arrival of the first relevant report; zero if none
 	emptyAt     int64              // timestamp of the last report selection, if it was empty
@@ -106,6 +113,8 @@ func (c *Controller) Step(now time.Time, e Event) []Decision {
 	case Presence:
 		isChange = !slices.Equal(c.offline, normalize(e.Offline))
 		c.offline = normalize(e.Offline)
+	case Witnessed:
+		c.witnesses, isChange = e.Witnesses, len(e.Witnesses) > 0
 	case SnapshotDue:
 		c.due = true
 	}
@@ -223,7 +232,7 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	c.lastAdvance = now
 	d := Decision{Format: DecisionFormat, Kind: KindAdvance, Time: c.clock(now)}
 	if c.state.Level >= IntermittentLevel {
-		d.Offline = c.offline
+		d.Offline, d.Witnesses = c.offline, c.witnesses
 	}
 	quiet := now.Sub(c.lastChange) >= c.pulse() && c.ticking()
 	next := c.state.Clone()
@@ -233,7 +242,7 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	case !quiet && (err != nil || early):
 		return Decision{}, false
 	case early:
-		d.Kind, d.Offline = KindCheckpoint, nil // only advance the clock
+		d.Kind, d.Offline, d.Witnesses = KindCheckpoint, nil, nil // only advance the clock
 	}
 	return c.propose(now, d), true
 }

@@ -193,6 +193,8 @@ type Decision struct {
 	// Offline lists the robots that the leader cannot reach. Only an advance has it, from
 	// IntermittentLevel on.
 	Offline member.Set `cbor:"13,keyasint,omitempty"`
+	// Witnesses confirm Offline, with at most one entry per voter.
+	Witnesses []Witness `cbor:"15,keyasint,omitempty"`
 	// Withdrawal is an envelope. Active is the encoded active release, if the withdrawal's target is
 	// one of its fallbacks.
 	Withdrawal []byte `cbor:"12,keyasint,omitempty"`

@@ -14,7 +14,8 @@ import (
 
 // From IntermittentLevel on, each advance lists the robots that the leader cannot reach. No batch
 // includes or waits for such a robot, and an online robot of a later wave takes its place in the
-// stage. The list needs no proof, because a leader can always omit a robot's reports.
+// stage. The list needs no proof, because a leader can always omit a robot's reports. The choice of
+// canaries is the exception; see Witness.
 
 // ReasonOffline starts the reason of a rollout that waits because the robots of its stage are
 // offline.
@@ -76,10 +77,10 @@ func (s *State) fillVacancies() bool {
 		return false
 	}
 	withdrawn, own := intersect(vacant, r.Open), r.cohortIndex()
-	online := r.rankSubstitutes(minus(r.substitutes(), s.Offline), &s.Electorate)
-	for _, i := range members(vacant) {
+	online := r.rankSubstitutes(minus(r.substitutes(), s.confirmedOffline()), &s.Electorate)
+	for _, i := range members(intersect(vacant, s.confirmedOffline())) {
 		at := slices.IndexFunc(online, func(c substitute) bool { return s.mayReplace(c.robot, i, vacant) })
-		if at < 0 {
+		if at < 0 || s.Offline.Has(int(online[at].robot)) {
 			continue
 		}
 		in, out, from := setOf(online[at].robot), setOf(i), online[at].wave

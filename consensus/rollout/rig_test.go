@@ -254,7 +254,18 @@ func (g *rig) observe(reports ...[]byte) error {
 	return nil
 }
 
-func (g *rig) advance() error { return g.apply(&Decision{Kind: KindAdvance, Offline: g.offline}) }
+// advance applies an advance. All voters confirm its list of offline robots.
+func (g *rig) advance() error {
+	d := &Decision{Kind: KindAdvance, Offline: g.offline}
+	for _, r := range g.state.openRollouts() {
+		if len(g.offline) > 0 && r.Stage <= order.Canary && d.Witnesses == nil {
+			for _, v := range g.state.Electorate.Voters {
+				d.Witnesses = append(d.Witnesses, g.state.NewWitness(r.ID, g.offline, robotKey(v.Member)))
+			}
+		}
+	}
+	return g.apply(d)
+}
 
 // pass advances the time, with enough decisions for Clock to keep up.
 func (g *rig) pass(seconds int64) {

@@ -159,6 +159,8 @@ type Rollout struct {
 	// Generation is the generation that Start refers to, if the rollout was carried over from an
 	// earlier one. It is 0 otherwise.
 	Generation uint32 `cbor:"34,keyasint,omitempty"`
+	// Confirmed are the robots of State.Offline whose absence the last advance proved; see Witness.
+	Confirmed member.Set `cbor:"35,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.

@@ -44,6 +44,8 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 	defer stop()
 	polls := make(chan struct{}, 1) // signals that a comparison needs samples; signals are coalesced
 	polling.Go(func() { vt.poll(pollCtx, r, polls) })
+	needsWitnesses, witnessed := make(chan struct{}, 1), make(chan []rollout.Witness)
+	polling.Go(func() { witnesses{vt}.collect(pollCtx, r, needsWitnesses, witnessed) })
 	c := rollout.NewController()
 	var seen *rollout.State
 	results := make(chan error, 8) // its capacity limits the proposals in flight
@@ -78,6 +80,9 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 			if len(s.Polls()) > 0 {
 				async.Signal(polls)
 			}
+			if _, needed := s.NeedsWitnesses(); needed {
+				async.Signal(needsWitnesses)
+			}
 		}
 		if at := c.Deadline(); !at.IsZero() {
 			timer.Reset(max(time.Until(at), time.Millisecond))
@@ -88,6 +93,8 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 		case <-r.Changed():
 		case rep := <-vt.reports:
 			do(rep)
+		case all := <-witnessed:
+			do(rollout.Witnessed{Witnesses: all})
 		case err := <-results:
 			inFlight--
 			if err != nil && ctx.Err() == nil {

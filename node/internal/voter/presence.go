@@ -14,34 +14,37 @@ import (
 // presenceInterval is the shortest time between two scans for offline robots.
 const presenceInterval = time.Second
 
-// A presence finds the offline robots for one term of a leader.
+// A presence finds the offline robots as one voter sees them.
 type presence struct {
 	*Config
-	since     time.Time // the start of the term
+	since     time.Time // the start of the observation
 	scannedAt time.Time
 }
 
 // scan returns the robots that are offline. It reports false if no scan is due.
-//
-// A robot is offline if it has announced a shutdown, or if it is not alive in gossip and its reports
-// have stopped. Either sign alone is common on a lossy link. A new leader may have just started
-// itself, so it gives the robots time to report before it adds any to the state's list.
 func (p *presence) scan(s *rollout.State) (e rollout.Presence, ok bool) {
 	if s.Level < rollout.IntermittentLevel || time.Since(p.scannedAt) < presenceInterval || len(s.OpenRollouts()) == 0 {
 		return e, false
 	}
 	p.scannedAt = time.Now()
+	return rollout.Presence{Offline: p.offline(s.Offline)}, true
+}
+
+// offline returns the robots that have announced a shutdown, and those that are not alive in gossip
+// and whose reports have stopped. Either sign alone is common on a lossy link. This node may have just
+// started, so it gives the robots time to report, except for those that are known to be offline.
+func (p *presence) offline(known member.Set) (out member.Set) {
 	members, timeout := p.Cluster.Members(), p.Cluster.Timing.OfflineAfter()
 	for _, m := range p.Cluster.View().Roster.Members {
-		g, known := members[m.Index]
+		g, heard := members[m.Index]
 		leaving, at := p.Health.LastHeard(m.Index)
-		unreachable := m.Revoked || !known || g.State != gossip.Alive
-		silent := time.Since(at) >= timeout && (time.Since(p.since) >= timeout || s.Offline.Has(int(m.Index)))
+		unreachable := m.Revoked || !heard || g.State != gossip.Alive
+		silent := time.Since(at) >= timeout && (time.Since(p.since) >= timeout || known.Has(int(m.Index)))
 		if m.Role == member.Robot && (leaving || unreachable && silent) {
-			e.Offline = e.Offline.With(int(m.Index))
+			out = out.With(int(m.Index))
 		}
 	}
-	return e, true
+	return out
 }
 
 // isUnlogged reports whether a robot of the open batch has to wait for its permission until the log

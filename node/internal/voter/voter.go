@@ -132,6 +132,7 @@ func (vt *Voter) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: raftProtocol, VotersOnly: true, Stream: vt.handleRaftStream},
 		{Name: signProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxSignedBatch, Handler: vt.handleSignature},
+		{Name: witnessProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxWitnessBytes, Handler: witnesses{vt}.handle},
 		{Name: seatProtocol, MaxRequest: maxSeatBytes, Handler: vt.handleSeat},
 		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handleAccusation},
 		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleArm},
