@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/cluster"
 	"github.com/starling-swarm/starling/node/internal/electorate"
 	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
@@ -28,7 +29,7 @@ const (
 	// resignInterval is how often a voter repeats its resignation.
 	resignInterval = 250 * time.Millisecond
 	// maxShortlist limits the candidates that the leader probes at once.
-	maxShortlist = 8
+	maxShortlist = 16
 )
 
 var errNoTaker = errors.New("no member can take over the seat")
@@ -188,16 +189,21 @@ func (vt *Voter) acceptResignation(ctx context.Context, peer envelope.Key, q *el
 
 // survey prepares the leader's decision in a hand-over. It probes the voters and the best candidates
 // at once, so that the members that are already off cost only one timeout. It reports whether
-// the results have outdated the snapshot. It also marks connected members as online.
+// the results have outdated the snapshot. Without candidates, it marks connected members as online.
 func (vt *Voter) survey(ctx context.Context, s *electorate.Snapshot) (outdated bool) {
-	for _, k := range vt.RPC.Control.Connected() { // gossip can take a minute to report a member that has returned
-		if m := s.Roster.ByKey(k); m != nil {
-			at := s.Members[m.Index]
-			at.Uptime = max(at.Uptime, 1)
-			s.Members[m.Index] = at
-		}
-	}
 	members := s.Shortlist(maxShortlist)
+	if len(members) == 0 {
+		// Gossip can take a minute to report a member that has returned. A connection is a weaker sign,
+		// because it outlasts a power cut.
+		for _, k := range vt.RPC.Control.Connected() {
+			if m := s.Roster.ByKey(k); m != nil {
+				at := s.Members[m.Index]
+				at.Uptime = max(at.Uptime, 1)
+				s.Members[m.Index] = at
+			}
+		}
+		members = s.Shortlist(cluster.MaxPeers)
+	}
 	for _, v := range s.State.Electorate.Voters {
 		if m := s.Roster.At(v.Member); m != nil && !s.Excluded[v.Member] {
 			members = append(members, m)
