@@ -40,7 +40,7 @@ func (c *Checker) noteAway() {
 func (c *Checker) wasAway(p *signedPlan) member.Set {
 	away := p.away
 	for _, r := range c.robots() {
-		if v := r.LastView(); v != nil && (r.Node() == nil || r.StartedAt().Unix() >= p.plan.Created-int64(limitsOf(c.cfg.Profile, 1).order.Seconds())) {
+		if v := r.LastView(); v != nil && (!r.Up() || r.StartedAt().Unix() >= p.plan.Created-int64(limitsOf(c.cfg.Profile, 1).order.Seconds())) {
 			away = away.With(int(v.Self))
 		}
 	}
