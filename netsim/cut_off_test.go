@@ -11,20 +11,22 @@ import (
 )
 
 // A robot in an open batch that cannot reach a voter stays armed, and switches only after the
-// partition ends.
+// partition ends. Another robot takes its place meanwhile.
 func TestNobodySwitchesWithoutAVoter(t *testing.T) {
 	slowtest.Skip(t)
 	s, err := scenario.Open("cut-off")
 	require.NoError(t, err)
 	asked := false // whether the canary armed during the partition
-	cut := false
+	cut, canary := false, ""
 	r := runScenario(t, string(s.Print()), func(_ *World, n Note) {
 		switch {
 		case n.Kind == "fault":
 			cut = true
 		case n.Kind == "fault-over":
 			cut = false
-		case cut && n.Kind == "phase":
+		case n.Kind == "groups":
+			canary = strings.Trim(n.Text, "[]")
+		case cut && n.Kind == "phase" && n.Machine == canary:
 			asked = asked || strings.HasPrefix(n.Text, "armed 1.1")
 			require.False(t, strings.HasPrefix(n.Text, "trial 1.1"), "%s", n)
 		}
