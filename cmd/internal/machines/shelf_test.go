@@ -155,7 +155,7 @@ func (s *shelf) start(command string) {
 
 func (s *shelf) hasApp(r *Machine, version string) { s.isReported(r, "app", version) }
 
-// isReported waits until the laptop shows that a drone is online and has committed a release.
+// isReported waits until the laptop shows that a drone is online and runs a release after its trial.
 func (s *shelf) isReported(r *Machine, component, version string) {
 	s.t.Helper()
 	s.Until(5*time.Minute, fmt.Sprintf("%s has %s %s", r.Name, component, version), func() error {
@@ -165,7 +165,7 @@ func (s *shelf) isReported(r *Machine, component, version string) {
 		}
 		w := all.Nodes[slices.IndexFunc(all.Nodes, func(w node.NodeView) bool { return string(w.ID) == r.Name })]
 		if !slices.ContainsFunc(w.Reports, func(h node.ReportView) bool {
-			return h.Component == component && !h.Stale && h.Running.String() == version && h.Phase == "committed"
+			return h.Component == component && !h.Stale && h.Running.String() == version && (h.Phase == "committed" || h.Phase == "reverted")
 		}) {
 			return errors.New(s.laptop.Run("starling rollout explain " + r.Name + "; starling rollout explain"))
 		}
