@@ -8,20 +8,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 )
 
-// The drones are on for 20 seconds each. Two drones that have found each other retry the other members
-// only every 30 seconds, so they must look for the laptop first.
+// Each pair of drones is on for 30 seconds, and the laptop comes into range only for the last 12. Gossip
+// alone retries an offline member too rarely for that.
 const briefShiftsScenario = `
 name: brief-shifts
 about: A test.
 seed: 5
-duration: 14m
-fleet: [{name: drone, count: 24}]
-releases: [{version: "1.0", size: 64KiB, installed: true}, {version: "1.1", size: 64KiB}]
+duration: 8m
+fleet: [{name: drone, count: 16}]
+releases: [{version: "1.0", size: 4KiB, installed: true}, {version: "1.1", size: 4KiB}]
 story:
   - {at: 1m, voters: {pick: operator}}
-  - {at: 2m, ship: {version: "1.1", soak: 1s, waves: [100%]}}
-  - {at: 10m, rollback: {}}
-faults: [{from: 5m, pick: drone, shifts: {size: 2, length: 20s, silent: true}}]
+  - {at: 90s, ship: {version: "1.1", soak: 1s, waves: [100%]}}
+  - {at: 4m, rollback: {}}
+faults:
+  - {from: 3m, pick: drone, shifts: {size: 2, length: 30s, silent: true}}
+  - {from: 3m59s, every: 30s, for: 18s, partition: {groups: [operator]}}
 expect: {active: "1.0", reverted: "1.1"}
 `
 
