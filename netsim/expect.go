@@ -27,8 +27,10 @@ func (w *World) unmet() []string {
 	}
 	list = append(list, w.unmetUntouched()...)
 	list = append(list, w.unmetOutcome()...)
-	if o := w.checks.LongestOutage(); e.QuorumWithin > 0 && o.Length > e.QuorumWithin {
-		list = append(list, fmt.Sprintf("quorum_within %s: no quorum for %s from %s on, although four possible voters were on", e.QuorumWithin, o.Length, format.Seconds(o.From.Seconds())))
+	if e.QuorumWithin > 0 {
+		if o := w.checks.LongestOutage(); o.Length > e.QuorumWithin {
+			list = append(list, fmt.Sprintf("quorum_within %s: no quorum for %s from %s on, although four possible voters were on", e.QuorumWithin, o.Length, format.Seconds(o.From.Seconds())))
+		}
 	}
 	w.truth.mu.Lock()
 	worst := w.truth.maxOut
