@@ -34,7 +34,9 @@ const maxRosterAttempts = 6
 // supersedes this node's roster later, the node shows a warning.
 func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
 	for range maxRosterAttempts {
-		if err := sign(); err != nil {
+		if err := sign(); errors.Is(err, verified.ErrOvertaken) {
+			continue // another operator's roster arrived while this one was being signed
+		} else if err != nil {
 			return err
 		}
 		if v := ad.awaitRoster(ctx); hasChange(v.Roster) {
