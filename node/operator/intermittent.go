@@ -60,6 +60,9 @@ func (p *Planner) limitSubstitutes(component string, c *rollout.Choice, named bo
 
 // offlineWarnings returns the warnings about robots that are offline, or often switched off.
 func (p *Draft) offlineWarnings(v *Operator) (out []string) {
+	if v.Status.Order == nil {
+		return nil
+	}
 	level, intermittent := v.Status.Order.Level, v.Status.IntermittentPower
 	if len(p.offline) > 0 {
 		out = append(out, fmt.Sprintf("offline now: %s; %s", human.JoinFirst(p.offline, 8, " "), p.describeOfflineWait(v.Roster, level)))

@@ -34,6 +34,7 @@ var commandGroups = []section{
 var subcommandOrder = map[string]string{
 	"agent":     "status stop",
 	"invite":    "ls rm",
+	"swarm":     "power upgrade",
 	"release":   "check build sign import ls show diff verify export pack rm",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
 	"node":      "ls show label retry reach replace revoke",
@@ -63,7 +64,7 @@ var flagTopics = []section{
 	{"Provenance", "source lockfile builder-key require-provenance"},
 	{"Robots and stages", "only canary canary-min waves batch together floor window hold-after replace"},
 	{"Soak times and metrics", "soak wave-soak final-soak robot-hours soak-in-use metrics"},
-	{"Failure handling", "on-canary-fail on-wave-fail canary-max-failures max-failures"},
+	{"Failure handling", "on-canary-fail on-wave-fail on-silence canary-max-failures max-failures"},
 	{"Health checks and deadlines", "min-healthy healthy-deadline silence-deadline install-deadline expires lease on-operator-lost"},
 	{"Downloads", "max-rate only-when prefetch"},
 	{"Required tests and overrides", "sim bench-result waived allow-blocked reason"},

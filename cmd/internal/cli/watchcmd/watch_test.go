@@ -20,14 +20,13 @@ func TestAWatchSaysThatVotersAreMissing(t *testing.T) {
 	require.Empty(t, blockedReason(&node.Status{}, &node.RolloutView{}))
 }
 
-func TestRobotsThatMissAPartialRolloutDoNotFollow(t *testing.T) {
+func TestRobotsThatMissAPartialRolloutFollow(t *testing.T) {
 	some := node.RolloutView{
 		Component: "app", Release: node.ReleaseName{Version: "1.1"}, Status: "done", Missing: []string{"r01", "r02"}, Counts: &node.RolloutCounts{Apart: 3},
 	}
 	var out bytes.Buffer
 	HintMissing(&cli.Env{Out: &out}, &some)
-	require.Contains(t, out.String(), "starling rollout start app/1.1 --only r01,r02")
-	require.NotContains(t, out.String(), "update automatically")
+	require.Contains(t, out.String(), "update automatically")
 }
 
 // The hint names the rollout, because "rollout explain" may refer to that of another component.
