@@ -107,10 +107,11 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 	require.NotContains(t, b.String(), `increase "duration"`)
 }
 
+// Only a group that switches together waits for an offline robot.
 func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
 	slowtest.Skip(t)
 	r, s := played(t, "fleet: [{name: r, count: 5}]", "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]", "duration: 12m",
-		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%]}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
+		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%], together: r-5}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
 	require.Regexp(t, `b: the rollout waited [45]m\d\ds for offline robots: r-5`, strings.Join(r.Answers, "\n"))
 	all := netsim.Alternatives(s.Scenario, r)
 	require.True(t, slices.ContainsFunc(all, func(a netsim.Alternative) bool { return a.Change == "install_deadline: 1m" }), "what the hint says is tried")
@@ -125,7 +126,7 @@ func TestTheExampleOfTheHelp(t *testing.T) {
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
 	require.Empty(t, r.Unmet)
-	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: offline\n1.1: the rollout waited .* for offline robots: lift-2\n1.1: this plan soaks for .*$`, strings.Join(r.Answers, "\n"))
+	require.Regexp(t, `^1.1 is on 5 of 6 robots after .*\n1.1: safe to leave after .*\n1.1 is not on lift-2: offline\n1.1: this plan soaks for .*$`, strings.Join(r.Answers, "\n"))
 	require.InDelta(t, 1.2, r.SeedSent["1.1"], 0.21, "though the laptop has left")
 	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
 }
@@ -136,6 +137,7 @@ func TestWhoNeverJoinsIsToldWhy(t *testing.T) {
 }
 
 func TestPowerThatComesBackSwitchesNobodyOn(t *testing.T) {
-	r, _ := played(t, fourCarts, twoReleases, "faults: [{at: 40s, pick: r-4, switch_off: {}}, {at: 50s, pick: r, power_cut: {restart: 5s}}]")
-	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "a", Why: "offline"}}, r.Behind)
+	r, _ := played(t, fourCarts, twoReleases, "duration: 5m", "story: [{at: 90s, ship: {version: b}}]",
+		"faults: [{at: 40s, pick: r-4, switch_off: {}}, {at: 50s, pick: r, power_cut: {restart: 5s}}]")
+	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "b", Why: "offline"}}, r.Behind)
 }

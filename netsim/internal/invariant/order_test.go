@@ -181,11 +181,11 @@ func TestRolloutsEnd(t *testing.T) {
 func TestStagesPass(t *testing.T) {
 	b := newOrders()
 	see := func(index uint64, s order.Stage, wave uint8, opened ...int) []stageRecord {
-		var set member.Set
+		var set, batch member.Set
 		for _, i := range opened {
-			set = set.With(i)
+			set, batch = set.With(i), member.Set{}.With(i)
 		}
-		_, over := b.learn("a", proofFor(signed(at(index, &order.Rollout{ID: 1, Component: "app", Release: fresh, Start: 4, Stage: s, Wave: wave, Opened: set}), 0, 1, 2)), 0)
+		_, over := b.learn("a", proofFor(signed(at(index, &order.Rollout{ID: 1, Component: "app", Release: fresh, Start: 4, Stage: s, Wave: wave, Open: batch, Opened: set}), 0, 1, 2)), 0)
 		return over
 	}
 	require.Empty(t, see(4, order.Verify, 0))

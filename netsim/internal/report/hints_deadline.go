@@ -147,8 +147,11 @@ func hintFellSilent(r *Report, x *RolloutResult, p *rollout.Plan) string {
 // hintRetryPause returns a hint if a stage was idle while it waited to retry deferred robots, and
 // "" otherwise. It describes only the first such wait.
 func hintRetryPause(x *RolloutResult) string {
-	for i := 1; i < len(x.Steps); i++ {
-		idle, next := x.Steps[i-1], x.Steps[i]
+	steps := slices.CompactFunc(slices.Clone(x.Steps), func(a, b Step) bool { // a new reason does not end an idle period
+		return len(a.Open)+len(b.Open) == 0 && a.Status == b.Status && a.Stage == b.Stage
+	})
+	for i := 1; i < len(steps); i++ {
+		idle, next := steps[i-1], steps[i]
 		if len(idle.Open) > 0 || idle.Status != next.Status || idle.Stage != next.Stage || next.At-idle.At < 60 {
 			continue
 		}
