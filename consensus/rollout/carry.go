@@ -27,6 +27,17 @@ func (c *Carry) Seal(swarm string) *envelope.Envelope {
 	return envelope.New(envelope.Carry, CarryFormat, envelope.SwarmScope(swarm), c)
 }
 
+// IsCarryFor reports whether sealed holds a Carry for the genesis with the given digest. It does not
+// verify the signature.
+func IsCarryFor(sealed []byte, genesis manifest.Digest) (bool, error) {
+	var c Carry
+	e, err := envelope.Decode(sealed, envelope.Carry)
+	if err == nil {
+		err = e.Open(CarryFormat, &c)
+	}
+	return err == nil && c.Genesis == genesis, err
+}
+
 // An Inheritance marks a state that is waiting for a Carry. A genesis announces a Carry by showing a
 // rollout. Orders keep showing that rollout meanwhile, because robots would otherwise abort their
 // trials.

@@ -93,12 +93,8 @@ func (cr carrier) propose(ctx context.Context) error {
 	if err != nil || data == nil {
 		return err
 	}
-	var c rollout.Carry
-	e, err := envelope.Decode(data, envelope.Carry)
-	if err == nil {
-		err = e.Open(rollout.CarryFormat, &c)
-	}
-	if err == nil && c.Genesis != v.GenesisRef {
+	current, err := rollout.IsCarryFor(data, v.GenesisRef)
+	if err == nil && !current {
 		return nil // its genesis is about to be written, or never was; the next Carry replaces it
 	}
 	if err == nil {

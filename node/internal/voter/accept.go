@@ -49,6 +49,10 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		return a
 	}
 	a.Leader, a.Known = vt.Cluster.View().Self, true
+	if isSuperseded(vt.Cluster.View(), r.State(), d) {
+		a.Text = "the leader has not switched to the new voters yet"
+		return a
+	}
 	if lacksTrust(vt.Cluster.View(), r.State(), d.Kind) {
 		a.Text = "the leader has not received the swarm's trust metadata yet"
 		return a
@@ -138,6 +142,20 @@ func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from enve
 		}
 	}
 	return nil
+}
+
+// isSuperseded reports whether s is the state of an earlier generation than the one that the decision
+// is for. A leader that is also one of the next generation's voters keeps its old replica for a moment.
+// The proposer must retry, because it would take that replica's verdict as final.
+func isSuperseded(v *verified.View, s *rollout.State, d *rollout.Decision) bool {
+	if s.Generation < v.Generation() {
+		return true
+	}
+	if d.Kind != rollout.KindCarry {
+		return false
+	}
+	current, err := rollout.IsCarryFor(d.Carry, v.GenesisRef)
+	return err == nil && !current // a malformed Carry is refused later
 }
 
 // lacksTrust reports whether a decision of kind k starts a rollout and this node cannot verify it
