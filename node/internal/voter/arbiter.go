@@ -24,6 +24,7 @@ type arbiter struct {
 	Voter     *Voter
 	catchups  catchups
 	voterLock voterLock
+	offline   func() member.Set // returns the robots that are offline
 }
 
 func newArbiter(vt *Voter) *arbiter {
@@ -31,6 +32,7 @@ func newArbiter(vt *Voter) *arbiter {
 		Config: &vt.Config, Voter: vt,
 		catchups:  catchups{places: map[member.Index]place{}, changed: make(chan struct{}, 1)},
 		voterLock: voterLock{granted: map[lockHolder]lockGrant{}},
+		offline:   func() member.Set { return (&presence{Config: &vt.Config, since: vt.Cluster.Started}).offline(nil) },
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/policy"
 )
 
 // A new robot does not get a release that most robots have rolled back from. It does get a release
@@ -56,6 +57,19 @@ func TestAFewCatchUpAtATime(t *testing.T) {
 		time.Sleep(catchUpTimeout + time.Second)
 		require.Empty(t, ask(5), "nobody waits for ever")
 	})
+}
+
+func TestRobotsThatWereSwitchedOffKeepNoPlace(t *testing.T) {
+	n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
+	ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}, false) }
+	require.Empty(t, ask(0))
+	n.receiveReport(4, 1, "app", member.Trial)
+	n.offline = func() member.Set { return member.Set{}.With(0).With(4) }
+	require.NotEmpty(t, ask(5), "with continuous power, the release may have broken them")
+	policy.Policy{IntermittentPower: true}.Store(v.Roster.Members)
+	require.Empty(t, ask(5))
+	require.Empty(t, ask(2))
+	require.NotEmpty(t, ask(1), "the limit still applies to online robots")
 }
 
 func TestFreePlacesGoToTheLongestWaiting(t *testing.T) {

@@ -3,6 +3,7 @@ package voter
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/policy"
 	"github.com/starling-swarm/starling/node/internal/verified"
 )
 
@@ -124,6 +126,13 @@ func (c *catchups) cancel(robot member.Index) {
 	}
 }
 
+// vacate frees the places of the given robots.
+func (c *catchups) vacate(robots member.Set) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.places, func(i member.Index, _ place) bool { return robots.Has(int(i)) })
+}
+
 // grantCatchUp permits a limited number of robots at a time to switch outside a batch. It returns
 // the reason for a refusal, or "".
 func (ab *arbiter) grantCatchUp(v *verified.View, a *order.Armed, queue bool) string {
@@ -134,14 +143,20 @@ func (ab *arbiter) grantCatchUp(v *verified.View, a *order.Armed, queue bool) st
 	return ab.catchups.enter(a, ab.robotsOnTrial(v), max(minConcurrentCatchUps, len(v.Roster.Members)/divisor), queue)
 }
 
-// robotsOnTrial returns the robots that have recently reported a trial or a rollback.
+// robotsOnTrial returns the robots that have recently reported a trial or a rollback. If power is cut
+// routinely, it omits the robots that are offline, and frees their places.
 func (ab *arbiter) robotsOnTrial(v *verified.View) (robots member.Set) {
 	for _, m := range v.Roster.Members {
 		if ab.onTrial(v, m.Index, catchUpTimeout) {
 			robots = robots.With(int(m.Index))
 		}
 	}
-	return robots
+	if !policy.ExpectsPowerCuts(v.Roster, v.Electorate) {
+		return robots
+	}
+	offline := ab.offline()
+	ab.catchups.vacate(offline)
+	return robots.Minus(offline)
 }
 
 // wakeWaiters notifies queued robots as places become free, until ctx ends.
