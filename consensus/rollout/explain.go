@@ -83,6 +83,9 @@ func describeActive(o *order.Order, component string) string {
 		}
 		return "the active release is " + c.Active.Version
 	}
+	if component == fleetconfig.Component {
+		return "no settings are active"
+	}
 	return "no release is active"
 }
 

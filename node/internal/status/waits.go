@@ -81,7 +81,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 	case r.Open.Count() > 0:
 		return batchWait(v, r, p)
 	case strings.HasPrefix(r.Reason, rollout.ReasonInterrupted):
-		return model.Wait{Reason: "a robot went offline during its update", Until: "it returns and passes its trial, or an operator runs: starling rollout skip ROBOT"}
+		return model.Wait{Reason: "a robot's trial was interrupted", Until: "it is online and passes its trial, or an operator runs: starling rollout skip ROBOT"}
 	case strings.HasPrefix(r.Reason, rollout.ReasonOffline):
 		return model.Wait{Reason: "the robots of this stage are offline", Until: "a robot is switched on, or an operator runs: starling rollout skip ROBOT"}
 	case r.Reason != "": // the order names the robots and the end of the wait
