@@ -231,7 +231,9 @@ func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 			return nil, err
 		}
 	}
+	// With milliseconds: an earlier drill may have started in the same second, and its release is blocked.
+	version := "drill-" + time.Now().UTC().Format(drill.TimeLayout+".000")
 	out := &node.RolloutView{}
-	return out, r.runCommand(ctx, shipcmd.NewShip, out, image, "--version", "drill-"+r.record.Time.Format(drill.TimeLayout), "--component", r.component,
+	return out, r.runCommand(ctx, shipcmd.NewShip, out, image, "--version", version, "--component", r.component,
 		"--only", r.arg, "--quick", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
 }
