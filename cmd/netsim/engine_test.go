@@ -264,7 +264,9 @@ func TestEnginesTogether(t *testing.T) {
 		go func() {
 			e, err := newEngine(t.Context(), 1)
 			if err == nil {
-				err = exec.Command(e.program, "ls").Run()
+				ls := exec.Command(e.program, "ls")
+				ls.Stderr = t.Output()
+				err = ls.Run()
 				runtime.KeepAlive(e) // keeps the pinned executable open
 			}
 			errs <- err
