@@ -226,11 +226,11 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   await accessible(page);
   await page.screenshot({ path: join(pictures, "drawer.png") });
 
-  // Half of the voters go offline while the drawer is open.
+  // Half of the voters lose power while the drawer is open. After SIGTERM they would hand over their seats.
   const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
   const { quorum, rollout: held } = await status();
   const spare = quorum.voters.filter((v) => !held.opened.includes(v.id)); // a later test needs a robot on 1.3
-  for (const voter of [...new Set([...spare, ...quorum.voters])].slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGTERM");
+  for (const voter of [...new Set([...spare, ...quorum.voters])].slice(0, 2)) process.kill(pids[Number(voter.id.slice(1))], "SIGKILL");
   await sees(page.locator(".notices"), /voters/); // may appear after the first voter has left
   await show(page, "Fleet");
   await sees(panel(page, "Fleet health"), /no quorum: \d of \d voters reachable/);
