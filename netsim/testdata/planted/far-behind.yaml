@@ -8,7 +8,9 @@ releases:
   - {version: "1.0", size: 256KiB}
   - {version: "1.1", size: 256KiB}
 story:
-  - {after: joined, ship: {version: "1.1", install_deadline: 5m, soak: 5s, wave_soak: 1s, waves: [50%, 100%]}}
+  # Otherwise the base station becomes a voter on its return, and gets the state through Raft.
+  - {after: joined, voters: {pick: 4 of cart}}
+  - {after: joined + 15s, ship: {version: "1.1", install_deadline: 5m, soak: 5s, wave_soak: 1s, waves: [50%, 100%]}}
 faults:
-  - {when: joined, for: 4m, partition: {groups: [base]}}
+  - {when: joined + 15s, for: 4m, partition: {groups: [base]}}
 to_the_end: true
