@@ -151,29 +151,32 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await panel(page, "Releases").getByRole("row", { name: "app 1.1 active 12" }).waitFor();
   await show(page, "Fleet");
 
-  const row = panel(page, "Robots").getByRole("row", { name: /^r01, / });
+  // The demo's canaries are random, and a robot that has failed a release gives another answer to a retry.
+  const { nodes } = JSON.parse(await run(["node", "ls", "--json"], env));
+  const robot = nodes.find((n) => n.state === "alive" && n.reports?.some((r) => r.phase === "committed" && r.release?.version === "1.1")).id;
+  const row = panel(page, "Robots").getByRole("row", { name: new RegExp(`^${robot}, `) });
   await row.getByRole("button").click();
   const sign = async (what, title, phrase, result) => {
-    await button(page.getByRole("dialog", { name: "r01", exact: true }), what).click();
+    await button(page.getByRole("dialog", { name: robot, exact: true }), what).click();
     const sheet = page.getByRole("dialog", { name: title });
     await sheet.getByLabel("Passphrase").fill(phrase);
     await button(sheet, /now$/).click();
     await sees(sheet, result);
     await button(sheet, "Close").click();
   };
-  const labels = async () => JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.id === "r01").labels;
-  await sign("Pin app", "Pin app on r01", "not the one", "wrong passphrase");
+  const labels = async () => JSON.parse(await run(["node", "ls", "--json"], env)).nodes.find((n) => n.id === robot).labels;
+  await sign("Pin app", `Pin app on ${robot}`, "not the one", "wrong passphrase");
   assert.equal((await labels())["pin.app"], undefined);
-  await sign("Pin app", "Pin app on r01", passphrase, "r01 is pinned to 1.1");
+  await sign("Pin app", `Pin app on ${robot}`, passphrase, `${robot} is pinned to 1.1`);
   await sees(row, "pinned");
   assert.equal((await labels())["pin.app"], "1.1 -");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "robot.png") });
-  await sign("Unpin app", "Unpin app on r01", passphrase, "r01 is no longer pinned");
+  await sign("Unpin app", `Unpin app on ${robot}`, passphrase, `${robot} is no longer pinned`);
   await row.getByText("pinned").waitFor({ state: "detached" });
   assert.equal((await labels())["pin.app"], undefined);
-  await sign("Restart app", "Restart app on r01", passphrase, "r01 has restarted app 1.1");
-  await sign("Retry update", "Retry the update on r01", passphrase, "nothing to retry: r01 already has the active release app 1.1");
+  await sign("Restart app", `Restart app on ${robot}`, passphrase, `${robot} has restarted app 1.1`);
+  await sign("Retry update", `Retry the update on ${robot}`, passphrase, `nothing to retry: ${robot} already has the active release app 1.1`);
   assert.deepEqual(page.faults, []);
   await page.close();
 });
