@@ -10,7 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/health/receipts"
 	"github.com/starling-swarm/starling/node/join"
 )
 

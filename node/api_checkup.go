@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/checkup"
+	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
 )
 
 // The results of Node.Checkup and Node.Delivery, and their parts.

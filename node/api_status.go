@@ -2,7 +2,7 @@ package node
 
 import (
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/status"
+	"github.com/starling-swarm/starling/node/internal/health/status"
 )
 
 // Status returns the state of the swarm as this node sees it. It may be called at any time.

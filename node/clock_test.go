@@ -11,8 +11,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/node/internal/admin"
-	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // If the clock of an operator's node is more than a year past the newest signature, the node

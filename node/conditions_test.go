@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/component"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
 // A robot that may download only while charging waits and reports the reason. It installs the

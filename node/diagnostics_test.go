@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/own"
+	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 )
 
 func withoutNull(t *testing.T, v any) {
@@ -61,7 +61,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	require.Equal(t, []PiecesView{{Component: "app", Version: "1.1.0", Pieces: o.Pieces[0].Pieces, Parts: strings.Repeat("9", o.Pieces[0].Pieces)}}, o.Pieces)
 	require.Equal(t, []string{"app", "1.1.0", "committed", ""}, []string{o.Programs[0].Component, o.Programs[0].Running, o.Programs[0].Phase, o.Programs[0].Lock})
 	require.True(t, slices.ContainsFunc(o.Metrics, func(m MetricView) bool { return m.Name == "path_error_m" && m.Value == 0.12 }))
-	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), own.Protocol, own.EncodeRequest())
+	response, err := r01.rpc.Dispatch(s.ctx, s.op.cluster.Key(), selfreport.Protocol, selfreport.EncodeRequest())
 	require.NoError(t, err)
 	require.Less(t, len(response), 512)
 	withoutNull(t, o)
@@ -93,7 +93,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	s.wait("a robot hears that it fails", ask(r02, "r01", fails))
 	require.Empty(t, o.Programs[0].Probes[0].Text, "it may not have logs")
 
-	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", own.EncodeRequest(), own.MaxBytes)
+	_, err = s.op.rpc.Call(s.ctx, r01.cluster.Key(), "/starling/own/9", selfreport.EncodeRequest(), selfreport.MaxBytes)
 	require.ErrorContains(t, s.op.rpc.DescribeFailure(s.ctx, "r01", err), "r01 runs an older version of Starling")
 	r02.stop()
 	<-r02.gone

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/electorate"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
 // nonVoter returns a running robot that is not a voter.

@@ -1,7 +1,7 @@
 package node
 
 import (
-	"github.com/starling-swarm/starling/node/internal/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 

@@ -24,8 +24,8 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
-	"github.com/starling-swarm/starling/node/internal/component"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/update"
 )
 

@@ -3,10 +3,14 @@ package node
 import (
 	"encoding/json"
 	"errors"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"io"
 	"maps"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -55,13 +59,13 @@ var owners = map[string]string{
 	"golang.org/x/mod/":               "cmd/internal/lockfile",
 	"go.yaml.in/":                     "artifacts/yamlfile cmd/internal/compose node/install/internal/composefile",
 	"github.com/secure-systems-lab/":  "artifacts/trust",
-	"github.com/hashicorp/mdns":       "node/internal/nearby",
-	"github.com/godbus/":              "node/internal/systemd",
-	"github.com/coreos/go-systemd/":   "node/internal/systemd",
-	"github.com/prometheus/":          "node/internal/exposition",
+	"github.com/hashicorp/mdns":       "node/internal/peers/dnssd",
+	"github.com/godbus/":              "node/internal/machine/systemd",
+	"github.com/coreos/go-systemd/":   "node/internal/machine/systemd",
+	"github.com/prometheus/":          "node/internal/metrics/exposition",
 	"github.com/compose-spec/":        "cmd/internal/compose node/install/internal/composefile",
 	"rsc.io/qr":                       "cmd/internal/ui",
-	"github.com/miekg/dns":            "node/internal/nearby",
+	"github.com/miekg/dns":            "node/internal/peers/dnssd",
 }
 
 type goPackage struct {
@@ -109,6 +113,41 @@ func TestImportsFollowLayers(t *testing.T) {
 		}
 	}
 	require.Empty(t, unused, "testdata/layers.txt lists packages that do not exist")
+}
+
+// The logic layer has no goroutines, clocks or I/O. It may use the types and constants of package time.
+func TestLogicIsPure(t *testing.T) {
+	clocks := []string{"Now", "Since", "Until", "Sleep", "After", "AfterFunc", "Tick", "NewTimer", "NewTicker"}
+	checked := 0
+	for name, rule := range readImportRules(t) {
+		if layerNames[rule.layer] != "logic" {
+			continue
+		}
+		files, err := filepath.Glob(filepath.Join("..", name, "*.go"))
+		require.NoError(t, err)
+		for _, path := range files {
+			if strings.HasSuffix(path, "_test.go") {
+				continue
+			}
+			file, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
+			require.NoError(t, err)
+			checked++
+			ast.Inspect(file, func(n ast.Node) bool {
+				switch n := n.(type) {
+				case *ast.GoStmt:
+					t.Errorf("%s starts a goroutine", path)
+				case *ast.ImportSpec:
+					assert.NotContains(t, []string{`"os"`, `"os/exec"`, `"net"`, `"net/http"`, `"syscall"`}, n.Path.Value, path)
+				case *ast.SelectorExpr:
+					if x, ok := n.X.(*ast.Ident); ok && x.Name == "time" {
+						assert.NotContains(t, clocks, n.Sel.Name, "%s reads the clock", path)
+					}
+				}
+				return true
+			})
+		}
+	}
+	require.NotZero(t, checked)
 }
 
 func checkOwner(t *testing.T, name, imported string) {

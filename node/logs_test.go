@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/node/internal/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
 )
 
 // Log requests must cope with a requester or a responder that behaves differently from this build.

@@ -33,33 +33,32 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/admin"
-	"github.com/starling-swarm/starling/node/internal/checkup"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/diagnostics"
-	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/enrol"
-	"github.com/starling-swarm/starling/node/internal/history"
-	"github.com/starling-swarm/starling/node/internal/metadata"
-	"github.com/starling-swarm/starling/node/internal/metered"
-	"github.com/starling-swarm/starling/node/internal/mirror"
+	"github.com/starling-swarm/starling/node/internal/health/receipts"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/health/status"
+	"github.com/starling-swarm/starling/node/internal/images/maintenance"
+	"github.com/starling-swarm/starling/node/internal/images/mirror"
+	"github.com/starling-swarm/starling/node/internal/images/transfer"
+	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/machine/netif"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/enrol"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/netif"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/receipts"
-	"github.com/starling-swarm/starling/node/internal/relay"
-	"github.com/starling-swarm/starling/node/internal/remote"
-	"github.com/starling-swarm/starling/node/internal/reports"
-	"github.com/starling-swarm/starling/node/internal/robotconfig"
-	"github.com/starling-swarm/starling/node/internal/rpc"
-	"github.com/starling-swarm/starling/node/internal/statecopy"
-	"github.com/starling-swarm/starling/node/internal/status"
-	"github.com/starling-swarm/starling/node/internal/storage"
-	"github.com/starling-swarm/starling/node/internal/transfer"
-	"github.com/starling-swarm/starling/node/internal/updates"
-	"github.com/starling-swarm/starling/node/internal/verified"
-	"github.com/starling-swarm/starling/node/internal/voter"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/relay"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/robot/remote"
+	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
+	"github.com/starling-swarm/starling/node/internal/robot/targets"
+	"github.com/starling-swarm/starling/node/internal/signed/documents"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/statecopy"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -72,7 +71,7 @@ type Node struct {
 	history   *history.Log
 	rpc       *rpc.Client
 	discovery *discovery.Service
-	link      *metered.Monitor
+	link      *discovery.MeteredMonitor
 	relay     *relay.Service
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
@@ -81,7 +80,7 @@ type Node struct {
 	programs  *programs.Set
 	settings  *robotconfig.Service
 	reviewer  *robotconfig.Reviewer
-	images    *storage.Images
+	images    *maintenance.Images
 	transfer  *transfer.Service
 	mirror    *mirror.Mirror
 	departure *mirror.Checker
@@ -90,8 +89,8 @@ type Node struct {
 	reports   *reports.Service
 	archive   *reports.Archive
 	admin     *admin.Service
-	packer    *storage.Packer
-	reserve   *storage.Reserve
+	packer    *maintenance.Packer
+	reserve   *maintenance.Reserve
 	joiner    *enrol.Joiner
 	metrics   *diagnostics.Metrics
 	inspector *diagnostics.Inspector
@@ -99,8 +98,8 @@ type Node struct {
 	rollouts  *diagnostics.Rollouts
 	records   *diagnostics.Records
 	receipts  *receipts.Exchange
-	host      *updates.Host
-	retrier   *updates.Retrier
+	host      *targets.Host
+	retrier   *targets.Retrier
 	auditor   *remote.Auditor
 	commands  *remote.Server
 	commander *remote.Client
@@ -206,7 +205,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		return err
 	}
 	start(n.images.CollectPeriodically)
-	storage.Sweep(c.Dir, log)
+	maintenance.Sweep(c.Dir, log)
 	if err := n.joiner.FirstPull(ctx); err != nil {
 		return err
 	}

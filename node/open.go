@@ -10,13 +10,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/agent"
-	"github.com/starling-swarm/starling/node/internal/component"
-	"github.com/starling-swarm/starling/node/internal/network"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/recorder"
-	"github.com/starling-swarm/starling/node/internal/reports"
-	"github.com/starling-swarm/starling/node/internal/rpc"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 )
 
 // open opens the components, the node's identity and its ports, in that order. Failures of optional
@@ -54,7 +54,7 @@ func (n *Node) open() (err error) {
 		}
 	}
 	const silentReports = 4 // after this many missed reports, the audit records a robot as silent
-	audit := recorder.New(recorder.Config{
+	audit := auditlog.New(auditlog.Config{
 		Dir: c.Dir.Path("audit"), Key: c.PrivateKey, View: c.View, Docs: c.Docs, Want: n.documents.Want, Image: n.images.Cache.At,
 		Batch: c.Timing.Retry, Silence: silentReports * max(c.Timing.Report, c.Timing.IdleReport), Log: cfg.Log,
 		ExtraSilence: func(i member.Index) time.Duration {
@@ -112,7 +112,7 @@ func (n *Node) openPrograms() (err error) {
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
 			return fmt.Errorf("%w: component %q needs a valid name and an Installer", ErrConfig, c.Name)
 		}
-		if _, self := c.Installer.(*agent.Driver); self {
+		if _, self := c.Installer.(*selfupdate.Driver); self {
 			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
 		}
 		env := n.componentEnv(c.Name)
@@ -121,7 +121,7 @@ func (n *Node) openPrograms() (err error) {
 		if err != nil {
 			return err
 		}
-		if agent.IsStarlingd(c.Installer) {
+		if selfupdate.IsStarlingd(c.Installer) {
 			n.programs.Agent = r
 		} else {
 			n.programs.Components = append(n.programs.Components, r)

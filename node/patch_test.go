@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/node/internal/images"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -176,7 +176,7 @@ func (s *swarm) signBadPack(from, to manifest.Digest) {
 	b, err := s.op.images.Cache.Open(to)
 	require.NoError(s.t, err)
 	defer b.Close()
-	dir, err := os.MkdirTemp(s.op.cluster.Dir.Path("images"), images.TempPrefix)
+	dir, err := os.MkdirTemp(s.op.cluster.Dir.Path("images"), inventory.TempPrefix)
 	require.NoError(s.t, err)
 	path := filepath.Join(dir, delta.PackFile)
 	f, err := os.Create(path)

@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/policy"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 )
 
 // The robots are updated one at a time, and the laptop restarts in between. The laptop still knows

@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/node/internal/agent"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 )
 
 // StartPrograms starts the committed release of each component and leaves it running. It is a
@@ -66,7 +66,7 @@ func Supervise(dir, component string, restart func(), log *slog.Logger) (Install
 	if err != nil {
 		return nil, err
 	}
-	d, err := agent.Supervise(statedir.Dir(dir), component, restart, cmp.Or(log, slog.New(slog.DiscardHandler)))
+	d, err := selfupdate.Supervise(statedir.Dir(dir), component, restart, cmp.Or(log, slog.New(slog.DiscardHandler)))
 	if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/admin"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
 )
 
 // A robot is renamed when its configured name changes. Other members see the new name, and it

@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/reports"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
 )
 
 // A robot that sends false or replayed reports cannot make a voter forward more reports than an

@@ -22,8 +22,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/evidence"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/logs"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/logs"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 )
 
 // A leakyProgram has a log file, and a probe that can quote its password.

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
-	"github.com/starling-swarm/starling/node/internal/transfer"
+	"github.com/starling-swarm/starling/node/internal/images/transfer"
 )
 
 // A robot that is restricted to a missing interface downloads nothing. With the right interface,

@@ -1,16 +1,16 @@
 package node
 
 import (
-	"github.com/starling-swarm/starling/node/internal/admin"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/diagnostics"
-	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/metadata"
+	"github.com/starling-swarm/starling/node/internal/images/maintenance"
+	"github.com/starling-swarm/starling/node/internal/images/transfer"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/network"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/storage"
-	"github.com/starling-swarm/starling/node/internal/transfer"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 )
 
 // The types and constants of the API are defined in the internal packages that use them, which also
@@ -113,18 +113,18 @@ type (
 // Types for local images: importing, exporting, listing, verifying and removing them, delta packs,
 // and the progress of these operations (Work).
 type (
-	CheckedImage = storage.CheckedImage
-	Collected    = storage.Collected
-	Exporting    = storage.Exporting
-	Import       = storage.Import
-	PackView     = storage.PackView
-	Packs        = storage.Packs
-	StoreCheck   = storage.StoreCheck
-	StoreView    = storage.StoreView
-	StoredImage  = storage.StoredImage
-	Watermark    = storage.Watermark
-	Work         = storage.Work
-	Works        = storage.Works
+	CheckedImage = maintenance.CheckedImage
+	Collected    = maintenance.Collected
+	Exporting    = maintenance.Exporting
+	Import       = maintenance.Import
+	PackView     = maintenance.PackView
+	Packs        = maintenance.Packs
+	StoreCheck   = maintenance.StoreCheck
+	StoreView    = maintenance.StoreView
+	StoredImage  = maintenance.StoredImage
+	Watermark    = maintenance.Watermark
+	Work         = maintenance.Work
+	Works        = maintenance.Works
 )
 
 // Diagnostic types: rollout progress (Course), diagnostic bundles (Evidence), facts, links, logs,

@@ -1,6 +1,6 @@
 package node
 
-import "github.com/starling-swarm/starling/node/internal/network"
+import "github.com/starling-swarm/starling/node/internal/peers/network"
 
 // InterfaceNetwork is an optional extension of Network that describes the machine's interfaces.
 type (

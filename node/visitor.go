@@ -3,8 +3,8 @@ package node
 import (
 	"context"
 
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/enrol"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/enrol"
 )
 
 // SpareCI is the value of SpareLabel on the operator's node of a CI job. Such a node runs only for

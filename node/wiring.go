@@ -8,39 +8,38 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/node/internal/admin"
-	"github.com/starling-swarm/starling/node/internal/checkup"
-	"github.com/starling-swarm/starling/node/internal/cluster"
-	"github.com/starling-swarm/starling/node/internal/diagnostics"
-	"github.com/starling-swarm/starling/node/internal/discovery"
-	"github.com/starling-swarm/starling/node/internal/documents"
-	"github.com/starling-swarm/starling/node/internal/enrol"
-	"github.com/starling-swarm/starling/node/internal/history"
-	"github.com/starling-swarm/starling/node/internal/images"
-	"github.com/starling-swarm/starling/node/internal/logs"
-	"github.com/starling-swarm/starling/node/internal/metadata"
-	"github.com/starling-swarm/starling/node/internal/metered"
-	"github.com/starling-swarm/starling/node/internal/mirror"
-	"github.com/starling-swarm/starling/node/internal/plans"
-	"github.com/starling-swarm/starling/node/internal/programs"
-	"github.com/starling-swarm/starling/node/internal/receipts"
-	"github.com/starling-swarm/starling/node/internal/relay"
-	"github.com/starling-swarm/starling/node/internal/remote"
-	"github.com/starling-swarm/starling/node/internal/reports"
-	"github.com/starling-swarm/starling/node/internal/robotconfig"
-	"github.com/starling-swarm/starling/node/internal/rpc"
-	"github.com/starling-swarm/starling/node/internal/statecopy"
-	"github.com/starling-swarm/starling/node/internal/statedir"
-	"github.com/starling-swarm/starling/node/internal/storage"
-	"github.com/starling-swarm/starling/node/internal/transfer"
-	"github.com/starling-swarm/starling/node/internal/updates"
-	"github.com/starling-swarm/starling/node/internal/voter"
+	"github.com/starling-swarm/starling/node/internal/health/receipts"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
+	"github.com/starling-swarm/starling/node/internal/images/maintenance"
+	"github.com/starling-swarm/starling/node/internal/images/mirror"
+	"github.com/starling-swarm/starling/node/internal/images/transfer"
+	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/inspect/logs"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/enrol"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/relay"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/robot/remote"
+	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
+	"github.com/starling-swarm/starling/node/internal/robot/targets"
+	"github.com/starling-swarm/starling/node/internal/signed/documents"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/voting/statecopy"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // assemble creates the services and connects them. It locks nothing and opens no port. A service
 // holds pointers only to services that were created earlier. The few calls from an earlier service
-// to a later service go through callbacks, which this function sets.
+// to a later service go through callbacks.
 func assemble(cfg Config, t cluster.Timing) *Node {
 	if cfg.Network == nil {
 		cfg.Network = OSNetwork{}
@@ -54,50 +53,79 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 	}
 	n := &Node{cfg: cfg, cluster: c, history: history.New(log), rpc: &rpc.Client{Cluster: c, Log: log}}
 	n.close = sync.OnceValue(n.closeServices)
-	faults, tracker, health := &rpc.Faults{Cluster: c, History: n.history}, &plans.Tracker{Cluster: c}, reports.NewTable()
+	w := &wiring{n: n, faults: &rpc.Faults{Cluster: c, History: n.history}, plans: &plans.Tracker{Cluster: c}, health: reports.NewTable()}
+	w.members()
+	w.programsAndImages()
+	w.decisions()
+	w.diagnostics()
+	w.updates()
+	w.remoteControl()
+	w.callbacks()
+	w.protocols()
+	return n
+}
 
-	// Members and metadata.
+// A wiring holds the parts that several services share, and that the Node itself does not need.
+type wiring struct {
+	n         *Node
+	faults    *rpc.Faults
+	plans     *plans.Tracker
+	health    *reports.Table
+	cache     *inventory.Cache
+	responder *checkup.Responder
+	joinNow   rpc.Protocol
+}
+
+// members creates the services that find members and exchange signed metadata.
+func (w *wiring) members() {
+	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.discovery = discovery.New(discovery.Config{
 		Cluster: c, RPC: n.rpc, History: n.history, Network: cfg.Network, Log: log,
 		Advertise: cfg.Advertise, Addresses: cfg.Addresses, InterfaceKinds: cfg.InterfaceKinds, TransferInterfaces: cfg.Interfaces,
 	})
-	n.link = &metered.Monitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Log: log}
+	n.link = &discovery.MeteredMonitor{Cluster: c, Discovery: n.discovery, History: n.history, Network: cfg.Network, Log: log}
 	if c.Metered.Store(cfg.Metered); !cfg.Metered {
 		n.link.Names = cfg.MeteredInterfaces
 	}
 	n.relay = relay.New(relay.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, History: n.history, OutboundOnly: cfg.OutboundOnly, Log: log})
-	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: faults, Log: log})
+	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: w.faults, Log: log})
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
 	n.rollbacks = &metadata.Withdrawals{Cluster: c, RPC: n.rpc, History: n.history, Log: log}
+}
 
-	// Programs and images.
+// programsAndImages creates the services that run programs, and that store and transfer their images.
+func (w *wiring) programsAndImages() {
+	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
 	n.settings = robotconfig.New(robotconfig.Config{Cluster: c, RPC: n.rpc, Programs: n.programs, Log: log})
-	cache := images.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
-	n.images = &storage.Images{
-		Cluster: c, Cache: cache, Documents: n.documents, Plans: tracker, Programs: n.programs, History: n.history, Log: log,
+	w.cache = inventory.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
+	n.images = &maintenance.Images{
+		Cluster: c, Cache: w.cache, Documents: n.documents, Plans: w.plans, Programs: n.programs, History: n.history, Log: log,
 		ReserveBytes: cfg.ReserveBytes, StoreHigh: cfg.StoreHigh, StoreLow: cfg.StoreLow,
 	}
 	c.Docs.Protect(n.images.DocumentsInUse)
 	n.transfer = transfer.New(transfer.Config{
-		Cluster: c, RPC: n.rpc, Paths: n.discovery.Paths, Faults: faults, Documents: n.documents, Plans: tracker, Programs: n.programs, Cache: cache, History: n.history, Log: log,
+		Cluster: c, RPC: n.rpc, Paths: n.discovery.Paths, Faults: w.faults, Documents: n.documents, Plans: w.plans, Programs: n.programs, Cache: w.cache, History: n.history, Log: log,
 		Limits:     artifacts.Limits{Up: cfg.UploadBytesPerSec, Down: cfg.DownloadBytesPerSec, Peer: cfg.PeerBytesPerSec, Control: cfg.ControlBytesPerSec},
 		Interfaces: cfg.Interfaces, OnlyWhen: cfg.OnlyWhen, CongestionControl: cfg.CongestionControl,
 	})
-	swarm := mirror.Swarm{Cluster: c, Plans: tracker, Health: health}
+	swarm := mirror.Swarm{Cluster: c, Plans: w.plans, Health: w.health}
 	n.mirror = mirror.New(mirror.Config{Swarm: swarm, Documents: n.documents, Transfer: n.transfer, Images: n.images, History: n.history, Log: log})
 	n.departure = &mirror.Checker{Swarm: swarm, RPC: n.rpc, Transfer: n.transfer, Images: n.images, Log: log}
+}
 
-	// Decisions and their inputs.
-	n.archive = &reports.Archive{Cluster: c, Health: health, Log: log}
+// decisions creates the voter, the health reports that it reads, and the administration of the swarm.
+func (w *wiring) decisions() {
+	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
+	n.archive = &reports.Archive{Cluster: c, Health: w.health, Log: log}
 	n.stateCopy = &statecopy.Copy{Cluster: c, RPC: n.rpc, Log: log}
 	n.voter = voter.New(voter.Config{
-		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Archive: n.archive, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Health: health, History: n.history, Log: log,
+		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Archive: n.archive, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Health: w.health, History: n.history, Log: log,
 		Selections: n.stateCopy.Selections,
 	})
 	n.reports = reports.New(reports.Config{
-		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: tracker, Programs: n.programs, Health: health, History: n.history,
+		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: w.plans, Programs: n.programs, Health: w.health, History: n.history,
 		Voter: n.voter, IsCharging: n.transfer.IsCharging, Log: log,
 	})
 	n.admin = admin.New(admin.Config{
@@ -106,15 +134,19 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		StateCopy:      n.stateCopy,
 		Disconnect:     func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
 	})
-	n.packer = storage.NewPacker(n.images, n.admin.Signer)
-	n.reserve = &storage.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
+	n.packer = maintenance.NewPacker(n.images, n.admin.Signer)
+	n.reserve = &maintenance.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
 	joinNow, retryJoin := enrol.JoinNow(cfg.Invite)
+	w.joinNow = joinNow
 	n.joiner = &enrol.Joiner{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, History: n.history, Log: log,
 		Invite: cfg.Invite, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named, RetryNow: retryJoin,
 	}
+}
 
-	// Diagnostics.
+// diagnostics creates the services through which people inspect a swarm.
+func (w *wiring) diagnostics() {
+	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.metrics = diagnostics.OpenMetrics(diagnostics.MetricsConfig{
 		Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Measure: cfg.Measure, Log: log,
 	})
@@ -123,34 +155,43 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
 	}
 	prober := &checkup.Prober{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Transfer: n.transfer}
-	responder := &checkup.Responder{
+	w.responder = &checkup.Responder{
 		Cluster: c, RPC: n.rpc, Prober: prober,
 		Machine: &checkup.MachineChecker{Cluster: c, Programs: n.programs, History: n.history, ClockSynchronized: cfg.ClockSynchronized, ReserveBytes: cfg.ReserveBytes},
 	}
-	n.checker = &checkup.Checker{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Inspector: n.inspector, Prober: prober, Responder: responder, RelayState: n.relay.State, Log: log}
-	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: tracker, Replica: n.voter.Replica, Log: log}
+	n.checker = &checkup.Checker{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Inspector: n.inspector, Prober: prober, Responder: w.responder, RelayState: n.relay.State, Log: log}
+	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: w.plans, Replica: n.voter.Replica, Log: log}
 	n.reviewer = &robotconfig.Reviewer{Cluster: c, Fetch: n.transfer.FleetConfig, Changed: n.history.NotifyChange}
 	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc}
 	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
+}
 
-	// The interface between the components and the node.
-	n.host = &updates.Host{
-		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: tracker, Programs: n.programs, Transfer: n.transfer,
+// updates connects the components to the swarm.
+func (w *wiring) updates() {
+	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
+	n.host = &targets.Host{
+		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Programs: n.programs, Transfer: n.transfer,
 		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
-		Windows: updates.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
-		Permits: &updates.Permits{
-			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: tracker, Programs: n.programs, Reports: n.reports,
+		Windows: targets.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
+		Permits: &targets.Permits{
+			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: w.plans, Programs: n.programs, Reports: n.reports,
 			Withdrawals: n.rollbacks, Log: log,
 		},
 	}
-	n.retrier = &updates.Retrier{Host: n.host, RPC: n.rpc}
+	n.retrier = &targets.Retrier{Host: n.host, RPC: n.rpc}
+}
 
-	// Remote restart, stop and start.
+// remoteControl creates the services for remote restart, stop and start.
+func (w *wiring) remoteControl() {
+	n, c := w.n, w.n.cluster
 	n.auditor = &remote.Auditor{Cluster: c, RPC: n.rpc}
 	n.commands = remote.NewServer(remote.ServerConfig{Cluster: c, Programs: n.programs, History: n.history, Publish: n.auditor.Publish})
 	n.commander = &remote.Client{Cluster: c, RPC: n.rpc, History: n.history, Auditor: n.auditor}
+}
 
-	// Callbacks to higher services.
+// callbacks sets the calls from an earlier service to a later service.
+func (w *wiring) callbacks() {
+	n := w.n
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
 	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.OnCommit("") }
 	n.discovery.Contact = n.syncer.Pull
@@ -164,13 +205,16 @@ func assemble(cfg Config, t cluster.Timing) *Node {
 		}
 	}
 	n.admin.NodeByID, n.records.Status, n.records.Nodes = n.NodeByID, n.Status, n.Nodes
+}
 
+// protocols registers the handlers of all requests between members.
+func (w *wiring) protocols() {
+	n := w.n
 	n.rpc.Register(slices.Concat(
 		n.discovery.Paths.Protocols(),
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
-		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
+		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), w.responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), []rpc.Protocol{joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), []rpc.Protocol{w.joinNow},
 	)...)
-	return n
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/internal/pick"
+	"github.com/starling-swarm/starling/node/internal/metrics/extract"
 )
 
 // measured is the body of POST /v1/metrics. A null value is ignored, not read as zero.
@@ -35,7 +35,7 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w; %s", err, want)
 	}
-	r.Body = io.NopCloser(strings.NewReader(pick.StandardJSON(string(body))))
+	r.Body = io.NopCloser(strings.NewReader(extract.StandardJSON(string(body))))
 	var in measured
 	if err := decodeJSON(r, &in); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, want)

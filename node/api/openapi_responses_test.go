@@ -21,8 +21,8 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
-	"github.com/starling-swarm/starling/node/internal/alerting"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/health/notifier"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 )
 
 // looks lists the GET routes that are requested from every node in every phase. Error responses are
@@ -162,7 +162,7 @@ func (l *laptop) alerted() string {
 	ln, err := api.Listen(l.ctx, socket)
 	require.NoError(l.t, err)
 	ctx, cancel := context.WithCancel(l.ctx)
-	alerts, done := alerting.New(alerting.Config{Dir: l.dir, Profile: "local", Swarm: true, Log: slog.New(slog.DiscardHandler)}), make(chan error, 2)
+	alerts, done := notifier.New(notifier.Config{Dir: l.dir, Profile: "local", Swarm: true, Log: slog.New(slog.DiscardHandler)}), make(chan error, 2)
 	go func() { done <- alerts.Run(ctx, l.n) }()
 	go func() { done <- api.New(l.n, api.Options{Alerts: alerts}).Serve(ctx, ln) }()
 	l.t.Cleanup(func() {

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/pick"
+	"github.com/starling-swarm/starling/node/internal/metrics/extract"
 )
 
 // Measure configures metric sources, in addition to the machine's built-in metrics, and thresholds.
@@ -139,7 +139,7 @@ func (m *Measure) faults() (all faults) {
 			bad(at+"exec", "source %q: %s", s.Name, unsplitCommandProblem(p.Exec))
 		}
 		for _, metric := range slices.Sorted(maps.Keys(s.Pick)) {
-			if err := pick.Check(metric, s.Pick[metric]); err != nil {
+			if err := extract.Check(metric, s.Pick[metric]); err != nil {
 				bad(at+"pick/"+metric, "source %q: %v", s.Name, err)
 			} else if other, twice := from[metric]; twice {
 				bad(at+"pick/"+metric, "sources %q and %q both define the metric %s: rename one of the metrics", other, s.Name, metric)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/node/internal/netif"
+	"github.com/starling-swarm/starling/node/internal/machine/netif"
 )
 
 // Network adapts the node to a restrictive or expensive network.

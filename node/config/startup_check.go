@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
-	"github.com/starling-swarm/starling/node/internal/launchers"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
 // Check loads and validates a configuration file for "starlingd --check". It does everything that

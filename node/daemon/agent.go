@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/agent"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -40,14 +40,14 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 	if err != nil {
 		return err
 	}
-	self := agent.Config{Home: agent.Home{Dir: agentsDir(file, env), Rescue: startedBy}, Program: os.Args[0], File: file}
+	self := selfupdate.Config{Home: selfupdate.Home{Dir: agentsDir(file, env), Rescue: startedBy}, Program: os.Args[0], File: file}
 	if startedBy == "" {
 		if self.Rescue, err = os.Executable(); err != nil {
 			return err
 		}
 		if self.Program = self.Rescue; self.Dir != "" {
 			self.Boot(func(program string) error {
-				return syscall.Exec(program, []string{program, "--config", file, "--" + agent.StartedBy, self.Rescue}, env)
+				return syscall.Exec(program, []string{program, "--config", file, "--" + selfupdate.StartedBy, self.Rescue}, env)
 			}, log)
 		}
 	}
@@ -94,13 +94,13 @@ func agentsDir(file string, env []string) statedir.Dir {
 
 // withAgent adds the component that represents starlingd itself, so that starlingd can be updated
 // like any other component.
-func withAgent(all []node.Component, self *agent.Config, c *config.Config, log *slog.Logger) []node.Component {
+func withAgent(all []node.Component, self *selfupdate.Config, c *config.Config, log *slog.Logger) []node.Component {
 	if _, theirs := c.Components[manifest.AgentComponent]; self == nil || theirs {
 		return all
 	}
 	cfg := *self
 	cfg.Dir, cfg.Log = statedir.Dir(c.Dir), log
-	d, err := agent.New(cfg)
+	d, err := selfupdate.New(cfg)
 	if err != nil {
 		log.Error("starlingd cannot be updated until its next start", "err", err)
 		return all

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/checkup"
+	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
 	"github.com/starling-swarm/starling/node/join"
 )
 

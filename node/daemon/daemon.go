@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/agent"
+	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -39,8 +39,8 @@ type Options struct {
 
 	retry      bool // this process has made an earlier attempt; see Keep
 	warnings   []node.Warning
-	mistakes   error         // the error of config.Check; nil if Run was called without a file
-	agent      *agent.Config // nil unless this process updates itself
+	mistakes   error              // the error of config.Check; nil if Run was called without a file
+	agent      *selfupdate.Config // nil unless this process updates itself
 	monitoring *monitoring
 }
 
@@ -141,7 +141,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 
 // leave hands over this node's seat, and announces that the node is shutting down. The announcement
 // takes at most leaveTimeout. Failures are only logged.
-func leave(n *node.Node, systemd *notifier, log *slog.Logger) {
+func leave(n *node.Node, systemd *systemdNotifier, log *slog.Logger) {
 	systemd.send(log, "STOPPING=1\nSTATUS=shutting down")
 	n.Resign(context.Background()) // the caller's context is already cancelled
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)

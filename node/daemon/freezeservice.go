@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/freeze"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/signed/freeze"
 )
 
 // freezeRetry is the delay before the freeze service tries to listen again.
@@ -70,7 +70,7 @@ type freezeService struct {
 	env           []string
 	c             *config.Config
 	log           *slog.Logger
-	systemd       *notifier
+	systemd       *systemdNotifier
 	watchdogTicks <-chan time.Time
 	hooks         sync.WaitGroup
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/halt"
-	"github.com/starling-swarm/starling/node/internal/freeze"
-	"github.com/starling-swarm/starling/node/internal/statedir"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/signed/freeze"
 )
 
 // haltTimeout limits how long Halt sends a token directly to the members' freeze services. If at

@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
 
 // If the node cannot start, the service retries with exponential backoff from firstPause to
@@ -206,7 +206,7 @@ func reason(err error) string {
 
 // superviseWithoutNode keeps the installed programs running for the duration d, while the node is
 // not running. Meanwhile it reports the programs' status to systemd and feeds systemd's watchdog.
-func (s *notifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
+func (s *systemdNotifier) superviseWithoutNode(ctx context.Context, log *slog.Logger, d time.Duration, why error) {
 	ctx, stop := context.WithTimeout(ctx, d)
 	defer stop()
 	kept := make(chan struct{})

@@ -12,18 +12,18 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/alerting"
-	"github.com/starling-swarm/starling/node/internal/exposition"
+	"github.com/starling-swarm/starling/node/internal/health/notifier"
+	"github.com/starling-swarm/starling/node/internal/metrics/exposition"
 )
 
 // monitoring runs a node's alerts and its Prometheus endpoint. Their failures never stop the node.
 type monitoring struct {
-	alerts *alerting.Service
+	alerts *notifier.Service
 	page   *exposition.Server // nil unless enabled
 }
 
 func newMonitoring(c *config.Config, operator bool, log *slog.Logger) *monitoring {
-	t := &monitoring{alerts: alerting.New(alerting.Config{
+	t := &monitoring{alerts: notifier.New(notifier.Config{
 		Alerts: c.Alerts, Dir: c.Dir, Profile: c.Profile, Swarm: operator || c.Base, Scraped: c.Scraped.Enabled, Log: log,
 		Launcher: sync.OnceValue(func() install.Launcher { return launcher("alerts", c.Dir, log) }),
 	})}

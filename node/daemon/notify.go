@@ -18,11 +18,11 @@ import (
 // statusInterval is the minimum time between status lines sent to systemd.
 const statusInterval = time.Second
 
-// A notifier sends the service's state to systemd (sd_notify(3)). Outside systemd it does nothing.
+// A systemdNotifier sends the service's state to systemd (sd_notify(3)). Outside systemd it does nothing.
 //
 // It does not use go-systemd's daemon package, which reads only the process environment. Callers of
 // this package pass the environment explicitly.
-type notifier struct {
+type systemdNotifier struct {
 	conn     net.Conn      // nil outside systemd
 	watchdog time.Duration // the watchdog timeout; zero if disabled
 }
@@ -33,7 +33,7 @@ func underSystemd(env []string) bool {
 }
 
 // newNotifier reads NOTIFY_SOCKET, WATCHDOG_USEC and WATCHDOG_PID.
-func newNotifier(env []string) (*notifier, error) {
+func newNotifier(env []string) (*systemdNotifier, error) {
 	vars := map[string]string{}
 	for _, kv := range env {
 		if k, v, ok := strings.Cut(kv, "="); ok {
@@ -42,13 +42,13 @@ func newNotifier(env []string) (*notifier, error) {
 	}
 	path := vars["NOTIFY_SOCKET"]
 	if path == "" {
-		return &notifier{}, nil
+		return &systemdNotifier{}, nil
 	}
 	conn, err := net.Dial("unixgram", path) // package net also treats a leading @ as an abstract address
 	if err != nil {
 		return nil, fmt.Errorf("connect to systemd at NOTIFY_SOCKET: %w", err)
 	}
-	n := &notifier{conn: conn}
+	n := &systemdNotifier{conn: conn}
 	if pid := vars["WATCHDOG_PID"]; pid == "" || pid == strconv.Itoa(os.Getpid()) {
 		if usec, err := strconv.ParseInt(vars["WATCHDOG_USEC"], 10, 64); err == nil && usec > 0 {
 			n.watchdog = time.Duration(usec) * time.Microsecond
@@ -59,7 +59,7 @@ func newNotifier(env []string) (*notifier, error) {
 
 // run reports readiness and then each status change. It feeds the watchdog as long as the node's
 // goroutines respond.
-func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) error {
+func (s *systemdNotifier) run(ctx context.Context, n *node.Node, log *slog.Logger) error {
 	if s.conn == nil {
 		return nil
 	}
@@ -94,7 +94,7 @@ func (s *notifier) run(ctx context.Context, n *node.Node, log *slog.Logger) erro
 
 // watchdogTicks returns a channel that ticks when the watchdog must be fed. It is nil if the
 // watchdog is disabled.
-func (s *notifier) watchdogTicks() (due <-chan time.Time, stop func()) {
+func (s *systemdNotifier) watchdogTicks() (due <-chan time.Time, stop func()) {
 	if s.watchdog == 0 {
 		return nil, func() {}
 	}
@@ -132,7 +132,7 @@ func componentStatus(c *node.ComponentView) string {
 }
 
 // alive feeds the watchdog if the node responds within half of the watchdog timeout.
-func (s *notifier) alive(ctx context.Context, n *node.Node, log *slog.Logger) {
+func (s *systemdNotifier) alive(ctx context.Context, n *node.Node, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(ctx, s.watchdog/2)
 	defer cancel()
 	if err := n.Ping(ctx); err != nil {
@@ -142,7 +142,7 @@ func (s *notifier) alive(ctx context.Context, n *node.Node, log *slog.Logger) {
 	s.send(log, "WATCHDOG=1")
 }
 
-func (s *notifier) send(log *slog.Logger, state string) {
+func (s *systemdNotifier) send(log *slog.Logger, state string) {
 	if s.conn == nil {
 		return
 	}
@@ -151,7 +151,7 @@ func (s *notifier) send(log *slog.Logger, state string) {
 	}
 }
 
-func (s *notifier) close() error {
+func (s *systemdNotifier) close() error {
 	if s.conn == nil {
 		return nil
 	}

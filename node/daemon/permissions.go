@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
 
 // allowTraversal lets all users enter the state directory and the directories between it and a

@@ -4,7 +4,7 @@ import (
 	"log/slog"
 	"strings"
 
-	"github.com/starling-swarm/starling/node/internal/logs"
+	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 )
 
 // ringLines writes the lines of a journal handler to a ring buffer. It replaces each line's numeric

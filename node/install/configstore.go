@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
-	"github.com/starling-swarm/starling/node/internal/redact"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 	"github.com/starling-swarm/starling/node/update"
 )
 

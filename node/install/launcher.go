@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 // oldestSystemd is the first version that supports Type=exec and appending output to a file.

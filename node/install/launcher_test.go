@@ -14,8 +14,8 @@ import (
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
-	"github.com/starling-swarm/starling/node/internal/procgroup"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/machine/procgroup"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 func TestCalls(t *testing.T) { calls(t, Launcher{}) }

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 

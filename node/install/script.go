@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
-	"github.com/starling-swarm/starling/node/internal/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
 

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 )
 
 // ErrNotYet is wrapped by a Prober when the payload is not healthy yet but has not failed.

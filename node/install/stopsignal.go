@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
-	"github.com/starling-swarm/starling/node/internal/launchers"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 	"github.com/starling-swarm/starling/node/update"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/node/internal/launchers"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
 // maxImageDocument limits how much of a container image's manifest or configuration is read.

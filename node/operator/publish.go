@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/internal/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 )
 
 // Publish sends new trust metadata, such as the result of [trust.Publish], to the voters. If the

@@ -8,10 +8,10 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/starling-swarm/starling/node/internal/electorate"
-	"github.com/starling-swarm/starling/node/internal/images"
-	"github.com/starling-swarm/starling/node/internal/statedir"
-	"github.com/starling-swarm/starling/node/internal/verified"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
 // Errors of the API. node/errors.go documents them.
@@ -33,7 +33,7 @@ var (
 	ErrNoMember    = errors.New("node: no such member")
 	ErrNoRelease   = errors.New("node: no such release")
 	ErrNoRollout   = errors.New("node: no such rollout")
-	ErrNoImage     = images.ErrNotFound
+	ErrNoImage     = inventory.ErrNotFound
 	ErrNoDocument  = verified.ErrNoDocument
 	ErrNeeded      = errors.New("node: still in use")
 	ErrBlocked     = errors.New("was rolled back and is blocked")

@@ -21,9 +21,9 @@ import (
 
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
-	"github.com/starling-swarm/starling/node/internal/procgroup"
-	"github.com/starling-swarm/starling/node/internal/redact"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/procgroup"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 // A Launcher selects how commands are started. The zero value starts them as child processes, each

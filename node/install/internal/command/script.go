@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 const (

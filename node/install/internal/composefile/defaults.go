@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/node/internal/launchers"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
 // An Image is the part of an image's configuration that decides how its containers start and stop.

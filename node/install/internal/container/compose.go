@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 	"github.com/starling-swarm/starling/node/update"
 )
 

@@ -13,7 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/launchers"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
 const (

@@ -16,8 +16,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
-	"github.com/starling-swarm/starling/node/internal/localfs"
-	"github.com/starling-swarm/starling/node/internal/redact"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
 
 const (

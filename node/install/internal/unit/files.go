@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 // A Supervisor maintains these files for systemd:

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
-	"github.com/starling-swarm/starling/node/internal/systemd"
+	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
 // If systemd runs this process, it also runs the payload, as a transient service. Each payload then

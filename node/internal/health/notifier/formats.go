@@ -1,0 +1,155 @@
+package notifier
+
+import (
+	"encoding/json"
+	"fmt"
+	"mime"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/health/alertstate"
+	"github.com/starling-swarm/starling/node/internal/health/status"
+)
+
+// The limits of the chat services. All are applied to bytes, which is safe for those that count
+// characters.
+const (
+	maxSlackText   = 4000 // a longer text is split into several messages
+	maxDiscordText = 2000 // a longer text is rejected
+	maxNtfyText    = 4096 // a longer text becomes an attachment
+	maxTeamsText   = 3000 // JSON escapes can make it six times as long, and the whole card may have 28 KB
+)
+
+// discordSuppressEmbeds is the message flag that turns off link previews.
+const discordSuppressEmbeds = 1 << 2
+
+// webhookFormat returns the configured format, or the format that the webhook's URL implies. It
+// recognizes only URLs that accept no other format.
+func webhookFormat(c *config.Alerts) string {
+	u, err := url.Parse(c.Webhook)
+	if c.WebhookFormat != "" || err != nil {
+		return c.WebhookFormat
+	}
+	host := strings.ToLower(u.Hostname())
+	in := func(domain string) bool { return host == domain || strings.HasSuffix(host, "."+domain) }
+	discord := (in("discord.com") || in("discordapp.com")) && strings.Contains(u.Path, "/webhooks/")
+	switch q := u.Query(); {
+	case host == "hooks.slack.com" && strings.HasPrefix(u.Path, "/services/"), discord && strings.HasSuffix(u.Path, "/slack"):
+		return "slack"
+	case discord:
+		return "discord"
+	case in("webhook.office.com"):
+		return "teams"
+	case host == "ntfy.sh" && !q.Has("tpl") && !q.Has("template"): // a template reads the JSON
+		return "ntfy"
+	}
+	return "json"
+}
+
+// object is a JSON object.
+type object = map[string]any
+
+// encodeWebhook returns the body and the headers of the request that posts m in the given format.
+// Alert texts quote the output of programs, so no format may interpret them as markup or mentions.
+func encodeWebhook(format string, m *api.AlertMessage) (body []byte, header http.Header, err error) {
+	header = http.Header{"Content-Type": {"application/json"}}
+	title, severity := chatTitle(m)
+	verbatim := strings.NewReplacer()
+	var payload any = m
+	switch format {
+	case "slack":
+		escape := strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;")
+		payload = object{"text": chatText(title, m, escape, maxSlackText), "mrkdwn": false, "unfurl_links": false, "unfurl_media": false}
+	case "discord":
+		var pairs []string
+		for _, c := range "\\*_~`|<>[]#" {
+			pairs = append(pairs, string(c), `\`+string(c))
+		}
+		payload = object{
+			"content": chatText(title, m, strings.NewReplacer(pairs...), maxDiscordText), "flags": discordSuppressEmbeds,
+			"allowed_mentions": object{"parse": []string{}},
+		}
+	case "teams":
+		payload = teamsCard(title, chatText("", m, verbatim, maxTeamsText))
+	case "ntfy":
+		priority, tag := "default", "warning"
+		switch {
+		case m.State != string(alertstate.Begun):
+			tag = "information_source"
+		case severity == status.Critical:
+			priority, tag = "high", "rotating_light"
+		}
+		header = http.Header{"Content-Type": {"text/plain; charset=utf-8"}, "Title": {mime.QEncoding.Encode("utf-8", title)}, "Priority": {priority}, "Tags": {tag}}
+		return []byte(chatText("", m, verbatim, maxNtfyText)), header, nil
+	}
+	body, err = json.Marshal(payload)
+	return body, header, err
+}
+
+// teamsCard returns a message with an Adaptive Card. It uses text runs, which do not support Markdown.
+func teamsCard(title, text string) object {
+	paragraph := func(text, weight string) object {
+		return object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": text, "weight": weight}}}
+	}
+	body := []object{paragraph(title, "Bolder")}
+	for line := range strings.SplitSeq(text, "\n") {
+		body = append(body, paragraph(line, "Default"))
+	}
+	return object{"type": "message", "attachments": []object{{
+		"contentType": "application/vnd.microsoft.card.adaptive",
+		"content":     object{"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2", "body": body},
+	}}}
+}
+
+// chatTitle returns a title such as "CRITICAL: program in orchard (sent by base)", and the highest
+// severity of the message's alerts.
+func chatTitle(m *api.AlertMessage) (string, status.Severity) {
+	severity := status.Info
+	for i := range m.Alerts {
+		if c := status.ConditionOf(m.Alerts[i].Code); c != nil && c.Severity != status.Info && severity != status.Critical {
+			severity = c.Severity
+		}
+	}
+	label := m.State
+	switch alertstate.State(m.State) {
+	case alertstate.Begun:
+		label = string(severity)
+	case alertstate.Over:
+		label = "resolved"
+	}
+	return fmt.Sprintf("%s: %s alert in %s (sent by %s)", strings.ToUpper(label), m.Rule, m.Swarm, m.From), severity
+}
+
+// chatText returns the title, the text and the next step of a message on separate lines. The escaped
+// result has at most limit bytes. A long text is shortened, so that the next step always fits.
+func chatText(title string, m *api.AlertMessage, escape *strings.Replacer, limit int) string {
+	if title != "" {
+		title = escape.Replace(title) + "\n"
+	}
+	next := ""
+	if m.Next != "" {
+		next = "\nNext: " + fit(m.Next, escape, limit/3)
+	}
+	return title + fit(m.Text, escape, limit-len(title)-len(next)) + next
+}
+
+// fit escapes text, and shortens it to limit bytes without splitting a character or an escape sequence.
+func fit(text string, escape *strings.Replacer, limit int) string {
+	const more = "… (full text: starling alerts)"
+	if all := escape.Replace(text); len(all) <= limit {
+		return all
+	}
+	var out strings.Builder
+	for _, r := range human.Clip(text, limit) {
+		piece := escape.Replace(string(r))
+		if out.Len()+len(piece)+len(more) > limit {
+			break
+		}
+		out.WriteString(piece)
+	}
+	return out.String() + more
+}

@@ -1,0 +1,111 @@
+// Package receipts lets operators' nodes and base stations request from each other the list of alerts
+// that they have delivered. It only transports the receipts; package notifier interprets them.
+package receipts
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+const (
+	// protocol is refused by older builds. The caller then sends its alert.
+	protocol = "/starling/receipts/1"
+	format   = 1
+	// Max limits the receipts in a response. Further alerts may be delivered twice.
+	Max = 1024
+
+	maxRequestBytes  = 128
+	maxResponseBytes = Max*32 + 64
+)
+
+// A Token is a keyed hash. Only nodes with the same webhook can compute it, so it neither reveals the
+// webhook's URL nor can be forged without it.
+type Token [16]byte
+
+// A Receipt states that a node has delivered the start or the end of one alert.
+type Receipt struct {
+	_         struct{} `cbor:",toarray"`
+	Token     Token
+	AgeMillis uint64 // an age, because the clocks of members differ
+}
+
+// A List holds a node's receipts for one alert rule.
+type List struct {
+	Format uint `cbor:"0,keyasint"`
+	// Sender identifies the rule and the webhook. It is zero if the node does not send that rule.
+	Sender   Token     `cbor:"1,keyasint"`
+	Receipts []Receipt `cbor:"2,keyasint,omitempty"`
+}
+
+type request struct {
+	Format uint   `cbor:"0,keyasint"`
+	Rule   string `cbor:"1,keyasint"`
+}
+
+// Peers is a node's access to the receipts of other members.
+type Peers interface {
+	// Serve sets the function that responds to other members. It must not block.
+	Serve(func(rule string) List)
+	// Query requests a member's receipts for a rule.
+	Query(ctx context.Context, id member.ID, rule string) (List, error)
+}
+
+// An Exchange implements Peers. It is safe for concurrent use.
+type Exchange struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	source  atomic.Pointer[func(rule string) List]
+}
+
+// Protocols lists the protocols that the Exchange serves.
+func (x *Exchange) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{{Name: protocol, Idempotent: true, MaxRequest: maxRequestBytes, Handler: x.handle}}
+}
+
+// Serve implements Peers.
+func (x *Exchange) Serve(source func(rule string) List) { x.source.Store(&source) }
+
+func (x *Exchange) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
+	if m := x.Cluster.View().Member(peer); m == nil || m.Role == member.Robot {
+		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read alert receipts", model.ErrStranger)
+	}
+	var q request
+	if err := canonical.DecodeFormat(data, maxRequestBytes, "request for receipts", format, &q); err != nil {
+		return nil, err
+	}
+	var l List
+	if source := x.source.Load(); source != nil {
+		l = (*source)(q.Rule)
+	}
+	l.Format, l.Receipts = format, l.Receipts[:min(len(l.Receipts), Max)]
+	return canonical.Encode(&l), nil
+}
+
+// Query implements Peers.
+func (x *Exchange) Query(ctx context.Context, id member.ID, rule string) (List, error) {
+	m := x.Cluster.View().Roster.ByID(id)
+	if m == nil {
+		return List{}, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	data, err := x.RPC.Call(ctx, m.Key, protocol, canonical.Encode(&request{format, rule}), maxResponseBytes)
+	if err != nil {
+		return List{}, fmt.Errorf("request alert receipts from %s: %w", id, err)
+	}
+	return decode(data)
+}
+
+func decode(data []byte) (List, error) {
+	var l List
+	if err := canonical.DecodeFormat(data, maxResponseBytes, "receipts", format, &l); err != nil {
+		return List{}, err
+	}
+	return l, nil
+}

@@ -1,0 +1,57 @@
+package reports
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// GossipMeta returns the metadata that this node advertises in gossip.
+func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
+	self, _ := rs.Discovery.Self(v)
+	m := gossip.Meta{Bulk: self.Bulk, Control: self.Control, Level: uint8(rs.Cluster.Level())}
+	set := func(on bool, flag uint8) {
+		if on {
+			m.Flags |= flag
+		}
+	}
+	set(v.IsVoter(), gossip.FlagVoter)
+	set(rs.Cluster.OperatorNode, gossip.FlagOperator)
+	set(v.Halted, gossip.FlagHalted)
+	set(v.Order != nil && v.Order.Level > rs.Cluster.Level(), gossip.FlagTooOld)
+	r := rs.Voter.Replica()
+	set(r != nil && r.IsLeader(), gossip.FlagLeader)
+	for _, r := range rs.Programs.Components {
+		s := r.Status()
+		set(s.Held, gossip.FlagHeld)
+		// Download progress is left out, because updates from a hundred robots would use all of
+		// gossip's capacity. Health reports carry it.
+		m.Phase, m.Release = s.Phase, uint8(s.Running.Counter)
+		switch s.Result {
+		case member.Good:
+			m.Health = gossip.HealthGood
+		case member.Failed:
+			m.Health = gossip.HealthBad
+		}
+	}
+	return m
+}
+
+// Advertise keeps the gossip metadata up to date.
+func (rs *Service) Advertise(ctx context.Context) error {
+	var said gossip.Meta
+	for {
+		next := rs.History.Changed()
+		if m := rs.GossipMeta(rs.Cluster.View()); m != said {
+			rs.Cluster.Gossip.SetMeta(m)
+			said = m
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-next:
+		}
+	}
+}

@@ -1,0 +1,281 @@
+package reports
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// reportRepeats is how often a robot resends a changed report before it slows down, in case one is
+// lost.
+const reportRepeats = 3
+
+// Send sends this robot's health reports, after each change and periodically.
+func (rs *Service) Send(ctx context.Context) error {
+	defer close(rs.done)
+	rs.inUse, rs.soaks = hoursInUse{}, map[string]*soakCounter{}
+	boots, err := rs.Cluster.Dir.NextBoot(time.Now())
+	if err != nil {
+		rs.Log.Error("start not counted; the clock must do", "err", err)
+	}
+	boot := randomUint64()
+	sequence, round := boots<<32, 0
+	lastSent, repeats := time.Time{}, 0
+	tick := time.NewTimer(0)
+	defer tick.Stop()
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(rpc.MaxPushes)
+	metered, isMetered := &meteredSender{rs: rs}, false
+	var batch [][]byte // the reports of this round, if isMetered
+	send := func(report func() (*member.Health, component.Snapshot)) {
+		sequence = max(sequence, rs.newerReport.Load()) + 1
+		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
+		h, status := report()
+		reported := h.Reason
+		v := rs.Cluster.View()
+		h.Robot, h.Boot, h.Sequence, h.Level = v.Self, boot, sequence, rs.Cluster.Level()
+		h.Generation, h.Order = v.Pointer().Generation, v.Pointer().Index
+		h.Leaving = rs.Cluster.Leaving.Load()
+		rs.countInUse(v, h)
+		rs.countSoak(v, h)
+		deferPinned(v, h)
+		rs.deferUnable(v, h)
+		reason := status.FullReason()
+		if h.Reason != reported {
+			reason, h.Reason = h.Reason, component.Shorten(h.Reason)
+		}
+		rs.Causes.attach(h, reason, status.ProgramCause)
+		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
+		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
+		direct := !isMetered || v.Order == nil || metered.isCritical(v, h)
+		rs.accept(h, sealed, false)
+		if direct {
+			rs.deliver(ctx, g, h, sealed, routine)
+		}
+		if isMetered && !h.Leaving {
+			batch = append(batch, sealed)
+		}
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return errors.Join(g.Wait())
+		case <-rs.sendNow:
+			repeats = reportRepeats
+		case <-tick.C:
+			tick.Reset(async.Jitter(rs.Cluster.Timing.Report))
+			rs.Voter.PushAccusations(ctx, g)
+			repeats--
+			if v := rs.Cluster.View(); metered.applies(v) {
+				if wait := metered.interval(v) - time.Since(lastSent); wait > 0 {
+					tick.Reset(min(wait, rs.Cluster.Timing.Report))
+					continue
+				}
+			} else if repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(v) {
+				continue
+			}
+		case sealed := <-rs.failures:
+			rs.RPC.Push(ctx, g, reportProtocol, sealed)
+			continue
+		}
+		round, lastSent = round+1, time.Now()
+		rs.rotateRecipient(round)
+		v := rs.Cluster.View()
+		isMetered, batch = metered.applies(v), nil
+		grantor, switching := rs.grantor.Load(), rs.isSwitching()
+		for _, r := range rs.Programs.Visible() {
+			send(r.Report)
+		}
+		if !switching {
+			rs.grantor.CompareAndSwap(grantor, nil)
+		}
+		if rs.reportsLevel(rs.Cluster.View()) {
+			send(levelReport)
+		}
+		if sealed := batch; len(sealed) > 0 {
+			g.TryGo(func() error {
+				metered.deliver(ctx, g, v, sealed)
+				return nil
+			})
+		}
+		if rs.Cluster.Leaving.Load() { // wait until the final report is delivered
+			return g.Wait()
+		}
+	}
+}
+
+// Done returns a channel that is closed when Send has returned. If the node is leaving, Send
+// returns after it has sent the node's last report.
+func (rs *Service) Done() <-chan struct{} { return rs.done }
+
+// SendNow makes Send report immediately, because something has changed.
+func (rs *Service) SendNow() {
+	async.Signal(rs.sendNow)
+	rs.History.NotifyChange()
+}
+
+// ReportTo sends this robot's reports directly to the voter that has permitted its switch, until the
+// switch has ended. In a large swarm, a forwarded report would delay the next robot by seconds. A
+// voter passes its own key, and then reports directly to all voters, because they hold its lock.
+func (rs *Service) ReportTo(voter envelope.Key) { rs.grantor.Store(&voter) }
+
+// isSwitching reports whether a component is requesting a switch or is between two releases.
+func (rs *Service) isSwitching() bool {
+	return slices.ContainsFunc(rs.Programs.Components, func(r *component.Runner) bool {
+		p := r.Status().Phase
+		return p == member.Armed || p == member.Trial || p == member.Reverting
+	})
+}
+
+func randomUint64() uint64 {
+	var b [8]byte
+	if _, err := rand.Read(b[:]); err != nil {
+		panic(fmt.Sprintf("node: cannot read from the system's random source: %v", err)) // crypto/rand never fails on Linux
+	}
+	return binary.BigEndian.Uint64(b[:])
+}
+
+// deliver sends one of this robot's reports to its recipients.
+func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Health, sealed []byte, routine bool) {
+	v, grantor := rs.Cluster.View(), rs.grantor.Load()
+	switch {
+	case !rs.Cluster.IsLarge(v) || h.Result == member.Failed || h.Leaving || grantor != nil && *grantor == v.Key:
+		rs.RPC.PushWhile(ctx, g, reportProtocol, sealed, func() bool {
+			newest, _, _ := rs.Health.Newest(h.Robot, h.Component)
+			return newest.Sequence == h.Sequence
+		})
+	case v.IsVoter():
+		rs.Relay.Add(h, sealed, routine)
+	case v.Electorate != nil: // there are no voters before the genesis
+		g.TryGo(func() error {
+			if grantor == nil || !rs.deliverToGrantor(ctx, grantor, sealed) {
+				rs.deliverToOne(ctx, g, v, sealed)
+			}
+			return nil
+		})
+	}
+}
+
+// rotateRecipient periodically selects the next voter as the recipient of this robot's reports. A
+// round is one pass of Send, which sends a report for each component. The recipient changes every
+// few rounds instead of every few reports, so that all components change their recipient together.
+// Otherwise a component's reports could always go to the same subset of the voters.
+func (rs *Service) rotateRecipient(round int) {
+	if round%roundsPerRecipient(rs.Cluster.View().Order) == 0 {
+		rs.Recipient.Add(1)
+	}
+}
+
+// roundsPerRecipient returns how many times a robot sends its set of reports to one voter before it
+// switches to the next voter.
+func roundsPerRecipient(o *order.Order) int {
+	if o != nil && o.Rollout != nil && !o.Rollout.Status.Final() {
+		return cluster.RolloutRecipientRounds
+	}
+	return cluster.RecipientRounds
+}
+
+// deliverToGrantor sends a report to the voter that ReportTo has named, and reports whether it has
+// arrived. A voter that is unreachable gets no further reports in this way.
+func (rs *Service) deliverToGrantor(ctx context.Context, voter *envelope.Key, sealed []byte) bool {
+	err := rs.relayTo(ctx, *voter, &Message{Format: Format, Sealed: [][]byte{sealed}})
+	if err != nil {
+		rs.Log.Debug("not delivered, trying another voter", "peer", voter.Short(), "err", err)
+		rs.grantor.CompareAndSwap(voter, nil)
+	}
+	return err == nil
+}
+
+// deliverToOne sends a report to the first voter that responds. Each robot starts at a different
+// voter.
+func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verified.View, sealed []byte) {
+	voters := v.Electorate.Voters
+	request := (&Message{Format: Format, Sealed: [][]byte{sealed}}).Encode()
+	for range voters {
+		turn := rs.Recipient.Load()
+		to := voters[(uint32(v.Self)+turn)%uint32(len(voters))]
+		_, err := rs.RPC.Call(ctx, to.Key, BatchProtocol, request, 16)
+		switch {
+		case err == nil || ctx.Err() != nil:
+			return
+		case errors.Is(err, p2p.ErrRefused): // an older build without BatchProtocol
+			rs.RPC.Push(ctx, g, reportProtocol, sealed)
+			return
+		}
+		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
+		rs.Recipient.CompareAndSwap(turn, turn+1) // advance only once if several reports fail concurrently
+	}
+}
+
+// deferPinned marks a report as deferred if its robot is in the open batch but pinned to another
+// release. Otherwise the batch would wait for the robot.
+func deferPinned(v *verified.View, h *member.Health) {
+	if v.Order == nil || v.Order.Rollout == nil {
+		return
+	}
+	r := v.Order.Rollout
+	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed {
+		return
+	}
+	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
+		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, p.String()
+	}
+}
+
+// reportsLevel reports whether this node must send a separate report to announce the feature level
+// that it supports. That is the case if the node has no components and supports a higher level than
+// the swarm uses. A node with components includes its level in its regular reports. A robot
+// without components always sends the report, which supersedes the reports of its earlier boots.
+func (rs *Service) reportsLevel(v *verified.View) bool {
+	if len(rs.Programs.Components) > 0 || v.Order == nil {
+		return false
+	}
+	me := v.Me()
+	if cluster.IsJob(me) { // it keeps no sequence number, and its report would outlive it
+		return false
+	}
+	return v.Order.Level < rs.Cluster.Level() || me != nil && me.Role == member.Robot
+}
+
+func levelReport() (*member.Health, component.Snapshot) {
+	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}, component.Snapshot{}
+}
+
+// deferUnable marks a report as deferred if its robot can never install the target release, because
+// it lacks a required component. Otherwise the batch would wait for the robot, and the cause would
+// not be recorded.
+func (rs *Service) deferUnable(v *verified.View, h *member.Health) {
+	if v.Order == nil || h.Result == member.Failed {
+		return
+	}
+	t := rollout.TargetOf(v.Order, v.Self, h.Component, h.Running)
+	if t.May != rollout.MayArm || t.Cause == rollout.GoingBack || h.Release == t.Release.Digest {
+		return
+	}
+	rel := rs.Cluster.Releases.Get(t.Release.Digest)
+	if rel == nil {
+		return
+	}
+	if why, never := rs.Programs.UnmetNeed(v, rel); never {
+		h.Release, h.Phase, h.Result, h.Reason = t.Release.Digest, member.Idle, member.Deferred, why
+	}
+}

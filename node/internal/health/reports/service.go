@@ -1,0 +1,94 @@
+// Package reports signs and sends this robot's health reports, receives those of other robots, and
+// on a voter forwards them. Table keeps the newest report of each robot and component.
+package reports
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+)
+
+const (
+	reportProtocol = "/starling/report/1"
+	// BatchProtocol carries a Message.
+	BatchProtocol = "/starling/reports/1"
+)
+
+// newerReportProtocol notifies a member that its reports are being ignored, because the sender
+// holds a report from that member with a higher sequence number. This happens to one of two
+// machines with a cloned disk, and to a machine with a wrong clock whose disk was restored from a
+// backup. The request is the newer report, signed with the member's key. The response is empty.
+const newerReportProtocol = "/starling/said/1"
+
+// Voter is this node's voter role. It exists whether or not the node currently votes.
+type Voter interface {
+	// Observe receives each new report.
+	Observe(h *member.Health, sealed []byte)
+	// Replica returns nil if this node runs no Raft replica.
+	Replica() *consensus.Replica
+	// PushAccusations resends the proofs against voters that signed twice.
+	PushAccusations(context.Context, *errgroup.Group)
+}
+
+// Config holds the dependencies of a Service.
+type Config struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Discovery *discovery.Service
+	Plans     *plans.Tracker
+	Programs  *programs.Set
+	Health    *Table
+	History   *history.Log
+	Voter     Voter
+	// IsCharging reports whether the robot is charging.
+	IsCharging func(now time.Time) bool
+	Log        *slog.Logger
+}
+
+// A Service sends, receives and forwards health reports.
+type Service struct {
+	Config
+	Audit     *auditlog.Recorder // set before the node is ready
+	Relay     *Relay
+	Causes    *Causes
+	Sequence  atomic.Uint64 // the sequence number of this robot's last report
+	Recipient atomic.Uint32 // selects the voter that receives the reports in a large swarm
+
+	grantor atomic.Pointer[envelope.Key] // see ReportTo
+
+	newerReport atomic.Uint64           // the next sequence must be higher; see handleNewerReport
+	inUse       hoursInUse              // used by Send only
+	soaks       map[string]*soakCounter // by component; used by Send only
+	failures    chan []byte             // failure reports to forward; new ones are dropped when it is full
+	sendNow     chan struct{}           // capacity 1
+	done        chan struct{}
+}
+
+// New returns a Service. The node starts the Service's loops once the node is ready.
+func New(cfg Config) *Service {
+	return &Service{Config: cfg, Relay: NewRelay(), Causes: newCauses(cfg), failures: make(chan []byte, 64), sendNow: make(chan struct{}, 1), done: make(chan struct{})}
+}
+
+// Protocols lists the protocols that the Service serves.
+func (rs *Service) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: reportProtocol, Idempotent: true, MaxRequest: MaxBytes, Handler: rs.handleReport},
+		{Name: BatchProtocol, MaxRequest: MaxMessageBytes, Handler: rs.handleReports},
+		{Name: newerReportProtocol, MaxRequest: MaxBytes, Handler: rs.handleNewerReport},
+		{Name: causeProtocol, Idempotent: true, MaxRequest: maxComponentName, Handler: rs.Causes.handle},
+	}
+}

@@ -1,0 +1,259 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/health/alertstate"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+const (
+	// maxAlertText limits each sentence of an alert and maxAlertName its name, in bytes.
+	maxAlertText = 1500
+	maxAlertName = 100
+	// anyName matches all alerts of a rule and member.
+	anyName = "*"
+)
+
+// An Input is the state from which conditions are detected.
+type Input struct {
+	Now    time.Time
+	Status *model.Status
+	Order  *order.Order // nil until the swarm is bootstrapped
+	Nodes  []model.NodeView
+	Events []model.Event
+	// Monitor is required by Evaluate, and nil while a status is computed.
+	Monitor *Monitor
+}
+
+// A Finding is one occurrence of a condition.
+type Finding struct {
+	alertstate.Condition
+	// shown reports that the finding needs no warning of its own, because another warning covers it.
+	shown bool
+}
+
+// A Result holds the findings of an evaluation.
+type Result struct {
+	Findings []Finding
+	rules    []string
+	watched  map[string]bool         // the monitored members by name
+	unknown  map[alertstate.Key]bool // the conditions that cannot be evaluated
+}
+
+// A check is an evaluation in progress.
+type check struct {
+	Input
+	Result
+	members   []*model.NodeView // the monitored members
+	condition *Condition        // the condition being evaluated
+	snapshot  *Snapshot         // set only while a status is computed
+}
+
+func newCheck(in Input, monitored func(*model.NodeView) bool) *check {
+	c := &check{Input: in, Result: Result{watched: map[string]bool{}, unknown: map[alertstate.Key]bool{}}}
+	for i := range in.Nodes {
+		if w := &in.Nodes[i]; !w.Revoked && monitored(w) {
+			c.members, c.watched[string(w.ID)] = append(c.members, w), true
+		}
+	}
+	return c
+}
+
+// Evaluate detects the conditions of the rules that in.Monitor enables.
+func Evaluate(in Input) *Result {
+	m := in.Monitor
+	c := newCheck(in, func(w *model.NodeView) bool { return (m.Swarm || w.Self) && !slices.Contains(m.Ignore, string(w.ID)) })
+	c.rules = m.Rules
+	for i := range Conditions {
+		if c.condition = &Conditions[i]; !slices.Contains(m.Rules, c.condition.Rule) {
+			continue
+		}
+		switch before := len(c.Findings); {
+		case c.condition.find != nil:
+			c.condition.find(c)
+			for i := before; i < len(c.Findings); i++ {
+				c.Findings[i].shown = true // by Status
+			}
+		case c.condition.track != nil:
+			c.condition.track(c)
+		default:
+			trackWarning(c)
+		}
+	}
+	return &c.Result
+}
+
+// Classify returns why there is no finding for k: the rule or member is not monitored, its state is
+// unknown, or it is healthy.
+func (r *Result) Classify(k alertstate.Key) alertstate.Evaluation {
+	switch {
+	case !slices.Contains(r.rules, k.Rule), k.Member != "" && !r.watched[k.Member]:
+		return alertstate.Unwatched
+	case r.unknown[k], r.unknown[alertstate.Key{Rule: k.Rule, Member: k.Member, Name: anyName}]:
+		return alertstate.Unknown
+	}
+	return alertstate.Healthy
+}
+
+// Warnings returns the warnings for those of the active alerts that Status does not show.
+func (r *Result) Warnings(active []alertstate.Alert) []model.Warning {
+	firing := map[alertstate.Key]bool{}
+	for i := range active {
+		firing[active[i].Key] = true
+	}
+	return merge(slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !firing[f.Key] }))
+}
+
+// merge turns findings into warnings. Findings that differ only in their member share a warning.
+func merge(all []Finding) (out []model.Warning) {
+	type kind struct{ code, name string }
+	var first []*Finding
+	others := map[kind][]string{}
+	for i := range all {
+		f := &all[i]
+		switch names, seen := others[kind{f.Code, f.Name}]; {
+		case f.shown:
+		case seen:
+			others[kind{f.Code, f.Name}] = append(names, f.Member)
+		default:
+			first, others[kind{f.Code, f.Name}] = append(first, f), nil
+		}
+	}
+	for _, f := range first {
+		w := model.Warning{Code: f.Code, Text: f.Text, Next: f.Next}
+		if names := robotList(others[kind{f.Code, f.Name}]); names != "" {
+			w.Text += "; also affected: " + names
+		}
+		out = append(out, w)
+	}
+	return out
+}
+
+// holds records a finding of the condition being evaluated. The caller may modify the result until
+// the next call.
+func (c *check) holds(member, name string, d alertstate.Description) *Finding {
+	d.Code = c.condition.Code
+	d.Text, d.Next, d.Over = human.OneLine(d.Text, maxAlertText), human.OneLine(d.Next, maxAlertText), human.OneLine(d.Over, maxAlertText)
+	f := Finding{Condition: alertstate.Condition{Key: c.key(member, name), Description: d}}
+	if c.Monitor != nil {
+		f.For = time.Duration(float64(c.condition.For) * c.Monitor.DelayScale)
+	}
+	c.Findings = append(c.Findings, f)
+	return &c.Findings[len(c.Findings)-1]
+}
+
+func (c *check) key(member, name string) alertstate.Key {
+	return alertstate.Key{Rule: c.condition.Rule, Member: member, Name: human.OneLine(name, maxAlertName)}
+}
+
+// markUnknown records that an alert of the current rule can neither fire nor resolve at present.
+func (c *check) markUnknown(member, name string) { c.unknown[c.key(member, name)] = true }
+
+// warning returns the first status warning with the given code, or nil.
+func (c *check) warning(code string) *model.Warning {
+	if i := slices.IndexFunc(c.Status.Warnings, func(w model.Warning) bool { return w.Code == code }); i >= 0 {
+		return &c.Status.Warnings[i]
+	}
+	return nil
+}
+
+// fromWarning records a finding if the status has a warning of the condition being evaluated, and
+// reports whether it has. The parameter after adds to the condition's delay. The parameter over is
+// the message for the end of the alert; the default repeats the warning.
+func (c *check) fromWarning(member, name string, after time.Duration, over string) bool {
+	w := c.warning(c.condition.Code)
+	if w == nil {
+		return false
+	}
+	text := w.Text
+	if member != "" {
+		text = member + ": " + text
+	}
+	f := c.holds(member, name, alertstate.Description{Text: text, Next: w.Next, Over: cmp.Or(over, "resolved: "+text)})
+	f.For, f.shown = f.For+after, true
+	return true
+}
+
+// trackWarning raises the alert of a plain warning.
+func trackWarning(c *check) {
+	switch code, self := c.condition.Code, string(c.Status.Self.ID); {
+	case c.condition.scope == thisMachine:
+		if c.watched[self] || c.Monitor.Swarm && !slices.Contains(c.Monitor.Ignore, self) {
+			c.watched[self] = true // even if it is revoked
+			c.fromWarning(self, code, 0, "")
+		}
+	case !c.fromWarning("", code, 0, "") && c.condition.scope == robotReports && c.lacksReports():
+		c.markUnknown("", code)
+	}
+}
+
+// isolated reports whether this node cannot reach any other member. An isolated node knows nothing
+// about the state of the swarm.
+func (c *check) isolated() bool { return c.Status.Members.Alive+c.Status.Members.Suspect <= 1 }
+
+// lacksReports reports whether this node is isolated, or an online robot has not reported yet.
+func (c *check) lacksReports() bool {
+	return c.isolated() || slices.ContainsFunc(c.members, func(w *model.NodeView) bool {
+		return w.Online() && w.Role == member.Robot.String() && len(w.Reports) == 0
+	})
+}
+
+// A localCheck is the input of the functions that add warnings to a status.
+type localCheck struct {
+	*Snapshot
+	machine *Machine
+	status  *model.Status
+	nodes   func() *model.Nodes
+}
+
+func (c *localCheck) warn(on bool, code, next, format string, args ...any) {
+	if on {
+		c.status.Warnings = append(c.status.Warnings, model.Warning{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
+	}
+}
+
+// warnings adds the warnings of all conditions to s, and returns them.
+func (sn *Snapshot) warnings(v *verified.View, m *Machine, s *model.Status) []model.Warning {
+	s.Warnings = append(s.Warnings, m.Warnings...)
+	local := &localCheck{sn, m, s, sync.OnceValue(sn.Nodes)}
+	in := Input{Now: sn.Now, Status: s, Order: v.Order, Events: sn.Events}
+	if sn.anyUnusualReport() { // listing the members of a large swarm is expensive
+		in.Nodes = local.nodes().Nodes
+	}
+	c := newCheck(in, func(*model.NodeView) bool { return true })
+	c.snapshot = sn
+	for i := range Conditions {
+		if c.condition = &Conditions[i]; c.condition.warn != nil {
+			c.condition.warn(local)
+		}
+		if c.Findings = nil; c.condition.find != nil {
+			c.condition.find(c)
+			s.Warnings = append(s.Warnings, merge(c.Findings)...)
+		}
+	}
+	return s.Warnings
+}
+
+// anyUnusualReport reports whether any health report shows something other than a healthy program of
+// the active release.
+func (sn *Snapshot) anyUnusualReport() bool {
+	o := sn.View.Order
+	return o != nil && slices.ContainsFunc(sn.Health.All(), func(r member.Report) bool {
+		c := o.Component(r.Component)
+		return r.Result == member.Failed || r.Reason != "" || r.Program().Failing() || c != nil && r.Running != c.Active.Digest || o.Quarantined(r.Running) && !r.Running.IsZero()
+	})
+}
+
+// robotList formats the names of robots for a warning.
+func robotList(names []string) string {
+	return human.JoinFirst(names, 2*model.MaxNamed, ", ")
+}

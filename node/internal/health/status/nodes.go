@@ -1,0 +1,142 @@
+package status
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Nodes lists all members of the roster. The list is empty until the node has joined.
+func (sn *Snapshot) Nodes() *model.Nodes {
+	out := &model.Nodes{Schema: model.NodesSchema, Time: sn.Now.UTC(), Nodes: []model.NodeView{}}
+	v := sn.View
+	if v == nil || v.Roster == nil {
+		return out
+	}
+	out.SeenBy = v.ID
+	there := sn.Members
+	var leader member.Index
+	known := false
+	if v.Electorate != nil {
+		leader, known = sn.Leader, sn.LeaderKnown
+	}
+	var configs, agents []member.Report
+	reports := map[member.Index][]member.Report{}
+	for _, r := range sn.Health.All() {
+		if r.Component == model.LevelComponent {
+			continue // carries only the feature level
+		}
+		switch r.Component {
+		case manifest.AgentComponent:
+			agents = append(agents, r)
+		case fleetconfig.Component:
+			configs = append(configs, r)
+		default:
+			reports[r.Robot] = append(reports[r.Robot], r)
+		}
+	}
+	for _, r := range append(configs, agents...) { // last, because callers expect the robot's own software in the first report
+		reports[r.Robot] = append(reports[r.Robot], r)
+	}
+	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
+	for i := range v.Roster.Members {
+		m := &v.Roster.Members[i]
+		w := sn.viewNode(v, m, there)
+		w.Leader = w.Voter && known && leader == m.Index
+		for _, r := range reports[m.Index] {
+			view := sn.viewReport(v, r)
+			sn.addCauses(&w, &r.Health, &view)
+			addReport(&w, view)
+		}
+		w.Goodbye = w.State == gossip.Left.String() || w.State == gossip.Dead.String() && w.Leaving || sn.LeftUnheard(m.Index)
+		out.Nodes = append(out.Nodes, w)
+	}
+	return out
+}
+
+// NodeByID returns the entry of Nodes for one member, or model.ErrNoMember.
+func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
+	for _, w := range sn.Nodes().Nodes {
+		if w.ID == id {
+			return &w, nil
+		}
+	}
+	return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+}
+
+func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
+	w := model.NodeView{
+		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: policy.OrdinaryLabels(m.Labels), Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
+		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: model.Unheard, Reports: []model.ReportView{},
+	}
+	if w.Labels == nil {
+		w.Labels = map[string]string{}
+	}
+	if g, ok := there[m.Index]; ok {
+		has := func(f uint8) bool { return g.Meta.Flags&f != 0 }
+		w.State, w.Host, w.Level = g.State.String(), g.Host, uint(g.Meta.Level)
+		w.SinceSeconds = max(0, int64(sn.Now.Sub(g.Since)/time.Second))
+		w.TooOld, w.Held, w.Halted, w.Leaving = has(gossip.FlagTooOld), has(gossip.FlagHeld), has(gossip.FlagHalted), has(gossip.FlagLeaving)
+		w.Relayed, w.Metered = g.Relayed && w.Online(), g.Metered && w.Online()
+	}
+	if w.Self {
+		w.State, w.Halted, w.Level = gossip.Alive.String(), v.Halted, sn.Level
+	}
+	return w
+}
+
+func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportView {
+	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
+	view := model.ReportView{
+		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: releaseOf(v, r.Component, r.Running), Release: releaseOf(v, r.Component, r.Release),
+		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
+		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
+		Held: r.Held, Leaving: r.Leaving, Program: r.Program(),
+	}
+	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
+		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
+		if r.Program() == member.ProgramStopped && r.Result == member.Deferred {
+			view.Reason = settingsAwaitStart
+			if r.Phase == member.Committed { // nothing waits
+				view.Result, view.Reason = member.Unknown.String(), ""
+			}
+		}
+	}
+	return view
+}
+
+// settingsAwaitStart replaces the reason of a stopped program in a report on the fleet configuration.
+const settingsAwaitStart = "the update of the settings waits for a stopped program"
+
+// releaseOf names a release that a robot has reported for a component.
+func releaseOf(v *verified.View, component string, d manifest.Digest) *model.ReleaseName {
+	r := model.ReleaseByDigest(v, d)
+	if d == update.Packaged.Digest && component == fleetconfig.Component {
+		r.Component = component
+	}
+	return r
+}
+
+func addReport(w *model.NodeView, r model.ReportView) {
+	r.Stale = !w.Online()
+	w.Reports = append(w.Reports, r)
+	w.Leaving = w.Leaving || r.Leaving
+	w.Held = w.Held || r.Held && r.Component != fleetconfig.Component // its lock also closes during each update of a program
+}
+
+// running returns the digest of the running release in a report, or zero if there is none.
+func running(r *model.ReportView) manifest.Digest {
+	if r == nil || r.Running == nil {
+		return manifest.Digest{}
+	}
+	return r.Running.Digest
+}

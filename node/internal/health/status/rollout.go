@@ -1,0 +1,227 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// rolloutOf describes the rollout in v's order, or returns nil if there is none.
+func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
+	r := v.Order.Rollout
+	if r == nil {
+		return nil
+	}
+	view := &model.RolloutView{
+		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
+		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
+		Reason: sn.completeReason(v, r.Component, model.WithMemberNames(v, r.Reason)), Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
+	}
+	if missing, known := sn.pendingRobots(v, r); known {
+		view.Missing = model.MemberNames(v, missing)
+	}
+	return view
+}
+
+func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.RolloutCounts {
+	c := &model.RolloutCounts{SeenBy: v.ID, Opened: r.Opened.Count(), Open: r.Open.Count()}
+	if v.Roster == nil {
+		return c
+	}
+	only, _ := sn.participants(v, r)
+	for _, m := range v.Roster.Robots() {
+		c.Robots++
+		h, at, heard := sn.Health.Newest(m.Index, r.Component)
+		if heard {
+			c.Heard++
+			c.OldestSeconds = max(c.OldestSeconds, int64(sn.Now.Sub(at)/time.Second))
+		}
+		if len(only) > 0 && !only.Has(int(m.Index)) {
+			c.Apart++
+			continue
+		}
+		if !heard {
+			if !sn.hasReported(m.Index) { // otherwise it lacks the component
+				c.Unknown++
+			}
+			continue
+		}
+		switch about := h.Release == r.Release.Digest; {
+		case about && h.Result == member.Failed:
+			c.Failed++
+		case hasCommitted(&h, r) && h.Program().NotRunning():
+			c.NotRunning++
+		case hasCommitted(&h, r): // even while the robot is installing another release
+			if c.Committed++; !sn.isOnline(v, m.Index) {
+				c.Offline++
+			}
+		case !about:
+		case h.Result == member.Deferred:
+			c.Deferred++
+		case h.Phase == member.Armed || h.Phase == member.Trial || h.Phase == member.Reverting:
+			c.Switching++
+		case h.Phase >= member.Fetching && h.Phase < member.Armed:
+			c.Fetching++
+		}
+	}
+	return c
+}
+
+// hasReported reports whether this node has a robot's report on any component.
+func (sn *Snapshot) hasReported(robot member.Index) bool {
+	all := sn.Health.All()
+	_, found := slices.BinarySearchFunc(all, robot, func(r member.Report, i member.Index) int { return cmp.Compare(r.Robot, i) })
+	return found
+}
+
+// pendingRobots returns the robots that have yet to switch after a rollout has ended. After a
+// completed rollout, these are the robots that have a matching variant but do not run the release.
+// After a rollback, they are the robots that still run the release. The second result is false
+// while the rollout is in progress, and on nodes that do not receive all robots' reports.
+func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
+	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
+		return nil, false
+	}
+	rel := sn.Release(r.Release.Digest)
+	finished := r.Status == order.Finished
+	if !(finished || r.Status == order.Reverted) || rel == nil {
+		return nil, false
+	}
+	if planted.Is("done-too-soon") {
+		return nil, true
+	}
+	only, known := sn.participants(v, r)
+	if !known && finished {
+		return nil, false
+	}
+	for _, m := range v.Roster.Robots() {
+		if len(only) > 0 && !only.Has(int(m.Index)) {
+			continue
+		}
+		h, _, heard := sn.Health.Newest(m.Index, r.Component)
+		switch {
+		case !heard && sn.Now.Sub(sn.Started) < sn.reportGrace(m.Index):
+			return nil, false // its first report may still arrive
+		case rel.For(m.Labels) == nil:
+		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose
+		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && h.Running == r.Release.Digest:
+			out = out.With(int(m.Index))
+		}
+	}
+	return out, true
+}
+
+// participants returns the robots that take part in a rollout; an empty set means all robots. known
+// is false while this node does not have the plan.
+func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only member.Set, known bool) {
+	if v.Order.Level < rollout.ChoiceLevel {
+		return nil, true
+	}
+	p := sn.Plans[r.Plan]
+	if p == nil {
+		return nil, false
+	}
+	return p.Choice.Only, true
+}
+
+// rolloutText describes the state of the last rollout in one line. It adds the progress of a running
+// rollout and the pending robots of an ended one, if this node receives the reports of all robots.
+func (sn *Snapshot) rolloutText(v *verified.View) string {
+	r, text := v.Order.Rollout, model.WithMemberNames(v, rollout.Explain(v.Order))
+	if r == nil {
+		return text
+	}
+	text = sn.completeReason(v, r.Component, text)
+	pending, known := sn.pendingRobots(v, r)
+	switch {
+	case !known:
+		return text + sn.describeOpening(v, r) + sn.describeProgress(v, r)
+	case r.Status == order.Finished:
+		return strings.Replace(text, rollout.FinishedWords, sn.describeCompleted(v, pending), 1)
+	}
+	return text + sn.describeNotRolledBack(v, r, pending)
+}
+
+// describeProgress returns " (2 of 6 updated)" for a rollout that is updating or soaking, or "".
+func (sn *Snapshot) describeProgress(v *verified.View, r *order.Rollout) string {
+	if r.Status != order.Running || r.Stage < order.Canary || r.Reason != "" || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
+		return ""
+	}
+	only, known := sn.participants(v, r)
+	if !known {
+		return ""
+	}
+	rel := sn.Release(r.Release.Digest)
+	updated, all := 0, 0
+	for _, m := range v.Roster.Robots() {
+		if len(only) > 0 && !only.Has(int(m.Index)) || rel != nil && rel.For(m.Labels) == nil {
+			continue
+		}
+		all++
+		if h, _, ok := sn.Health.Newest(m.Index, r.Component); ok && hasCommitted(&h, r) {
+			updated++
+		}
+	}
+	return fmt.Sprintf(" (%d of %d updated)", updated, all)
+}
+
+// describeCompleted describes a completed rollout and its pending robots.
+func (sn *Snapshot) describeCompleted(v *verified.View, pending member.Set) string {
+	if pending.Count() == 0 {
+		return "completed"
+	}
+	var names []string
+	for _, i := range pending.All() {
+		name := v.NameOf(member.Index(i))
+		if !sn.hasReported(member.Index(i)) {
+			name += ": no report yet"
+		}
+		names = append(names, name)
+	}
+	return fmt.Sprintf("completed with %s pending (%s)", robotCount(len(names)), nameList(names))
+}
+
+// describeNotRolledBack names the robots that still have a rolled-back release, or returns "".
+func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pending member.Set) string {
+	if pending.Count() == 0 {
+		return ""
+	}
+	var names []string
+	state := "running"
+	for _, i := range pending.All() {
+		robot := member.Index(i)
+		name := v.NameOf(robot)
+		h, _, _ := sn.Health.Newest(robot, r.Component)
+		if _, seen := sn.Members[robot]; !sn.isOnline(v, robot) && (seen || expectsPowerCuts(v)) {
+			name, state = name+": offline", "installed"
+		} else if h.Program().NotRunning() {
+			state = "installed"
+		}
+		names = append(names, name)
+	}
+	return fmt.Sprintf("; %s is still %s on %s (%s)", r.Release.Version, state, robotCount(len(names)), nameList(names))
+}
+
+// robotCount returns "1 robot" or "n robots".
+func robotCount(n int) string {
+	if n == 1 {
+		return "1 robot"
+	}
+	return fmt.Sprintf("%d robots", n)
+}
+
+func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {
+	_, ok := plans.Pinned(v, m, component, runs)
+	return ok
+}

@@ -1,0 +1,182 @@
+package status
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/health/alertstate"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// eachReport calls f for each health report of the monitored robots that are online. The alerts of
+// all other robots keep their state, because missing data shows neither a problem nor a recovery.
+func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.ReportView)) {
+	if c.Order == nil {
+		return
+	}
+	for _, w := range c.members {
+		if !w.Online() || w.Leaving || len(w.Reports) == 0 {
+			if c.Monitor != nil && !w.Self && w.Role == member.Robot.String() {
+				c.markUnknown(string(w.ID), anyName)
+			}
+			continue
+		}
+		for i := range w.Reports {
+			f(string(w.ID), w, &w.Reports[i])
+		}
+	}
+}
+
+// retryHint returns the next step for a robot on which a release has failed.
+func (c *check) retryHint(robot string, r *model.ReportView) string {
+	var open uint64
+	for _, o := range c.Status.Open() {
+		if o.Status != order.RollingOff.String() && o.Release.Digest == r.Release.Ref().Digest {
+			open = o.ID
+		}
+	}
+	if r.Component == fleetconfig.Component {
+		return repairHint(member.ID(robot), open) + "; if a value is at fault, " + model.FixHint(r.Component)
+	}
+	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
+}
+
+// withCause appends a cause to a sentence, if it is known.
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}
+
+// unhealthy reports whether the robot's running release has failed and is not being rolled back.
+func unhealthy(r *model.ReportView) bool {
+	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String() && !leftCrashLoop(r)
+}
+
+// leftCrashLoop reports whether a program runs again after a crash loop. The robot keeps the failed
+// result for a while longer, so the program's state decides. Other failures are not covered, because
+// the state that is inferred for an older build can be "running" while its probes fail.
+func leftCrashLoop(r *model.ReportView) bool {
+	return r.Result == member.Failed.String() && r.Phase == member.Committed.String() && strings.HasPrefix(r.Reason, "crash loop") &&
+		(r.Program == member.ProgramRunning || r.Program == member.ProgramStarting)
+}
+
+// rolledBack reports whether a release has failed on the robot and is not installed any more.
+func rolledBack(r *model.ReportView) bool {
+	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest != running(r)
+}
+
+// switching reports whether the robot is trying a release or rolling back, so that the outcome is not
+// known yet.
+func switching(r *model.ReportView) bool {
+	return r.Phase == member.Trial.String() && !r.TrialWaits() || r.Phase == member.Reverting.String() && !r.Held
+}
+
+// bothFail reports whether the robot has rolled back to a release that fails too, and returns the
+// causes of the two failures.
+func bothFail(r *model.ReportView) (failed, previous string, ok bool) {
+	if !rolledBack(r) || r.Running == nil || switching(r) || r.Program == member.ProgramStopped {
+		return "", "", false
+	}
+	return model.DisplayReason(r.Reason), cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
+}
+
+// programKnownGood reports whether a report shows that nobody needs to look at the program.
+func programKnownGood(r *model.ReportView) bool {
+	return !switching(r) && (r.Program == member.ProgramRunning || r.Program == member.ProgramStopped || r.Program == member.ProgramNone)
+}
+
+// programRecovered returns the message for the end of an alert of the rule "program".
+func programRecovered(robot string, r *model.ReportView) string {
+	return fmt.Sprintf("%s on %s is no longer failing", r.Component, robot)
+}
+
+func findBothFail(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		name := r.Component + "/both"
+		if failed, previous, ok := bothFail(r); ok {
+			c.holds(robot, name, alertstate.Description{
+				Text: fmt.Sprintf("both releases of %s fail on %s, so the cause is probably on the robot: %s failed (%s), and the previous release %s fails too (%s)",
+					r.Component, robot, r.Release, failed, r.Running, previous),
+				Next: c.retryHint(robot, r), Over: programRecovered(robot, r),
+			})
+		} else if !programKnownGood(r) {
+			c.markUnknown(robot, name)
+		}
+	})
+}
+
+// programFailure returns the code of the condition that describes a failing program, or "".
+func programFailure(r *model.ReportView) string {
+	switch _, _, both := bothFail(r); {
+	case both || switching(r) || r.Program == member.ProgramStopped:
+		return ""
+	case r.Component == fleetconfig.Component: // the program that fails has its own report
+		return ""
+	case r.Program == member.ProgramDown:
+		return "program_down"
+	case r.Program == member.ProgramCrashLooping:
+		return "keeps_ending"
+	case r.Program == member.ProgramUnhealthy || unhealthy(r):
+		return "ill"
+	}
+	return ""
+}
+
+// findFailingProgram finds the programs that are down, crash-looping or unhealthy. These conditions
+// share one alert, so that a program that alternates between them causes only one message.
+func findFailingProgram(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		if _, _, both := bothFail(r); both || !programKnownGood(r) {
+			c.markUnknown(robot, r.Component)
+		}
+		if programFailure(r) != c.condition.Code {
+			return
+		}
+		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), model.DisplayReason(cmp.Or(r.ProgramCause, r.Reason))
+		d := alertstate.Description{Next: unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
+		switch c.condition.Code {
+		case "program_down":
+			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause with: starling logs "+robot
+		case "keeps_ending":
+			d.Text = withCause(program+" is crash-looping on "+robot, cause)
+			d.Next = fmt.Sprintf("find the cause with: starling logs %s; for the next step, run: starling rollout explain %[1]s", robot)
+		default:
+			d.Text = withCause(program+" is unhealthy on "+robot, cause)
+		}
+		c.holds(robot, r.Component, d)
+	})
+}
+
+// findRobotRollback finds the robots that have rolled back from a release that they are still meant to
+// run. A completed rollout does not report such failures.
+func findRobotRollback(c *check) {
+	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+		component := c.Order.Component(r.Component)
+		_, _, both := bothFail(r)
+		settled := r.Phase == member.Committed.String() || r.Phase == member.Idle.String() || r.Phase == member.Reverted.String()
+		if both || !settled { // a retry or the next release may fail too
+			c.markUnknown(robot, r.Component)
+		}
+		if both || component == nil || !rolledBack(r) {
+			return
+		}
+		d := alertstate.Description{Next: c.retryHint(robot, r), Over: fmt.Sprintf("the failed update of %s on %s no longer needs attention", r.Component, robot)}
+		switch active := r.Release.Digest == component.Active.Digest; {
+		case active != (c.condition.Code == "failed_active"):
+			return
+		case active:
+			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), model.DisplayReason(r.Reason))
+		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
+			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, model.DisplayReason(r.Reason))
+		default: // the swarm has given up the release too
+			return
+		}
+		c.holds(robot, r.Component, d)
+	})
+}

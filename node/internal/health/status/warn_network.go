@@ -1,0 +1,113 @@
+package status
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// discoveryGrace is how long after its start a node shows no warning about unreachable members.
+const discoveryGrace = 15 * time.Second
+
+// leaderlessWarnAfter is how long a quorum may be reachable without a leader before a warning is
+// shown. An election takes only seconds.
+const leaderlessWarnAfter = time.Minute
+
+// A LeaderlessTimer measures how long a reachable quorum has had no leader. The zero value is ready
+// to use.
+type LeaderlessTimer struct{ since atomic.Pointer[time.Time] }
+
+// Observe records the state of the quorum. It returns how long the quorum has been continuously
+// observed without a leader, or 0 if there is a leader or no quorum.
+func (d *LeaderlessTimer) Observe(q *model.Quorum, now time.Time) time.Duration {
+	if !q.OK || q.Leader != "" {
+		d.since.Store(nil)
+		return 0
+	}
+	since := d.since.Load()
+	if since == nil {
+		since = &now
+		d.since.Store(since)
+	}
+	return now.Sub(*since)
+}
+
+// warnLeaderless warns when a quorum is online but elects no leader. This happens when gossip
+// reaches each voter, possibly through other members, but the voters cannot connect to each other.
+func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
+	if m.Leaderless < leaderlessWarnAfter {
+		return
+	}
+	var on []string
+	for _, w := range s.Quorum.Voters {
+		if w.Alive {
+			on = append(on, string(w.ID))
+		}
+	}
+	self := m.Address
+	warn(true, "no_leader", "turn off client isolation on the Wi-Fi access point, and open TCP port "+strconv.Itoa(int(self.Control))+" in the voters' firewalls",
+		"no rollout can start or advance: the voters %s are online but have elected no leader, so they probably cannot connect to each other", strings.Join(on, ", "))
+}
+
+// warnNetwork warns when the node has no network, lacks a relay, or cannot reach any other member.
+func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
+	if m.NoNetwork {
+		warn(true, "no_network", "connect this machine by cable or Wi-Fi; installed programs keep running meanwhile", "this machine has no network connection: no interface has both a link and an address")
+		return
+	}
+	if m.Alone && mayBeAlone(sn.View, s) {
+		return
+	}
+	if m.Relay.Reachability == model.OutboundOnly && m.Relay.Problem != "" {
+		warn(true, "no_relay", "switch on a member that accepts connections, or update Starling on it; if its address has changed, run: starling node reach ADDRESS",
+			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)
+		return
+	}
+	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {
+		return
+	}
+	self := m.Address
+	tried := map[string]int{}
+	all := m.Unreachable
+	for _, why := range all {
+		tried[why]++
+	}
+	text := ""
+	for _, why := range all { // in the order of the addresses, each reason once
+		if tried[why] > 0 {
+			text += fmt.Sprintf("; at %d of %d known addresses, the machine %s", tried[why], len(all), why)
+			tried[why] = 0
+		}
+	}
+	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open (starling doctor tests them); then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
+		"this node (%s) cannot reach any other member (0 of %d)%s", self.Host, s.Members.Total-1, text)
+}
+
+// warnRevoked warns that this machine is revoked. There are two signs of that: this node's roster
+// shows the revocation, or other members reject this node's requests as they would reject a revoked
+// machine's. The second sign is needed because a revoked node rarely has the roster that revokes
+// it. The node must have signed that roster itself, or received it from a member that had not
+// applied it yet.
+func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
+	const lost = "; commands run here do not affect the swarm, and the status shown here is out of date"
+	subject := "this machine"
+	if sn.OperatorNode {
+		subject = "this laptop or its operator"
+	}
+	if v.Me() == nil {
+		warn(true, "revoked", model.RejoinHint(sn.OperatorNode), "%s was revoked and is no longer a member of the swarm"+lost, subject)
+		return
+	}
+	var names []string
+	for _, i := range m.RefusedBy {
+		names = append(names, v.NameOf(i))
+	}
+	slices.Sort(names)
+	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
+}

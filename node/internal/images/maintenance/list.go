@@ -1,0 +1,101 @@
+package maintenance
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+// A StoreView lists the images that this node stores outside its slots, oldest first.
+type StoreView struct {
+	Schema string        `json:"schema"`
+	Free   int64         `json:"free_bytes"` // on the disk of the node's state directory
+	Disk   int64         `json:"disk_bytes"`
+	Images []StoredImage `json:"images"`
+}
+
+// A StoredImage is an image or delta pack that a node stores outside its slots.
+type StoredImage struct {
+	Image    manifest.Digest `json:"image"`
+	Releases []string        `json:"releases"` // such as "app 1.2 mk1": each variant with this image, or the two releases of a pack
+	Pack     bool            `json:"pack"`
+	Bytes    int64           `json:"bytes"` // size on disk
+	Since    time.Time       `json:"since"`
+	Served   bool            `json:"served"`
+	// Needed explains why the image is needed. If it is empty, the image may be garbage collected.
+	Needed   string `json:"needed,omitempty"`
+	required bool   // the image may not be removed manually either
+}
+
+// name returns the image's name for messages.
+func (s *StoredImage) name() string {
+	if len(s.Releases) == 0 {
+		return "image " + s.Image.Short()
+	}
+	return human.ImageNames(s.Releases, " and ")
+}
+
+func (v *StoreView) bytes() (sum int64) {
+	for i := range v.Images {
+		sum += v.Images[i].Bytes
+	}
+	return sum
+}
+
+// Stored lists the images in the cache.
+func (im *Images) Stored() (*StoreView, error) {
+	v := im.Cluster.ReadyView()
+	if v == nil {
+		return nil, model.ErrNotReady
+	}
+	out := &StoreView{Schema: model.StoreSchema, Images: []StoredImage{}}
+	var err error
+	if out.Free, out.Disk, err = store.Disk(string(im.Cluster.Dir)); err != nil {
+		return nil, err
+	}
+	all, _, err := im.Cache.List()
+	if err != nil {
+		return nil, err
+	}
+	uses, unknown := im.Cache.Uses(v, im.Cluster.Releases, im.needs(v), all), im.Cache.MissingRelease(v.Order)
+	for _, d := range all {
+		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
+		if u := uses[d]; u != nil {
+			s.Releases, s.Pack, s.Needed, s.required = u.Names, u.Pack, u.Reason, u.Required
+		}
+		if im.Cache.Refs.InUse(d) && !s.required {
+			s.Needed, s.required = "in use by an export or a delta pack build", true
+		}
+		dir, _ := im.Cache.Paths(d)
+		info, err := os.Stat(dir)
+		if err == nil {
+			s.Since = info.ModTime().UTC()
+			s.Bytes, err = store.Size(dir)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("inspect image %s: %w", d.Short(), err)
+		}
+		out.Images = append(out.Images, s)
+	}
+	slices.SortStableFunc(out.Images, func(a, b StoredImage) int { return a.Since.Compare(b.Since) })
+	return out, nil
+}
+
+// releaseNamed finds a release whose document is stored locally. If two unsigned releases have the
+// same name, it returns the release with the higher counter.
+func (im *Images) releaseNamed(component, version string) (*manifest.Release, error) {
+	found := im.Cluster.Releases.Named(im.Cluster.ReadyView(), component, version)
+	if found == nil {
+		return nil, fmt.Errorf("%w: %s %s is not stored on this node", model.ErrNoRelease, component, version)
+	}
+	return found, nil
+}
+
+// releaseName returns a release's name for messages, such as "app 1.2".
+func releaseName(r *manifest.Release) string { return r.Component + " " + r.Version }

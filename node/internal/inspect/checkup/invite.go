@@ -1,0 +1,68 @@
+package checkup
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"net"
+	"strconv"
+	"sync"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// CheckInvite probes the operator's node at each address of an invite, which may be that of a relay. It
+// needs no node and no identity, and does not use up the invite.
+func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
+	t, ok := cluster.Profiles[i.Profile]
+	if !ok {
+		t = cluster.Profiles[cluster.DefaultProfile]
+	}
+	_, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		return nil, err
+	}
+	h, err := p2p.New(p2p.Config{Key: key, DialTimeout: t.Dial, Relay: &p2p.RelayConfig{
+		Relays: func(envelope.Key) []envelope.Key { return nil }, Allow: func(_, _ envelope.Key) bool { return false }, TryStrangerAt: true,
+	}})
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, stepTimeout(t))
+	defer cancel()
+	ran := make(chan error, 1)
+	go func() { ran <- h.Run(ctx) }()
+	paths := make([]Path, len(i.Addrs))
+	var probes sync.WaitGroup
+	for n, addr := range i.Addrs {
+		p := &paths[n]
+		p.Peer = Member{ID: member.ID(addr), Role: member.Operator.String()}
+		if host, port, err := net.SplitHostPort(addr); err == nil {
+			number, _ := strconv.ParseUint(port, 10, 16) // the probe fails for an invalid port
+			p.Peer.Host, p.Peer.BulkPort = host, uint16(number)
+		}
+		probes.Go(func() {
+			if p.Outbound.Bulk = resultOf(h.Probe(ctx, addr, i.Operator)); p.Outbound.Bulk != OK && p.Outbound.Bulk != WrongKey {
+				return
+			}
+			p.Outbound.FullPackets, p.Outbound.MaxPacketBytes = probePacketSize(ctx, h, addr)
+			if p.Outbound.Bulk == WrongKey && relaysTo(ctx, h, addr, i.Operator) {
+				p.Outbound.Bulk = OK
+			}
+		})
+	}
+	probes.Wait()
+	cancel()
+	return paths, <-ran
+}
+
+// relaysTo reports whether the member at addr is a relay for the operator's node. That node proves its
+// key, and then refuses the protocol.
+func relaysTo(ctx context.Context, h *p2p.Host, addr string, operator envelope.Key) bool {
+	_, err := h.CallAt(ctx, addr, operator, describeProtocol, nil, 0)
+	return errors.Is(err, p2p.ErrRefused)
+}

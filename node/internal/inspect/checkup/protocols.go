@@ -1,0 +1,209 @@
+package checkup
+
+import (
+	"context"
+	"errors"
+	"net/netip"
+	"slices"
+	"sync"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/freeze"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// The messages of both protocols, which include Ports and Machine, never gain fields.
+const (
+	// describeProtocol requests a member's clock, its connections and the state of its machine.
+	describeProtocol = "/starling/checkup/1"
+	// portsProtocol asks a member to probe the requester. The request names no address, so it cannot
+	// direct traffic at another machine.
+	portsProtocol = "/starling/check-ports/1"
+
+	messageFormat   = 1
+	maxMessageBytes = 2 << 10
+
+	// probeInterval and probeBurst limit how often one member may request probes.
+	probeInterval = 2 * time.Second
+	probeBurst    = 10
+)
+
+type describeRequest struct {
+	Format  uint `cbor:"0,keyasint"`
+	Machine bool `cbor:"1,keyasint"` // ignored unless an operator's node sends it
+}
+
+// A description is the response to a describeRequest.
+type description struct {
+	Format      uint           `cbor:"0,keyasint"`
+	UnixMillis  int64          `cbor:"1,keyasint"`
+	SeenAt      string         `cbor:"2,keyasint"` // the source address of the requester's connection, or ""
+	Excluded    bool           `cbor:"3,keyasint"` // transfer.interfaces forbids images to the requester
+	Freeze      bool           `cbor:"4,keyasint"` // the freeze service is running
+	Unconnected []member.Index `cbor:"5,keyasint"` // see Member.UnconnectedVoters
+	Machine     *Machine       `cbor:"6,keyasint"`
+}
+
+type portsRequest struct {
+	Format uint     `cbor:"0,keyasint"`
+	Probes probeSet `cbor:"1,keyasint"`
+}
+
+// A portsResponse has no results if the requester has exceeded its rate limit.
+type portsResponse struct {
+	Format uint  `cbor:"0,keyasint"`
+	Ports  Ports `cbor:"1,keyasint"`
+}
+
+// A Responder serves the checkups of other members.
+type Responder struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Prober  *Prober
+	Machine *MachineChecker
+
+	mu       sync.Mutex                     // guards limiters
+	limiters map[member.Index]*rate.Limiter // at most member.MaxMembers
+}
+
+// Protocols lists the protocols that the Responder serves.
+func (rs *Responder) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: describeProtocol, Idempotent: true, MaxRequest: maxMessageBytes, Handler: rs.handleDescribe},
+		{Name: portsProtocol, Idempotent: true, MaxRequest: maxMessageBytes, Handler: rs.handlePorts},
+	}
+}
+
+func (rs *Responder) handleDescribe(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var q describeRequest
+	if err := canonical.DecodeFormat(request, maxMessageBytes, "checkup request", messageFormat, &q); err != nil {
+		return nil, err
+	}
+	d := rs.describeSelf(rs.Cluster.View())
+	if q.Machine && rs.Cluster.IsOperator(peer) {
+		done, err := rs.RPC.Inspections.Acquire(ctx, peer)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		d.Machine = rs.Machine.check(ctx)
+	}
+	if from := rs.RPC.Control.From(peer); len(from) > 0 {
+		d.SeenAt = from[0].String()
+	}
+	d.Excluded, d.UnixMillis = rs.Prober.excludes(peer), time.Now().UnixMilli()
+	return canonical.Encode(d), nil
+}
+
+// describeSelf returns the part of a description that does not depend on the requester.
+func (rs *Responder) describeSelf(v *verified.View) *description {
+	d := &description{Format: messageFormat, Freeze: freeze.ServiceRunning(rs.Cluster.Dir)}
+	if !v.IsVoter() {
+		return d
+	}
+	connected := rs.RPC.Control.Connected()
+	for _, voter := range v.Electorate.Voters {
+		g, known := rs.Cluster.Gossip.Lookup(voter.Member)
+		direct := slices.Contains(connected, voter.Key) && !rs.RPC.Control.Relayed(voter.Key)
+		if voter.Member != v.Self && known && g.State == gossip.Alive && !direct {
+			d.Unconnected = append(d.Unconnected, voter.Member)
+		}
+	}
+	return d
+}
+
+func (rs *Responder) handlePorts(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var q portsRequest
+	if err := canonical.DecodeFormat(request, maxMessageBytes, "port check request", messageFormat, &q); err != nil {
+		return nil, err
+	}
+	m := rs.Cluster.View().Member(peer)
+	if m == nil {
+		return nil, model.ErrStranger
+	}
+	response := portsResponse{Format: messageFormat}
+	if rs.allow(m.Index) {
+		response.Ports = rs.Prober.probe(ctx, m, q.Probes)
+	}
+	return canonical.Encode(response), nil
+}
+
+// allow reports whether a member's request for probes is within its rate limit.
+func (rs *Responder) allow(i member.Index) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if rs.limiters == nil {
+		rs.limiters = map[member.Index]*rate.Limiter{}
+	}
+	if rs.limiters[i] == nil {
+		rs.limiters[i] = rate.NewLimiter(rate.Every(probeInterval), probeBurst)
+	}
+	return rs.limiters[i].Allow()
+}
+
+func requestDescription(ctx context.Context, rc *rpc.Client, to envelope.Key, machine bool) (*description, error) {
+	data, err := rc.Call(ctx, to, describeProtocol, canonical.Encode(describeRequest{messageFormat, machine}), maxMessageBytes)
+	if err != nil {
+		return nil, err
+	}
+	return parseDescription(data)
+}
+
+func parseDescription(data []byte) (*description, error) {
+	var d description
+	if err := canonical.DecodeFormat(data, maxMessageBytes, "checkup", messageFormat, &d); err != nil {
+		return nil, err
+	}
+	if at, err := netip.ParseAddr(d.SeenAt); d.SeenAt != "" && (err != nil || at.Zone() != "") || len(d.Unconnected) > order.MaxVoters {
+		return nil, canonical.ErrMalformed
+	}
+	if d.Machine != nil {
+		d.Machine.bound()
+	}
+	return &d, nil
+}
+
+// requestProbes asks a member to probe this node.
+func requestProbes(ctx context.Context, rc *rpc.Client, to envelope.Key, set probeSet) (Ports, error) {
+	data, err := rc.Call(ctx, to, portsProtocol, canonical.Encode(portsRequest{messageFormat, set}), maxMessageBytes)
+	if err != nil {
+		return Ports{}, err
+	}
+	return parsePorts(data)
+}
+
+func parsePorts(data []byte) (Ports, error) {
+	var r portsResponse
+	if err := canonical.DecodeFormat(data, maxMessageBytes, "port check", messageFormat, &r); err != nil {
+		return Ports{}, err
+	}
+	p := r.Ports
+	for _, result := range []Result{p.GossipUDP, p.GossipTCP, p.Bulk, p.Control, p.Freeze, p.FullPackets} {
+		if result != "" && result != OK && !result.Failed() {
+			return Ports{}, canonical.ErrMalformed
+		}
+	}
+	return p, nil
+}
+
+// requestResult classifies the error of a request.
+func requestResult(err error) Result {
+	switch {
+	case errors.Is(err, p2p.ErrRefused):
+		return Unsupported
+	case errors.Is(err, rpc.ErrRateLimited), errors.Is(err, p2p.ErrBusy):
+		return RateLimited
+	}
+	return resultOf(err)
+}

@@ -1,0 +1,145 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
+)
+
+const (
+	// concurrentProtocol requests all open rollouts from a voter. An order contains only one.
+	concurrentProtocol = "/starling/rollouts/1"
+	concurrentFormat   = 1
+	maxConcurrentBytes = 16 << 10
+)
+
+// errVoterBehind means that a voter has not applied the newest order's decision yet.
+var errVoterBehind = errors.New("the voter has not applied the newest swarm state yet")
+
+// A concurrentMessage is both the request for the open rollouts and the response. In a request, At
+// is the requester's newest order. In a response, it is the order of the voter's state.
+type concurrentMessage struct {
+	Format   uint            `cbor:"0,keyasint"`
+	At       order.Pointer   `cbor:"1,keyasint"`
+	Rollouts []order.Rollout `cbor:"2,keyasint"`
+}
+
+// TrackConcurrent keeps the status of concurrent rollouts current until ctx ends. It calls the
+// function changed after each update. If the voters are too old to respond, the node keeps what it
+// knows from earlier orders.
+func (ro *Rollouts) TrackConcurrent(ctx context.Context, changed func()) error {
+	var known order.Pointer // the order for which the rollouts were last requested
+	failures := 0
+	for {
+		v := ro.Cluster.View()
+		var again <-chan time.Time
+		if v.Pointer() != known && ro.needsConcurrent(v, known == order.Pointer{}) {
+			open, err := ro.openRollouts(ctx, v)
+			if err == nil && ro.Plans.SetReported(v.Pointer(), open) {
+				changed()
+			}
+			switch {
+			case err != nil && (v.Order.Level >= rollout.RecoveryLevel || !errors.Is(err, p2p.ErrRefused)):
+				ro.Log.Debug("open rollouts not received", "err", err)
+				again, failures = time.After(min(ro.Cluster.Timing.Retry<<min(failures, 10), ro.Cluster.Timing.Pull)), failures+1
+			case err == nil && len(open) > 1 && v.Order.Level < rollout.RecoveryLevel && (ro.Cluster.OperatorNode || v.IsVoter()):
+				again = time.After(ro.Cluster.Timing.Report) // at this level they can change without a new order
+			default:
+				known, failures = v.Pointer(), 0
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		case <-again:
+		}
+	}
+}
+
+// needsConcurrent reports whether this node should request the open rollouts for v's order. To
+// spare the voters, a robot that has already done so once requests them only between batches, and
+// only if it knows of a concurrent rollout or the order's rollout is held.
+func (ro *Rollouts) needsConcurrent(v *verified.View, first bool) bool {
+	o := v.Order
+	if o == nil || o.Rollout == nil || o.Level < rollout.ChoiceLevel || len(o.Components) < 2 {
+		return false
+	}
+	return first || ro.Cluster.OperatorNode || v.IsVoter() ||
+		o.Rollout.Status == order.Held || len(o.Rollout.Open) == 0 && len(ro.Plans.ConcurrentViews(v)) > 0
+}
+
+// openRollouts returns the open rollouts as of v's order or later, from this node's replica or from
+// the first voter that responds.
+func (ro *Rollouts) openRollouts(ctx context.Context, v *verified.View) ([]order.Rollout, error) {
+	request := canonical.Encode(concurrentMessage{Format: concurrentFormat, At: v.Pointer()})
+	data, err := ro.handleConcurrent(ctx, envelope.Key{}, request)
+	if err != nil {
+		ctx, cancel := context.WithTimeout(ctx, ro.Cluster.Timing.Call)
+		defer cancel()
+		voters := v.Electorate.Voters
+		first := int(v.Self) % len(voters) // spreads the load
+		voters = slices.DeleteFunc(slices.Concat(voters[first:], voters[:first]), func(s order.Voter) bool { return s.Member == v.Self })
+		data, err = rpc.Hedge(ctx, voters, ro.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
+			return ro.RPC.Call(ctx, to.Key, concurrentProtocol, request, maxConcurrentBytes)
+		})
+	}
+	if err != nil {
+		return nil, err
+	}
+	return parseConcurrent(data, v.Order)
+}
+
+// parseConcurrent decodes a response and checks its rollouts as if the order o contained them.
+func parseConcurrent(data []byte, o *order.Order) ([]order.Rollout, error) {
+	var m concurrentMessage
+	if err := canonical.DecodeFormat(data, maxConcurrentBytes, "rollouts", concurrentFormat, &m); err != nil {
+		return nil, err
+	}
+	if len(m.Rollouts) > order.MaxComponents {
+		return nil, canonical.ErrMalformed
+	}
+	for i := range m.Rollouts {
+		r, with := &m.Rollouts[i], *o
+		with.Rollout = r
+		if with.Check() != nil || !manifest.ValidVersion(r.Release.Version) || !r.From.IsZero() && !manifest.ValidVersion(r.From.Version) {
+			return nil, canonical.ErrMalformed
+		}
+		r.Reason = human.OneLine(r.Reason, order.MaxReasonBytes)
+	}
+	return m.Rollouts, nil
+}
+
+// handleConcurrent responds with the open rollouts in this voter's replicated state.
+func (ro *Rollouts) handleConcurrent(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	var m concurrentMessage
+	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", concurrentFormat, &m); err != nil {
+		return nil, err
+	}
+	r := ro.Replica()
+	if r == nil {
+		return nil, model.ErrStarting
+	}
+	s := r.State()
+	response := concurrentMessage{Format: concurrentFormat, At: order.Pointer{Generation: s.Generation, Index: s.OrderIndex}}
+	if response.At.Before(m.At) {
+		return nil, errVoterBehind
+	}
+	for _, open := range s.OpenRollouts() {
+		response.Rollouts = append(response.Rollouts, *open)
+	}
+	return canonical.Encode(response), nil
+}

@@ -1,0 +1,138 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/internal/inspect/logs"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// LogsProtocol, on the bulk host, requests a page of a member's logs. The response is
+	// compressed.
+	LogsProtocol        = "/starling/logs/1"
+	maxLogsRequestBytes = logs.MaxRequestBytes
+	// LogsSchema is the schema of Logs.
+	LogsSchema = "starling.logs/v1"
+	// OperatorsOnly is the refusal that a member sends when a node other than an operator requests
+	// its logs.
+	OperatorsOnly = "logs may contain secrets, so only an operator's node may request them from another member"
+)
+
+type (
+	// LogsRequest requests a machine's last log lines, or the lines after the given cursors.
+	LogsRequest = logs.Request
+	// Logs holds one page of each requested log.
+	Logs = logs.Answer
+	// LogPage is a page of the log of one program or of the daemon.
+	LogPage = logs.Log
+	// LogLine is one log line, sanitised for display in a terminal.
+	LogLine = logs.Line
+)
+
+// Logs returns a page of the output of the programs and the daemon. Local logs are available even
+// before the node has joined. An operator node may also query any member. The daemon's log is
+// available only if the node logs through daemon.Logger.
+func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
+	if err := q.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	m, err := rd.authorizedTarget(q.Node)
+	if err != nil {
+		return nil, err
+	}
+	a, from := &Logs{}, rd.Cluster.ID()
+	if m == nil {
+		a = rd.readLogs(ctx, q)
+	} else {
+		from = m.ID
+		request := *q
+		request.Format = logs.Format
+		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(request), join.MaxPackedBytes(logs.MaxResponseBytes))
+		if err != nil {
+			return nil, err
+		}
+		if err := unpackLogs(&rd.RPC.Packer, data, a); err != nil {
+			return nil, fmt.Errorf("%s sent invalid logs: %s", from, logs.Sanitize(err.Error()))
+		}
+	}
+	if a.Refusal != "" {
+		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, a.Refusal)
+	}
+	a.Schema, a.Node, a.PauseMillis = LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
+	return a, nil
+}
+
+// unpackLogs decodes and sanitises a member's response. The member is not trusted to have sanitised
+// it.
+func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
+	data, err := packer.Unpack(answer, logs.MaxResponseBytes)
+	if err != nil {
+		return err
+	}
+	return errors.Join(canonical.DecodeFormat(data, logs.MaxResponseBytes, "logs", logs.Format, a), a.Tidy())
+}
+
+// handleLogs responds with a page of logs, or with a refusal if the peer is not an operator.
+func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
+	if rd.Cluster.IsOperator(peer) {
+		var q LogsRequest
+		if err := errors.Join(canonical.DecodeFormat(request, logs.MaxRequestBytes, "logs", logs.Format, &q), q.Check()); err != nil {
+			return nil, err
+		}
+		a = rd.readLogs(ctx, &q)
+	}
+	return rd.RPC.Packer.Pack(canonical.Encode(a))
+}
+
+// readLogs reads this machine's logs. Its timeout is shorter than the request's, so that a hanging
+// log command can still be reported.
+func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
+	ctx, cancel := context.WithTimeout(ctx, rd.Cluster.Timing.Call*2/3)
+	defer cancel()
+	var streams []logs.Stream
+	if q.Daemon || !q.Program && q.Component == "" {
+		s := logs.Stream{Name: logs.Daemon, Elsewhere: "this node is embedded in an application; see that application's log"}
+		if h, ok := rd.Log.Handler().(logs.Handler); ok {
+			s = logs.Stream{Name: logs.Daemon, Source: h.Ring}
+		}
+		streams = append(streams, s)
+	}
+	programs, has := len(streams), "none"
+	for i, r := range rd.Programs.Components {
+		if has += ", " + r.Name(); i == 0 {
+			has = r.Name()
+		}
+		if r.Name() != q.Component && (q.Component != "" || q.Daemon && !q.Program) {
+			continue
+		}
+		s := logs.Stream{Name: r.Name()}
+		if all := r.Logs(); len(all) > 0 {
+			s.Source = logs.NewSource(all[0])
+		} else {
+			s.Elsewhere = outputElsewhere(r.Output())
+		}
+		streams = append(streams, s)
+	}
+	if len(streams) == programs && (q.Component != "" || len(streams) == 0) {
+		return &Logs{Format: logs.Format, Refusal: "no such component (available: " + has + ")"}
+	}
+	for i := range streams {
+		streams[i].Secrets = rd.Cluster.Secrets.Redactor()
+	}
+	return logs.Read(ctx, q, streams)
+}
+
+// outputElsewhere returns the explanation for a component whose driver provides no log.
+func outputElsewhere(output string) string {
+	if output != "" {
+		return "the output cannot be read remotely; on the robot, see: " + output
+	}
+	return "no output to show: the component contains only data, or its driver script handles the output"
+}

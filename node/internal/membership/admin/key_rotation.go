@@ -1,0 +1,225 @@
+package admin
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Succession is a key rotation. It re-bootstraps a swarm in one step with all documents that an
+// operator signs: trust metadata, roster, genesis and freeze token. It needs no quorum and no
+// operator's node.
+//
+// Removing an operator's key invalidates its signatures, so all these documents are signed again. A
+// rollout in progress ends.
+type Succession struct {
+	Format    uint   `cbor:"0,keyasint"`
+	Documents []byte `cbor:"1,keyasint"` // an encoded join.MetaReply
+	// Confirm makes an operator's node get the voters' confirmation first, as Renew does, so that
+	// none of their decisions is lost.
+	Confirm bool `cbor:"2,keyasint"`
+}
+
+// Successors describes the keys, members and voters after a key rotation.
+type Successors struct {
+	Trust *trust.Set // the Handover's trust metadata, or a newer version
+	// Members revokes and labels members in a copy of the roster. It may be nil.
+	Members func([]member.Member)
+	// Voters are the new voters. If it is empty, the current voters stay. Revoked members are
+	// dropped.
+	Voters []order.Voter
+	Reason string
+	// Keys are the keys that sign each document. One must be valid in Trust. If one was also valid
+	// before, builds without support for key rotation accept the documents too.
+	Keys []ed25519.PrivateKey
+	// Stolen means that a removed key was compromised. Values that an attacker may have signed to
+	// block the swarm are then reset. If no voter would remain, the first eligible robots become
+	// voters.
+	Stolen bool
+}
+
+// NewSuccession signs a key rotation that is based on a member's Handover. It verifies the Handover
+// against the root of next.Trust.
+func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
+	v, err := verifyHandover(swarm, next.Trust.Root(), h)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := trust.Open(v.Root, next.Trust.Bundle(), v.Trust.Bundle(), time.Time{}); err != nil {
+		return nil, fmt.Errorf("%w: %w", verified.ErrOvertaken, err)
+	}
+	sign := func(e *envelope.Envelope) []byte {
+		for _, k := range next.Keys {
+			e.Sign(k)
+		}
+		return e.Encode()
+	}
+	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
+	was := v.Trust.Roles()
+	v.Trust = next.Trust
+	roster, err := rotatedRoster(v, next, docs)
+	if err != nil {
+		return nil, err
+	}
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(swarm), roster)
+	docs.Roster = sign(e)
+	v.RosterRef = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
+	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // an error means that there is no token
+		if _, err := halt.Open(v.SealedHalt, swarm, v.Roles()); err != nil {
+			t.Counter = nextHaltCounter(v, t.Counter, next.Stolen)
+			if sealed := sign(t.Seal()); isValidHalt(sealed, v) { // skip an unfreeze token that needs more signatures
+				docs.Halt = sealed
+			}
+		}
+		v.HaltCounter = t.Counter
+	}
+	if v.Order != nil {
+		g, err := rotatedGenesis(v, roster, next)
+		if err != nil {
+			return nil, err
+		}
+		docs.Genesis = sign(g.Seal())
+	}
+	return &Succession{Format: 1, Documents: canonical.Encode(docs)}, nil
+}
+
+func isValidHalt(sealed []byte, v *verified.View) bool {
+	_, err := halt.Open(sealed, v.Swarm, v.Roles())
+	return err == nil
+}
+
+// verifyHandover verifies a Handover, trusting only the given root digest, as a node without any
+// state would.
+func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
+	docs, err := join.DecodeMetaReply(h.Documents)
+	if err != nil {
+		return nil, err
+	}
+	return verified.Read(swarm, root, docs)
+}
+
+// rotatedRoster returns the roster that replaces v's roster after a key rotation. If a member is
+// newly revoked, or if the gossip key's sequence number had to be reset (see nextCounter), it also
+// adds a new gossip key to docs.
+func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*member.Roster, error) {
+	next := nextRoster(v.Roster)
+	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)
+	epoch, err := nextCounter(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
+	if err != nil {
+		return nil, err
+	}
+	next.Epoch, next.Previous = epoch, v.RosterRef.Digest
+	if to.Members != nil {
+		to.Members(next.Members)
+	}
+	stays := func(s order.Voter) bool { return next.ByKey(s.Key) != nil }
+	if p := policy.Of(next); p.FixedVoters && v.Electorate != nil && (len(to.Voters) > 0 || !slices.ContainsFunc(v.Electorate.Voters, stays)) {
+		p.FixedVoters = false // the operator has not named the next voters
+		p.Store(next.Members)
+	}
+	last := uint64(max(v.GossipKey, v.Roster.GossipKey))
+	number, err := nextCounter(last, math.MaxUint32, true, v.Trust.Ref().Root) // always void: a valid key may have carried over an attacker's number
+	if err != nil {
+		return nil, err
+	}
+	if number < last || !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
+		key := make([]byte, gossip.KeyBytes)
+		if _, err := rand.Read(key); err != nil {
+			return nil, fmt.Errorf("generate the gossip key: %w", err)
+		}
+		next.GossipKey, next.GossipProof = uint32(number), manifest.Sum(key)
+		docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), next.GossipKey
+	}
+	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
+}
+
+func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*order.Genesis, error) {
+	voters := next.Voters
+	if len(voters) == 0 {
+		voters = v.Electorate.Voters
+	}
+	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
+	if len(voters) == 0 && next.Stolen {
+		for _, m := range roster.Members {
+			if cluster.MayVote(&m) && len(voters) < electorate.InitialVoters {
+				voters = append(voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+			}
+		}
+	}
+	if len(voters) == 0 {
+		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling voters set NAME", model.ErrRequest)
+	}
+	g := v.NextGenesis(voters, next.Reason)
+	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)
+	generation, err := nextCounter(uint64(v.Order.Generation), math.MaxUint32, void != nil, v.Trust.Ref().Root)
+	if err != nil {
+		return nil, err
+	}
+	g.Order.Generation = uint32(generation)
+	if g.Order.Rollouts, err = nextCounter(v.Order.Rollouts, math.MaxUint64, true, v.Trust.Ref().Root); err != nil {
+		return nil, err
+	}
+	if next.Stolen {
+		resetHostileValues(&g.Order, v)
+	}
+	return g, errors.Join(g.Order.Check(), g.Roles.Check())
+}
+
+// Succeed applies an encoded Succession. Other members then pull it from this node. The error wraps
+// ErrOvertaken if the swarm has made further decisions since the Succession was signed.
+func (ad *Service) Succeed(ctx context.Context, data []byte) error {
+	var s Succession
+	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", 1, &s); err != nil {
+		return err
+	}
+	docs, err := join.DecodeMetaReply(s.Documents)
+	if err != nil {
+		return err
+	}
+	if !ad.Cluster.IsReady() {
+		return model.ErrNotReady
+	}
+	v := ad.Cluster.View()
+	next, err := verified.Read(v.Swarm, v.Root, docs)
+	if err != nil {
+		return err
+	}
+	if s.Confirm && ad.Cluster.OperatorNode && v.Order != nil {
+		if v, err = ad.Voter.ConfirmNewest(ctx, v, true); err != nil {
+			return err
+		}
+	}
+	if (next.Genesis == nil) != (v.Order == nil) || next.Roster.Previous != v.RosterRef.Digest ||
+		next.Genesis != nil && (next.Genesis.After.Generation != v.Generation() || s.Confirm && next.Genesis.After != v.Pointer()) {
+		return fmt.Errorf("%w: the swarm state changed after this change was signed; run the command again", verified.ErrOvertaken)
+	}
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, docs); err != nil {
+		return err
+	}
+	for _, m := range next.Roster.Members {
+		if m.Revoked {
+			ad.Disconnect(m.Key)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Revocation is the result of Revoke.
+type Revocation struct {
+	Schema   string             `json:"schema"`
+	Node     member.ID          `json:"node"`
+	Epoch    uint64             `json:"epoch"` // epoch of the roster that revokes the member
+	WasVoter bool               `json:"was_voter"`
+	Held     []model.ReportView `json:"held"` // the releases it was known to hold, to assess the exposure
+	Text     string             `json:"text"`
+}
+
+// Revoke permanently removes a member from the roster and rotates the gossip key. Robots receive
+// the new key with the roster. The revoked member cannot read gossip once the new key has
+// propagated; see verified.KeyPropagationPulls.
+func (ad *Service) Revoke(ctx context.Context, id member.ID) (out *Revocation, err error) {
+	err = ad.changeRoster(ctx, func() (err error) {
+		out, err = ad.revokeOnce(ctx, id)
+		return err
+	}, func(r *member.Roster) bool { return r.ByID(id) == nil })
+	return out, err
+}
+
+func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, error) {
+	out := &Revocation{Schema: "starling.revocation/v1", Node: id, Held: []model.ReportView{}}
+	err := ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		m := v.Roster.ByID(id)
+		if m == nil {
+			return fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		}
+		if m.Index == v.Self {
+			return fmt.Errorf("%w: %s is this node; revoke it from another operator's node", model.ErrRequest, id)
+		}
+		if w, err := ad.NodeByID(id); err == nil {
+			out.Held = append(out.Held, w.Reports...)
+		}
+		out.WasVoter = v.Electorate != nil && v.Electorate.Has(m.Index)
+		if err := ad.revoke(ctx, v, m.Index); err != nil {
+			return err
+		}
+		out.Epoch = ad.Cluster.View().RosterRef.Epoch
+		out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+		if out.WasVoter {
+			out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
+		}
+		if len(v.GossipKeys) == gossip.MaxKeys {
+			out.Text += fmt.Sprintf(". Each further revocation delays the new key. Because of the many recent revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+		}
+		ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
+		ad.Disconnect(m.Key)
+		out.Text += ad.inviteWarning(m.Key)
+		return nil
+	})
+	return out, err
+}
+
+// inviteWarning returns a warning if the revoked machine's invite is still valid. The machine could
+// use it to join again under a new key.
+func (ad *Service) inviteWarning(key envelope.Key) string {
+	entries, _, err := ad.Book.List() // ignore damaged invites, which admit no robot
+	if err != nil {
+		return fmt.Sprintf(". Cannot check whether the revoked member's invite is still valid: %v", err)
+	}
+	for _, e := range entries {
+		if slices.Contains(e.Used, key) && e.Refusal(time.Now()) == join.None {
+			return fmt.Sprintf(". The revoked member's invite is still valid. If that invite may be stolen, run: starling invite rm %s", e.Invite.ID)
+		}
+	}
+	return ""
+}
+
+// revoke signs a roster in which member i is revoked and the gossip key is replaced. The previous
+// gossip key stays valid for members that have not received the new one.
+func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index) error {
+	key := make([]byte, gossip.KeyBytes)
+	if _, err := rand.Read(key); err != nil {
+		return fmt.Errorf("generate the gossip key: %w", err)
+	}
+	next := nextRoster(v.Roster)
+	next.Members[i].Revoked = true
+	// Remove this node's spare label in the same roster. A laptop that was lost between two
+	// separate rosters would still look like a spare, so the node restored in its place would not
+	// revoke it.
+	if me := next.At(v.Self); cluster.IsSpare(me) {
+		me.Labels = maps.Clone(me.Labels)
+		delete(me.Labels, cluster.SpareLabel)
+	}
+	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's key may have been lost with its creator
+	if next.GossipKey == 0 {
+		return errCounterExhausted
+	}
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
+		return err
+	}
+	keys := append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...)
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
+		return err
+	}
+	return ad.checkNotSuperseded(e)
+}

@@ -1,0 +1,194 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// maxRosterAttempts limits how often a change is signed when other operators' rosters keep
+// superseding it.
+const maxRosterAttempts = 6
+
+// changeRoster makes a roster change take effect even if other operators change the roster
+// concurrently. It calls the function sign to create a roster. If the voters choose another
+// operator's roster that lacks the change, it calls sign again. The function hasChange reports
+// whether a roster contains the change.
+//
+// If the voters decide nothing within Timing.Call, changeRoster returns nil. If another roster
+// supersedes this node's roster later, the node shows a warning.
+func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
+	for range maxRosterAttempts {
+		if err := sign(); errors.Is(err, verified.ErrOvertaken) {
+			continue // another operator's roster arrived while this one was being signed
+		} else if err != nil {
+			return err
+		}
+		if v := ad.awaitRoster(ctx); hasChange(v.Roster) {
+			return nil
+		}
+	}
+	return fmt.Errorf("%w: other operators keep changing the member list; run the command again", verified.ErrOvertaken)
+}
+
+// awaitRoster waits up to Timing.Call until the voters have decided on the local roster, and
+// returns the current view. It does not wait if there is no other operator's node.
+func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
+	timeout := time.NewTimer(ad.Cluster.Timing.Call)
+	defer timeout.Stop()
+	for {
+		v := ad.Cluster.View()
+		if !hasOtherOperator(v) || v.Order == nil || v.Order.Roster == v.RosterRef {
+			return v
+		}
+		select {
+		case <-v.Superseded:
+		case <-timeout.C:
+			return v
+		case <-ctx.Done():
+			return v
+		}
+	}
+}
+
+// hasOtherOperator reports whether the swarm has another node that may sign rosters. A node counts
+// even if gossip shows it as offline, because that node may still be able to reach the voters.
+func hasOtherOperator(v *verified.View) bool {
+	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
+		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && m.Labels[cluster.SpareLabel] == ""
+	})
+}
+
+// freeName returns the requested name, with a numeric suffix if it is taken. An invalid name is
+// replaced by "robot".
+func freeName(r *member.Roster, requested string) member.ID {
+	if !manifest.ValidName(requested) {
+		requested = "robot"
+	}
+	taken := func(id member.ID) bool {
+		return slices.ContainsFunc(r.Members, func(m member.Member) bool { return m.ID == id })
+	}
+	if !taken(member.ID(requested)) {
+		return member.ID(requested)
+	}
+	requested = human.Clip(requested, 27)
+	for i := 2; ; i++ {
+		if id := member.ID(requested + "-" + strconv.Itoa(i)); !taken(id) {
+			return id
+		}
+	}
+}
+
+// SignRoster signs the roster given as next and stores it as the successor of the roster in v.
+func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *member.Roster) error {
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
+		return err
+	}
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
+		return err
+	}
+	return ad.checkNotSuperseded(e)
+}
+
+// sealRoster makes the roster given as next the successor of the roster in v, and signs it.
+func (ad *Service) sealRoster(v *verified.View, next *member.Roster) (*envelope.Envelope, error) {
+	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
+		return nil, errCounterExhausted
+	}
+	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
+		return nil, err
+	}
+	return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer()), nil
+}
+
+// checkNotSuperseded returns an error if another roster has superseded e, the roster that this node
+// has just signed.
+func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
+	if ad.Cluster.View().RosterRef.Digest != e.Digest() {
+		return fmt.Errorf("%w: the member list was changed at the same time; run the command again", verified.ErrOvertaken)
+	}
+	return nil
+}
+
+// SetLabels signs a roster with changed labels for a member. An empty value removes a label. The
+// platform label is reported by the robot and cannot be changed.
+func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[string]string) error {
+	if err := checkOrdinaryLabels(change); err != nil {
+		return err
+	}
+	return ad.changeRoster(ctx, func() error { return ad.labelOnce(ctx, id, change) }, func(r *member.Roster) bool {
+		m := r.ByID(id)
+		for k, val := range change {
+			if m == nil || m.Labels[k] != val {
+				return false
+			}
+		}
+		return true
+	})
+}
+
+// checkOrdinaryLabels returns an error if one of the labels is reserved for package policy.
+func checkOrdinaryLabels(labels map[string]string) error {
+	for name := range labels {
+		if policy.IsLabel(name) {
+			return fmt.Errorf("%w: label %s is reserved; use starling voters set or starling swarm power", model.ErrRequest, name)
+		}
+	}
+	return nil
+}
+
+func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[string]string) error {
+	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		m := v.Roster.ByID(id)
+		if m == nil {
+			return fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		}
+		labels := maps.Clone(m.Labels)
+		if labels == nil {
+			labels = map[string]string{}
+		}
+		for k, val := range change {
+			switch {
+			case k == member.PlatformLabel:
+				return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", model.ErrRequest, k)
+			case val == "":
+				delete(labels, k)
+			default:
+				labels[k] = val
+			}
+		}
+		next := nextRoster(v.Roster)
+		next.Members[m.Index].Labels = labels
+		if err := next.Check(); err != nil {
+			return fmt.Errorf("%w: %w", model.ErrRequest, err)
+		}
+		if err := ad.SignRoster(ctx, v, next); err != nil {
+			return err
+		}
+		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(policy.OrdinaryLabels(labels)), "empty"))})
+		return nil
+	})
+}
+
+// nextRoster returns a copy of r with its own Members slice. The label maps are shared.
+func nextRoster(r *member.Roster) *member.Roster {
+	next := *r
+	next.Members = append([]member.Member(nil), r.Members...)
+	return &next
+}

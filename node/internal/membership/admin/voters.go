@@ -1,0 +1,285 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+)
+
+const (
+	// VotersChangeSchema is the schema of a VotersChange.
+	VotersChangeSchema = "starling.voters-change/v1"
+	// Laptop names the node that handles a VotersRequest, unless a member has this name.
+	Laptop member.ID = "laptop"
+	// maxFinalPulls limits the members that are asked for a newer order when there is no quorum.
+	maxFinalPulls = 16
+)
+
+// A VotersRequest chooses the swarm's voters.
+type VotersRequest struct {
+	// Names are the voters; "laptop" is this operator's node. If it is empty, Starling chooses the
+	// voters, and replaces them automatically.
+	Names []member.ID `json:"names"`
+	// DryRun returns the result without changing anything.
+	DryRun bool `json:"dry_run"`
+}
+
+// A VotersChange is the result of a VotersRequest.
+type VotersChange struct {
+	Schema string      `json:"schema"`
+	Voters []member.ID `json:"voters"`
+	Need   int         `json:"need"`  // the size of a quorum
+	Fixed  bool        `json:"fixed"` // false if Starling replaces the voters automatically
+	// Changed is false if the swarm already has these voters, with a quorum.
+	Changed bool `json:"changed"`
+	// Offline, Laptops and Outdated are the voters that are offline, that are operators' nodes, and
+	// that run a version of Starling which does not know about fixed voters.
+	Offline  []member.ID `json:"offline"`
+	Laptops  []member.ID `json:"laptops"`
+	Outdated []member.ID `json:"outdated"`
+	// KnownUntil is set if no quorum of the previous voters is online. It is the time of the newest
+	// decision that this node could find. Any later decision is lost.
+	KnownUntil *time.Time `json:"known_until,omitempty"`
+	// Carried is true if the new voters continue from the previous voters' state. Otherwise the open
+	// rollouts end, and robots that have missed a partial rollout do not catch up with it.
+	Carried bool `json:"carried"`
+}
+
+// SetVoters starts a generation with the requested voters. It needs no quorum. It is a re-bootstrap,
+// so every member that learns of the new generation ignores the previous voters from then on.
+func (ad *Service) SetVoters(ctx context.Context, q VotersRequest) (out *VotersChange, err error) {
+	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		members := ad.Cluster.Members()
+		seats, err := requestedVoters(v, members, q.Names)
+		if err != nil {
+			return err
+		}
+		fixed, quorum := len(q.Names) > 0, ad.hasQuorum(v, members)
+		if quorum && v.Alarm == "" && !ad.awaitsCarry(ctx, v) && policy.Of(v.Roster).FixedVoters == fixed &&
+			(!fixed || slices.EqualFunc(seats, v.Electorate.Voters, func(a, b order.Voter) bool { return a.Key == b.Key })) {
+			out = describeVoters(v, members, v.Electorate.Voters, fixed)
+			return nil
+		}
+		out = describeVoters(v, members, seats, fixed)
+		out.Changed = true
+		var carried *rollout.State
+		if v.Order != nil {
+			if v, quorum, err = ad.newestView(ctx, v, quorum, q.DryRun); err != nil {
+				return err
+			}
+			if at := time.Unix(v.Order.Time, 0).UTC(); !quorum {
+				out.KnownUntil = &at
+			}
+			carried = ad.stateToCarry(ctx, v)
+			out.Carried = carried != nil
+		}
+		if q.DryRun {
+			return nil
+		}
+		return ad.startGeneration(ctx, v, seats, fixed, carried)
+	})
+	return out, err
+}
+
+// hasQuorum reports whether a quorum of the voters seems to be online and has a leader.
+func (ad *Service) hasQuorum(v *verified.View, members map[member.Index]gossip.Member) bool {
+	if v.Electorate == nil {
+		return false
+	}
+	_, led := ad.Voter.Leader(v, members)
+	offline := describeVoters(v, members, v.Electorate.Voters, false).Offline
+	return led && len(v.Electorate.Voters)-len(offline) >= order.Quorum(len(v.Electorate.Voters))
+}
+
+// newestView returns the view with the newest order that this node can find, and reports whether a
+// quorum vouches for it. Voters that confirm it stop signing for a moment, so that no decision is
+// lost, and refuse other operators.
+func (ad *Service) newestView(ctx context.Context, v *verified.View, quorum, dryRun bool) (_ *verified.View, confirmed bool, _ error) {
+	if quorum && !dryRun && v.Alarm == "" {
+		if _, err := ad.Voter.ConfirmNewest(ctx, v, true); err != nil {
+			if ad.votersRespond(ctx, v) {
+				return nil, false, err
+			}
+			quorum = false // gossip had not noticed yet
+		}
+	}
+	if !quorum {
+		var pulls errgroup.Group
+		from := ad.Cluster.Reachable(v)
+		slices.SortStableFunc(from, func(a, b envelope.Key) int { return cmp.Compare(v.Electorate.Seat(b), v.Electorate.Seat(a)) }) // voters first
+		for _, k := range from[:min(len(from), maxFinalPulls)] {
+			pulls.Go(func() error { return ad.Syncer.Pull(ctx, k, "") })
+		}
+		if err := pulls.Wait(); err != nil {
+			ad.Log.Debug("a member did not send its swarm state", "err", err)
+		}
+	}
+	now := ad.Cluster.View()
+	if now.Generation() != v.Generation() || now.RosterRef != v.RosterRef || !now.MayPropose() || now.RosterRef.Epoch < now.Order.Roster.Epoch {
+		return nil, false, fmt.Errorf("%w: nothing was changed, because this node is still receiving another operator's changes; run the command again", verified.ErrOvertaken)
+	}
+	return now, quorum, ctx.Err()
+}
+
+// votersRespond reports whether a quorum of the voters responds with a running replica.
+func (ad *Service) votersRespond(ctx context.Context, v *verified.View) bool {
+	running := 0
+	for _, seat := range v.Electorate.Voters {
+		if a, err := ad.Voter.Probe(ctx, seat.Key); err == nil && a.Server == seat.Server {
+			running++
+		}
+	}
+	return running >= order.Quorum(len(v.Electorate.Voters))
+}
+
+// stateToCarry returns the replicated state as of v's order, or nil if it is not available.
+func (ad *Service) stateToCarry(ctx context.Context, v *verified.View) *rollout.State {
+	if v.Order.Level < rollout.IntermittentLevel || v.Order.Rollout == nil || v.Alarm != "" {
+		return nil
+	}
+	if err := ad.StateCopy.Refresh(ctx, v); err != nil {
+		ad.Log.Info("no voter has sent the swarm state; using this node's copy", "err", err)
+	}
+	if s := ad.StateCopy.State(); s != nil {
+		return s.Follow(v.Certified())
+	}
+	return nil
+}
+
+// awaitsCarry reports whether the voters may still be waiting for the state of the previous
+// generation. Choosing the same voters again then repairs the swarm.
+func (ad *Service) awaitsCarry(ctx context.Context, v *verified.View) bool {
+	if v.Genesis.Order.Rollout == nil {
+		return false
+	}
+	err, s := ad.StateCopy.Refresh(ctx, v), ad.StateCopy.State()
+	return err == nil && (s == nil || s.Generation != v.Generation())
+}
+
+// startGeneration writes the genesis with the given voters, together with a roster that records
+// whether they are fixed. The state carried may be nil.
+func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats []order.Voter, fixed bool, carried *rollout.State) error {
+	const reason = "the operator has chosen the voters"
+	var g *order.Genesis
+	if v.Order == nil {
+		g = ad.firstGenesis(v, seats, reason)
+	} else {
+		g = v.NextGenesis(seats, reason)
+	}
+	roster, err := ad.recordFixed(v, g, fixed)
+	if err != nil {
+		return err
+	}
+	if carried != nil {
+		announceCarry(g, carried)
+		if err := ad.carrier().prepare(g, carried, ad.Signer()); err != nil {
+			return fmt.Errorf("store the swarm state for the new voters: %w", err)
+		}
+	} else if v.Order != nil && v.Order.Rollouts == 0 {
+		keepRolloutIDs(g, 0, nil)
+	} else if r := ad.Voter.Replica(); r != nil {
+		g.Counters = r.State().Counters
+	}
+	return ad.writeGenesis(ctx, g, roster)
+}
+
+// recordFixed returns the signed roster that records whether the voters of g are fixed, and makes g
+// name it. It returns nil if the current roster already says so.
+func (ad *Service) recordFixed(v *verified.View, g *order.Genesis, fixed bool) ([]byte, error) {
+	p := policy.Of(v.Roster)
+	if p.FixedVoters == fixed {
+		return nil, nil
+	}
+	next := nextRoster(v.Roster)
+	p.FixedVoters = fixed
+	p.Store(next.Members)
+	e, err := ad.sealRoster(v, next)
+	if err != nil {
+		return nil, err
+	}
+	g.Order.Roster = order.RosterRef{Epoch: next.Epoch, Digest: e.Digest()}
+	return e.Encode(), nil
+}
+
+// requestedVoters resolves the names of a VotersRequest, sorted by index.
+func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, names []member.ID) (seats []order.Voter, err error) {
+	if len(names) == 0 {
+		names = automaticVoters(v, members)
+	}
+	for _, name := range names {
+		m := v.Roster.ByID(name)
+		if m == nil && name == Laptop {
+			m = v.Me()
+		}
+		why := ""
+		switch {
+		case m == nil:
+			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
+		case slices.ContainsFunc(seats, func(s order.Voter) bool { return s.Member == m.Index }):
+			why = "it is named twice"
+		case m.NoVote || cluster.IsSpare(m):
+			why = "it has joined without the right to vote; name another member"
+		case members[m.Index].Relayed:
+			why = "it is behind NAT or on a metered link; name a member that accepts connections, such as a base station"
+		}
+		if why != "" {
+			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", model.ErrRequest, m.ID, why)
+		}
+		seats = append(seats, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+	}
+	if len(seats) > order.MaxVoters {
+		return nil, fmt.Errorf("%w: %d voters were named, but the limit is %d", model.ErrRequest, len(seats), order.MaxVoters)
+	}
+	slices.SortFunc(seats, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
+	return seats, nil
+}
+
+// automaticVoters returns the first voters under automatic choice: the base stations and robots that
+// are online, in that order. Two voters would tolerate no failure, so this node joins them. It also
+// votes if no other member can.
+func automaticVoters(v *verified.View, members map[member.Index]gossip.Member) (names []member.ID) {
+	seats := founders(v, members, member.MaxMembers)
+	slices.SortStableFunc(seats, func(a, b order.Voter) int { return cmp.Compare(v.Roster.At(b.Member).Role, v.Roster.At(a.Member).Role) })
+	for _, s := range seats[:min(len(seats), electorate.InitialVoters)] {
+		names = append(names, v.Roster.At(s.Member).ID)
+	}
+	if len(names) == 0 || len(names) == 2 && !members[v.Self].Relayed {
+		names = append(names, v.ID)
+	}
+	return names
+}
+
+func describeVoters(v *verified.View, members map[member.Index]gossip.Member, seats []order.Voter, fixed bool) *VotersChange {
+	out := &VotersChange{Schema: VotersChangeSchema, Need: order.Quorum(len(seats)), Fixed: fixed, Offline: []member.ID{}, Laptops: []member.ID{}, Outdated: []member.ID{}}
+	byName := func(a, b order.Voter) int { return cmp.Compare(v.NameOf(a.Member), v.NameOf(b.Member)) }
+	for _, s := range slices.SortedFunc(slices.Values(seats), byName) {
+		id := member.ID(v.NameOf(s.Member))
+		out.Voters = append(out.Voters, id)
+		g, heard := members[s.Member]
+		if s.Member != v.Self && (!heard || g.State > gossip.Suspect) {
+			out.Offline = append(out.Offline, id)
+		}
+		if m := v.Roster.At(s.Member); m != nil && m.Role == member.Operator {
+			out.Laptops = append(out.Laptops, id)
+		}
+		if level := uint(g.Meta.Level); fixed && level > 0 && level < rollout.IntermittentLevel {
+			out.Outdated = append(out.Outdated, id)
+		}
+	}
+	return out
+}

@@ -1,0 +1,210 @@
+package admin
+
+import (
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// sizeLimits holds the maximum size, in KiB, of each kind of state. The limits do not depend on the
+// swarm's age.
+var sizeLimits = map[string]int64{
+	"memory": 64 << 10, // for a laptop, a robot and four voters
+	"state":  64,       // one rollout, sixteen operators' counters, twenty bad releases
+	"boots":  1, "key": 1, "key.copy": 1, "lock": 0, "membership": 2, "membership.copy": 2, "halt": 1, "genesis": 8, "genesis.copy": 8,
+	"peers":         256,      // one address per roster slot
+	"addresses":     3 << 10,  // twelve addresses and four names per roster slot
+	"absences":      128,      // one entry per roster slot
+	"reports":       1 << 10,  // one report per roster slot
+	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
+	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members
+	"orders":        256,      // 1.1 KiB per change of voters, at most 128 per generation
+	"chain":         48 << 10, // 1.1 KiB per change of voters, at most consensus.ChainLimit per generation
+	"docs/manifest": 64 << 10, // 1,024 manifests, each 1/1,600 of its image
+	"docs/release":  1 << 10,  // 1,024 releases
+	"docs/plan":     64,       // 64 plans
+	"docs/roster":   8 * 128, "docs/trust": 8 * 64,
+	"history": 16 << 10, // two files
+	"metrics": 2 << 10,  // two weeks of 64 metrics
+	"audit":   64 << 10, // audit.MaxBytes; the oldest segments are removed
+	"invites": 256,      // 256 invites that are no longer valid
+	"raft":    4 << 10,  // the logs and snapshots of two generations
+	"state/":  4,        // the current and the previous update record
+}
+
+// TestTenYears checks that a node's state stays bounded. It simulates a hundred days in a few
+// seconds by default, or ten years in minutes:
+//
+//	STARLING_YEARS=10 go test -v -run TestTenYears ./node/internal/membership/admin
+//
+// An operator's laptop and a voting robot have their own files and state machines, but no network.
+// A document is signed every day. Robots join and leave, voters and signers change, releases are
+// rolled out and rolled back, and power fails. The test logs all sizes after a month and at the
+// end.
+func TestTenYears(t *testing.T) {
+	slowtest.Skip(t)
+	days := 100
+	if text := os.Getenv("STARLING_YEARS"); text != "" {
+		years, err := strconv.Atoi(text)
+		require.NoError(t, err)
+		days = 365 * years
+	}
+	synctest.Test(t, func(t *testing.T) {
+		d := newLongRun(t, 40)
+		defer d.voters.end()
+		var month sizes
+		for day := 1; day <= days; day++ {
+			d.day(day)
+			if day == 30 {
+				month = d.measure()
+			}
+		}
+		end := d.measure()
+		all := d.alive()
+		late := d.node(d.joined(all[len(all)-1].Index))
+		require.LessOrEqual(t, d.pull(late), 3, "who joins then asks a few times, and knows all")
+		t.Logf("%d days: %+v", days, d.count)
+		for _, line := range end.table(month) {
+			t.Log(line)
+		}
+		for what, bytes := range end {
+			_, kind, _ := strings.Cut(what, " ")
+			limit, known := sizeLimits[kind]
+			require.True(t, known, "nobody has said what bounds %s", what)
+			require.LessOrEqual(t, bytes, limit<<10, what)
+		}
+	})
+}
+
+// day runs the events of day n and then sleeps for the rest of it.
+func (d *longRun) day(n int) {
+	began, ctx := time.Now(), d.t.Context()
+	every := func(days int) bool { return n%days == 0 }
+	all := d.alive()
+	require.NoError(d.t, d.op.SetLabels(ctx, all[n%len(all)].ID, map[string]string{"site": fmt.Sprintf("field-%d", n%7)}))
+	if every(12) {
+		d.join()
+		d.retire()
+	}
+	if every(25) {
+		d.storeTrust(trust.Renew(d.op.Cluster.View().Trust.Bundle(), d.signers(), time.Now()))
+	}
+	if every(365) {
+		d.storeTrust(trust.RotateRoot(d.op.Cluster.View().Trust.Bundle(), trust.RootChange{}, d.signers(), time.Now()))
+	}
+	if every(180) {
+		d.rotatePlanSigner()
+	}
+	d.publish()
+	if every(30) {
+		d.boot()
+		d.replaceVoter()
+		d.renew()
+	}
+	if every(36) {
+		d.ship(d.count.releases%7 == 5)
+	}
+	if every(90) {
+		d.freeze()
+	}
+	for _, n := range []*machine{d.op, d.robot} { // each sees only one robot online
+		i := all[0].Index
+		if i == n.Cluster.View().Self {
+			i = all[1].Index
+		}
+		n.Discovery.Absences.Observe(time.Now(), n.Cluster.Started, n.Cluster.View(), map[member.Index]gossip.Member{i: {State: gossip.Alive}})
+		require.NoError(d.t, n.Discovery.Absences.Save())
+	}
+	require.NoError(d.t, d.robot.series.Add(time.Now(), fmt.Sprintf("metric_%d", n/30), float64(n))) // metric names change over time
+	require.NoError(d.t, d.robot.series.Save(time.Now()))
+	if rest := 24*time.Hour - time.Since(began); rest > 0 {
+		time.Sleep(rest)
+	}
+}
+
+// sizes maps each kind of state to its size in bytes.
+type sizes map[string]int64
+
+// table returns the lines of a table that compares s with the earlier sizes in was.
+func (s sizes) table(was sizes) []string {
+	out := []string{fmt.Sprintf("%-28s %10s %10s", "KiB", "a month", "the end")}
+	for _, what := range slices.Sorted(maps.Keys(s)) {
+		out = append(out, fmt.Sprintf("%-28s %10.1f %10.1f", what, float64(was[what])/1024, float64(s[what])/1024))
+	}
+	return out
+}
+
+// measure returns the size of all state that could grow.
+func (d *longRun) measure() sizes {
+	d.propagate()
+	runtime.GC()
+	var m runtime.MemStats
+	runtime.ReadMemStats(&m)
+	s := sizes{"all memory": int64(m.HeapAlloc), "voters' state": int64(len(d.voters.leader().State().Encode()))}
+	for who, n := range map[string]*machine{"laptop": d.op, "robot": d.robot} {
+		require.NoError(d.t, filepath.WalkDir(string(n.Cluster.Dir), func(path string, e fs.DirEntry, err error) error {
+			if err != nil || e.IsDir() {
+				return err
+			}
+			info, err := e.Info()
+			if err != nil {
+				return err
+			}
+			parts := strings.Split(strings.TrimPrefix(path, string(n.Cluster.Dir)+"/"), "/")
+			kind := parts[0]
+			switch kind {
+			case "docs":
+				kind += "/" + parts[1]
+			case "state":
+				kind += "/"
+			}
+			s[who+" "+kind] += info.Size()
+			return nil
+		}))
+	}
+	return s
+}
+
+// RenewalReason warns before a generation's limits are reached.
+func TestRenewSoon(t *testing.T) {
+	v := &verified.View{Order: &order.Order{Generation: 3}, Roster: &member.Roster{Members: make([]member.Member, 20)}}
+	v.Chain = make([]order.Proven, 95)
+	require.Empty(t, RenewalReason(v))
+	v.Chain = append(v.Chain, order.Proven{})
+	require.Contains(t, RenewalReason(v), "96 times since the last bootstrap")
+	v.Order.Level = order.Level
+	v.Chain = make([]order.Proven, 10*365*6) // ten years with a change of shift every day
+	require.Empty(t, RenewalReason(v))
+	v.Chain = make([]order.Proven, consensus.ChainLimit(order.Level)*3/4)
+	require.Contains(t, RenewalReason(v), "after 32768 changes")
+	v.Chain = nil
+	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
+	for i := range v.Roster.Members {
+		v.Roster.Members[i].Index, v.Roster.Members[i].JoinedAt = member.Index(i), 1
+	}
+	v.Roster.Members[0].Revoked = true
+	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
+	v.Roster.Members[3].Revoked = true
+	require.Contains(t, RenewalReason(v), "space for only 64 more members")
+	v.Roster.Members[7] = member.Member{Index: 7, Revoked: true}
+	require.Empty(t, RenewalReason(v), "a free one")
+}

@@ -1,0 +1,231 @@
+// Package enrol makes a machine a member of a swarm. It redeems an invite, pulls the first
+// metadata, and keeps the member's name in sync with its configuration.
+package enrol
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A Joiner enrols one node. node.Config describes the settings.
+type Joiner struct {
+	Cluster   *cluster.State
+	RPC       *rpc.Client
+	Discovery *discovery.Service
+	Syncer    *metadata.Syncer
+	History   *history.Log
+	Log       *slog.Logger
+
+	Invite           *join.Invite
+	Name, FormerName string
+	Named            bool
+	// RetryNow signals that the operator's node has connected. The next request uses that connection.
+	RetryNow <-chan struct{}
+
+	// Queued is true while the operator's node has admitted this node, but the voters have not
+	// decided on it.
+	Queued     atomic.Bool
+	waitReason atomic.Pointer[string]
+}
+
+// errWait means that the operator's node has admitted this node, but the voters have not decided on
+// the roster yet. The request should be retried.
+var errWait = errors.New("node: admitted, waiting for the voters to confirm")
+
+// Join sends join requests to the operator's node until this robot is admitted or refused, or ctx
+// ends.
+func (jn *Joiner) Join(ctx context.Context) error {
+	i := jn.Invite
+	q, err := i.Request(jn.Cluster.Key(), jn.Name, model.Platform(), jn.Cluster.Level())
+	if err != nil {
+		return err
+	}
+	if mine := jn.Cluster.Profile; i.Profile != "" && i.Profile != mine {
+		jn.Log.Warn("the swarm's timers are others than this node's; set the profile", "profile", mine, "swarm", i.Profile)
+	}
+	lastResponse := time.Now()
+	for search := false; ; {
+		pause := time.After(async.Jitter(retryDelay(jn.Cluster.Timing, time.Since(lastResponse)))) // start now, so that a timed-out attempt is retried at once
+		r, addr, err := jn.requestJoin(ctx, i, q, search)
+		if err == nil {
+			return jn.saveMembership(i, r, addr)
+		}
+		if errors.Is(err, model.ErrRefused) {
+			return err
+		}
+		if ctx.Err() != nil { // stopping a waiting node deserves no warning
+			return ctx.Err()
+		}
+		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
+		if !search {
+			lastResponse = time.Now()
+		}
+		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop; if the laptop is behind NAT, run \"starling node reach\" there with this machine's address"
+		why := jn.describeWait(err)
+		explanation := why
+		if errors.Is(err, errWait) {
+			explanation, next = join.Wait.Text(), "bring an offline voter back online"
+		}
+		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
+		jn.Queued.Store(errors.Is(err, errWait))
+		jn.setWaitReason(why)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-pause:
+		case <-jn.RetryNow:
+		}
+	}
+}
+
+// backoffShare is the divisor that turns the duration of an outage into the delay between attempts.
+const backoffShare = 10
+
+// retryDelay returns the delay before the next join request, when the operator's node has been
+// unreachable for the given time. A robot may wait for days, and each attempt sends multicast queries.
+func retryDelay(t cluster.Timing, unreachable time.Duration) time.Duration {
+	return min(max(unreachable/backoffShare, t.Retry), t.Pull)
+}
+
+// errOwnAddresses means that an invite has no address that leads to another node.
+var errOwnAddresses = errors.New("all addresses in the invite point to this machine")
+
+// describeWait returns the reason that status shows after a join request has failed with err.
+func (jn *Joiner) describeWait(err error) string {
+	i := jn.Invite
+	why := "the operator's node at " + strings.Join(i.Addrs, ", ") + " " + rpc.WhyUnreachable(err)
+	switch {
+	case errors.Is(err, errOwnAddresses):
+		why = fmt.Sprintf("%v (%s), and the operator's node was not found on the local network", err, strings.Join(i.Addrs, ", "))
+	case jn.Discovery.HasNoNetwork():
+		why = "this machine has no network connection; " + why
+	}
+	if time.Now().After(i.Expires) { // the attempts continue, because this machine's clock may be wrong
+		why += "; according to this machine's clock, the invite expired on " + i.Expires.Local().Format("2006-01-02 15:04")
+	}
+	return why
+}
+
+// requestJoin sends the join request to each address in the invite, until it gets a response. A
+// "busy" error counts as a response. If the parameter search is set, requestJoin also searches the
+// local network for members, because the operator's node may have changed its address. The members
+// found are tried only if no address in the invite responds.
+func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
+	var found []network.Neighbour
+	var searching sync.WaitGroup
+	defer searching.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if search {
+		searching.Go(func() { found = jn.Discovery.Neighbours(ctx, i.Swarm) })
+	}
+	r, addr, err := jn.requestJoinAt(ctx, i.Addrs, i, q)
+	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || errors.Is(err, p2p.ErrBusy) || ctx.Err() != nil {
+		return r, addr, err
+	}
+	searching.Wait()
+	var near []string
+	for _, at := range found {
+		if a := network.BulkAddr(at); !slices.Contains(i.Addrs, a) {
+			near = append(near, a)
+		}
+	}
+	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) {
+		return r, addr, again
+	}
+	return nil, "", err
+}
+
+// requestJoinAt sends the join request to each address in turn, until one responds.
+func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
+	if addrs = slices.DeleteFunc(slices.Clone(addrs), jn.Discovery.IsOwnAddress); len(addrs) == 0 {
+		return nil, "", errOwnAddresses
+	}
+	var errs []error
+	for _, addr := range addrs {
+		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
+		data, err := jn.RPC.Bulk.CallAt(ctx, addr, i.Operator, join.Protocol, q.Encode(), join.MaxReplyBytes)
+		cancel()
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		r, err := join.DecodeReply(data)
+		if err != nil {
+			return nil, addr, err
+		}
+		if r.Refusal == join.Wait {
+			return nil, addr, errWait
+		}
+		if r.Refusal != join.None {
+			return nil, addr, fmt.Errorf("%w: %s", model.ErrRefused, r.Refusal.Text())
+		}
+		return r, addr, nil
+	}
+	return nil, "", errors.Join(errs...)
+}
+
+// saveMembership records in the state directory that this node has joined a swarm.
+func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) error {
+	if err := halt.Create(jn.Cluster.Dir.Path("halt"), i.Swarm); err != nil {
+		return err
+	}
+	if err := saveRequestedName(jn.Cluster.Dir, jn.Name, r.ID); err != nil {
+		return err
+	}
+	// The address that has worked comes first. It may have been found on the local network.
+	addrs := append([]string{addr}, slices.DeleteFunc(slices.Clone(i.Addrs), func(a string) bool { return a == addr || jn.Discovery.IsOwnAddress(a) })...)
+	jn.Cluster.SetMembership(statedir.Membership{
+		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: addrs,
+	})
+	jn.Log.Info("joined", "swarm", i.Swarm, "member", r.ID, "by", addr)
+	return jn.Cluster.Dir.SaveMembership(jn.Cluster.Membership)
+}
+
+// MeetFounder exchanges gossip state with the founder, the operator's node that will bootstrap the
+// swarm. It retries for up to Timing.VoterUp. Without this exchange, a new robot might contact only
+// robots whose roster does not contain it yet. Those robots ignore the new robot, so the founder
+// would not learn of it until the next periodic exchange.
+func (jn *Joiner) MeetFounder(ctx context.Context) error {
+	for end := time.Now().Add(jn.Cluster.Timing.VoterUp); time.Now().Before(end); {
+		pause := time.After(jn.Cluster.Timing.Retry / rpc.RedialShare)
+		v := jn.Cluster.View()
+		at, known := jn.Discovery.Book.Lookup(cluster.Founder)
+		if v.Order != nil || v.Self == cluster.Founder || !known || !jn.Cluster.IsEager(v) {
+			return nil
+		}
+		err := jn.Cluster.Gossip.Meet(net.JoinHostPort(at.Host, strconv.Itoa(int(at.Gossip))))
+		if err == nil {
+			return nil
+		}
+		jn.Log.Debug("the operator's node was not met", "err", err)
+		select {
+		case <-pause:
+		case <-ctx.Done():
+			return nil
+		}
+	}
+	return nil
+}

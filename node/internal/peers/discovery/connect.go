@@ -1,0 +1,118 @@
+package discovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+// gossipPort is the default gossip port.
+const gossipPort = 7946
+
+// Reached is the result of contacting a member at a given address.
+type Reached struct {
+	Schema  string `json:"schema"`
+	Address string `json:"address"`
+	Alive   int    `json:"alive"` // the number of reachable members, including this one
+	Text    string `json:"text"`
+}
+
+// Reach joins the gossip through the member at the given address. The address is a host, optionally
+// with its gossip port. One member is enough to find all others. Errors wrap model.ErrNotReady,
+// model.ErrRequest or model.ErrNobodyThere.
+func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) {
+	if !ds.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	host, at, err := resolveAddress(ctx, address)
+	if err != nil {
+		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
+	}
+	if ds.hasChoice() && ds.IsOwnAddress(at.String()) {
+		return nil, fmt.Errorf("%w: %s is this machine's own address", model.ErrNobodyThere, at)
+	}
+	met := make(chan error, 1) // Meet has its own timeout and takes no context
+	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
+	contactErr := ds.contactGiven(ctx, host, at)
+	select {
+	case err = <-met:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	if errors.Is(contactErr, errNotJoined) {
+		return nil, fmt.Errorf("%w: %s %w", model.ErrNobodyThere, at, contactErr)
+	}
+	if contactErr == nil && err != nil { // it may have only just joined
+		if err := ds.Cluster.Gossip.Meet(at.String()); err != nil {
+			ds.Log.Debug("no gossip exchange with the member", "addr", at, "err", err)
+		}
+	}
+	if contactErr == nil || errors.Is(err, gossip.ErrNotRunning) { // a relayed node runs no memberlist
+		err = contactErr
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %s %s", model.ErrNobodyThere, at, rpc.WhyUnreachable(err))
+	}
+	ds.reached.set(at.String())
+	ds.RecheckAddress() // the route to that member may use another source address
+	r := &Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
+	r.Text = fmt.Sprintf("connected to %s; members online: %d", at, r.Alive)
+	return r, nil
+}
+
+// reachedLife is how long the address of a successful Reach remains a hint.
+const reachedLife = 10 * time.Minute
+
+// A reachedAddress holds the gossip address of the last successful Reach. The member there may
+// advertise a wrong address, so this may be the only address through which gossip can rejoin.
+type reachedAddress struct {
+	mu   sync.Mutex
+	addr string
+	at   time.Time
+}
+
+func (r *reachedAddress) set(addr string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.addr, r.at = addr, time.Now()
+}
+
+// recent returns the address as a list, which is empty after reachedLife.
+func (r *reachedAddress) recent() []string {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.addr == "" || time.Since(r.at) > reachedLife {
+		return nil
+	}
+	return []string{r.addr}
+}
+
+// resolveAddress resolves a host name or an IP address, with an optional port. It also returns the host.
+func resolveAddress(ctx context.Context, address string) (string, netip.AddrPort, error) {
+	host, port := strings.Trim(address, "[]"), uint16(gossipPort)
+	if h, p, err := net.SplitHostPort(address); err == nil {
+		number, err := strconv.ParseUint(p, 10, 16)
+		if err != nil || number == 0 {
+			return "", netip.AddrPort{}, fmt.Errorf("invalid port %q: expected a number from 1 to 65535", p)
+		}
+		host, port = h, uint16(number)
+	}
+	if ip, err := netip.ParseAddr(host); err == nil {
+		return host, netip.AddrPortFrom(ip.Unmap(), port), nil
+	}
+	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
+	if err != nil {
+		return "", netip.AddrPort{}, err
+	}
+	return host, netip.AddrPortFrom(ips[0].Unmap(), port), nil
+}

@@ -1,0 +1,188 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+// sparePulls is the longest pause of a metered node's search for a second relay, in intervals of
+// Timing.Pull. There may be no second member that the node can dial.
+const sparePulls = 20
+
+var errDeclined = errors.New("declined")
+
+// KeepSessions keeps sessions with gossip.MaxRelays relays whenever this node should be relayed.
+func (s *Service) KeepSessions(ctx context.Context) error {
+	for metered := false; ; {
+		s.await(ctx, s.wanted)
+		if ctx.Err() != nil {
+			return nil
+		}
+		relayed, stop := context.WithCancel(ctx)
+		var sessions sync.WaitGroup
+		for range gossip.MaxRelays {
+			sessions.Go(func() { s.keepSession(relayed) })
+		}
+		s.await(ctx, func() bool {
+			if now := s.Cluster.Metered.Load(); now != metered {
+				metered = now
+				s.Cluster.Gossip.SetMetered(now)
+			}
+			return !s.wanted()
+		})
+		stop()
+		sessions.Wait()
+	}
+}
+
+// await returns when done reports true or ctx ends.
+func (s *Service) await(ctx context.Context, done func() bool) {
+	for {
+		changed := s.History.Changed()
+		if done() {
+			return
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		}
+	}
+}
+
+// keepSession runs one session at a time, with any relay that accepts it, until ctx ends.
+func (s *Service) keepSession(ctx context.Context) {
+	t := s.Cluster.Timing
+	for backoff := t.Retry / rpc.RedialShare; ctx.Err() == nil && !s.Cluster.Leaving.Load(); {
+		began := time.Now()
+		if m := s.choice.take(s.candidates()); m != nil {
+			accepted, err := s.attach(ctx, m)
+			s.Log.Debug("no session with the relay", "peer", m.ID, "accepted", accepted, "err", err)
+			s.choice.release(m.Index, accepted && time.Since(began) > t.Call, string(m.ID)+" "+describe(accepted, err))
+			s.History.NotifyChange()
+			if accepted {
+				backoff = t.Retry / rpc.RedialShare
+			}
+		}
+		backoff = min(backoff+backoff/4, s.longestPause())
+		s.pause(ctx, async.Jitter(backoff)-time.Since(began))
+	}
+}
+
+// pause waits for the duration d. It returns early if this node loses its last relay meanwhile.
+func (s *Service) pause(ctx context.Context, d time.Duration) {
+	ctx, cancel := context.WithTimeout(ctx, d)
+	defer cancel()
+	had := s.isRelayed()
+	s.await(ctx, func() bool { return had && !s.isRelayed() })
+}
+
+func (s *Service) longestPause() time.Duration {
+	switch t, metered := s.Cluster.Timing, s.Cluster.Metered.Load(); {
+	case s.isRelayed() && metered:
+		return sparePulls * t.Pull
+	case s.isRelayed() || metered:
+		return t.Pull
+	default:
+		return 2 * t.Retry
+	}
+}
+
+func (s *Service) isRelayed() bool { return len(s.Cluster.Gossip.Relays(s.Cluster.View().Self)) > 0 }
+
+// attach runs a session with m, over a connection that needs no other relay.
+func (s *Service) attach(ctx context.Context, m *member.Member) (accepted bool, err error) {
+	host := s.RPC.Control
+	if host.Relayed(m.Key) || !slices.Contains(host.Connected(), m.Key) {
+		if err := host.Connect(ctx, m.Key); err != nil {
+			return false, err
+		}
+	}
+	stream, err := host.Open(ctx, m.Key, sessionProtocol)
+	if err != nil {
+		return false, err
+	}
+	defer s.RPC.Reset(stream)
+	if host.Relayed(m.Key) { // the earlier connection had failed
+		return false, p2p.ErrUnreachable
+	}
+	s.choice.dialed(m.Index, stream.RemoteAddr())
+	var pull sync.WaitGroup
+	defer pull.Wait()
+	pull.Go(func() { // this node may have missed a freeze
+		if err := s.Discovery.Contact(ctx, m.Key, ""); err != nil {
+			s.Log.Debug("cannot pull from the relay", "peer", m.ID, "err", err)
+		}
+	})
+	if accepted, err = s.Cluster.Gossip.Attach(ctx, m.Index, stream); !accepted {
+		err = errors.Join(errDeclined, err)
+	}
+	return accepted, err
+}
+
+// describe explains the result of attach to users.
+func describe(accepted bool, err error) string {
+	switch {
+	case accepted:
+		return "has ended its session"
+	case errors.Is(err, p2p.ErrRefused):
+		return "runs an older Starling version that cannot be a relay, or is still starting"
+	case errors.Is(err, errDeclined):
+		return "needs a relay itself, or has no capacity left"
+	}
+	return rpc.WhyUnreachable(err)
+}
+
+// handleSession makes this node a relay for the peer.
+func (s *Service) handleSession(_ context.Context, stream *p2p.Stream) {
+	defer s.RPC.Reset(stream)
+	m := s.Cluster.View().Member(stream.Peer())
+	if m == nil || s.wanted() || s.Cluster.Metered.Load() || s.Cluster.Leaving.Load() {
+		return
+	}
+	err := s.Cluster.Gossip.Relay(m.Index, stream)
+	s.Log.Debug("relay session ended", "peer", m.ID, "err", err)
+}
+
+// InviteAddresses returns the bulk addresses of this node's relays. Robots join through those, because
+// they cannot connect to this node.
+func (s *Service) InviteAddresses() (out []string) {
+	for _, i := range s.Cluster.Gossip.Relays(s.Cluster.View().Self) {
+		g, _ := s.Cluster.Gossip.Lookup(i)
+		for _, host := range slices.Concat(s.Discovery.Paths.Further(s.Cluster.View().KeyOf(i)), []string{s.choice.hostOf(i)}) {
+			if addr := net.JoinHostPort(host, strconv.Itoa(int(g.Meta.Bulk))); host != "" && g.Meta.Bulk != 0 && !slices.Contains(out, addr) {
+				out = append(out, addr)
+			}
+		}
+	}
+	return out
+}
+
+// candidates lists the members that could be this node's relays.
+func (s *Service) candidates() (out []candidate) {
+	v, connected := s.Cluster.View(), s.RPC.Control.Connected()
+	for i := range v.Roster.Members {
+		m := &v.Roster.Members[i]
+		g, known := s.Cluster.Gossip.Lookup(m.Index)
+		_, hasAddress := s.Discovery.Book.Lookup(m.Index)
+		if m.Index == v.Self || m.Revoked || !hasAddress || g.Relayed && g.State == gossip.Alive {
+			continue
+		}
+		out = append(out, candidate{
+			Member: m, voter: isAnchor(v, m), online: known && g.State <= gossip.Suspect, public: len(s.Discovery.Paths.Outside(m.Key)) > 0,
+			connected: slices.Contains(connected, m.Key) && !s.RPC.Control.Relayed(m.Key),
+		})
+	}
+	return out
+}

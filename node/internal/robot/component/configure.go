@@ -1,0 +1,85 @@
+package component
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+)
+
+// A Configurer gives programs their configuration, and follows their state. Its methods must not wait
+// for the Runner.
+type Configurer interface {
+	// ConfigFor returns the configuration to start a program with, or nil if it is unreadable.
+	ConfigFor(component string) *install.RobotConfig
+	// OnStarted reports that the driver has received a configuration for the program's current or next
+	// run.
+	OnStarted(component string, c *install.RobotConfig)
+	// OnExit reports an unexpected exit of a program.
+	OnExit(component string, x install.Exit)
+	// OnChange reports a change of a program's phase, state or update lock.
+	OnChange()
+	// Testing reports whether a new configuration is on trial with the program. The component must
+	// not switch releases meanwhile, because a failure would have two possible causes.
+	Testing(component string) bool
+}
+
+// errConfigOnTrial makes an update wait for the trial of a configuration.
+const errConfigOnTrial = TurnError("waiting for the trial of new settings")
+
+// configured returns err, the result of passing p to the driver. If the driver has succeeded, it informs
+// the Configurer.
+func (r *Runner) configured(p install.Payload, err error) error {
+	if err == nil && r.env.Config != nil && p.Config != nil {
+		r.env.Config.OnStarted(r.cfg.Name, p.Config)
+	}
+	return err
+}
+
+// runHooks runs hooks, and replaces the program's secrets in their errors. Hooks do not get the
+// program's values, but they may quote its output.
+func (r *Runner) runHooks(ctx context.Context, in install.HookInput) error {
+	var secrets []string
+	if r.env.Config != nil && r.cfg.Hooks.Dir != "" {
+		if c := r.env.Config.ConfigFor(r.cfg.Name); c != nil {
+			for _, name := range c.Secrets {
+				secrets = append(secrets, c.Values[name])
+			}
+		}
+	}
+	return r.cfg.Hooks.Run(redact.NewContext(ctx, redact.New(secrets...)), in)
+}
+
+// Lock returns the state of the update lock that governs the component.
+func (r *Runner) Lock() install.GateState {
+	if r.env.Lock != nil {
+		return r.env.Lock()
+	}
+	return r.cfg.Gate.State()
+}
+
+// Driver returns the component's driver.
+func (r *Runner) Driver() install.Driver { return r.cfg.Installer }
+
+// MayFallBack reports whether a crash would make the robot return to the previous release: during
+// a trial, and for a while after the commit.
+func (s *Snapshot) MayFallBack() bool { return s.Phase == member.Trial || s.record.LateLeft > 0 }
+
+// Verdict returns nil if the program runs and passes its probes, install.ErrNotYet while that is
+// unknown, and otherwise the cause of the failure.
+func (r *Runner) Verdict() error {
+	s := r.current.Load()
+	if f := r.failure.Load(); f != nil && !f.passing && s.Stopped == "" {
+		return errors.New(strings.TrimPrefix(f.cause, "probe "))
+	}
+	switch {
+	case s.Program == member.ProgramRunning:
+		return nil
+	case s.Program.Failing():
+		return errors.New(s.ProgramCause)
+	}
+	return install.ErrNotYet
+}

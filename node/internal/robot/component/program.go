@@ -1,0 +1,99 @@
+package component
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// stopPollInterval is how often Stop checks whether the program has exited.
+const stopPollInterval = 20 * time.Millisecond
+
+// Stop stops the program until Start is called or the machine reboots. It returns when the program
+// has fully exited. The status then suggests a command to restart the program. If this is the
+// robot's sole component, set the parameter named only, so that the suggested command omits the
+// component's name.
+func (r *Runner) Stop(ctx context.Context, only bool) error {
+	reason := install.ByHand + ": starling program start"
+	if !only {
+		reason += " " + r.cfg.Name
+	}
+	unsaved := statedir.SaveVital(r.stopMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
+	if err := r.Dispatch(ctx, update.StopAsked{Reason: human.Clip(reason, member.MaxReason)}); err != nil {
+		return err
+	}
+	r.note("payload-stopped", r.cfg.Name+" is "+reason)
+	return r.awaitStopped(ctx, unsaved)
+}
+
+// awaitStopped waits for a requested stop. unsaved is the error of saving its marker.
+func (r *Runner) awaitStopped(ctx context.Context, unsaved error) error {
+	if err := poll(ctx, func() bool { return !r.Status().Up }); err != nil {
+		return fmt.Errorf("%s has not stopped yet: %w", r.cfg.Name, err)
+	}
+	if err := r.stopErr.Load(); err != nil {
+		return fmt.Errorf("%s is still running: %w", r.cfg.Name, *err)
+	}
+	if unsaved != nil {
+		return fmt.Errorf("%s is stopped, but starts again if starlingd is restarted: %w", r.cfg.Name, unsaved)
+	}
+	return nil
+}
+
+// Start restarts a program that was stopped.
+func (r *Runner) Start(ctx context.Context) error {
+	if err := statedir.Remove(r.stopMarkerPath()); err != nil {
+		return err
+	}
+	if d, ok := r.cfg.Installer.(install.Attended); ok {
+		if err := d.Allow(ctx); err != nil {
+			return err
+		}
+	}
+	return r.Dispatch(ctx, update.StartAsked{})
+}
+
+// Dispatch sends the event e to the state machine and waits until e has been processed. It waits by
+// sending a Tick after e, because the event loop accepts the Tick only after handling e.
+func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
+	for _, e := range []update.Event{e, update.Tick{}} {
+		select {
+		case r.events <- e:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// A stopMarker records that a user has stopped the program. Like systemctl stop, it applies only
+// until the next boot, so that the program runs again when the robot is next switched on.
+type stopMarker struct {
+	Boot   string `json:"boot"`
+	Reason string `json:"reason"`
+}
+
+func (r *Runner) stopMarkerPath() string { return filepath.Join(r.env.Dir, "stopped") }
+
+// applyStopMarker adds a manual stop to the state that the driver found at startup, if a stopMarker
+// records such a stop. It returns the resulting state. If the program has been started since the
+// stop, applyStopMarker removes the marker instead.
+func (r *Runner) applyStopMarker(found install.Found) install.Found {
+	w, ok, err := statedir.Load[stopMarker](r.stopMarkerPath())
+	if err == nil && ok && !found.Running && found.Stopped == "" && w.Boot == statedir.BootID() {
+		found.Stopped = w.Reason
+		return found
+	}
+	if err := errors.Join(err, statedir.Remove(r.stopMarkerPath())); err != nil {
+		r.log.Warn("whether a person has stopped the program is not known", "err", err)
+	}
+	return found
+}

@@ -1,0 +1,50 @@
+package component
+
+import (
+	"time"
+
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// checkWindow applies Env.Window to a switch of the given kind. A rollback never waits.
+func (r *Runner) checkWindow(v *verified.View, kind update.Kind) (reason string, valid time.Duration) {
+	if r.env.Window == nil || kind == update.Revert {
+		return "", 0
+	}
+	return r.env.Window(v, r.cfg.Name)
+}
+
+// withWindow adds the state of the update windows to a Wanted event. The second result is the time
+// after which the event must be sent again, or 0.
+func (r *Runner) withWindow(v *verified.View, e update.Event) (_ update.Event, valid time.Duration) {
+	w, ok := e.(update.Wanted)
+	if !ok {
+		return e, 0
+	}
+	w.Window, valid = r.checkWindow(v, w.Kind)
+	return w, valid
+}
+
+// ConfirmWindow returns an error if the window of the current update has closed while hooks ran and the
+// voters responded.
+func (r *Runner) ConfirmWindow() error {
+	reason, _ := r.checkWindow(r.node.View(), r.current.Load().record.Kind)
+	if reason == "" {
+		return nil
+	}
+	r.Reconcile()
+	return TurnError(reason)
+}
+
+// reportsWindowAsLock reports whether a report must show a closed update lock in place of a closed
+// window. Below rollout.WindowLevel, the voters would otherwise consider the robot ready.
+func (r *Runner) reportsWindowAsLock(s *Snapshot) bool {
+	if s.Phase != member.Staged || !rollout.BlockedByWindow(s.Reason) {
+		return false
+	}
+	v := r.node.View()
+	return v != nil && v.Order != nil && v.Order.Level < rollout.WindowLevel
+}

@@ -1,0 +1,163 @@
+package programs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit
+// can also be stopped and started with systemctl.
+type ProgramRequest struct {
+	Component string `json:"component"` // may be empty if there is only one component
+	Action    string `json:"action"`    // "stop", "start" or "restart"
+}
+
+// SetProgram stops or starts a component's program. A stop returns when all of the program's
+// processes have exited. A start returns as soon as the program is starting. A stopped program
+// stays stopped until it is started or the machine reboots, even if this process restarts. A stop
+// also ends the program of a former component with that name. The action "restart" returns when the
+// program runs again and passes its probes. No action waits for the update lock.
+func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
+	if q.Action == "stop" {
+		if found, err := ps.stopFormer(ctx, q.Component); err != nil {
+			return nil, err
+		} else if found && ps.Named(q.Component) == nil {
+			return &model.ComponentView{Name: q.Component, Program: member.ProgramNone, Gate: viewGate(install.GateState{})}, nil
+		}
+	}
+	r, err := ps.Find(q.Component)
+	if err != nil {
+		return nil, err
+	}
+	if r == ps.Config.Load() {
+		return nil, fmt.Errorf("%w: component %s holds settings and has no program", model.ErrRequest, r.Name())
+	}
+	if r.IsSelf() {
+		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
+	}
+	select {
+	case <-r.Ready():
+	default:
+		return nil, model.ErrNotReady
+	}
+	switch q.Action {
+	case "stop":
+		err = r.Stop(ctx, len(ps.Components) == 1)
+	case "start":
+		err = r.Start(ctx)
+	case "restart":
+		err = restart(ctx, r)
+	default:
+		err = fmt.Errorf(`%w: unknown action %q: expected "stop", "start" or "restart"`, model.ErrRequest, q.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ps.viewOf(r)
+}
+
+func restart(ctx context.Context, r *component.Runner) error {
+	if s := r.Status(); s.Program == member.ProgramStopped { // another person may be working on the robot
+		return fmt.Errorf("%w: %s cannot be restarted, because it is %s", model.ErrRequest, r.Name(), s.ProgramCause)
+	}
+	if err := r.Restart(ctx); err != nil {
+		return err
+	}
+	return r.AwaitRunning(ctx)
+}
+
+// Gate returns the state of a component's update lock. The name may be empty if there is only one
+// component.
+func (ps *Set) Gate(component string) (*model.GateView, error) {
+	r, err := ps.Find(component)
+	if err != nil {
+		return nil, err
+	}
+	g := viewGate(r.Lock())
+	g.Schema, g.Component = model.GateSchema, r.Name()
+	return &g, nil
+}
+
+// A GateRequest is an application's request to change its update lock.
+type GateRequest struct {
+	Component string  `json:"component"`
+	Action    string  `json:"action"` // "permit", "hold" or "release"
+	Owner     string  `json:"owner"`
+	Seconds   float64 `json:"seconds"` // how long a permit or hold is valid
+	Reason    string  `json:"reason"`
+}
+
+// SetGate changes a component's update lock and returns its new state. Errors wrap
+// install.ErrGateMode, install.ErrLease or model.ErrRequest.
+func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
+	r, err := ps.Find(q.Component)
+	if err != nil {
+		return nil, err
+	}
+	if r == ps.Config.Load() {
+		return nil, fmt.Errorf("%w: component %s holds settings, and obeys the update locks of the programs", model.ErrRequest, r.Name())
+	}
+	ttl := time.Duration(q.Seconds * float64(time.Second))
+	switch q.Action {
+	case "permit":
+		err = r.Gate().Grant(q.Owner, ttl)
+	case "hold":
+		err = r.Gate().Hold(q.Owner, ttl, q.Reason)
+	case "release":
+		err = r.Gate().Release(q.Owner)
+	default:
+		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold" or "release"`, model.ErrRequest, q.Action)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return ps.Gate(q.Component)
+}
+
+// Rollback manually rolls a component of this robot back to its previous release. It needs no key,
+// no other member and no network. Once the state machine has accepted the request, Rollback returns
+// the component's status. If the robot belongs to no swarm, nothing is installed, and the error is
+// model.ErrNotReady.
+func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
+	r, err := ps.Find(component)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case <-r.Ready():
+	default:
+		return nil, model.ErrNotReady
+	}
+	if !slices.Contains(ps.Visible(), r) {
+		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", model.ErrRequest)
+	}
+	reason = cmp.Or(reason, "rolled back by hand")
+	s, v := r.Status(), ps.Cluster.ReadyView()
+	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
+		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, model.ErrBlocked)
+	}
+	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {
+		return nil, err
+	}
+	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})
+	return ps.viewOf(r)
+}
+
+// viewOf returns the status of a visible component.
+func (ps *Set) viewOf(r *component.Runner) (*model.ComponentView, error) {
+	for _, c := range ps.Views() {
+		if c.Name == r.Name() {
+			return &c, nil
+		}
+	}
+	return nil, model.ErrNotReady
+}

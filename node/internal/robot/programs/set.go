@@ -1,0 +1,180 @@
+// Package programs runs the components of one robot, and offers the local operations on them: status,
+// update lock, stop, start and manual rollback. It works without a swarm.
+package programs
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+const (
+	// startTimeout limits how long WaitStarted waits.
+	startTimeout = 10 * time.Second
+	// StatusInterval is how often KeepPrograms reports the status of the components.
+	StatusInterval = time.Second
+)
+
+// A Set is the components of a robot. Add all of them before Start.
+type Set struct {
+	Cluster *cluster.State
+	History *history.Log
+	Log     *slog.Logger
+
+	Components []*component.Runner
+	// Agent is the component that updates starlingd itself, or nil. It is hidden until the swarm has a
+	// release for it, and never counts as "the only component".
+	Agent *component.Runner
+	// RunConfig runs the built-in component of the fleet configuration. It is nil on a machine that
+	// has no such component. Config is nil until the swarm has a release for it. Like Agent, it never
+	// counts as "the only component".
+	RunConfig func(context.Context) error
+	Config    atomic.Pointer[component.Runner]
+	// Former holds the components that are not configured any more.
+	Former []*Former
+
+	group *errgroup.Group // nil before Start
+	stop  context.CancelFunc
+}
+
+// Find returns the component with the given name. The name may be empty if there is only one
+// component.
+func (ps *Set) Find(name string) (*component.Runner, error) {
+	if name == "" && len(ps.Components) == 1 {
+		return ps.Components[0], nil
+	}
+	if name == manifest.AgentComponent && ps.Agent != nil {
+		return ps.Agent, nil
+	}
+	if r := ps.Config.Load(); r != nil && name == r.Name() {
+		return r, nil
+	}
+	var names []string
+	for _, r := range ps.Components {
+		if r.Name() == name {
+			return r, nil
+		}
+		names = append(names, r.Name())
+	}
+	if name == "" && len(names) > 0 {
+		return nil, fmt.Errorf("%w: specify a component: %s", model.ErrRequest, strings.Join(names, " or "))
+	}
+	return nil, fmt.Errorf("%w: no component %q on this node (components: %s)", model.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
+}
+
+// Named returns the component with the given name, or nil. It also finds the component that updates
+// Starling's own binary (see Set.Agent).
+func (ps *Set) Named(name string) *component.Runner {
+	for _, r := range ps.All() {
+		if r.Name() == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// All returns all components, including the component that updates Starling's own binary (see
+// Set.Agent).
+func (ps *Set) All() []*component.Runner {
+	return ps.withBuiltIn(ps.Agent, ps.Config.Load())
+}
+
+// withBuiltIn returns the configured components, followed by those built-in ones that are not nil.
+func (ps *Set) withBuiltIn(builtIn ...*component.Runner) []*component.Runner {
+	all := slices.Clip(ps.Components)
+	for _, r := range builtIn {
+		if r != nil {
+			all = append(all, r)
+		}
+	}
+	return all
+}
+
+// Visible returns the components that appear in status output and health reports. See Set.Agent.
+func (ps *Set) Visible() []*component.Runner {
+	if ps.Agent == nil || ps.Agent.Status().Committed != update.Packaged {
+		return ps.All()
+	}
+	if v := ps.Cluster.LoadedView(); v != nil && v.Order != nil {
+		if r := v.Order.Rollout; v.Order.Component(manifest.AgentComponent) != nil || r != nil && r.Component == manifest.AgentComponent {
+			return ps.All()
+		}
+	}
+	return ps.withBuiltIn(ps.Config.Load())
+}
+
+func (ps *Set) Ping(ctx context.Context) error {
+	for _, r := range ps.All() {
+		if err := r.Ping(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Start makes each component run its committed release. Further calls do nothing.
+func (ps *Set) Start() {
+	if ps.group != nil {
+		return
+	}
+	ctx, stop := context.WithCancel(context.Background()) // components may start before Run, and stop when Run's context ends
+	g, ctx := errgroup.WithContext(ctx)
+	ps.group, ps.stop = g, stop
+	for _, f := range ps.Former {
+		f.searched = make(chan struct{})
+		g.Go(func() error {
+			f.watch(ctx, ps.Log, ps.History.NotifyChange)
+			return nil
+		})
+	}
+	for _, r := range ps.withBuiltIn(ps.Agent) {
+		g.Go(func() error { return r.Run(ctx) })
+	}
+	if ps.RunConfig != nil {
+		g.Go(func() error { return ps.RunConfig(ctx) })
+	}
+}
+
+// WaitStarted waits until each component's program is running, cannot be started yet, or does not
+// exist. It gives up after startTimeout.
+func (ps *Set) WaitStarted() {
+	limit := time.NewTimer(startTimeout)
+	defer limit.Stop()
+	for _, r := range ps.Components {
+		select {
+		case <-r.Started():
+		case <-limit.C:
+			ps.Log.Warn("the program takes long to start; the node goes on without waiting for it", "component", r.Name())
+			return
+		}
+	}
+}
+
+// Run waits for the component runners, and stops them when ctx ends. Their programs keep running.
+func (ps *Set) Run(ctx context.Context) error {
+	defer context.AfterFunc(ctx, ps.stop)()
+	return ps.group.Wait()
+}
+
+// Stop stops the component runners, unless Run has already stopped them. It ignores the runners'
+// errors, because Run returns those errors.
+func (ps *Set) Stop() {
+	if ps.group != nil {
+		ps.stop()
+		_ = ps.group.Wait()
+	}
+}

@@ -1,0 +1,144 @@
+package remote
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/control"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+// silentCalls is for how many request timeouts a robot may be unreachable during a command.
+const silentCalls = 3
+
+// A Client sends an operator's commands to robots.
+type Client struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	History *history.Log
+	Auditor *Auditor
+}
+
+// Ticket requests a ticket for a component of a robot. An empty name selects its only component.
+func (cl *Client) Ticket(ctx context.Context, id member.ID, name string) (*model.ProgramTicket, error) {
+	m, err := cl.robot(id)
+	if err != nil {
+		return nil, err
+	}
+	if name != "" && !manifest.ValidName(name) {
+		return nil, fmt.Errorf("%w: %q is not a valid component name", model.ErrRequest, name)
+	}
+	a, err := cl.call(ctx, m, request{Step: stepTicket, Component: name})
+	switch {
+	case err != nil:
+		return nil, err
+	case a.Refusal != "":
+		return nil, fmt.Errorf("%w: %s: %s", model.ErrRequest, id, a.Refusal)
+	case !manifest.ValidName(a.Component) || name != "" && a.Component != name:
+		return nil, fmt.Errorf("%s sent a ticket for another component", id)
+	}
+	return &model.ProgramTicket{Schema: model.ProgramTicketSchema, Component: a.Component, Ticket: a.Ticket}, nil
+}
+
+// Send delivers a signed command and waits for its result. It never sends the command twice.
+func (cl *Client) Send(ctx context.Context, id member.ID, signed []byte) (*model.ProgramResult, error) {
+	m, err := cl.robot(id)
+	if err != nil {
+		return nil, err
+	}
+	v := cl.Cluster.View()
+	c, _, err := control.OpenCommand(signed, v.Swarm, v.Roles().Plan)
+	if err != nil {
+		return nil, err
+	}
+	r, err := cl.await(ctx, m, c, signed)
+	if err != nil {
+		return nil, err
+	}
+	cl.History.Record(model.Event{Kind: eventKind, Member: string(id), Component: c.Component, Text: describe(c, string(v.ID), r)})
+	return &model.ProgramResult{
+		Schema: model.ProgramResultSchema, Node: string(id), Component: c.Component, Action: c.Action, Outcome: r.Outcome, Text: r.Text, Next: r.Next,
+	}, nil
+}
+
+// await sends the command, and then requests its receipt until that is final. A lost response is
+// harmless, because the next request shows whether the robot has the command.
+func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Command, signed []byte) (*control.Receipt, error) {
+	t, lastResponse := cl.Cluster.Timing, time.Now()
+	for q := (request{Step: stepCommand, Command: signed}); ; q = (request{Step: stepResult, Ticket: c.Ticket}) {
+		switch a, err := cl.call(ctx, m, q); {
+		case err == nil && a.Refusal != "" && q.Step == stepCommand:
+			return &control.Receipt{Outcome: control.Refused, Text: fmt.Sprintf("%s ignored the command: %s", m.ID, a.Refusal)}, nil
+		case err == nil && a.Refusal != "":
+			return &control.Receipt{Outcome: control.Failed, Text: "the result is unknown: " + a.Refusal, Next: "starling node show " + string(m.ID)}, nil
+		case err == nil:
+			if r, err := cl.record(m, c, signed, a.Receipt); err != nil || r.Outcome != control.Pending {
+				return r, err
+			}
+			lastResponse = time.Now()
+		case time.Since(lastResponse) > silentCalls*t.Call:
+			return nil, fmt.Errorf("%w; it may still carry out the %s", err, c.Action)
+		}
+		if !async.Sleep(ctx, t.Retry/2) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// record verifies the receipt for a command, and adds it to this node's audit log. It returns the
+// receipt with this node's own hint.
+func (cl *Client) record(m *member.Member, c *control.Command, command, receipt []byte) (*control.Receipt, error) {
+	r, err := control.OpenReceipt(receipt, cl.Cluster.View().Swarm, m.Key)
+	if err == nil && !bytes.Equal(r.Command, command) {
+		err = errors.New("it is about another command")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s sent an invalid receipt: %s", m.ID, human.OneLine(err.Error(), maxRefusalBytes))
+	}
+	cl.Auditor.Recorder.RecordReceipt(m.Index, receipt, true)
+	r.Next = deriveHint(c, string(m.ID), r)
+	return r, nil
+}
+
+// robot returns the member that a command is for, if this node may send commands.
+func (cl *Client) robot(id member.ID) (*member.Member, error) {
+	v := cl.Cluster.ReadyView()
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	m := v.Roster.ByID(id)
+	switch {
+	case !cl.Cluster.IsOperator(cl.Cluster.Key()):
+		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, operatorsOnly)
+	case m == nil:
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	case m.Role != member.Robot:
+		return nil, fmt.Errorf("%w: %s is a base station or a laptop, and runs no program", model.ErrRequest, id)
+	}
+	return m, nil
+}
+
+func (cl *Client) call(ctx context.Context, m *member.Member, q request) (*response, error) {
+	q.Format = format
+	data, err := cl.RPC.Call(ctx, m.Key, protocol, canonical.Encode(q), maxMessageBytes)
+	if err != nil {
+		return nil, cl.RPC.DescribeFailure(ctx, string(m.ID), err)
+	}
+	var a response
+	if err := canonical.DecodeFormat(data, maxMessageBytes, "program", format, &a); err != nil {
+		return nil, fmt.Errorf("%s sent an invalid response: %w", m.ID, err)
+	}
+	a.Refusal = human.OneLine(a.Refusal, maxRefusalBytes)
+	return &a, nil
+}

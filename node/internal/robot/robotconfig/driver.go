@@ -1,0 +1,221 @@
+package robotconfig
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+)
+
+// A driver switches between two versions of the configuration. The embedded driver moves the links.
+type driver struct {
+	*install.Data
+	sv    *Service
+	turns chan install.Turn // unbuffered
+}
+
+var (
+	_ install.Attended = (*driver)(nil)
+	_ install.Watching = (*driver)(nil)
+)
+
+// A deferral is an error that defers a switch. Its text is short, because reports truncate it.
+type deferral string
+
+func (d deferral) Error() string { return string(d) }
+func (d deferral) Unwrap() error { return install.ErrLater }
+
+func (d *driver) Capabilities() install.Capabilities {
+	return install.Capabilities{Atomic: true, AB: true, Revert: true, FleetConfig: true, SpaceFactor: 1}
+}
+
+// Find reports the current slot as running unless a program lacks its values.
+func (d *driver) Find(ctx context.Context) (install.Found, error) {
+	f, err := d.Data.Find(ctx)
+	f.Running = f.Linked && d.sv.current() != nil && len(d.sv.affected(d.sv.current())) == 0
+	return f, err
+}
+
+// Install resolves the robot's values, so that a document that it cannot use fails before the switch.
+func (d *driver) Install(_ context.Context, p install.Payload) error {
+	v, err := d.sv.load(p.Slot, true)
+	d.sv.slots[p.Slot].Store(v)
+	return err
+}
+
+// Activate switches to a slot and restarts the programs whose values change. Like a program's own
+// update, it needs their update locks and hooks to agree. A rollback waits only for a hold.
+func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) error {
+	v, err := d.version(ctx, p)
+	if err != nil {
+		return err
+	}
+	affected := d.sv.affected(v)
+	if g := lockOf(affected); !g.Open && (!back || g.Mode == install.GateHold) {
+		return deferral(g.Reason)
+	}
+	for i := 0; !back && i < len(affected); i++ {
+		if err := affected[i].PrepareRestart(ctx); err != nil {
+			return deferral(err.Error())
+		}
+		defer affected[i].EndRestart(ctx)
+		if g := lockOf(affected); !g.Open { // hooks may take minutes
+			return deferral(g.Reason)
+		}
+		if err := d.sv.Programs.Config.Load().ConfirmWindow(); err != nil {
+			return deferral(err.Error())
+		}
+	}
+	for _, r := range d.sv.Programs.Components {
+		d.sv.started.update(r.Name(), func(s *start) {
+			*s = start{Values: s.Values}
+			if slices.Contains(affected, r) {
+				s.Changed, s.Release = true, r.Status().Running.Digest
+			}
+		})
+	}
+	if err := d.Switch(p.Slot); err != nil {
+		return err
+	}
+	return d.apply(ctx, p, v, affected, back)
+}
+
+// Move rolls back while a program is stopped. The other programs restart as usual.
+func (d *driver) Move(ctx context.Context, p install.Payload) error { return d.Activate(ctx, p, true) }
+
+// Start completes a switch that a restart of the node has interrupted.
+func (d *driver) Start(ctx context.Context, p install.Payload) error {
+	v, err := d.version(ctx, p)
+	if err != nil {
+		return err
+	}
+	affected := d.sv.affected(v)
+	running := slices.DeleteFunc(slices.Clone(affected), func(r *component.Runner) bool { return r.Status().Program == member.ProgramStopped })
+	if g := lockOf(running); !g.Open {
+		return deferral(g.Reason)
+	}
+	return d.apply(ctx, p, v, affected, true)
+}
+
+// version returns the values in p's slot. It first waits for the programs' first start, which may give
+// them these values anyway.
+func (d *driver) version(ctx context.Context, p install.Payload) (*version, error) {
+	for _, r := range d.sv.Programs.Components {
+		select {
+		case <-r.Started():
+		case <-ctx.Done():
+			return nil, deferral("interrupted before the switch")
+		}
+	}
+	if v := d.sv.slots[p.Slot].Load(); v != nil {
+		return v, nil
+	}
+	v, err := d.sv.load(p.Slot, false) // succeeds once the component has repaired the image
+	d.sv.slots[p.Slot].Store(v)
+	return v, err
+}
+
+// apply makes the values in p's slot current, and restarts the affected programs. If lenient is set,
+// a program that does not start is left to its own component and to the probes.
+func (d *driver) apply(ctx context.Context, p install.Payload, v *version, affected []*component.Runner, lenient bool) error {
+	sv := d.sv
+	sv.active.Store(uint32(p.Slot))
+	var restarts sync.WaitGroup // concurrent, because a lock may close while another program restarts
+	programs := sv.restartable()
+	errs := make([]error, len(programs))
+	for i, r := range programs {
+		if !slices.Contains(affected, r) { // its effective values stay the same
+			sv.started.update(r.Name(), func(s *start) { s.Values = v.of(r.Name()).digest })
+			continue
+		}
+		sv.node.RecordEvent(r.Name(), "reconfigured", fmt.Sprintf("%s is restarted because its settings have changed", r.Name()))
+		restarts.Go(func() { errs[i] = r.Restart(ctx) })
+	}
+	restarts.Wait()
+	err := errors.Join(errs...)
+	if ctx.Err() != nil {
+		return deferral("interrupted during the switch")
+	}
+	if err != nil && lenient {
+		sv.Log.Warn("a program did not restart with its settings", "err", err)
+		return nil
+	}
+	return err
+}
+
+// Watches returns one probe for each program, which follows that program's own probes.
+func (d *driver) Watches() (all []install.Watch) {
+	for _, r := range d.sv.Programs.Components {
+		all = append(all, install.Watch{Name: r.Name(), Prober: programProbe{d.sv, r}, FailAfter: 1})
+	}
+	return all
+}
+
+type programProbe struct {
+	sv      *Service
+	program *component.Runner
+}
+
+func (p programProbe) Probe(context.Context) error {
+	if !p.sv.watched(p.program) {
+		return nil
+	}
+	err := p.program.Verdict()
+	if err == nil && !p.sv.isCurrent(p.program.Name()) {
+		return install.ErrNotYet
+	}
+	return err
+}
+
+// Exited reports the exits of the programs that the last switch restarted.
+func (d *driver) Exited() <-chan install.Exit { return d.sv.exited }
+
+// Turns reports manual stops and starts of those programs. A trial pauses during a stop.
+func (d *driver) Turns() <-chan install.Turn { return d.turns }
+
+func (d *driver) Stopping(context.Context) bool { return d.stopReason() != "" }
+
+func (d *driver) Allow(context.Context) error { return nil }
+
+func (d *driver) stopReason() string {
+	for _, r := range d.sv.Programs.Components {
+		if s := r.Status(); s.Program == member.ProgramStopped && d.sv.watched(r) {
+			return s.Stopped
+		}
+	}
+	return ""
+}
+
+// Run passes the changes of the programs to the configuration's component, and the reverse.
+func (d *driver) Run(ctx context.Context) error {
+	sv := d.sv
+	own := sv.Programs.Config.Load()
+	for stopped, awaited := "", true; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-sv.changed:
+		}
+		if now := d.stopReason(); now != stopped {
+			select {
+			case d.turns <- install.Turn{On: now == "", Slot: sv.activeSlot(), Reason: now}:
+			case <-ctx.Done():
+			}
+			stopped = now
+		}
+		if now := sv.Awaited(sv.Cluster.LoadedView()); now != awaited {
+			for _, r := range sv.Programs.Components {
+				r.Reconcile()
+			}
+			awaited = now
+		}
+		if own.Ping(ctx) != nil { // the component reads its update lock again
+			return nil // ctx has ended
+		}
+	}
+}

@@ -1,0 +1,156 @@
+package robotconfig
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+)
+
+// restartable returns the programs that a switch may restart. It omits a program that embeds this
+// node and drivers that reboot. They get new values with their next start.
+func (sv *Service) restartable() []*component.Runner {
+	return slices.DeleteFunc(slices.Clone(sv.Programs.Components), func(r *component.Runner) bool {
+		script, _ := r.Driver().(*install.Script)
+		s := r.Status()
+		return r.IsSelf() || script != nil && script.Capabilities().Reboot || !s.Installed() && !s.Switching()
+	})
+}
+
+// affected returns the programs that must restart to get the values of a version. A nil version is
+// unknown, and affects all programs.
+func (sv *Service) affected(to *version) []*component.Runner {
+	return slices.DeleteFunc(sv.restartable(), func(r *component.Runner) bool {
+		if to == nil || planted.Is("restart-all") && to != sv.current() {
+			return false
+		}
+		has, want := sv.started.get(r.Name()).Values, to.of(r.Name())
+		if has == want.digest {
+			return true
+		}
+		for i := range sv.slots {
+			if v := sv.slots[i].Load(); v != nil && v.of(r.Name()).digest == has {
+				return sameEffect(r, v.of(r.Name()), want)
+			}
+		}
+		return false
+	})
+}
+
+// sameEffect reports whether the release's and the robot's variables hide all differences between two
+// sets of values.
+func sameEffect(r *component.Runner, a, b *values) bool {
+	d, ok := r.Driver().(install.Configurable)
+	if !ok {
+		return false
+	}
+	release, robot, err := d.Variables(r.Status().Slot)
+	effective := func(v *values) map[string]string {
+		env := map[string]string{}
+		for _, source := range []map[string]string{release, v.plain, robot} {
+			maps.Copy(env, source)
+		}
+		return env
+	}
+	return err == nil && maps.Equal(effective(a), effective(b))
+}
+
+// lock returns the update lock of the configuration. It is closed if a switch to the other slot would
+// restart a program that may not restart now.
+func (sv *Service) lock() install.GateState {
+	return lockOf(sv.affectedBySwitch())
+}
+
+func (sv *Service) affectedBySwitch() []*component.Runner {
+	return sv.affected(sv.slots[sv.activeSlot().Other()].Load())
+}
+
+// lockOf combines the update locks of programs. The mode is GateHold if a rollback must wait too.
+func lockOf(programs []*component.Runner) install.GateState {
+	all := install.GateState{Open: true}
+	for _, r := range programs {
+		switch s, g := r.Status(), r.Lock(); {
+		case planted.Is("settings-ignore-lock"):
+		case s.Switching():
+			return install.GateState{Mode: install.GateHold, Reason: r.Name() + " is being updated"}
+		case !g.Open && g.Mode == install.GateHold && s.Up:
+			return install.GateState{Mode: install.GateHold, Reason: r.Name() + ": " + g.Reason}
+		case !g.Open:
+			all = install.GateState{Mode: install.GatePermit, Reason: r.Name() + ": " + g.Reason}
+		case s.Program == member.ProgramStopped: // it could not show whether the values work
+			all = install.GateState{Mode: install.GatePermit, Reason: r.Name() + " is stopped"}
+		case r.Controlled(): // the hooks that end the command would also end the quiesce for this switch
+			all = install.GateState{Mode: install.GatePermit, Reason: "a remote command for " + r.Name() + " is in progress"}
+		case all.Open && g.Mode != install.GateNone:
+			all.Mode = install.GatePermit
+		}
+	}
+	return all
+}
+
+// watched reports whether a failure of the program counts against the configuration. That is so if
+// the last switch restarted it, until its release changes or the configuration has proved itself.
+func (sv *Service) watched(r *component.Runner) bool {
+	own, last := sv.Programs.Config.Load(), sv.started.get(r.Name())
+	if own == nil || !last.Changed || last.Release != r.Status().Running.Digest {
+		return false
+	}
+	s := own.Status()
+	if s.MayFallBack() {
+		return true
+	}
+	var active manifest.Ref
+	if v := sv.Cluster.LoadedView(); v != nil && v.Order != nil && v.Order.Component(fleetconfig.Component) != nil {
+		active = v.Order.Component(fleetconfig.Component).Active
+	}
+	return s.Released() != active // its rollout is in progress, or the robot has rolled it back
+}
+
+// isCurrent reports whether the program was last started with the values that apply.
+func (sv *Service) isCurrent(name string) bool {
+	v := sv.current()
+	return v != nil && sv.started.get(name).Values == v.of(name).digest
+}
+
+// OnStarted implements component.Configurer.
+func (sv *Service) OnStarted(name string, c *install.RobotConfig) {
+	digest := "unknown" // the slot has been overwritten since ConfigFor
+	for i := range sv.slots {
+		if v := sv.slots[i].Load(); v != nil && maps.Equal(v.of(name).plain, c.Values) {
+			digest = v.of(name).digest
+		}
+	}
+	sv.started.update(name, func(s *start) { s.Values = digest })
+}
+
+// OnExit implements component.Configurer.
+func (sv *Service) OnExit(name string, x install.Exit) {
+	if r := sv.Programs.Named(name); r == nil || !sv.watched(r) || !sv.isCurrent(name) {
+		return
+	}
+	x.Slot, x.Reason, x.Again = sv.activeSlot(), name+": "+x.Reason, true // the program's own component restarts it
+	select {
+	case sv.exited <- x:
+	default:
+	}
+}
+
+// OnChange implements component.Configurer.
+func (sv *Service) OnChange() { async.Signal(sv.changed) }
+
+// Testing implements component.Configurer.
+func (sv *Service) Testing(name string) bool {
+	own, r := sv.Programs.Config.Load(), sv.Programs.Named(name)
+	if own == nil || r == nil || !slices.Contains([]member.Phase{member.Trial, member.Reverting}, own.Status().Phase) {
+		return false
+	}
+	s := r.Status()
+	restarting := sv.started.get(name).Changed && !sv.isCurrent(name)
+	return s.Installed() && (restarting || slices.Contains(sv.affectedBySwitch(), r))
+}

@@ -1,0 +1,87 @@
+package robotconfig
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// reviewRetryDelay is the time between attempts to read the active version.
+const reviewRetryDelay = time.Minute
+
+// A Reviewer compares the active fleet configuration with the roster, on an operator's node. It reads
+// each version once, so that computing a status stays cheap.
+type Reviewer struct {
+	Cluster *cluster.State
+	// Fetch returns the encoded document of a version. It may have to download it.
+	Fetch func(ctx context.Context, version string) ([]byte, error)
+	// Changed is called after each new result.
+	Changed func()
+
+	result atomic.Pointer[model.ConfigReview]
+
+	// The inputs of the result, owned by Run.
+	release manifest.Ref
+	doc     *fleetconfig.Document
+	roster  manifest.Digest
+}
+
+// Result returns the latest review, or nil if the swarm has no active configuration.
+func (rv *Reviewer) Result() *model.ConfigReview { return rv.result.Load() }
+
+// Run keeps the result current until ctx ends.
+func (rv *Reviewer) Run(ctx context.Context) error {
+	for {
+		v := rv.Cluster.View()
+		var retry <-chan time.Time
+		if !rv.review(ctx, v) {
+			retry = time.After(reviewRetryDelay)
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		case <-retry:
+		}
+	}
+}
+
+// review updates the result if its inputs have changed. It returns false if the document is unavailable.
+func (rv *Reviewer) review(ctx context.Context, v *verified.View) bool {
+	var active manifest.Ref
+	if v.Roster != nil && v.Order != nil && v.Order.Component(fleetconfig.Component) != nil {
+		active = v.Order.Component(fleetconfig.Component).Active
+	}
+	if active.IsZero() {
+		rv.release = active
+		if rv.result.Swap(nil) != nil {
+			rv.Changed()
+		}
+		return true
+	}
+	if active == rv.release && v.RosterRef.Digest == rv.roster {
+		return true
+	}
+	defer rv.Changed()
+	if active != rv.release {
+		rv.release = manifest.Ref{}
+		data, err := rv.Fetch(ctx, active.Version)
+		if err == nil {
+			rv.doc, err = fleetconfig.Decode(data)
+		}
+		if err != nil {
+			rv.result.Store(&model.ConfigReview{Version: active.Version, Err: err})
+			return false
+		}
+	}
+	robots := v.Roster.Robots()
+	rv.release, rv.roster = active, v.RosterRef.Digest
+	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.StaleSecrets(robots), Outdated: rv.doc.Outdated(robots)})
+	return true
+}

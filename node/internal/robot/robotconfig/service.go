@@ -1,0 +1,221 @@
+// Package robotconfig applies the fleet configuration on a robot.
+//
+// The configuration is the built-in component fleet-config. It has two slots and the usual update
+// state machine, but no program of its own. Its switch restarts the programs whose values change. Its
+// update lock and its health are those of these programs. The component is created when the swarm
+// first has a release for it, so it costs nothing in other swarms.
+//
+// The link "current" decides which values apply. A file records the values that each program was
+// last started with, so that a switch that was interrupted is completed later.
+package robotconfig
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+const (
+	// crashLoopExits is lower than update.CrashLoop. If a program keeps crashing after both its release
+	// and its values have changed, the robot therefore rolls back the values first.
+	crashLoopExits = 3
+	// reopenDelay is the time between attempts to create the component, for example on a full disk.
+	reopenDelay = time.Minute
+)
+
+// Config lists the dependencies of a Service.
+type Config struct {
+	Cluster  *cluster.State
+	RPC      *rpc.Client
+	Programs *programs.Set
+	Log      *slog.Logger
+}
+
+// A Service gives a robot's programs their identity and values. It implements component.Configurer.
+type Service struct {
+	Config
+
+	env  component.Env
+	node component.Node
+
+	slots   [2]atomic.Pointer[version] // nil while a slot is unreadable
+	active  atomic.Uint32              // the update.Slot whose values apply
+	started *startLog
+	storing chan struct{}     // semaphore that guards stored
+	stored  []string          // the values in the file of secrets, most recently used first
+	exited  chan install.Exit // capacity 1; an exit is dropped while another is pending
+	changed chan struct{}     // capacity 1; signals a change of a program
+}
+
+// New returns a Service without any values. Call Open once the robot's components exist.
+func New(c Config) *Service {
+	sv := &Service{Config: c, started: &startLog{}, storing: make(chan struct{}, 1), exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1)}
+	sv.slots[update.A].Store(&version{})
+	return sv
+}
+
+// Open reads the stored values, so that programs get them without the swarm. It does nothing on a
+// machine without programs, or with a component of its own that has the built-in component's name.
+func (sv *Service) Open(env component.Env, n component.Node) {
+	if len(sv.Programs.Components) == 0 || sv.Programs.Named(fleetconfig.Component) != nil {
+		return
+	}
+	sv.env, sv.node, sv.Programs.RunConfig = env, n, sv.run
+	sv.started = openStartLog(filepath.Join(env.Dir, "programs"), sv.Log)
+	if !sv.inUse() {
+		return
+	}
+	sv.recallSecrets()
+	active, ok := sv.linked("current")
+	if !ok {
+		active, _ = sv.linked("committed")
+	}
+	sv.active.Store(uint32(active))
+	for _, s := range []update.Slot{update.A, update.B} {
+		v, err := sv.load(s, false)
+		if sv.slots[s].Store(v); err != nil && s == active { // the other slot may hold a partial download
+			sv.Log.Error("cannot read the fleet configuration; programs keep their last values", "err", err)
+		}
+	}
+}
+
+// run creates the component when it is needed, and runs it.
+func (sv *Service) run(ctx context.Context) error {
+	if !sv.inUse() && !sv.awaitFirstRelease(ctx) {
+		return nil
+	}
+	r, err := sv.newRunner()
+	for ; err != nil; r, err = sv.newRunner() {
+		sv.Log.Error("cannot open the fleet configuration", "err", err)
+		if !async.Sleep(ctx, reopenDelay) {
+			return nil
+		}
+	}
+	sv.Programs.Config.Store(r)
+	return r.Run(ctx)
+}
+
+// awaitFirstRelease returns true once the swarm has the component, and false when ctx ends.
+func (sv *Service) awaitFirstRelease(ctx context.Context) bool {
+	for next := sv.Cluster.Loaded(); ; {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-next:
+		}
+		v := sv.Cluster.LoadedView()
+		if v.Order != nil && v.Order.Component(fleetconfig.Component) != nil {
+			return true
+		}
+		next = v.Superseded
+	}
+}
+
+func (sv *Service) newRunner() (*component.Runner, error) {
+	links, err := sv.openSlots(sv.env.Dir)
+	if err != nil {
+		return nil, fmt.Errorf("create the slots: %w", err)
+	}
+	d := &driver{Data: links, sv: sv, turns: make(chan install.Turn)}
+	c := component.Config{Name: fleetconfig.Component, Installer: d, Update: update.Config{CrashLoopExits: crashLoopExits}}
+	for _, r := range sv.Programs.Components {
+		minHealthy, deadline := r.TrialTimes()
+		c.MinHealthy, c.HealthyDeadline = max(c.MinHealthy, minHealthy), max(c.HealthyDeadline, deadline)
+	}
+	env := sv.env
+	env.Lock = sv.lock
+	return component.New(c, env, observer{sv.node, sv})
+}
+
+// An observer is the node as the built-in component sees it. It wakes the Service at each change of
+// that component's own status.
+type observer struct {
+	component.Node
+	sv *Service
+}
+
+func (o observer) RecordStatus(name string, s update.Status) {
+	o.Node.RecordStatus(name, s)
+	o.sv.OnChange()
+}
+
+// Arm requests the switch as a first install if the robot has no program yet. Such a switch interrupts
+// nothing, so new robots need not take turns like robots that catch up.
+func (o observer) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
+	installed := slices.ContainsFunc(o.sv.Programs.Components, func(r *component.Runner) bool {
+		s := r.Status()
+		return s.Installed()
+	})
+	return o.Node.Arm(ctx, name, to, !installed)
+}
+
+func (sv *Service) activeSlot() update.Slot { return update.Slot(sv.active.Load()) }
+
+// current returns the values that apply, or nil if they are unreadable.
+func (sv *Service) current() *version { return sv.slots[sv.activeSlot()].Load() }
+
+// identity returns the swarm's name and this robot's entry in the roster. Programs start before the
+// node has verified its stored roster, so it may read the files. The entry is nil if it is unknown.
+func (sv *Service) identity() (swarm string, me *member.Member) {
+	if v := sv.Cluster.LoadedView(); v != nil && v.Roster != nil {
+		return v.Swarm, v.Me()
+	}
+	m, err := sv.Cluster.Dir.Membership()
+	if err != nil {
+		return "", nil // the node reports this error when it opens its identity
+	}
+	roster, err := sv.Cluster.Dir.Roster()
+	if err != nil {
+		return m.Swarm, &member.Member{ID: m.ID}
+	}
+	return m.Swarm, roster.At(m.Index)
+}
+
+// ConfigFor implements component.Configurer.
+func (sv *Service) ConfigFor(name string) *install.RobotConfig {
+	v := sv.current()
+	if v == nil {
+		return nil
+	}
+	c := &install.RobotConfig{Values: v.of(name).plain, Secrets: v.of(name).secrets}
+	if swarm, me := sv.identity(); me != nil {
+		robot := fleetconfig.RobotOf(me)
+		c.Robot, c.Swarm, c.Labels = robot.Name, swarm, robot.Labels
+	}
+	return c
+}
+
+// Awaited reports whether the swarm has a configuration that this robot has not tried yet, and the
+// robot has no earlier one.
+func (sv *Service) Awaited(v *verified.View) bool {
+	if sv.Programs.RunConfig == nil || v == nil || v.Order == nil || planted.Is("start-without-settings") {
+		return false
+	}
+	c := v.Order.Component(fleetconfig.Component)
+	if c == nil || c.Active.IsZero() || v.Order.Quarantined(c.Active.Digest) {
+		return false
+	}
+	r := sv.Programs.Config.Load()
+	if r == nil {
+		return true
+	}
+	s := r.Status()
+	return s.Running == update.Packaged && !s.HasFailed(c.Active.Digest)
+}

@@ -1,0 +1,193 @@
+// Package targets connects a robot's components to the swarm. Host derives each component's target
+// release from the newest order, and Permits obtains the voters' permission before a switch.
+package targets
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/images/transfer"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/documents"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Metrics receives the component events that affect metrics.
+type Metrics interface {
+	Runs(component string, release manifest.Digest)
+	Exited(component string)
+}
+
+// A Host is the interface from a robot's components to their node. It implements component.Node.
+type Host struct {
+	Cluster   *cluster.State
+	Documents *documents.Fetcher
+	Syncer    *metadata.Syncer
+	Plans     *plans.Tracker
+	Programs  *programs.Set
+	Transfer  *transfer.Service
+	Reports   *reports.Service
+	Permits   *Permits
+	Windows   Windows
+	History   *history.Log
+	Metrics   Metrics
+	// Selections returns the partial rollouts with which this robot may catch up.
+	Selections func() rollout.Selections
+	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.
+	AwaitsConfig func(*verified.View) bool
+	// OnStep is node.Config.FailPoint. It may be nil.
+	OnStep func(step string)
+}
+
+func (ho *Host) View() *verified.View { return ho.Cluster.LoadedView() }
+
+func (ho *Host) Joined() <-chan struct{} { return ho.Cluster.Loaded() }
+
+func (ho *Host) Leaving() bool { return ho.Cluster.Leaving.Load() }
+
+func (ho *Host) OnCommit(component string) {
+	for _, r := range ho.Programs.All() {
+		if r.Name() != component {
+			r.Reconcile()
+		}
+	}
+}
+
+func (ho *Host) AwaitGroup(ctx context.Context, component string, to manifest.Ref) error {
+	return ho.Permits.AwaitGroup(ctx, component, to)
+}
+
+func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty bool) error {
+	err := ho.Permits.Request(ctx, name, to, empty)
+	if err == nil {
+		return nil
+	}
+	text := err.Error() // shortened below, because a health report has a size limit
+	if i := strings.LastIndex(text, voter.LockedBy); i >= 0 {
+		turn, _, _ := strings.Cut(text[i:], "\n")
+		return component.TurnError(turn)
+	}
+	text = strings.TrimPrefix(text, model.ErrNoAck.Error()+": ")
+	if errors.As(err, new(queuedError)) {
+		return component.QueueError(text)
+	}
+	if ho.queuesForRollback(name, text) {
+		return component.TurnError(text)
+	}
+	return errors.New(text)
+}
+
+func (ho *Host) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
+	return ho.Documents.Manifest(ctx, d)
+}
+
+func (ho *Host) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
+	return ho.Transfer.Notice(ctx, from, to)
+}
+
+func (ho *Host) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
+	return ho.Transfer.AwaitNotice(ctx, from, to)
+}
+
+func (ho *Host) RequestDocument(k join.DocumentKind, d manifest.Digest) bool {
+	return ho.Documents.Want(k, d)
+}
+
+func (ho *Host) UnmetCondition(release manifest.Digest) string {
+	return ho.Transfer.BlockedFor(release)
+}
+
+func (ho *Host) Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error {
+	return ho.Transfer.Exchange.Fetch(ctx, img, progress)
+}
+
+func (ho *Host) UnavailablePieces(image manifest.Digest) (missing, pieces int) {
+	s, _ := ho.Transfer.Exchange.Stats(image)
+	return s.Nowhere, s.Pieces
+}
+
+func (ho *Host) Announce(ctx context.Context, img *store.Image, members int) {
+	ho.Transfer.Exchange.Tell(ctx, img, members)
+}
+
+func (ho *Host) RecordEvent(component, kind, text string) {
+	ho.History.Record(model.Event{Kind: kind, Member: string(ho.Cluster.ID()), Component: component, Text: text})
+}
+
+func (ho *Host) RecordExit(component string, x install.Exit) {
+	ho.Metrics.Exited(component)
+	text := component + " ended: " + x.Words()
+	if x.Log != "" {
+		text += "; log: " + x.Log
+	}
+	if x.Left != "" {
+		text += "; its child processes were stopped: " + x.Left
+	}
+	ho.RecordEvent(component, "payload-ended", text)
+}
+
+func (ho *Host) RecordStatus(component string, s update.Status) {
+	ho.Metrics.Runs(component, s.Running.Digest)
+	ho.History.RecordPhase(ho.Cluster.ID(), component, s)
+}
+
+func (ho *Host) SendReport() { ho.Reports.SendNow() }
+
+func (ho *Host) MachineProblem() string {
+	if why := ho.History.WriteErrorText(); why != "" {
+		return reports.DiskRefuses + why
+	}
+	if localfs.CheckMoreInodes(string(ho.Cluster.Dir), 1) != nil {
+		return localfs.NoInodes + ": almost none are free"
+	}
+	if names := ho.Programs.FormerRunning(); len(names) > 0 {
+		return reports.FormerComponent + strings.Join(names, ", ")
+	}
+	if v := ho.View(); v != nil && v.Order != nil && ho.windowAhead(v) {
+		if problem := ho.Windows.recentClockProblem(v); problem != "" {
+			return reports.UntrustedClock + problem
+		}
+	}
+	return ""
+}
+
+func (ho *Host) FailPoint(step string) {
+	if ho.OnStep != nil {
+		ho.OnStep(step)
+	}
+}
+
+// Healthy sends a report as soon as this robot has completed the soak time of the current stage.
+// The stage would otherwise wait for the next periodic report, which takes up to 7 s on a LAN and
+// 90 s on a low-bandwidth radio.
+func (ho *Host) Healthy(release manifest.Ref, from, to uint32) {
+	v := ho.Cluster.LoadedView()
+	if v == nil || v.Order == nil || v.Order.Rollout == nil {
+		return
+	}
+	r := v.Order.Rollout
+	if r.Status != order.Running || r.Release != release || !r.Opened.Has(int(v.Self)) {
+		return
+	}
+	if p := ho.Plans.Plan(v, r); p != nil && !p.Choice.InUse && plans.CompletesSoak(plans.GateOf(p, r.Stage), r.Opened.Count(), from, to) {
+		ho.Reports.SendNow()
+	}
+}

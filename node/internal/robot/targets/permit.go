@@ -1,0 +1,230 @@
+package targets
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	mrand "math/rand/v2"
+	"sync/atomic"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
+)
+
+// armRounds is the number of attempts before the robot defers the switch. A deferred robot is left
+// out of its batch.
+const armRounds = 4
+
+// errBehind means that the robot and a voter have different orders. The request should be retried.
+var errBehind = errors.New("an outdated swarm state")
+
+// errSwitchRefused is wrapped together with a voter's reason for refusing a switch.
+var errSwitchRefused = errors.New("refused")
+
+// errLeaving means that this robot is shutting down.
+var errLeaving = errors.New("the robot is shutting down; it updates after the next start")
+
+// Permits requests the voters' permission for this robot to switch releases.
+type Permits struct {
+	Cluster  *cluster.State
+	RPC      *rpc.Client
+	Syncer   *metadata.Syncer
+	Freezes  *metadata.Freezes
+	Plans    *plans.Tracker
+	Programs *programs.Set
+	Reports  *reports.Service
+	// Withdrawals passes rollbacks that are not recorded yet to voters.
+	Withdrawals *metadata.Withdrawals
+	Log         *slog.Logger
+
+	catchUp catchUpState
+	// lockMisses counts the consecutive attempts at a rollback in which no quorum could decide.
+	lockMisses atomic.Uint32
+}
+
+// Request requests the voters' permission for this robot to switch releases now. A robot that is
+// shutting down may not switch, because it could not report the result of its trial. If this node
+// and a voter do not have the same newest order, Request retries a few times, because orders reach
+// members at slightly different times.
+func (pm *Permits) Request(ctx context.Context, component string, release manifest.Ref, empty bool) error {
+	for round := 1; ; round++ {
+		if pm.Cluster.Leaving.Load() {
+			return errLeaving
+		}
+		err := pm.requestOnce(ctx, component, release, empty)
+		if err == nil && pm.Cluster.Leaving.Load() {
+			return errLeaving
+		}
+		if err == nil { // check again, since the process may have been suspended after the request
+			return pm.checkFreeze(pm.Freezes.SyncWithService(ctx), component)
+		}
+		if !errors.Is(err, errBehind) || round == armRounds {
+			return err
+		}
+		if !async.Sleep(ctx, async.Jitter(pm.Cluster.Timing.Retry)) {
+			return ctx.Err()
+		}
+	}
+}
+
+// checkFreeze returns an error if a freeze prevents the component from switching.
+func (pm *Permits) checkFreeze(v *verified.View, component string) error {
+	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MustRollBack(v, component) {
+		return fmt.Errorf("frozen: %s", v.HaltReason)
+	}
+	return nil
+}
+
+// requestOnce sends the request to switch to each voter until a voter acknowledges it. If this
+// robot is a voter itself, it needs acknowledgements from a quorum; see acquireLock. A rollback
+// proceeds without the acknowledgements if the voters are unable to give them.
+func (pm *Permits) requestOnce(ctx context.Context, component string, release manifest.Ref, empty bool) error {
+	v := pm.Cluster.View()
+	switch err := pm.checkFreeze(v, component); {
+	case err != nil:
+		return err
+	case v.Alarm != "":
+		return errors.New(v.Alarm)
+	case v.Order == nil:
+		return model.ErrNoVoters
+	case planted.Is("arm-alone"):
+		return nil
+	}
+	sealed, err := pm.armRequest(v, component, release, empty)
+	if err != nil {
+		return err
+	}
+	catchUp := !empty && !plans.InOpenBatch(v, release)
+	rollback, needsLock := catchUp && pm.Programs.MustRollBack(v, component), voter.NeedsLock(v, v.Self, empty)
+	request := func(to order.Voter) error {
+		if rollback && len(v.Withdrawals.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
+			if err := pm.Withdrawals.Exchange(ctx, to.Key); err != nil {
+				return err
+			}
+		}
+		if catchUp && !needsLock {
+			return pm.requestQueued(ctx, v, to, sealed)
+		}
+		return pm.requestAck(ctx, v, to, sealed)
+	}
+	switch {
+	case needsLock:
+		acquire := pm.acquireLock
+		if rollback {
+			acquire = pm.acquireLockForRollback
+		}
+		if err = acquire(ctx, v, request); err == nil {
+			pm.Reports.ReportTo(v.Key)
+		}
+		return err
+	case catchUp:
+		return pm.requestPlace(ctx, v, rollback, request)
+	}
+	voters := v.Electorate.Voters
+	var others []order.Voter
+	for _, i := range mrand.Perm(len(voters)) { // a random sequence spreads the load
+		if voters[i].Member != v.Self || len(voters) == 1 {
+			others = append(others, voters[i])
+		}
+	}
+	if pm.Cluster.IsEager(v) {
+		return pm.requestAnyAck(ctx, v, others, sealed)
+	}
+	var errs []error
+	for _, to := range others {
+		err := request(to)
+		if err == nil {
+			return nil
+		}
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
+	}
+	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))
+}
+
+// requestAnyAck sends the signed request to the voters, and returns nil as soon as one of them
+// acknowledges it. It tries the next voter without waiting for an unreachable one to time out, so
+// several voters may acknowledge. Use it only for requests that voters do not count against a
+// limit.
+func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
+	_, err := rpc.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
+		if err := pm.requestAck(ctx, v, to, sealed); err != nil {
+			return nil, fmt.Errorf("%s: %w", v.NameOf(to.Member), err)
+		}
+		return nil, nil
+	})
+	if err == nil || ctx.Err() != nil {
+		return ctx.Err()
+	}
+	return fmt.Errorf("%w: %w", model.ErrNoAck, err)
+}
+
+// armRequest builds and signs this robot's request to switch.
+func (pm *Permits) armRequest(v *verified.View, component string, release manifest.Ref, empty bool) (*envelope.Envelope, error) {
+	a := &order.Armed{
+		Format: order.ArmFormat, Robot: v.Self, Generation: v.Order.Generation, Index: v.Order.Index, Order: v.Certified().Digest(),
+		Component: component, Release: release.Digest, Empty: empty, Sequence: pm.Reports.Sequence.Load(),
+	}
+	if _, err := rand.Read(a.Nonce[:]); err != nil {
+		return nil, fmt.Errorf("cannot create the request to activate: %w", err)
+	}
+	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
+}
+
+func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
+	response, err := pm.callArm(ctx, v, to, voter.ArmProtocol, sealed.Encode())
+	if err != nil {
+		return err
+	}
+	return pm.checkAck(ctx, v, to, sealed, response)
+}
+
+// checkAck returns nil if a voter's response permits the switch that sealed requests.
+func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope, response []byte) error {
+	ack, err := order.OpenAck(response, v.Swarm, to, sealed.Digest())
+	if err != nil {
+		return err
+	}
+	at := order.Pointer{Generation: ack.Generation, Index: ack.Index}
+	switch {
+	case v.Pointer().Before(at):
+		if err := pm.Syncer.Pull(ctx, to.Key, ""); err != nil {
+			return fmt.Errorf("cannot download the voter's newer swarm state: %w", err)
+		}
+		return fmt.Errorf("this robot had %w and has refreshed it", errBehind)
+	case ack.OK:
+		return nil
+	case at.Before(v.Pointer()):
+		return fmt.Errorf("the voter has %w", errBehind)
+	}
+	return fmt.Errorf("%w: %s", errSwitchRefused, ack.Reason)
+}
+
+// callArm sends the request to a voter. A request to this node bypasses the network.
+func (pm *Permits) callArm(ctx context.Context, v *verified.View, to order.Voter, protocol string, request []byte) ([]byte, error) {
+	if to.Member == v.Self {
+		select {
+		case <-pm.Cluster.Ready(): // components start before the voter is ready
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+		return pm.RPC.Dispatch(ctx, pm.Cluster.Key(), protocol, request)
+	}
+	return pm.RPC.Call(ctx, to.Key, protocol, request, voter.MaxArmBytes)
+}

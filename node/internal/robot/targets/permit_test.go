@@ -1,0 +1,166 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+func TestCatchUpsStayWithOneVoterUntilItRefuses(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(0)
+	n.Cluster.Keeper.SetView(*v)
+	asks := func(response error) (voter member.Index) {
+		require.Error(t, n.requestPlace(t.Context(), v, true, func(to order.Voter) error {
+			voter = to.Member
+			return response
+		}))
+		return voter
+	}
+	require.EqualValues(t, 1, asks(errSwitchRefused))
+	for range maxQueuedRefusals {
+		require.EqualValues(t, 2, asks(queuedError{errSwitchRefused}))
+	}
+	require.EqualValues(t, 3, asks(queuedError{errSwitchRefused}), "a voter that never wakes the robot is passed over")
+}
+
+func TestOnlyARollbackProceedsWithoutVoters(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(0)
+	n.Cluster.Keeper.SetView(*v)
+	n.Log = slog.New(slog.DiscardHandler)
+	offline := func(order.Voter) error { return p2p.ErrUnreachable }
+	require.ErrorIs(t, n.requestPlace(t.Context(), v, false, offline), model.ErrNoAck)
+	require.NoError(t, n.requestPlace(t.Context(), v, true, offline))
+}
+
+func TestVoterRollsBackWithoutTheLockOnlyWithoutAQuorum(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newPermits(t), clustertest.FourVoters(2)
+		n.Cluster.Keeper.SetView(*v)
+		n.Log = slog.New(slog.DiscardHandler)
+		attempts := func(response error) int {
+			for i := 1; i <= 2*maxLockMisses; i++ {
+				if n.acquireLockForRollback(t.Context(), v, func(order.Voter) error { return response }) == nil {
+					return i
+				}
+			}
+			return 0
+		}
+		require.Zero(t, attempts(errSwitchRefused), "another voter holds the lock")
+		require.Equal(t, maxLockMisses, attempts(p2p.ErrUnreachable))
+	})
+}
+
+// A voter needs a quorum of acknowledgements, whichever voters lie or are unreachable.
+func TestATurnNeedsAQuorum(t *testing.T) {
+	away, no := errors.New("out of reach"), fmt.Errorf("%w: another is first", errSwitchRefused)
+	for _, c := range []struct {
+		name    string
+		answers [4]error
+		asked   int
+		ok      bool
+	}{
+		{"all say yes: three are enough", [4]error{}, 3, true},
+		{"one is away", [4]error{away}, 4, true},
+		{"one lies", [4]error{no}, 4, true},
+		{"two refuse", [4]error{nil, no, no}, 3, false},
+		{"two are away", [4]error{away, nil, away}, 3, false},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				n, v := newPermits(t), clustertest.FourVoters(2)
+				n.Cluster.Keeper.SetView(*v)
+				asked := 0
+				err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
+					require.Equal(t, member.Index(1+asked), to.Member)
+					asked++
+					return c.answers[to.Member-1]
+				})
+				require.Equal(t, c.asked, asked)
+				if c.ok {
+					require.NoError(t, err)
+				} else {
+					require.ErrorIs(t, err, model.ErrNoAck)
+					require.NotErrorIs(t, err, errBehind)
+				}
+			})
+		})
+	}
+}
+
+func TestMissingQuorumNamesUnreachableVoters(t *testing.T) {
+	n, v := newPermits(t), clustertest.FourVoters(2)
+	n.Cluster.Keeper.SetView(*v)
+	err := n.acquireLock(t.Context(), v, func(to order.Voter) error {
+		if to.Member == 1 {
+			return nil
+		}
+		return fmt.Errorf("open stream: %w", p2p.ErrUnreachable)
+	})
+	require.EqualError(t, err, fmt.Sprintf("%v: waiting for quorum: 3 of 4 voters needed (%s, %s unreachable)", model.ErrNoAck, v.NameOf(2), v.NameOf(3)))
+}
+
+// An unreachable voter causes a delay, so the earlier acknowledgements are requested again.
+func TestATurnNeedsFreshWords(t *testing.T) {
+	for _, parted := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n, v := newPermits(t), clustertest.FourVoters(2)
+			n.Cluster.Keeper.SetView(*v)
+			var asked []member.Index
+			err := n.acquireLock(context.Background(), v, func(to order.Voter) error {
+				asked = append(asked, to.Member)
+				switch {
+				case to.Member == 2:
+					time.Sleep(n.Cluster.Timing.Call)
+					return errors.New("out of reach")
+				case parted && len(asked) > 4:
+					return errors.New("out of reach by now")
+				}
+				return nil
+			})
+			require.Equal(t, []member.Index{1, 2, 3, 4, 1}, asked)
+			require.Equal(t, parted, errors.Is(err, model.ErrNoAck))
+		})
+	}
+}
+
+// If a newer order arrives while the robot acquires the lock, it must retry with that order.
+func TestATurnIsForOneOrder(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, v := newPermits(t), clustertest.FourVoters(2)
+		n.Cluster.Keeper.SetView(*v)
+		err := n.acquireLock(context.Background(), v, func(order.Voter) error {
+			newer := *clustertest.FourVoters(2)
+			newer.Order.Index = 9
+			n.Cluster.Keeper.SetView(newer)
+			return errors.New("knows a newer order")
+		})
+		require.ErrorIs(t, err, errBehind)
+	})
+}
+
+func newPermits(t *testing.T) *Permits {
+	return &Permits{Cluster: clustertest.State(t, &verified.View{})}
+}
+
+func TestInOpenBatch(t *testing.T) {
+	v, fresh := clustertest.FourVoters(5), manifest.Ref{Digest: manifest.Sum([]byte("1.1"))}
+	require.False(t, plans.InOpenBatch(v, fresh))
+	v.Order.Rollout = &order.Rollout{Release: fresh, Open: member.Set{}.With(5)}
+	require.True(t, plans.InOpenBatch(v, fresh))
+	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
+}

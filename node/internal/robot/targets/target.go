@@ -1,0 +1,123 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Wanted returns the updater event that describes a component's target under the newest order. It
+// fetches the release, and for a rollout the plan, if they are not stored locally.
+func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error) {
+	if v.Order == nil {
+		return nil, nil
+	}
+	ho.Windows.clock.observe(v)
+	behind := v.Order.Level > ho.Cluster.Level()
+	if behind && component != manifest.AgentComponent { // the agent must still update, or it would never catch up
+		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this robot supports %d: update Starling", v.Order.Level, ho.Cluster.Level())}, nil
+	}
+	t := ho.Selections().Target(v.Order, v.Self, component, running)
+	if t.Cause == rollout.Stay {
+		return update.Unwanted{Reason: t.Reason}, nil
+	}
+	if t.Cause == rollout.GoingBack && !v.Halted && ho.Programs.FailedWith(component, t.Release.Digest) { // the rollback target has failed here, so only another release can help
+		if turn, ok := rollout.Turn(v.Order, v.Self, component); ok {
+			t = turn
+		}
+	}
+	if p, ok := plans.Pinned(v, v.Me(), component, running.Digest); ok && t.Cause != rollout.GoingBack {
+		return update.Unwanted{Reason: p.String()}, nil
+	}
+	if t.Cause == rollout.GoingBack && t.Release.IsZero() {
+		return update.Back{Reason: t.Reason}, nil
+	}
+	if v.Trust == nil {
+		return nil, errors.New("no trust metadata yet")
+	}
+	rel, err := ho.Documents.Release(ctx, v, t.Release)
+	if err != nil {
+		return nil, err
+	}
+	if t.Cause == rollout.CatchingUp && !rel.MayReplace(running) {
+		if rel, err = ho.nextIntermediate(ctx, v, rel, running, verified.MaxIntermediate); err != nil {
+			return nil, err
+		}
+		t.Release = rel.Ref()
+	}
+	w := update.Wanted{Release: t.Release, MayArm: t.May == rollout.MayArm && (!v.Halted || t.Cause == rollout.GoingBack || planted.Is("ignore-halt")) && v.Alarm == ""}
+	if me := v.Me(); me != nil {
+		w.Variant = rel.For(model.LabelsWithPlatform(me))
+	}
+	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // a rollback does not wait for dependencies
+		never := false
+		if w.Waits, never = ho.Programs.UnmetNeed(v, rel); never {
+			w.Variant = nil
+		}
+		if w.Waits == "" && running.IsZero() && component != fleetconfig.Component && component != manifest.AgentComponent && ho.AwaitsConfig(v) {
+			w.Waits = "waiting for this robot's settings" // a program's first run must not use default values
+		}
+	}
+	switch t.Cause {
+	case rollout.GoingBack:
+		w.Kind = update.Revert
+	case rollout.CatchingUp:
+		w.Kind = update.CatchUp
+	}
+	if w.Kind != update.Revert {
+		if err := ho.learnWindow(ctx, v, component, t.Release); err != nil && !behind {
+			return nil, err
+		}
+	}
+	if r := v.Order.Rollout; r != nil {
+		w.Rollout = r.ID
+		if r.Release.Digest == t.Release.Digest {
+			switch p, err := ho.Documents.Plan(ctx, v, r.Plan); {
+			case err == nil:
+				w.MinHealthy = time.Duration(p.MinHealthySeconds) * time.Second
+				w.HealthyDeadline = time.Duration(p.HealthyDeadlineSeconds) * time.Second
+			case !behind: // an outdated build may be unable to read the plan, and uses the defaults
+				return nil, err
+			}
+		}
+	}
+	return w, nil
+}
+
+// nextIntermediate returns the next release on the upgrade path from the running release to rel. It
+// follows the releases' From lists recursively until it finds a release that can directly replace
+// the running release. The parameter steps limits the depth of the recursion.
+func (ho *Host) nextIntermediate(ctx context.Context, v *verified.View, rel *manifest.Release, running manifest.Ref, steps int) (*manifest.Release, error) {
+	if rel.MayReplace(running) {
+		return rel, nil
+	}
+	if steps == 0 {
+		return nil, fmt.Errorf("%w: more than %d intermediate releases are needed from %s", model.ErrNoWay, verified.MaxIntermediate, running.Version)
+	}
+	for _, version := range rel.From {
+		l, ok := v.Trust.Release(rel.Component, version)
+		if !ok || v.Order.Quarantined(l.Ref.Digest) || l.Ref.Counter <= running.Counter {
+			continue
+		}
+		from, err := ho.Documents.Release(ctx, v, l.Ref)
+		if err != nil {
+			return nil, err
+		}
+		next, err := ho.nextIntermediate(ctx, v, from, running, steps-1)
+		if err == nil || !errors.Is(err, model.ErrNoWay) {
+			return next, err
+		}
+	}
+	return nil, fmt.Errorf("%w: %s %s can only be installed over %s, but this robot runs %s", model.ErrNoWay, rel.Component, rel.Version, strings.Join(rel.From, ", "), running.Version)
+}

@@ -1,0 +1,186 @@
+package targets
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/window"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+const (
+	// windowRecheck is the longest time between two evaluations of a window. A step of the wall clock
+	// causes no event.
+	windowRecheck = time.Minute
+	// overlapHorizon is how far ahead two windows are searched for a time in common. Two weeks include
+	// a whole week without a change of daylight saving time.
+	overlapHorizon = 15 * 24 * time.Hour
+	// maxWindowBytes bounds an encoded window.
+	maxWindowBytes = 2 << 10
+)
+
+// Windows decides whether the update windows let this robot switch releases. The robot's own window
+// and that of the component's latest plan both apply. It is safe for concurrent use.
+type Windows struct {
+	Dir      statedir.Dir
+	Programs *programs.Set
+	// Own and ClockSynchronized are node.Config.Window and node.Config.ClockSynchronized.
+	Own               string
+	ClockSynchronized func() bool
+	Log               *slog.Logger
+
+	clock clockCheck
+	plans sync.Map // window.Window by component name; only the component's own Wanted changes an entry
+
+	verdict atomic.Pointer[clockVerdict] // the latest result of clockProblem
+}
+
+type clockVerdict struct {
+	problem string
+	at      time.Time
+}
+
+// clockProblem returns why the clock cannot be trusted, or "".
+func (ws *Windows) clockProblem(v *verified.View) string {
+	problem := ws.clock.contradiction(v)
+	if problem == "" && ws.ClockSynchronized != nil && !ws.ClockSynchronized() {
+		problem = "the clock is not synchronized"
+	}
+	ws.verdict.Store(&clockVerdict{problem, time.Now()})
+	return problem
+}
+
+// recentClockProblem is like clockProblem, but may return a result that is windowRecheck old. It is for
+// health reports, which are too frequent to query the time service each time.
+func (ws *Windows) recentClockProblem(v *verified.View) string {
+	if last := ws.verdict.Load(); last != nil && time.Since(last.at) < windowRecheck {
+		return last.problem
+	}
+	return ws.clockProblem(v)
+}
+
+// Check returns why a component may not switch now, or "". The result is valid for the returned
+// duration, or until the view changes if that is 0. The caller exempts rollbacks.
+func (ws *Windows) Check(v *verified.View, name string) (reason string, valid time.Duration) {
+	plan, err := ws.planWindow(name)
+	if ws.Own == "" && plan.IsZero() && err == nil || ws.isFirstInstall(name) {
+		return "", 0
+	}
+	if err != nil {
+		ws.Log.Warn("cannot read the update window of the last plan", "component", name, "err", err)
+		return rollout.ReasonWindowUnusable + "cannot read state/" + name + "/window", windowRecheck
+	}
+	if problem := ws.clockProblem(v); problem != "" {
+		return rollout.ReasonWindowUnusable + problem, windowRecheck
+	}
+	now, own := time.Now(), window.Window{}
+	if ws.Own != "" {
+		if own, err = window.Parse(ws.Own, now); err != nil { // it was valid at startup
+			return rollout.ReasonWindowUnusable + err.Error(), windowRecheck
+		}
+	}
+	valid = now.Truncate(windowRecheck).Add(windowRecheck).Sub(now) // windows open and close at whole minutes
+	for t := now; t.Sub(now) < overlapHorizon; t = own.Next(t) {
+		if t = plan.Next(own.Next(t)); t.Equal(now) {
+			return "", valid
+		} else if own.Contains(t) {
+			return rollout.WindowReason(t), valid
+		}
+	}
+	return rollout.ReasonWindowUnusable + "the plan's window and the robot's never overlap", valid
+}
+
+// isFirstInstall reports whether a switch interrupts nothing, because the component has no software
+// yet. The fleet configuration restarts the robot's programs, so it counts only if there are none.
+func (ws *Windows) isFirstInstall(name string) bool {
+	installed := func(r *component.Runner) bool { return r == nil || !r.Status().Committed.IsZero() }
+	if name == fleetconfig.Component {
+		return !slices.ContainsFunc(ws.Programs.Components, installed)
+	}
+	return !installed(ws.Programs.Named(name))
+}
+
+func (ws *Windows) path(name string) string { return ws.Dir.Path("state", name, "window") }
+
+// planWindow returns the window of the latest plan that this robot has seen for a component.
+func (ws *Windows) planWindow(name string) (w window.Window, err error) {
+	if known, ok := ws.plans.Load(name); ok {
+		return known.(window.Window), nil
+	}
+	data, found, err := statedir.Load[[]byte](ws.path(name))
+	if found {
+		err = errors.Join(canonical.Decode(data, maxWindowBytes, &w), w.Check())
+	}
+	if err != nil {
+		return window.Window{}, err
+	}
+	ws.plans.LoadOrStore(name, w)
+	return w, nil
+}
+
+// remember stores the window of a component's latest plan. Orders name only one rollout, so a robot
+// that catches up later may not find the plan any more.
+func (ws *Windows) remember(name string, w window.Window) {
+	was, err := ws.planWindow(name)
+	if err == nil && slices.Equal(canonical.Encode(was), canonical.Encode(w)) {
+		return
+	}
+	ws.plans.Store(name, w)
+	if w.IsZero() {
+		err = statedir.Remove(ws.path(name))
+	} else {
+		err = statedir.Save(ws.path(name), canonical.Encode(w))
+	}
+	if err != nil {
+		ws.Log.Warn("cannot save the plan's update window; it applies until the node restarts", "component", name, "err", err)
+	}
+}
+
+// learnWindow passes the window of the order's rollout to Windows, if that rollout concerns a switch of
+// the component to the given release. A robot that catches up during a rollout keeps to its window too.
+func (ho *Host) learnWindow(ctx context.Context, v *verified.View, name string, to manifest.Ref) error {
+	r := v.Order.Rollout
+	if v.Order.Level < rollout.WindowLevel || r == nil || r.Component != name || r.Status.Final() && r.Release.Digest != to.Digest {
+		return nil
+	}
+	p := ho.Plans.Plan(v, r)
+	if p == nil {
+		var err error
+		if p, err = ho.Documents.Plan(ctx, v, r.Plan); err != nil {
+			return fmt.Errorf("read the update window of rollout %d: %w", r.ID, err)
+		}
+	}
+	ho.Windows.remember(name, p.Window)
+	return nil
+}
+
+// windowAhead reports whether this robot will need its clock for an update window: it has its own
+// window, or it has yet to update in an open rollout whose plan has one.
+func (ho *Host) windowAhead(v *verified.View) bool {
+	if ho.Windows.Own != "" {
+		return true
+	}
+	r := plans.OpenRollout(v)
+	if r == nil || v.Order.Level < rollout.WindowLevel {
+		return false
+	}
+	p, c := ho.Plans.Plan(v, r), ho.Programs.Named(r.Component)
+	if p == nil || c == nil || p.Window.IsZero() || len(p.Choice.Only) > 0 && !p.Choice.Only.Has(int(v.Self)) {
+		return false
+	}
+	return c.Status().Running.Digest != r.Release.Digest && !ho.Windows.isFirstInstall(r.Component)
+}

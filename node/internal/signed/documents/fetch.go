@@ -1,0 +1,243 @@
+// Package documents fetches content-addressed documents from other members and serves them: releases,
+// manifests, plans, rosters and trust metadata.
+package documents
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// maxSources limits the members that one fetch tries. Their order is partly random, so a retry
+	// reaches other members.
+	maxSources = 32
+	// prefetchWaitDivisor sets how long Get waits for a manifest that is being prefetched: Timing.Call
+	// divided by this value.
+	prefetchWaitDivisor = 4
+)
+
+// Config holds the dependencies of a Fetcher.
+type Config struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Faults  *rpc.Faults
+	// OnPlan is called after Plan has fetched a plan.
+	OnPlan func()
+	// OnWanted is called when a fetch that Want has requested ends.
+	OnWanted func(k join.DocumentKind, err error)
+	Log      *slog.Logger
+}
+
+// A Fetcher fetches and serves documents. It is safe for concurrent use.
+type Fetcher struct {
+	Config
+	pending pendingDocuments
+	wants   chan wantedDocument // Want drops a request when it is full
+	hints   chan manifestHint   // ExpectImage drops a hint when it is full
+}
+
+// New returns a Fetcher. Background fetches need FetchWanted and PrefetchManifests to run.
+func New(cfg Config) *Fetcher {
+	return &Fetcher{Config: cfg, wants: make(chan wantedDocument, 64), hints: make(chan manifestHint, 1)}
+}
+
+// Protocols lists the protocols that the Fetcher serves.
+func (df *Fetcher) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{
+		{Name: join.DocumentProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handleDocument},
+		{Name: join.PackedDocumentProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handlePacked},
+	}
+}
+
+// handleDocument responds to a request for one document. In a large swarm, a voter that is still
+// fetching the document delays its response briefly, so that the fetch can finish. If the requester
+// is also a voter, there is no delay, because two voters might otherwise wait for each other.
+func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	q, err := join.DecodeDocumentRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	if v := df.Cluster.View(); df.Cluster.IsLarge(v) && v.IsVoter() && v.Electorate.Seat(peer) < 0 {
+		df.pending.await(ctx, q.Digest, df.Cluster.Timing.HedgeDelay())
+	}
+	data, err := df.Cluster.Docs.Get(q.Kind, q.Digest)
+	if errors.Is(err, verified.ErrNoDocument) {
+		return nil, nil // an empty response means "not found"
+	}
+	return data, err
+}
+
+// handlePacked is like handleDocument, but compresses the response.
+func (df *Fetcher) handlePacked(ctx context.Context, from envelope.Key, request []byte) ([]byte, error) {
+	data, err := df.handleDocument(ctx, from, request)
+	if err != nil {
+		return nil, err
+	}
+	return df.RPC.Packer.Pack(data)
+}
+
+// Query requests a document of at most limit bytes from a member. An empty result means that the
+// member does not have it. Query falls back to the uncompressed protocol if the member does not
+// support compression.
+func (df *Fetcher) Query(ctx context.Context, to envelope.Key, request []byte, limit int) ([]byte, error) {
+	answer, err := df.RPC.Bulk.Query(ctx, to, join.PackedDocumentProtocol, request, join.MaxPackedBytes(limit))
+	if errors.Is(err, p2p.ErrRefused) {
+		return df.RPC.Bulk.Query(ctx, to, join.DocumentProtocol, request, limit)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return df.RPC.Packer.Unpack(answer, limit)
+}
+
+// Get returns a document from local storage, or from the first member that has it. The document
+// matches the digest, but is not otherwise verified.
+func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
+	if data, err := df.Cluster.Docs.Get(k, d); err == nil {
+		return data, nil
+	}
+	if k == join.ManifestDocument {
+		df.pending.await(ctx, d, df.Cluster.Timing.Call/prefetchWaitDivisor)
+		if data, err := df.Cluster.Docs.Get(k, d); err == nil { // it was being prefetched
+			return data, nil
+		}
+	}
+	defer df.pending.begin(d)()
+	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
+	from := df.Sources(df.Cluster.View())
+	from = from[:min(len(from), maxSources)]
+	data, err := rpc.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
+		return df.Request(ctx, to, k, d, request)
+	})
+	switch {
+	case err == nil:
+		return data, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	}
+	missing := fmt.Errorf("%w: %s %s (members queried: %d)", verified.ErrNoDocument, k, d.Short(), len(from))
+	if err = otherCauses(err); err != nil {
+		return nil, fmt.Errorf("%w: %w", missing, err)
+	}
+	return nil, missing
+}
+
+// otherCauses reduces the joined errors of several members to the distinct errors other than a plain
+// verified.ErrNoDocument. It returns nil if there are none.
+func otherCauses(err error) error {
+	all := []error{err}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		all = joined.Unwrap()
+	}
+	var causes []error
+	seen := map[string]bool{verified.ErrNoDocument.Error(): true}
+	for _, e := range all {
+		if !seen[e.Error()] {
+			seen[e.Error()], causes = true, append(causes, e)
+		}
+	}
+	return errors.Join(causes...)
+}
+
+// Manifest returns the manifest with digest d, and fetches it if necessary.
+func (df *Fetcher) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
+	data, err := df.Get(ctx, join.ManifestDocument, d)
+	if err != nil {
+		return nil, err
+	}
+	return manifest.Decode(data)
+}
+
+// Sources lists the members to request a document from. In a large swarm the voters come before the
+// operators, because the operator's node would otherwise receive all requests at once. The voters
+// either have the document or are fetching it, and each robot starts with a different voter.
+func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
+	all := df.Cluster.Candidates()
+	if !df.Cluster.IsLarge(v) || v.Electorate == nil || v.IsVoter() {
+		return all
+	}
+	var first []envelope.Key
+	voters := v.Electorate.Voters
+	for i := range voters {
+		if to := voters[(int(v.Self)+i)%len(voters)]; slices.Contains(all, to.Key) { // the voter may be online
+			first = append(first, to.Key)
+		}
+	}
+	return append(first, slices.DeleteFunc(all, func(k envelope.Key) bool { return slices.Contains(first, k) })...)
+}
+
+func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.DocumentKind, d manifest.Digest, request []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, df.Cluster.Timing.Call)
+	defer cancel()
+	data, err := df.Query(ctx, to, request, k.Limit())
+	switch {
+	case errors.Is(err, p2p.ErrFrame):
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that exceeds the size limit", k))
+	case errors.Is(err, join.ErrPacking):
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that cannot be decompressed: %v", k, err))
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(data) == 0 {
+		return nil, verified.ErrNoDocument
+	}
+	if got, err := k.Digest(data); err != nil || got != d {
+		df.Faults.WrongDocument(to, fmt.Sprintf("sent the wrong content for %s %s", k, d.Short()))
+		return nil, verified.ErrNoDocument
+	}
+	_, err = df.Cluster.Docs.Put(k, data)
+	return data, err
+}
+
+// StoreRolloutDocuments verifies and stores the release and the plan of a rollout.
+func (df *Fetcher) StoreRolloutDocuments(v *verified.View, release, plan []byte) error {
+	if v.Trust == nil {
+		return errors.New("no trust metadata yet")
+	}
+	if _, err := v.Trust.VerifyRelease(release); err != nil {
+		return err
+	}
+	if _, _, err := rollout.OpenPlan(plan, v.Swarm, v.Roles().Plan); err != nil {
+		return err
+	}
+	if _, err := df.Cluster.Docs.Put(join.ReleaseDocument, release); err != nil {
+		return err
+	}
+	_, err := df.Cluster.Docs.Put(join.PlanDocument, plan)
+	return err
+}
+
+// Release returns a release, verified against the trust metadata. It fetches the release if
+// necessary.
+func (df *Fetcher) Release(ctx context.Context, v *verified.View, ref manifest.Ref) (*manifest.Release, error) {
+	doc, err := df.Get(ctx, join.ReleaseDocument, ref.Digest)
+	if err != nil {
+		return nil, err
+	}
+	return v.Trust.VerifyRelease(doc)
+}
+
+// Plan returns the plan with this digest, verified against the operator's keys.
+func (df *Fetcher) Plan(ctx context.Context, v *verified.View, d manifest.Digest) (*rollout.Plan, error) {
+	doc, err := df.Get(ctx, join.PlanDocument, d)
+	if err != nil {
+		return nil, err
+	}
+	p, _, err := rollout.OpenPlan(doc, v.Swarm, v.Roles().Plan)
+	df.OnPlan() // the plan may have just arrived
+	return p, err
+}

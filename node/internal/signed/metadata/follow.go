@@ -1,0 +1,125 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+// Three goroutines keep a node up to date with the swarm's orders. They are separate so that a
+// request to an unreachable member in one of them does not delay the others.
+
+// AnnounceViews passes each new view on to gossip, and requests the documents that the view names.
+func (sy *Syncer) AnnounceViews(ctx context.Context) error {
+	var announced order.Pointer
+	var genesis manifest.Digest // the genesis of the announced order
+	var ring [][]byte
+	again := time.NewTicker(sy.Cluster.Timing.Pull) // a named document may not have been found
+	defer again.Stop()
+	for {
+		v := sy.Cluster.View()
+		if at := v.Pointer(); v.Order != nil && (announced.Before(at) || genesis != v.GenesisRef) {
+			if !announced.Before(at) { // abandon a generation that was bootstrapped with a revoked key
+				sy.Cluster.Gossip.Retract()
+			}
+			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Certified().Digest()})
+			announced, genesis = at, v.GenesisRef
+		}
+		sy.requestNamedDocuments(v)
+		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {
+			if err := sy.Cluster.Gossip.SetKeys(v.KeysInUse); err != nil {
+				sy.Log.Warn("gossip keys refused", "err", err)
+			}
+			ring = v.KeysInUse
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		case <-again.C:
+		}
+	}
+}
+
+// PullAnnounced pulls the orders that other members announce in gossip, normally one at a time. If
+// a pull is slow and this node may send extra packets to reduce latency (see
+// cluster.State.IsEager), a parallel pull starts from the next member that announces the order.
+func (sy *Syncer) PullAnnounced(ctx context.Context) error {
+	var pulls errgroup.Group
+	pulls.SetLimit(rpc.HedgeWidth)
+	for {
+		var h gossip.Heard
+		select {
+		case <-ctx.Done():
+			return pulls.Wait()
+		case h = <-sy.Cluster.Gossip.Pointers():
+		}
+		done := make(chan struct{})
+		pulls.Go(func() error {
+			defer close(done)
+			sy.pullPointer(ctx, h)
+			return nil
+		})
+		var hedge <-chan time.Time
+		if sy.Cluster.IsEager(sy.Cluster.View()) {
+			hedge = time.After(sy.Cluster.Timing.HedgeDelay())
+		}
+		select {
+		case <-done:
+		case <-hedge:
+		}
+	}
+}
+
+// pullPointer pulls an announced order, unless this node already has that order. If the pull fails
+// during a link outage, pullPointer retries, because gossip repeats a member's announcement only
+// after a long time.
+func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
+	v := sy.Cluster.View()
+	since, key := v.Pointer(), v.KeyOf(h.From)
+	if v.Order != nil && since == h.Pointer.Pointer && h.Digest != v.Certified().Digest() {
+		since = order.Pointer{} // two orders for one index: the member must prove its own
+	}
+	if key.IsZero() || !since.Before(h.Pointer.Pointer) {
+		return
+	}
+	missing := func() bool { return sy.Cluster.View().Pointer().Before(h.Pointer.Pointer) }
+	err := sy.RPC.Redial(ctx, key, missing, func() error { return sy.pullSince(ctx, key, "", since) })
+	if err != nil && ctx.Err() == nil {
+		sy.Log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
+	}
+}
+
+// PullPeriodically pulls from a member at regular intervals, in case an announcement was missed.
+func (sy *Syncer) PullPeriodically(ctx context.Context) error {
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	newcomer := sy.newcomer // nil while a pull for a newcomer is scheduled
+	var last time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-newcomer:
+			newcomer = nil
+			timer.Reset(async.Jitter(sy.Cluster.Timing.Retry))
+		case <-timer.C:
+			newcomer = sy.newcomer
+			if c := sy.Cluster; time.Since(last) >= meteredPull || !maySkipPull(c.View(), c.Metered.Load(), c.Gossip.Members()) {
+				last = time.Now()
+				sy.catchUp(ctx)
+				sy.pullFromMissing(ctx)
+			}
+			timer.Reset(async.Jitter(sy.Cluster.Timing.Pull))
+		}
+	}
+}

@@ -1,0 +1,180 @@
+package metadata
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const haltProtocol = "/starling/halt/1"
+
+// haltFanOut is the number of members to which each member forwards a new freeze token. With 8, all
+// but about one in 3,000 members have it after a few rounds. The rest get it with their next
+// metadata pull.
+const haltFanOut = 8
+
+// Freezes spreads freeze tokens. They need no quorum, and no rate limit delays them.
+type Freezes struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Syncer  *Syncer
+	Log     *slog.Logger
+}
+
+// Protocols lists the protocols that Freezes serves.
+func (fz *Freezes) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{{Name: haltProtocol, Urgent: true, MaxRequest: envelope.MaxBytes(envelope.Halt), Handler: fz.handleToken}}
+}
+
+// A Halting is the result of distributing a freeze token.
+type Halting struct {
+	Schema  string   `json:"schema"`
+	Halted  bool     `json:"halted"`
+	Counter uint64   `json:"counter"`
+	Told    []string `json:"told"`    // members that have received the token
+	Unheard []string `json:"unheard"` // members that did not respond; other members forward it
+	// Apart lists the members in Told whose separate freeze service has responded. Only daemon.Halt
+	// contacts these services.
+	Apart []string `json:"apart,omitempty"`
+}
+
+// Halt stores a signed token that starts or ends a freeze, and sends the token to every reachable
+// member. The result lists the members that received the token. If this node or a recipient has a
+// newer token, the error wraps halt.ErrOld and states the counter that a new token must exceed.
+// Halt also returns the errors of halt.Open.
+func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
+	if !fz.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	v := fz.Cluster.View()
+	if v.Trust == nil {
+		return nil, fmt.Errorf("%w: no trust metadata yet", model.ErrNotReady)
+	}
+	t, err := halt.Open(token, v.Swarm, v.Trust.Roles())
+	if err != nil {
+		return nil, err
+	}
+	if known := v.HaltCounter; t.Counter <= known && !bytes.Equal(token, v.SealedHalt) {
+		return nil, outdated(t, known)
+	}
+	if err := fz.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
+		return nil, err
+	}
+	out := &Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: []string{string(v.ID)}, Unheard: []string{}}
+	peers := fz.Cluster.Reachable(v)
+	var told []envelope.Key
+	for i, err := range fz.sendToken(ctx, peers, token) {
+		name := peers[i].Short()
+		if m := v.Member(peers[i]); m != nil {
+			name = string(m.ID)
+		}
+		if err == nil {
+			out.Told, told = append(out.Told, name), append(told, peers[i])
+		} else {
+			out.Unheard = append(out.Unheard, name)
+		}
+	}
+	if known := fz.newestCounter(ctx, told); known > t.Counter {
+		return nil, outdated(t, known)
+	}
+	return out, nil
+}
+
+func outdated(t *halt.Token, known uint64) error {
+	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
+}
+
+// newestCounter pulls from a few recipients of a freeze token, and returns the highest freeze
+// counter that this node then knows. The pull is needed because a member that has a newer token
+// silently ignores an older token. This node may have only just reconnected to the swarm, and so
+// may have missed the newer token.
+func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint64 {
+	rand.Shuffle(len(told), func(i, j int) { told[i], told[j] = told[j], told[i] })
+	var g errgroup.Group
+	for _, k := range told[:min(len(told), rpc.HedgeWidth)] {
+		g.Go(func() error { return fz.Syncer.Pull(ctx, k, "") })
+	}
+	if err := g.Wait(); err != nil {
+		fz.Log.Debug("newer halt not asked for", "err", err)
+	}
+	return fz.Cluster.View().HaltCounter
+}
+
+// sendToken sends a token to peers and returns one result per peer.
+func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []byte) []error {
+	results := make([]error, len(peers))
+	var g errgroup.Group
+	g.SetLimit(rpc.MaxPushes)
+	for i, to := range peers {
+		g.Go(func() error {
+			_, results[i] = fz.RPC.Call(ctx, to, haltProtocol, token, 16)
+			return nil
+		})
+	}
+	if err := g.Wait(); err != nil {
+		fz.Log.Debug("halt token", "err", err)
+	}
+	return results
+}
+
+// Forward sends each token that this node accepts, from any source, to its next hops.
+func (fz *Freezes) Forward(ctx context.Context) error {
+	v := fz.Cluster.View()
+	known := v.HaltCounter
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		}
+		v = fz.Cluster.View()
+		if v.HaltCounter == known || len(v.SealedHalt) == 0 {
+			continue
+		}
+		known = v.HaltCounter
+		if err := errors.Join(fz.sendToken(ctx, fz.nextHops(v), v.SealedHalt)...); err != nil && ctx.Err() == nil {
+			fz.Log.Debug("halt token not passed on everywhere", "err", err)
+		}
+	}
+}
+
+// nextHops returns this node's relays if it has any. Otherwise it returns a few random members that are
+// not relayed, and all members for which this node is a relay.
+func (fz *Freezes) nextHops(v *verified.View) (hops []envelope.Key) {
+	g := fz.Cluster.Gossip
+	for _, i := range g.Relays(v.Self) {
+		hops = append(hops, v.KeyOf(i))
+	}
+	if len(hops) > 0 {
+		return hops
+	}
+	var own []envelope.Key
+	for _, k := range fz.Cluster.Reachable(v) {
+		if relays := g.Relays(v.Member(k).Index); len(relays) == 0 {
+			hops = append(hops, k)
+		} else if slices.Contains(relays, v.Self) {
+			own = append(own, k)
+		}
+	}
+	rand.Shuffle(len(hops), func(i, j int) { hops[i], hops[j] = hops[j], hops[i] })
+	return append(hops[:min(len(hops), haltFanOut)], own...)
+}
+
+// handleToken receives a freeze token.
+func (fz *Freezes) handleToken(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	return nil, fz.Cluster.Keeper.Offer(ctx, &join.MetaReply{Halt: request})
+}

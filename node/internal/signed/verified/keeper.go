@@ -1,0 +1,287 @@
+// Package verified holds a machine's verified knowledge of its swarm: the members, the signed
+// releases, the latest decision, and whether updates are frozen. All documents enter through a
+// Keeper, whether they come from other members or from the local disk. Accepted documents survive a
+// restart.
+package verified
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/halt"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// Keeper owns this node's verified state: trust metadata, roster, genesis, the chain of orders and
+// the halt token. It verifies each offered document, persists it and publishes a new View. Only the
+// goroutine of Run modifies the state.
+type Keeper struct {
+	dir  statedir.Dir
+	docs Documents
+	log  *slog.Logger
+	// OnSuperseded is called when a locally signed change is superseded and will not take effect. It is nil
+	// on robots, and must be set before Run.
+	OnSuperseded func(as member.ID, what string)
+	offers       chan offer // unbuffered; from any goroutine to Run
+	view         atomic.Pointer[View]
+
+	// The fields below are owned by Run, and by Open before that.
+	state       View
+	bundle      *trust.Bundle
+	ledger      *order.Ledger
+	halt        *halt.File
+	withdrawals withdrawalTable
+	own         bool // the offer being processed was created locally
+	// haltKeys is the trust metadata against which halt was last checked.
+	haltKeys *trust.Set
+	// undecided is true if no order refers to bundle yet. base is then the newest bundle that an
+	// order has referred to, or nil.
+	undecided bool
+	base      *trust.Bundle
+	ownRoster bool // this process created the current roster
+	rotation  keyRotation
+	saved     order.Pointer // the newest order on disk
+	pages     chainPages
+}
+
+type offer struct {
+	reply *join.MetaReply
+	own   bool       // created or imported locally, not received from a peer
+	done  chan error // capacity 1
+	// withdrawals are signed documents, which a MetaReply cannot carry.
+	withdrawals [][]byte
+}
+
+// alarm is the content of the file "alarm": why this robot has suspended updates, and in which
+// generation.
+type alarm struct {
+	Generation uint32 `json:"generation"`
+	Text       string `json:"text"`
+}
+
+// Open loads the stored documents and verifies them again.
+func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Logger) (*Keeper, error) {
+	k := &Keeper{dir: d, docs: NewDocuments(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt")), pages: chainPages{dir: d}}
+	k.state = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
+	if err := k.halt.Err(); err != nil {
+		log.Error("halted", "err", err)
+	}
+	reply := &join.MetaReply{}
+	var orders []byte
+	for _, f := range []struct {
+		name string
+		into *[]byte
+	}{{"trust", &reply.Trust}, {"roster", &reply.Roster}, {"orders", &orders}} {
+		data, err := statedir.ReadOptional(d.Path(f.name))
+		if err != nil {
+			log.Error("a document of the swarm cannot be read, asking other members", "err", err)
+		}
+		*f.into = data
+	}
+	var err error
+	if reply.Genesis, err = d.Genesis(); err != nil {
+		log.Error("how this generation began is not kept twice", "err", err)
+	}
+	if len(orders) > 0 && !planted.Is("forget-orders") {
+		var s storedOrders
+		if err := canonical.DecodeFormat(orders, 64<<20, "orders", 1, &s); err != nil {
+			log.Error("orders unreadable, asking other members", "err", err)
+		}
+		reply.Chain, reply.Order = s.Chain, s.Order
+	}
+	a, _, err := statedir.Load[alarm](d.Path("alarm"))
+	if err != nil {
+		a.Text = err.Error() // an unreadable alarm file also suspends updates
+	}
+	k.state.Alarm = a.Text
+	k.loadBase(reply.Trust)
+	if err := k.Apply(reply, false); err != nil {
+		log.Error("stored documents refused, asking other members", "err", err)
+	}
+	if err := k.resumeSuccession(); err != nil {
+		log.Error("stored documents refused, asking other members", "err", err)
+	}
+	if k.state.Trust == nil || k.state.Roster == nil {
+		if err := k.recoverFromStore(reply); err != nil {
+			log.Warn("documents of before are not taken either", "err", err)
+		}
+	}
+	k.dropUnprovenKey()
+	if k.ledger != nil && err == nil && a.Text != "" && k.ledger.Genesis().Order.Generation > a.Generation {
+		k.state.Alarm = "" // power was lost before the file was removed
+		if err := statedir.Remove(d.Path("alarm")); err != nil {
+			log.Warn("an alarm that is over is still on the disk", "err", err)
+		}
+	}
+	if err := k.loadWithdrawals(); err != nil {
+		log.Error("stored rollbacks refused, waiting for other members to send them", "err", err)
+	}
+	k.publish()
+	return k, nil
+}
+
+// Run processes offers and gossip key rotations until ctx ends.
+func (k *Keeper) Run(ctx context.Context) error {
+	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
+	for {
+		var due <-chan time.Time
+		if at := k.rotation.due; !at.IsZero() {
+			due = time.After(time.Until(at))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-due:
+			k.rotateKeys()
+			k.publish()
+		case o := <-k.offers:
+			k.own = o.own
+			err := errors.Join(k.Apply(o.reply, true), k.acceptWithdrawals(o.withdrawals))
+			k.publish()
+			o.done <- err
+		}
+	}
+}
+
+// Offer verifies and stores the new documents in r. The error describes the rejected documents.
+// Valid documents are stored even if others are rejected.
+func (k *Keeper) Offer(ctx context.Context, r *join.MetaReply) error {
+	return k.put(ctx, offer{reply: r})
+}
+
+// OfferLocal is like Offer, for documents that this node's operator has created. They are accepted
+// before the swarm has decided on them.
+func (k *Keeper) OfferLocal(ctx context.Context, r *join.MetaReply) error {
+	return k.put(ctx, offer{reply: r, own: true})
+}
+
+func (k *Keeper) put(ctx context.Context, o offer) error {
+	o.done = make(chan error, 1)
+	select {
+	case k.offers <- o:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	select {
+	case err := <-o.done:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// View returns the latest view.
+func (k *Keeper) View() *View { return k.view.Load() }
+
+// publish stores a new view if the state has changed.
+func (k *Keeper) publish() {
+	v := k.state
+	if v.Roster != nil { // an operator may have renamed this member since it joined
+		if m := v.Roster.At(v.Self); m != nil && m.Key == v.Key {
+			v.ID = m.ID
+		}
+	}
+	v.Halted, v.HaltReason = k.halt.Halted()
+	v.SealedHalt, v.HaltCounter = k.halt.Sealed(), k.halt.Counter()
+	if v.undecided = k.undecided; k.base != nil {
+		v.base = k.base.Digest()
+	}
+	if k.ledger != nil {
+		v.Proven, v.Chain = k.ledger.Newest(), k.ledger.Chain()
+		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
+		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
+		v.Withdrawals, v.Order = k.withdrawals.amend(v.Order, k.docs)
+	}
+	v.KeysInUse = k.rotation.ring(v.GossipKeys)
+	old := k.view.Load()
+	if old != nil && old.same(&v) {
+		return
+	}
+	if v.Learnt = time.Now(); old != nil && v.TimeFloor().Equal(old.TimeFloor()) {
+		v.Learnt = old.Learnt // otherwise View.Now would go backwards
+	}
+	k.SetView(v)
+}
+
+// SetView makes v the latest view and closes the previous view's Superseded channel.
+func (k *Keeper) SetView(v View) {
+	v.Superseded = make(chan struct{})
+	if old := k.view.Load(); old != nil && old.Roster == v.Roster {
+		v.byKey = old.byKey
+	} else {
+		v.byKey = indexKeys(v.Roster)
+	}
+	if old := k.view.Swap(&v); old != nil {
+		close(old.Superseded)
+	}
+}
+
+// same reports whether two views are equal in all fields that subscribers react to.
+func (v *View) same(w *View) bool {
+	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
+		v.Withdrawals.Digest == w.Withdrawals.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
+}
+
+// Apply verifies and applies the documents in r, each after the documents that authenticate it. It
+// processes the trust metadata a second time after the orders, because a newer order may refer to
+// that metadata. If keep is true, new documents are written to disk before they take effect.
+func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
+	if !keep {
+		return k.acceptParts(r, false)
+	}
+	if b := k.successionTrust(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
+		return k.acceptAtomically(r, b)
+	}
+	return k.acceptParts(r, true)
+}
+
+func (k *Keeper) acceptParts(r *join.MetaReply, keep bool) error {
+	var errs []error
+	for _, part := range []func(*join.MetaReply, bool) error{
+		k.acceptTrust, k.acceptGenesis, k.acceptOrders, k.settleTrust, k.acceptTrust, k.acceptRoster, k.acceptRosterKey, k.clampHalt, k.acceptHalt,
+	} {
+		errs = append(errs, part(r, keep))
+	}
+	err := errors.Join(errs...)
+	if errors.Is(err, order.ErrFork) && k.state.Alarm == "" {
+		k.state.Alarm = err.Error()
+		k.log.Error("conflicting certified orders: updates are suspended until the operator starts a new generation", "err", err)
+		a := alarm{Text: err.Error()}
+		if k.ledger != nil {
+			a.Generation = k.ledger.Genesis().Order.Generation
+		}
+		errs = append(errs, statedir.SaveVital(k.dir.Path("alarm"), a))
+		err = errors.Join(errs...)
+	}
+	return err
+}
+
+func (k *Keeper) acceptHalt(r *join.MetaReply, _ bool) error {
+	if len(r.Halt) == 0 || k.state.Trust == nil {
+		return nil
+	}
+	t, err := halt.Open(r.Halt, k.state.Swarm, k.state.Trust.Roles())
+	if err != nil {
+		return fmt.Errorf("freeze token rejected: %w", err)
+	}
+	if !k.own && k.halt.Stale(t) {
+		return nil // the stored token was lost, so only a token issued since then may lift the freeze
+	}
+	if err := k.halt.Accept(t, r.Halt); err != nil && !errors.Is(err, halt.ErrOld) {
+		return err
+	}
+	return nil
+}

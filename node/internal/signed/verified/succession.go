@@ -1,0 +1,105 @@
+package verified
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A succession is a key rotation: a newer TUF root that comes with its own genesis and roster.
+// These are needed because the keys that signed the current documents are revoked, or the keys that
+// signed the new ones were not valid before.
+//
+// It is the only way to accept trust metadata that no known order refers to. A node that was
+// offline could not verify such an order, and the thief of an operator's key must not be able to
+// block the rotation.
+//
+// The three documents are only useful together. They are therefore written to successionFile before
+// any is applied, and are applied again at startup after a power cut. The same holds for a locally
+// created genesis and roster under unchanged keys, which no other member has yet.
+const successionFile = "succession"
+
+// successionTrust returns the trust metadata in r if r is a key rotation, which is a newer TUF root
+// with its own genesis and roster. Otherwise it returns nil.
+func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
+	if len(r.Trust) == 0 || k.bundle == nil {
+		return nil
+	}
+	b, err := trust.DecodeBundle(r.Trust)
+	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
+		return nil // acceptTrust reports any error
+	}
+	s, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor())
+	if err != nil {
+		return nil
+	}
+	now, then := k.state.Trust.Roles(), s.Roles()
+	if _, _, err := member.OpenRoster(r.Roster, k.state.Swarm, then.Roster); err != nil {
+		return nil
+	}
+	starts := func(genesis []byte, by order.Roles) bool {
+		_, _, err := order.OpenGenesis(genesis, k.state.Swarm, by.Genesis)
+		return err == nil
+	}
+	if k.ledger != nil && (!starts(r.Genesis, then) || starts(r.Genesis, now) && starts(k.state.SealedGenesis, then)) {
+		return nil
+	}
+	return b
+}
+
+// acceptAtomically applies documents that are only valid together. If the documents are a key
+// rotation, b is their trust metadata. Otherwise b is nil.
+func (k *Keeper) acceptAtomically(r *join.MetaReply, b *trust.Bundle) error {
+	path := k.dir.Path(successionFile)
+	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
+		return err
+	}
+	var err error
+	bundle, ledger := k.bundle, k.ledger
+	if b != nil && k.ledger != nil { // without a ledger, any newer metadata is accepted anyway
+		err = k.acceptDecidedTrust(b, true)
+	}
+	if err == nil {
+		err = k.acceptParts(r, true)
+	}
+	if err != nil && (k.bundle != bundle || k.ledger != ledger) {
+		return err // partly applied: keep the file, so that the next start applies the rest
+	}
+	return errors.Join(err, statedir.Remove(path))
+}
+
+// resumeSuccession completes a key rotation that a shutdown interrupted.
+func (k *Keeper) resumeSuccession() error {
+	path := k.dir.Path(successionFile)
+	data, err := statedir.ReadOptional(path)
+	if err != nil || len(data) == 0 {
+		return err
+	}
+	r, err := join.DecodeMetaReply(data)
+	if err == nil {
+		err = k.Apply(r, true)
+	}
+	if err != nil {
+		err = fmt.Errorf("finish the key rotation: %w", err)
+	}
+	return errors.Join(err, statedir.Remove(path))
+}
+
+// genesisValid reports whether the current genesis is signed by a key that is still authorized.
+func (k *Keeper) genesisValid() bool {
+	_, _, err := order.OpenGenesis(k.state.SealedGenesis, k.state.Swarm, k.state.Trust.Roles().Genesis)
+	return err == nil
+}
+
+// rosterValid reports whether the current roster is signed by a key that is still authorized.
+func (k *Keeper) rosterValid() bool {
+	_, _, err := member.OpenRoster(k.state.SealedRoster, k.state.Swarm, k.state.Trust.Roles().Roster)
+	return err == nil
+}

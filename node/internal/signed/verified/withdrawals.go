@@ -1,0 +1,211 @@
+package verified
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// maxWithdrawals bounds the stored documents. At the bound the oldest reinstatement is dropped. If
+// there is none, new documents are refused.
+const maxWithdrawals = 32
+
+// MaxWithdrawalsBytes bounds the result of Withdrawals.Encode.
+var MaxWithdrawalsBytes = 16 + maxWithdrawals*(envelope.MaxBytes(envelope.Withdrawal)+8)
+
+// A Withdrawal is a verified rollout.Withdrawal with its signed encoding.
+type Withdrawal struct {
+	*rollout.Withdrawal
+	Sealed []byte
+}
+
+// Withdrawals holds a node's withdrawals and reinstatements. A withdrawal is dropped when a certified
+// order has settled it, so most swarms have none.
+type Withdrawals struct {
+	Pending []Withdrawal    // the withdrawals, oldest first
+	Digest  manifest.Digest // of all documents; zero if there are none
+	all     []Withdrawal
+}
+
+// withdrawalList is the content of the file "withdrawals", and the message in which members exchange
+// the documents.
+type withdrawalList struct {
+	Format uint     `cbor:"0,keyasint"`
+	Sealed [][]byte `cbor:"1,keyasint"`
+}
+
+// Of returns the pending withdrawal that lists a release, or nil.
+func (ws *Withdrawals) Of(release manifest.Digest) *Withdrawal {
+	if i := slices.IndexFunc(ws.Pending, func(w Withdrawal) bool { return w.Lists(release) }); i >= 0 {
+		return &ws.Pending[i]
+	}
+	return nil
+}
+
+// Encode returns all documents, for OfferWithdrawals on another member.
+func (ws *Withdrawals) Encode() []byte {
+	list := withdrawalList{Format: 1}
+	for _, w := range ws.all {
+		list.Sealed = append(list.Sealed, w.Sealed)
+	}
+	return canonical.Encode(list)
+}
+
+func decodeWithdrawals(data []byte) ([][]byte, error) {
+	var list withdrawalList
+	if err := canonical.DecodeFormat(data, MaxWithdrawalsBytes, "withdrawals", 1, &list); err != nil {
+		return nil, err
+	}
+	if len(list.Sealed) > maxWithdrawals {
+		return nil, fmt.Errorf("withdrawals: %w: %d documents", canonical.ErrMalformed, len(list.Sealed))
+	}
+	return list.Sealed, nil
+}
+
+// OfferWithdrawals is like Offer, for the result of Withdrawals.Encode.
+func (k *Keeper) OfferWithdrawals(ctx context.Context, data []byte) error {
+	sealed, err := decodeWithdrawals(data)
+	if err != nil || len(sealed) == 0 {
+		return err
+	}
+	return k.put(ctx, offer{reply: &join.MetaReply{}, withdrawals: sealed})
+}
+
+// OfferWithdrawal is like Offer, for one signed document.
+func (k *Keeper) OfferWithdrawal(ctx context.Context, sealed []byte) error {
+	return k.put(ctx, offer{reply: &join.MetaReply{}, withdrawals: [][]byte{sealed}})
+}
+
+// withdrawalTable is the Keeper's state for withdrawals.
+type withdrawalTable struct {
+	Withdrawals
+	keys  *trust.Set      // the trust metadata against which the documents were last checked
+	saved manifest.Digest // the Digest on disk
+}
+
+func (k *Keeper) loadWithdrawals() error {
+	data, err := statedir.ReadOptional(k.dir.Path("withdrawals"))
+	if err != nil || len(data) == 0 {
+		return err
+	}
+	sealed, err := decodeWithdrawals(data)
+	if err != nil {
+		return err
+	}
+	k.withdrawals.saved = manifest.Sum(data)
+	return k.acceptWithdrawals(sealed)
+}
+
+// acceptWithdrawals adds the valid documents in sealed. It drops the documents that are settled,
+// cancelled, or signed by a key that was removed. The result takes effect even if it cannot be saved,
+// because a full disk must not prevent a rollback.
+func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
+	t := &k.withdrawals
+	if len(sealed) == 0 && len(t.all) == 0 && t.saved.IsZero() {
+		return nil
+	}
+	if k.state.Trust == nil {
+		return errors.New("cannot verify a rollback: no trust metadata yet")
+	}
+	all, keys := slices.Clone(t.all), k.state.Trust.Roles().Plan
+	if t.keys != k.state.Trust {
+		t.keys, all = k.state.Trust, slices.DeleteFunc(all, func(w Withdrawal) bool {
+			_, err := rollout.OpenWithdrawal(w.Sealed, k.state.Swarm, keys)
+			if err != nil && !w.Reinstate {
+				k.log.Warn("a rollback that the voters have not recorded is cancelled, because its key was removed", "release", w.Releases[0].Version, "err", err)
+			}
+			return err != nil
+		})
+	}
+	var errs []error
+	for _, data := range sealed {
+		if slices.ContainsFunc(all, func(w Withdrawal) bool { return bytes.Equal(w.Sealed, data) }) {
+			continue
+		}
+		w, err := rollout.OpenWithdrawal(data, k.state.Swarm, keys)
+		if err != nil {
+			errs = append(errs, fmt.Errorf("rollback rejected: %w", err))
+			continue
+		}
+		all = k.prune(append(all, Withdrawal{w, data}))
+		if len(all) <= maxWithdrawals {
+			continue
+		}
+		i := slices.IndexFunc(all, func(w Withdrawal) bool { return w.Reinstate })
+		if i < 0 {
+			i = slices.IndexFunc(all, func(x Withdrawal) bool { return x.Withdrawal == w })
+			errs = append(errs, fmt.Errorf("rollback rejected: the voters must first record %d earlier rollbacks", maxWithdrawals))
+		}
+		all = slices.Delete(all, i, i+1)
+	}
+	all = k.prune(all)
+	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool { return w.Reinstate })}
+	data := t.Encode()
+	if len(all) > 0 {
+		t.Digest = manifest.Sum(data)
+	}
+	if t.saved != t.Digest {
+		err := k.saveWithdrawals(data)
+		if errs = append(errs, err); err == nil { // otherwise retried with the next offer
+			t.saved = t.Digest
+		}
+	}
+	return errors.Join(errs...)
+}
+
+func (k *Keeper) saveWithdrawals(data []byte) error {
+	if len(k.withdrawals.all) == 0 {
+		return statedir.Remove(k.dir.Path("withdrawals"))
+	}
+	return durable.WriteVital(k.dir.Path("withdrawals"), data, 0o600)
+}
+
+// prune sorts the documents from oldest to newest, and removes those without effect. Of two rollbacks
+// that know the same rollouts, the rollback of the newer release came first.
+func (k *Keeper) prune(all []Withdrawal) []Withdrawal {
+	slices.SortFunc(all, func(a, b Withdrawal) int {
+		return cmp.Or(cmp.Compare(a.Rollouts, b.Rollouts), cmp.Compare(b.Releases[0].Counter, a.Releases[0].Counter), bytes.Compare(a.Sealed, b.Sealed))
+	})
+	var o *order.Order // only an order on disk may replace a withdrawal on disk
+	if k.ledger != nil {
+		if newest := k.ledger.Newest(); newest.Certificate == nil || k.saved == newest.Order.Pointer() {
+			o = newest.Order
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool {
+		return !w.Reinstate && o != nil && w.Settled(o) || slices.ContainsFunc(all, func(x Withdrawal) bool {
+			return x.Reinstate && x.Releases[0].Digest == w.Releases[0].Digest && x.Rollouts > w.Rollouts
+		})
+	})
+}
+
+// amend returns the documents, and the certified order o with the effect of the pending withdrawals.
+func (t *withdrawalTable) amend(o *order.Order, docs Documents) (Withdrawals, *order.Order) {
+	for _, w := range t.Pending {
+		o = w.Amend(o, docs.activeRelease(o, w.Component))
+	}
+	return t.Withdrawals, o
+}
+
+// activeRelease returns the encoded active release of a component, or nil if it is not stored.
+func (d Documents) activeRelease(o *order.Order, component string) []byte {
+	if c := o.Component(component); c != nil {
+		if data, err := d.Get(join.ReleaseDocument, c.Active.Digest); err == nil {
+			return data
+		}
+	}
+	return nil
+}

@@ -1,0 +1,153 @@
+// Package statecopy keeps a copy of the voters' replicated state on the members that need more of it
+// than an order shows. The certificate of an order also covers the digest of the state, so a copy
+// from any member can be verified.
+//
+//   - A voter stores each certified state. After a restart without a quorum, Raft cannot rebuild it.
+//   - An operator's node needs it to continue rollouts under new voters.
+//   - A robot that has missed a partial rollout finds its selection there.
+//
+// Nothing is copied below rollout.IntermittentLevel.
+package statecopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"reflect"
+	"sync/atomic"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+const file = "certified-state"
+
+// errMissing means that a member does not have the state of the requested order.
+var errMissing = errors.New("the member has no copy of this swarm state")
+
+// A Copy holds this node's copy of the state. It is safe for concurrent use.
+type Copy struct {
+	Cluster *cluster.State
+	RPC     *rpc.Client
+	Replica func() *consensus.Replica // returns nil on a node that does not vote
+	// OnSelections is called when the result of Selections has changed.
+	OnSelections func()
+	Log          *slog.Logger
+
+	state atomic.Pointer[rollout.State]
+}
+
+// Load reads the stored copy. A damaged one is ignored, because it can be downloaded again.
+func (c *Copy) Load() {
+	data, err := statedir.ReadOptional(c.Cluster.Dir.Path(file))
+	var s *rollout.State
+	if err == nil && data != nil {
+		s, err = rollout.DecodeState(data)
+	}
+	if err != nil {
+		c.Log.Warn("cannot read the copy of the swarm state; it will be downloaded again", "err", err)
+	}
+	c.state.Store(s)
+}
+
+// State returns the newest copy, or nil. It may be older than the newest order.
+func (c *Copy) State() *rollout.State { return c.state.Load() }
+
+// Selections returns the selections in the newest copy.
+func (c *Copy) Selections() rollout.Selections {
+	if s := c.State(); s != nil {
+		return s.Selections
+	}
+	return nil
+}
+
+// Run keeps the copy as current as this node's role requires, until ctx ends.
+func (c *Copy) Run(ctx context.Context) error {
+	var robot selectionCheck
+	for failures := 0; ; {
+		v, t := c.Cluster.View(), c.Cluster.Timing
+		var err error
+		switch {
+		case c.isCurrent(v):
+		case v.IsVoter():
+			err = c.store(c.fromReplica(v.Pointer()))
+		case !c.Cluster.OperatorNode:
+			err = robot.run(ctx, c, v)
+		case !cluster.IsJob(v.Me()) && !c.Cluster.Metered.Load():
+			if err = c.Refresh(ctx, v); err == nil {
+				async.Sleep(ctx, t.Report) // a large rollout has many orders, and its state is large
+			}
+		}
+		var again <-chan time.Time
+		if failures++; err == nil {
+			failures = 0
+		} else {
+			c.Log.Debug("cannot update the copy of the swarm state", "err", err)
+			again = time.After(min(t.Retry/8<<min(failures, 10), t.Pull))
+		}
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-v.Superseded:
+		case <-again:
+		}
+	}
+}
+
+// isCurrent reports whether there is no newer state to copy.
+func (c *Copy) isCurrent(v *verified.View) bool {
+	return v.Proven.Certificate == nil || v.Order.Level < rollout.IntermittentLevel || isAt(c.State(), v.Pointer())
+}
+
+func isAt(s *rollout.State, at order.Pointer) bool {
+	return s != nil && s.Generation == at.Generation && s.OrderIndex == at.Index
+}
+
+// Refresh copies the state of v's order from this node's replica or from another member.
+func (c *Copy) Refresh(ctx context.Context, v *verified.View) error {
+	if c.isCurrent(v) || c.store(c.fromReplica(v.Pointer())) == nil {
+		return nil
+	}
+	s, _, err := c.download(ctx, v, false)
+	return c.store(s, err)
+}
+
+func (c *Copy) fromReplica(at order.Pointer) (*rollout.State, error) {
+	if r := c.Replica(); r != nil {
+		if s := r.CertifiedState(); isAt(s, at) {
+			return s, nil
+		}
+	}
+	return nil, errMissing
+}
+
+// store replaces the copy with s, or removes it if s is nil. It does nothing if err is not nil. A
+// state that is still waiting for the previous generation's state does not replace that.
+func (c *Copy) store(s *rollout.State, err error) error {
+	if err != nil || s != nil && s.Inheritance != nil {
+		return err
+	}
+	before := c.Selections()
+	c.state.Store(s)
+	if !reflect.DeepEqual(before, c.Selections()) {
+		c.OnSelections()
+	}
+	if s == nil {
+		err = statedir.Remove(c.Cluster.Dir.Path(file))
+	} else {
+		err = durable.WriteFile(c.Cluster.Dir.Path(file), s.Encode(), 0o600)
+	}
+	if err != nil {
+		return fmt.Errorf("store the copy of the swarm state: %w", err)
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package statecopy
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+const (
+	protocol         = "/starling/state/1"
+	format           = 1
+	maxRequestBytes  = 64
+	maxResponseBytes = rollout.MaxStateBytes + 64
+)
+
+// errForged means that a member sent a state that the voters have not certified.
+var errForged = errors.New("the swarm state does not match its certificate")
+
+type request struct {
+	Format uint          `cbor:"0,keyasint"`
+	At     order.Pointer `cbor:"1,keyasint"`
+	// IfSelected requests the state only if it has a selection for the requester.
+	IfSelected bool `cbor:"2,keyasint"`
+}
+
+type response struct {
+	Format uint   `cbor:"0,keyasint"`
+	State  []byte `cbor:"1,keyasint"` // empty if IfSelected is not met
+	// Pending is true if an open partial rollout includes the requester.
+	Pending bool `cbor:"2,keyasint"`
+}
+
+// Protocols lists the protocols that the Copy serves.
+func (c *Copy) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{{Name: protocol, Idempotent: true, MaxRequest: maxRequestBytes, Handler: c.handle}}
+}
+
+func (c *Copy) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
+	var q request
+	if err := canonical.DecodeFormat(data, maxRequestBytes, "state request", format, &q); err != nil {
+		return nil, err
+	}
+	m, s := c.Cluster.View().Member(peer), c.State()
+	if m == nil {
+		return nil, model.ErrStranger
+	}
+	if !isAt(s, q.At) {
+		var err error
+		if s, err = c.fromReplica(q.At); err != nil {
+			return nil, err
+		}
+	}
+	a := response{Format: format, Pending: s.MaySelect(m.Index)}
+	if !q.IfSelected || s.Selections.Includes(m.Index) {
+		a.State = s.Encode()
+	}
+	return canonical.Encode(a), nil
+}
+
+// download requests the state of v's order from the voters and operators' nodes that may be online.
+// With ifSelected, the state is nil unless it has a selection for this robot. That response has no
+// proof, so a compromised member can delay the robot until its next request.
+func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) (s *rollout.State, pending bool, err error) {
+	var from []envelope.Key
+	for _, seat := range v.Electorate.Voters {
+		if seat.Member != v.Self && c.Cluster.MayBeOnline(seat.Key) {
+			from = append(from, seat.Key)
+		}
+	}
+	rand.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
+	from = append(from, slices.DeleteFunc(c.Cluster.OnlineOperators(v), func(k envelope.Key) bool { return v.Electorate.Seat(k) >= 0 })...)
+	errs := []error{errMissing}
+	for _, to := range from {
+		data, err := c.RPC.Call(ctx, to, protocol, canonical.Encode(request{format, v.Pointer(), ifSelected}), maxResponseBytes)
+		if err == nil {
+			if s, pending, err = openResponse(data, v.Proven.Certificate, ifSelected); err == nil {
+				return s, pending, nil
+			}
+		}
+		errs = append(errs, err)
+	}
+	return nil, false, errors.Join(errs...)
+}
+
+// openResponse decodes a response, and verifies its state against the certificate.
+func openResponse(data []byte, cert *order.Certificate, mayBeEmpty bool) (s *rollout.State, pending bool, err error) {
+	var a response
+	if err := canonical.DecodeFormat(data, maxResponseBytes, "state response", format, &a); err != nil {
+		return nil, false, err
+	}
+	switch {
+	case len(a.State) == 0 && mayBeEmpty:
+		return nil, a.Pending, nil
+	case manifest.Sum(a.State) != cert.Statement.State:
+		return nil, false, errForged
+	}
+	s, err = rollout.DecodeState(a.State)
+	return s, a.Pending, err
+}

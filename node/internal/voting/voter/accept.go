@@ -1,0 +1,211 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// handleProposal appends another member's decision to the Raft log, if this node is the leader. It
+// accepts only decisions that carry their own signatures, and an operator's request for the next
+// feature level. It refuses decisions that only the leader's controller may propose.
+func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	var p Proposal
+	if err := canonical.DecodeFormat(request, maxProposeBytes, "proposal", 1, &p); err != nil {
+		return nil, err
+	}
+	d, err := rollout.DecodeDecision(p.Decision)
+	if err != nil {
+		return nil, err
+	}
+	a := vt.acceptProposal(ctx, peer, d)
+	vt.Log.Info("proposal", "kind", d.Kind, "peer", peer.Short(), "verdict", a.Code, "reason", a.Text)
+	return canonical.Encode(a), nil
+}
+
+func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
+	verify := verifierFor(d.Kind)
+	if verify == nil && d.Kind != rollout.KindLevel {
+		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("only the leader may propose a decision of kind %s", d.Kind)}
+	}
+	a := Verdict{Format: 1, Code: NotLeader}
+	r := vt.Replica()
+	if r == nil {
+		a.Text = "not a voter"
+		return a
+	}
+	if !r.IsLeader() {
+		l, ok := r.Leader()
+		a.Leader, a.Known, a.Text = l.Member, ok, "not the leader"
+		return a
+	}
+	a.Leader, a.Known = vt.Cluster.View().Self, true
+	if isSuperseded(vt.Cluster.View(), r.State(), d) {
+		a.Text = "the leader has not switched to the new voters yet"
+		return a
+	}
+	if lacksTrust(vt.Cluster.View(), r.State(), d.Kind) {
+		a.Text = "the leader has not received the swarm's trust metadata yet"
+		return a
+	}
+	if d.Kind == rollout.KindLevel { // the request has no proof; the leader adds the voters' reports
+		if d, a.Code, a.Text = vt.decideLevelRequest(r.State(), peer, d.Level); d == nil {
+			return a
+		}
+	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
+		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
+		return a
+	}
+	if d.Publish != nil {
+		if err := vt.fetchPublished(ctx, r.State(), peer, d.Publish); err != nil {
+			a.Text = human.Clip("the leader cannot download the documents to publish: "+err.Error(), 1<<10)
+			return a
+		}
+	}
+	if d.Kind == rollout.KindWithdraw {
+		if err := vt.addActiveRelease(ctx, r.State(), d); err != nil {
+			a.Text = human.Clip("the leader cannot check the rollback target: "+err.Error(), 1<<10)
+			return a
+		}
+	}
+	if d.Start != nil { // store the documents that this voter needs to check the order
+		if _, err := vt.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err == nil {
+			_, err = vt.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan)
+			if err != nil {
+				vt.Log.Warn("plan not kept", "err", err)
+			}
+		}
+	}
+	d.Time = vt.Cluster.View().Now().Unix()
+	err := r.Propose(ctx, d)
+	var elsewhere consensus.ErrNotLeader
+	switch {
+	case err == nil:
+		a.Code = Applied
+	case errors.As(err, &elsewhere):
+		a.Leader, a.Known, a.Text = elsewhere.Leader.Member, elsewhere.Leader.Server != "", err.Error()
+	case errors.Is(err, rollout.ErrSeen):
+		a.Code, a.Text = Repeated, human.Clip(err.Error(), 1<<10)
+	case errors.Is(err, consensus.ErrRefused):
+		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
+	default:
+		a.Text = human.Clip(err.Error(), 1<<10)
+	}
+	return a
+}
+
+// fetchPublished downloads the trust metadata and the roster that a publish decision refers to from
+// the member that proposed the decision. Without this download, the proposer might hold the only
+// copy and go offline after the decision. No voter could then sign the order, and all later
+// decisions would be blocked.
+//
+// If the decision is based on an earlier state, fetchPublished downloads nothing. Apply refuses
+// such a decision, however often a member repeats it.
+func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from envelope.Key, sealed []byte) error {
+	e, err := envelope.Decode(sealed, envelope.Publish)
+	if err != nil {
+		return err
+	}
+	var w rollout.Publish
+	if err := e.Open(rollout.PublishFormat, &w); err != nil {
+		return err
+	}
+	if w.ExpectTrust != s.Trust.Digest || w.ExpectRoster != s.Roster.Digest {
+		return nil
+	}
+	v := vt.Cluster.View()
+	for _, x := range []struct {
+		kind   join.DocumentKind
+		digest manifest.Digest
+	}{{join.TrustDocument, w.Trust.Digest}, {join.RosterDocument, w.Roster.Digest}} {
+		if x.digest == v.RosterRef.Digest || v.Trust != nil && x.digest == v.Trust.Ref().Digest {
+			continue
+		}
+		if _, err := vt.Cluster.Docs.Get(x.kind, x.digest); err == nil {
+			continue
+		}
+		request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: x.kind, Digest: x.digest})
+		if _, err := vt.Documents.Request(ctx, from, x.kind, x.digest, request); err == nil {
+			continue
+		}
+		if _, err := vt.Documents.Get(ctx, x.kind, x.digest); err != nil { // another member may have it
+			return err
+		}
+	}
+	return nil
+}
+
+// isSuperseded reports whether s is the state of an earlier generation than the one that the decision
+// is for. A leader that is also one of the next generation's voters keeps its old replica for a moment.
+// The proposer must retry, because it would take that replica's verdict as final.
+func isSuperseded(v *verified.View, s *rollout.State, d *rollout.Decision) bool {
+	if s.Generation < v.Generation() {
+		return true
+	}
+	if d.Kind != rollout.KindCarry {
+		return false
+	}
+	current, err := rollout.IsCarryFor(d.Carry, v.GenesisRef)
+	return err == nil && !current // a malformed Carry is refused later
+}
+
+// lacksTrust reports whether a decision of kind k starts a rollout and this node cannot verify it
+// yet, because the node has not received the swarm's current trust metadata. The proposer then
+// retries.
+func lacksTrust(v *verified.View, s *rollout.State, k rollout.Kind) bool {
+	return k == rollout.KindStart && (v.Trust == nil || v.Trust.Ref().Digest != s.Trust.Digest)
+}
+
+// verifierFor returns the function that checks the signatures of a decision of kind k from another
+// member. Apply checks them again. It returns nil for kinds that only the leader proposes.
+func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
+	signed := func(v *verified.View, data []byte, as envelope.Kind) error {
+		e, err := envelope.Decode(data, as)
+		if err != nil {
+			return err
+		}
+		return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Plan)
+	}
+	switch k {
+	case rollout.KindStart:
+		return func(v *verified.View, d *rollout.Decision) error {
+			if d.Start == nil || v.Trust == nil {
+				return errors.New("the request to start a rollout is empty")
+			}
+			_, err := v.Trust.VerifyRelease(d.Start.Release)
+			return errors.Join(err, signed(v, d.Start.Plan, envelope.Plan), signed(v, d.Start.Intent, envelope.Intent))
+		}
+	case rollout.KindIntent:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Intent, envelope.Intent) }
+	case rollout.KindWithdraw:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Withdrawal, envelope.Withdrawal) }
+	case rollout.KindPublish:
+		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Publish, envelope.Publish) }
+	case rollout.KindCarry:
+		return func(v *verified.View, d *rollout.Decision) error {
+			e, err := envelope.Decode(d.Carry, envelope.Carry)
+			if err != nil {
+				return err
+			}
+			return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Genesis)
+		}
+	case rollout.KindReport:
+		return func(v *verified.View, d *rollout.Decision) error {
+			e, err := envelope.Decode(d.Report, envelope.Report)
+			if err != nil {
+				return err
+			}
+			return e.Verify(envelope.TrustScope(v.Root), v.Roles().Report)
+		}
+	}
+	return nil
+}

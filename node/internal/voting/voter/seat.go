@@ -1,0 +1,190 @@
+package voter
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+)
+
+const (
+	// inviteHeartbeats is how long an invitation is valid, in heartbeats. That is longer than the
+	// leader needs from the replica's start to the certificate. If the change takes longer, the
+	// leader repeats the invitation.
+	inviteHeartbeats = 120
+	// maxDamaged is the number of consecutive failures after which the replica's directory counts
+	// as lost. A single failure may be caused by a full disk or a lying leader.
+	maxDamaged = 5
+)
+
+// seating holds the local state that, together with the electorate, determines this node's Raft
+// server ID.
+type seating struct {
+	mu sync.Mutex // guards the fields below; never held across I/O
+	// invited is the latest invitation to become a voter.
+	invited invitation
+	// lost identifies a server ID of this node whose Raft log is lost.
+	lost invitation
+}
+
+type invitation struct {
+	generation, version uint32 // version is that of the electorate after the change
+	server              string
+	until               time.Time
+}
+
+// serverID returns the Raft server ID under which this node should run a replica, or "" for no
+// replica. until is the expiry of a pending invitation, and zero otherwise.
+func (vt *Voter) serverID(v *verified.View) (server string, until time.Time) {
+	if v.Electorate == nil {
+		return "", time.Time{}
+	}
+	vt.seating.mu.Lock()
+	in, lost := vt.seating.invited, vt.seating.lost
+	vt.seating.mu.Unlock()
+	if i := v.Electorate.Seat(v.Key); i >= 0 {
+		s := v.Electorate.Voters[i].Server
+		if lost.generation != v.Generation() || lost.server != s {
+			return s, time.Time{}
+		}
+	}
+	if in.generation != v.Generation() || in.version != v.Electorate.Version+1 {
+		return "", time.Time{}
+	}
+	if r := vt.Replica(); r != nil {
+		if e := r.State().Electorate; e.Version == in.version && e.Seat(v.Key) >= 0 {
+			return in.server, time.Time{} // the change is applied, but not certified yet
+		}
+	}
+	if time.Now().Before(in.until) {
+		return in.server, in.until
+	}
+	return "", time.Time{}
+}
+
+// seatStatus returns this node's status as a voter or candidate in the generation.
+func (vt *Voter) seatStatus(v *verified.View, generation uint32) electorate.Response {
+	a := electorate.Response{Format: electorate.Format}
+	me := v.Me()
+	if v.Generation() != generation || me == nil {
+		return a
+	}
+	relayed := vt.isRelayed(v) // see the documentation of package electorate
+	a.Ready = !me.NoVote && !relayed && v.Alarm == "" && !vt.Cluster.Leaving.Load()
+	if s := vt.Serving.Load(); s != nil && !relayed {
+		a.Server = *s
+	}
+	vt.seating.mu.Lock()
+	defer vt.seating.mu.Unlock()
+	if vt.seating.lost.generation == generation {
+		a.Lost = vt.seating.lost.server
+	}
+	return a
+}
+
+// isRelayed reports whether this node takes part in the swarm through relays.
+func (vt *Voter) isRelayed(v *verified.View) bool {
+	if !vt.Cluster.IsReady() {
+		return false
+	}
+	self, _ := vt.Cluster.Gossip.Lookup(v.Self)
+	return self.Relayed
+}
+
+// acceptInvitation starts a replica so that this node can become a voter, and returns when the
+// replica runs. Any voter may invite the node, because becoming a voter still requires the
+// endorsement of a quorum.
+func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *electorate.Request) error {
+	v := vt.Cluster.View()
+	if v.Electorate != nil && v.Generation() == q.Generation && v.Electorate.Version < q.Version {
+		if err := vt.Syncer.Pull(ctx, peer, ""); err != nil {
+			return fmt.Errorf("cannot download the newest swarm state: %w", err)
+		}
+		v = vt.Cluster.View()
+	}
+	switch {
+	case v.Electorate == nil || v.Generation() != q.Generation || v.Electorate.Version != q.Version:
+		return errors.New("the voter lists differ")
+	case v.Electorate.Seat(peer) < 0:
+		return errors.New("the request to become a voter was not sent by a voter")
+	case q.Server == "" || len(q.Server) > 48:
+		return errors.New("invalid Raft server ID")
+	case !vt.seatStatus(v, q.Generation).Ready:
+		return errors.New("the member cannot become a voter now")
+	}
+	vt.seating.mu.Lock()
+	vt.seating.invited = invitation{q.Generation, q.Version + 1, q.Server, time.Now().Add(inviteHeartbeats * vt.Cluster.Timing.Heartbeat)}
+	vt.seating.mu.Unlock()
+	vt.seatChanged.Wake()
+	for {
+		next := vt.seatChanged.Next()
+		if s := vt.Serving.Load(); s != nil && *s == q.Server {
+			return nil
+		}
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return errors.New("the Raft replica has not started yet")
+		}
+	}
+}
+
+// watchSeat blocks until this node should stop running a replica under the given Raft server ID.
+func (vt *Voter) watchSeat(ctx context.Context, was *verified.View, server string) error {
+	for {
+		next, v := vt.seatChanged.Next(), vt.Cluster.View()
+		now, until := vt.serverID(v)
+		if v.GenesisRef != was.GenesisRef || now != server {
+			return nil
+		}
+		expiry := time.NewTimer(time.Until(until))
+		if until.IsZero() {
+			expiry.Stop()
+		}
+		select {
+		case <-ctx.Done():
+		case <-v.Superseded:
+		case <-next:
+		case <-expiry.C:
+		}
+		expiry.Stop()
+		if ctx.Err() != nil {
+			return nil
+		}
+	}
+}
+
+// recordReplicaFailure records why a replica has stopped, and reports whether to retry at once. If
+// the Raft log is lost, the node gives up its server ID. The other voters learn that from their
+// probes, and the leader invites the node under a new ID.
+func (vt *Voter) recordReplicaFailure(v *verified.View, server string, err error, took time.Duration) bool {
+	if errors.Is(err, consensus.ErrLost) {
+		vt.seating.mu.Lock()
+		vt.seating.lost = invitation{generation: v.Generation(), server: server}
+		vt.seating.mu.Unlock()
+		vt.Log.Error("the log of this seat is gone; waiting to be given a new one", "server", server, "err", err)
+		vt.History.Record(model.Event{Kind: "seat-lost", Member: string(v.ID), Text: "this voter has lost its Raft log and is waiting for the other voters to add it again"})
+		return true
+	}
+	vt.Log.Error("voting ended, trying again", "err", err)
+	vt.History.Record(model.Event{Kind: "voting-ended", Text: err.Error()})
+	if !errors.Is(err, consensus.ErrDamaged) && !errors.Is(err, consensus.ErrDiverged) || took > vt.Cluster.Timing.VoterDead {
+		vt.damaged = 0
+		return false
+	}
+	if vt.damaged++; vt.damaged < maxDamaged {
+		return false
+	}
+	vt.damaged = 0
+	if err := vt.moveDamagedLog(v); err != nil {
+		vt.Log.Error("directory of the seat not set aside", "err", err)
+	}
+	return false
+}
