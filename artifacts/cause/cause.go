@@ -1,0 +1,26 @@
+// Package cause describes why something failed or waits, as a code with fields.
+//
+// Logic reads only the code and the fields. A sentence is made from a Cause once, where it is shown
+// to people, and nothing parses that sentence. Package legacy converts between causes and the texts
+// that released builds send and store.
+package cause
+
+import "time"
+
+// A Code identifies a kind of cause. Codes are stored and sent, so their values never change. A
+// reader must accept codes that it does not know, because a newer build may have sent them.
+type Code string
+
+// Other is the code of a cause that only its Detail describes.
+const Other Code = "other"
+
+// A Cause is a code and its fields. Each code documents the fields that it uses. The zero value
+// means that there is no cause.
+type Cause struct {
+	Code     Code          `json:"code"`
+	Robots   []string      `json:"robots,omitempty"`
+	Release  string        `json:"release,omitempty"`
+	Duration time.Duration `json:"duration_ns,omitempty"`
+	// Detail is free text from a robot, a program or a person. It is only ever displayed.
+	Detail string `json:"detail,omitempty"`
+}
