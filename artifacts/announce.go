@@ -20,7 +20,7 @@ func (x *Exchange) Tell(ctx context.Context, s Store, n int) {
 	all := x.cfg.Peers.Candidates()
 	for _, k := range all[:min(n, len(all))] {
 		if err := x.announceTo(ctx, s, k); err != nil {
-			x.cfg.Log.Debug("member not told of an image", "peer", k.Short(), "err", err)
+			x.cfg.Log.Debug("cannot announce an image to a member", "peer", k.Short(), "err", err)
 		}
 	}
 }

@@ -310,7 +310,7 @@ func (f *fetch) reportFault(s *session, err error) {
 		return
 	}
 	fault.Text = err.Error()
-	f.x.cfg.Log.Warn("peer at fault", "peer", s.peer.Short(), "kind", fault.Kind, "out", fault.Out, "err", err)
+	f.x.cfg.Log.Warn("peer misbehaved during a transfer", "peer", s.peer.Short(), "kind", fault.Kind, "out", fault.Out, "err", err)
 	f.x.cfg.Events(fault)
 }
 

@@ -193,6 +193,6 @@ func (x *Exchange) strikeFetcher(peer envelope.Key, err error) {
 		return
 	}
 	out := x.bannedFetchers.strike(peer, time.Now(), protocolStrikes)
-	x.cfg.Log.Warn("peer at fault", "peer", peer.Short(), "kind", BrokeProtocol, "out", out, "err", err)
+	x.cfg.Log.Warn("peer misbehaved during a transfer", "peer", peer.Short(), "kind", BrokeProtocol, "out", out, "err", err)
 	x.cfg.Events(PeerFault{From: peer, Kind: BrokeProtocol, Text: err.Error(), Out: out})
 }

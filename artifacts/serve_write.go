@@ -239,7 +239,7 @@ func (v *server) awaitSendSlot(ctx context.Context) (end func(), err error) {
 // would blame this node for corrupt data. If the store still reports the chunk as held, the error
 // has another cause. In that case the stream ends, and the peer retries later.
 func (v *server) unreadable(a request, n int, err error) error {
-	v.x.cfg.Log.Warn("chunk not served", "chunk", n, "peer", v.peer.Short(), "err", err)
+	v.x.cfg.Log.Warn("cannot serve a chunk", "chunk", n, "peer", v.peer.Short(), "err", err)
 	if v.h.hasChunk(n) {
 		return fmt.Errorf("read chunk %d: %w", n, err)
 	}

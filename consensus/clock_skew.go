@@ -79,6 +79,6 @@ func (r *Replica) yieldLead(ctx context.Context, e *engine) error {
 		return nil
 	}
 	r.yielded = time.Now()
-	r.log.Warn("a quorum finds the order's time ahead of its own: giving up the lead; look at this machine's clock", "voters", len(to))
+	r.log.Warn("this leader's clock is ahead of a quorum of voters; stepping down; check this machine's clock", "voters", len(to))
 	return r.transfer(ctx, e, func(v order.Voter) bool { return slices.Contains(to, v) })
 }

@@ -52,10 +52,10 @@ func (r *Replica) snapshot(ctx context.Context, e *engine) {
 		if err == nil && len(metas) > 0 {
 			r.lastSnapshot.Store(metas[0].Index)
 		}
-		r.log.Info("log cut", "index", r.lastSnapshot.Load())
+		r.log.Info("raft log compacted", "index", r.lastSnapshot.Load())
 	case errors.Is(err, raft.ErrNothingNewToSnapshot):
 	case ctx.Err() == nil: // a new decision arrived, or a voter change is in progress
-		r.log.Debug("log not cut, trying again", "index", index, "err", err)
+		r.log.Debug("cannot compact the raft log; retrying", "index", index, "err", err)
 	}
 }
 
@@ -81,7 +81,7 @@ func (r *Replica) checkpoint(ctx context.Context, e *engine) {
 	defer cancel()
 	d := &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindCheckpoint, Time: r.now()}
 	if err := r.propose(ctx, e, d); err != nil {
-		r.log.Debug("no checkpoint, trying again later", "err", err)
+		r.log.Debug("cannot create a checkpoint; retrying later", "err", err)
 		return
 	}
 	for !r.atCertified() {

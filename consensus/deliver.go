@@ -241,7 +241,7 @@ func (r *Replica) push(ctx context.Context, to order.Voter, list []SignedStateme
 	for _, s := range list {
 		if d.err = r.cfg.Push(ctx, to, s); d.err != nil {
 			if !errors.Is(d.err, context.Canceled) {
-				r.log.Debug("signature not delivered, trying again", "peer", to.Member, "index", s.Statement.Index, "err", d.err)
+				r.log.Debug("cannot deliver a signature; retrying", "peer", to.Member, "index", s.Statement.Index, "err", d.err)
 			}
 			return d
 		}

@@ -105,7 +105,7 @@ func (d *disk) StoreLogs(logs []*raft.Log) error {
 		b = appendEntry(b, l)
 	}
 	if err := d.write(b); err != nil {
-		d.log.Warn("log entries not stored, trying again; is the disk full?", "err", err)
+		d.log.Warn("cannot store raft log entries; retrying; check for a full disk", "err", err)
 		d.failRun(err)
 		return err
 	}
@@ -181,7 +181,7 @@ func (d *disk) Set(key, value []byte) error {
 	d.mu.Unlock()
 	if d.size > d.live+slackBytes { // obsolete terms and truncated entries have piled up
 		if err := d.rewrite(log, stable); err != nil {
-			d.log.Warn("log not written anew, trying again; is the disk full?", "err", err)
+			d.log.Warn("cannot rewrite the raft log; retrying; check for a full disk", "err", err)
 			return d.broken // the value itself was saved
 		}
 	}

@@ -94,7 +94,7 @@ func (r *Replica) updateTally(f func(*tally) error) {
 	evidence := r.tally.evidence[accused:]
 	r.mu.Unlock()
 	for _, e := range evidence {
-		r.log.Error("voter signed two orders for one index", "member", e.Voter.Member, "index", e.A.Statement.Index, "evidence", e.String())
+		r.log.Error("a voter signed two different swarm states for the same index", "member", e.Voter.Member, "index", e.A.Statement.Index, "evidence", e.String())
 	}
 	if err != nil {
 		r.fail(err)

@@ -130,7 +130,7 @@ func (r *Replica) open() error {
 		return fmt.Errorf("%w: %s", ErrBusy, r.cfg.Dir)
 	}
 	if err := durable.Sweep(r.cfg.Dir); err != nil {
-		r.log.Warn("what a power cut has left was not removed", "err", err)
+		r.log.Warn("cannot remove temporary files left by a power cut", "err", err)
 	}
 	var err error
 	if r.signingLog, err = openSigningLog(filepath.Join(r.cfg.Dir, signingLogFile), r.cfg.GenesisDigest); err != nil {
@@ -170,7 +170,7 @@ func (r *Replica) loadProof() {
 		l, err = p.open(r.tally.ledger)
 	}
 	if err != nil {
-		r.log.Warn("certificates unreadable, starting from the genesis", "err", err)
+		r.log.Warn("cannot read the certificates; starting from the bootstrap state", "err", err)
 	} else if r.tally.newest() < l.Newest().Order.Index {
 		r.tally.ledger = l
 	}

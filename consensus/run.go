@@ -118,7 +118,7 @@ func (r *Replica) fail(err error) {
 	r.mu.Lock()
 	stop := r.stop
 	r.mu.Unlock()
-	r.log.Error("replica stops", "err", err)
+	r.log.Error("the voter's replica stopped", "err", err)
 	if stop != nil {
 		stop(err)
 	}
@@ -161,7 +161,7 @@ func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
 		}
 		p := newProof(chain, newest)
 		if err := durable.WriteVital(filepath.Join(r.cfg.Dir, proofFile), canonical.Encode(&p), 0o600); err != nil {
-			r.log.Warn("certificate not saved, trying again", "index", newest.Order.Index, "err", err)
+			r.log.Warn("cannot save the certificate; retrying", "index", newest.Order.Index, "err", err)
 			continue
 		}
 		r.proven.Store(&provenance{newest: newest, chain: chain})

@@ -43,7 +43,7 @@ func (r *Replica) sign(ctx context.Context) error {
 			}
 			if err != nil && c.order.Index > logged {
 				logged = c.order.Index
-				r.log.Warn("order not signed", "index", c.order.Index, "err", err)
+				r.log.Warn("cannot sign the swarm state", "index", c.order.Index, "err", err)
 			}
 		}
 		if len(todo) > 0 {
@@ -90,7 +90,7 @@ func (r *Replica) signOne(c candidate) error {
 	}
 	if err := r.signingLog.record(c.statement); err != nil {
 		if errors.Is(err, ErrVow) {
-			r.log.Error("order not signed", "index", c.order.Index, "err", err)
+			r.log.Error("cannot sign the swarm state", "index", c.order.Index, "err", err)
 		}
 		return err
 	}

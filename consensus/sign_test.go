@@ -18,7 +18,7 @@ import (
 type refusals struct{ atomic.Int32 }
 
 func (r *refusals) Write(line []byte) (int, error) {
-	if strings.Contains(string(line), `level=WARN msg="order not signed"`) {
+	if strings.Contains(string(line), `level=WARN msg="cannot sign the swarm state"`) {
 		r.Add(1)
 	}
 	return len(line), nil

@@ -156,7 +156,7 @@ type store struct {
 
 func openStore(dir string, log hclog.Logger, known func() *order.Ledger, fits func(raft.Configuration, *order.Ledger) error) (*store, error) {
 	if err := sweepSnapshots(dir); err != nil {
-		log.Warn("what is left of unfinished snapshots was not removed", "err", err)
+		log.Warn("cannot remove incomplete snapshots", "err", err)
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log)
 	if err != nil {

@@ -122,7 +122,7 @@ func (r *Replica) reconcile(e *engine, has bool) error {
 		last = max(last, metas[0].Index)
 	}
 	if r.signingLog.damaged && has {
-		r.log.Error("memory of signatures damaged: nothing in the log so far will be signed again", "index", last)
+		r.log.Error("the record of this voter's signatures is damaged; it will not sign existing log entries again", "index", last)
 	}
 	return r.signingLog.raiseFloor(max(last, newest))
 }

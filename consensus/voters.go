@@ -198,10 +198,10 @@ func (r *Replica) reconfigure(ctx context.Context, e *engine) error {
 			continue
 		}
 		if err := r.yieldLead(ctx, e); err != nil && ctx.Err() == nil {
-			r.log.Debug("lead not given up, trying again", "err", err)
+			r.log.Debug("cannot transfer leadership; retrying", "err", err)
 		}
 		if err := r.reconfigureOnce(ctx, e); err != nil && ctx.Err() == nil {
-			r.log.Debug("raft configuration not changed, trying again", "err", err)
+			r.log.Debug("cannot change the raft configuration; retrying", "err", err)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 			}
 			asked[c] = now
 			if m.confirmConflict(ctx, list, c) {
-				m.log.Error("member runs twice: was its card cloned?", "member", c.Index, "addr", c.HostA, "other", c.HostB)
+				m.log.Error("two machines use the same member identity; check for a cloned disk or SD card", "member", c.Index, "addr", c.HostA, "other", c.HostB)
 				enqueue(m, m.conflicts, c)
 			}
 		case <-m.replies: // discard late replies
@@ -65,7 +65,7 @@ func (m *Membership) confirmConflict(ctx context.Context, list *memberlist.Membe
 			}
 			body := identityQuery{nonce: nonce, reply: m.advertise.Load().String()}.encode()
 			if err := list.SendToAddress(memberlist.Address{Addr: addr}, body); err != nil {
-				m.log.Debug("member not asked", "addr", addr, "err", err)
+				m.log.Debug("cannot send a request to a member", "addr", addr, "err", err)
 			}
 		}
 		timeout := time.After(m.cfg.Profile.memberlist().ProbeTimeout)
@@ -96,7 +96,7 @@ func (m *Membership) answerQueries(ctx context.Context, list *memberlist.Memberl
 		case a := <-m.queries:
 			body := identityReply{nonce: a.nonce, instance: m.instance, from: m.cfg.Self}.encode()
 			if err := list.SendToAddress(memberlist.Address{Addr: a.reply}, body); err != nil {
-				m.log.Debug("question not answered", "addr", a.reply, "err", err)
+				m.log.Debug("cannot respond to an identity check", "addr", a.reply, "err", err)
 			}
 		case <-ctx.Done():
 			return nil

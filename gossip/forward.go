@@ -34,7 +34,7 @@ func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Membe
 				continue
 			}
 			if err := list.SendToAddress(memberlist.Address{Addr: to.Addr()}, body); err != nil {
-				m.log.Debug("pointer not forwarded", "member", to.Index, "err", err)
+				m.log.Debug("cannot forward the swarm state pointer", "member", to.Index, "err", err)
 			}
 			if sent++; sent == forwardTo {
 				break

@@ -47,12 +47,12 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 		}
 		if now := *m.advertise.Load(); now != at {
 			at = now
-			m.log.Info("moves to another address", "addr", at)
+			m.log.Info("switching to a new address", "addr", at)
 		}
 		if !m.left.Load() {
 			// If this is lost, peers detect the old address as dead instead.
 			if err := list.Leave(moveLeaveRounds * m.cfg.Profile.memberlist().GossipInterval); err != nil {
-				m.log.Debug("nobody told of the move", "err", err)
+				m.log.Debug("cannot announce the new address to any member", "err", err)
 			}
 		}
 		err := list.Shutdown()

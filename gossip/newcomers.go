@@ -86,7 +86,7 @@ func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberl
 		if c, ok := m.nextNewcomer(); ok && !m.left.Load() {
 			addr := hostPort(c.host, c.port)
 			if _, err := list.Join([]string{addr}); err != nil {
-				m.log.Debug("newcomer out of reach", "addr", addr, "err", err)
+				m.log.Debug("new member unreachable", "addr", addr, "err", err)
 				if m.cfg.Profile.forwards() { // its link may have faded: retry until newcomerLife is over
 					m.newcomers.add(c)
 				}

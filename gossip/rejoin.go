@@ -130,7 +130,7 @@ func (m *Membership) join(ctx context.Context, list *memberlist.Memberlist, trie
 			defer notify(ended)
 			m.count.joinsTried.Add(1)
 			if n, err := list.Join([]string{addr}); err != nil {
-				m.log.Debug("member out of reach", "addr", addr, "err", err)
+				m.log.Debug("member unreachable", "addr", addr, "err", err)
 			} else if n > 0 {
 				m.count.joinsDone.Add(1)
 			}
@@ -223,7 +223,7 @@ func (m *Membership) resolve(ctx context.Context, seed string) []string {
 			return m.lookup(ctx, host, uint16(port))
 		}
 	}
-	m.log.Warn("seed unusable", "addr", seed, "err", err)
+	m.log.Warn("invalid seed address", "addr", seed, "err", err)
 	return nil
 }
 
@@ -232,7 +232,7 @@ func (m *Membership) lookup(ctx context.Context, host string, port uint16) []str
 	defer cancel()
 	ips, err := net.DefaultResolver.LookupNetIP(ctx, "ip", host)
 	if err != nil {
-		m.log.Debug("seed unknown", "addr", host, "err", err)
+		m.log.Debug("cannot resolve the seed address", "addr", host, "err", err)
 		return nil
 	}
 	var out []string

@@ -305,7 +305,7 @@ func (n *Node) Leave(ctx context.Context) error {
 	defer cancel()
 	if r := n.voter.Replica(); r != nil {
 		if err := r.HandOver(share); err != nil {
-			n.cfg.Log.Debug("lead not handed over", "err", err)
+			n.cfg.Log.Debug("cannot transfer leadership", "err", err)
 		}
 	}
 	if len(n.programs.Components) > 0 {

@@ -76,7 +76,7 @@ func (n *Node) openIdentity() error {
 	}
 	damaged, err := c.Dir.Repair()
 	if err != nil {
-		log.Warn("copies of the key and the membership not written; this node goes on", "err", err)
+		log.Warn("cannot back up the key and the membership; continuing", "err", err)
 	}
 	if c.PrivateKey, err = c.Dir.Key(); err != nil {
 		return err
@@ -88,11 +88,11 @@ func (n *Node) openIdentity() error {
 		return err
 	}
 	if err := n.history.Open(c.Dir.Path("history"), c.ID()); err != nil {
-		log.Warn("history not read or not written", "err", err)
+		log.Warn("cannot read or write the event history", "err", err)
 	}
 	for _, name := range damaged {
 		path := c.Dir.Path(name)
-		log.Warn("the disk had damaged the file " + path + "; its copy is in its place")
+		log.Warn("restored the damaged file " + path + " from its backup copy")
 		text := path + " was damaged and has been restored from its backup copy"
 		n.history.Record(Event{Kind: "file-damaged", Member: string(c.ID()), Text: text})
 	}

@@ -46,7 +46,7 @@ func (h *Host) From(key envelope.Key) []netip.Addr {
 func (h *Host) Sever(gone func(netip.Addr) bool) {
 	for _, c := range h.allConns() {
 		if at, ok := c.localAddr(); ok && gone(at) {
-			h.cfg.Log.Debug("connection closed: its address has gone", "peer", c.key.Short(), "addr", at)
+			h.cfg.Log.Debug("connection closed: its local address was removed", "peer", c.key.Short(), "addr", at)
 			h.drop(c)
 		}
 	}

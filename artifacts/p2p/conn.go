@@ -124,7 +124,7 @@ func (c *conn) closeIfSilent(ctx context.Context, period time.Duration) {
 		}
 		now := c.raw.received()
 		if now == heard {
-			c.host.cfg.Log.Debug("connection closed: silent", "peer", c.key.Short())
+			c.host.cfg.Log.Debug("connection closed: the peer is not responding", "peer", c.key.Short())
 			c.host.drop(c)
 			return
 		}

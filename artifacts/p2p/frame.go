@@ -167,7 +167,7 @@ func Answer(limit int, timeout time.Duration, f func(ctx context.Context, peer e
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		defer cancel()
 		if err := s.exchange(ctx, limit, timeout, f); err != nil {
-			s.c.host.cfg.Log.Debug("request not answered", "peer", s.Peer().Short(), "protocol", s.protocol, "err", err)
+			s.c.host.cfg.Log.Debug("cannot send the response", "peer", s.Peer().Short(), "protocol", s.protocol, "err", err)
 			_ = s.Reset()
 		}
 	}

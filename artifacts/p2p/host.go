@@ -193,7 +193,7 @@ func (h *Host) accept(ctx context.Context) error {
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("p2p: the listener on %s was closed unexpectedly: %w", h.Addr(), err)
 		default:
-			h.cfg.Log.Warn("accept", "err", err)
+			h.cfg.Log.Warn("cannot accept a connection", "err", err)
 			select {
 			case <-ctx.Done():
 			case <-h.closing:

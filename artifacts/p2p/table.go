@@ -194,11 +194,11 @@ func (h *Host) sweep(ctx context.Context) {
 		case <-tick.C:
 		}
 		for _, c := range h.expired(time.Now()) {
-			h.cfg.Log.Debug("connection closed: idle or a stranger's turn is over", "peer", c.key.Short())
+			h.cfg.Log.Debug("connection closed: idle, or a non-member reached its time limit", "peer", c.key.Short())
 			c.close()
 		}
 		for _, c := range h.formerMembers() {
-			h.cfg.Log.Debug("connection closed: no longer a member's", "peer", c.key.Short())
+			h.cfg.Log.Debug("connection closed: the peer is no longer a member", "peer", c.key.Short())
 			h.drop(c)
 		}
 	}

@@ -158,7 +158,7 @@ func (i *Image) syncBatch(b *batch) error {
 		switch {
 		case err == nil:
 		case isConflict(err):
-			i.log.Warn("file in the slot was changed, dropping its chunks", "path", i.m.Entries[e].Path, "err", err)
+			i.log.Warn("a file in the slot was modified; discarding its chunks", "path", i.m.Entries[e].Path, "err", err)
 			i.dropEntry(e)
 			b.drop(i.chunksOf(e))
 		default:

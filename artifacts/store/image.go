@@ -88,7 +88,7 @@ func (i *Image) dropChunk(n int, cause error) {
 	}
 	if broken && !i.readOnly {
 		if err := i.flush(); err != nil {
-			i.log.Error("broken seal not journaled: it will count as sealed after a restart until it is read", "path", i.t.dir, "err", err)
+			i.log.Error("cannot record the damage in the journal; after a restart, the image appears intact until it is read", "path", i.t.dir, "err", err)
 		}
 	}
 }

@@ -95,7 +95,7 @@ func (i *Image) resume() error {
 	case errors.Is(err, fs.ErrNotExist), err == nil && !saved.isFor(i.digest, len(i.m.Chunks)):
 		return i.reset()
 	case err != nil:
-		i.log.Warn("journal unreadable, hashing what the files hold", "path", i.journal, "err", err)
+		i.log.Warn("cannot read the image's journal; hashing its files instead", "path", i.journal, "err", err)
 		saved = record{}
 	}
 	if saved.sealed {
@@ -106,7 +106,7 @@ func (i *Image) resume() error {
 			i.journaled = saved.held
 			return nil
 		}
-		i.log.Warn("sealed image was changed", "path", i.t.dir, "err", err)
+		i.log.Warn("a verified image was modified", "path", i.t.dir, "err", err)
 	}
 	if err := i.sweepJournals(); err != nil {
 		return err
@@ -174,7 +174,7 @@ func (i *Image) rehash() error {
 		}
 	}
 	if len(doubtful) > 0 {
-		i.log.Info("image resumed", "path", i.t.dir, "hashed", len(doubtful), "damaged", bad.Count())
+		i.log.Info("resuming an incomplete image", "path", i.t.dir, "hashed", len(doubtful), "damaged", bad.Count())
 	}
 	return nil
 }

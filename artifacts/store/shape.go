@@ -195,7 +195,7 @@ func (i *Image) complete() error {
 		}
 	}
 	err := i.strays(t, func(p string) error {
-		i.log.Warn("stray file removed", "path", p)
+		i.log.Warn("removed a file that is not part of the image", "path", p)
 		return t.remove(p)
 	})
 	if err != nil {

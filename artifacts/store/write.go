@@ -145,7 +145,7 @@ func (i *Image) writeExtent(t *tree, x manifest.Extent, data []byte) error {
 	if err == nil || !isConflict(err) {
 		return err
 	}
-	i.log.Warn("file in the slot was changed, making it anew", "path", entry.Path, "err", err)
+	i.log.Warn("a file in the slot was modified; recreating it", "path", entry.Path, "err", err)
 	if err := i.repairEntry(x.Entry); err != nil {
 		return err
 	}

@@ -87,7 +87,7 @@ func showUnit(root, unit string) {
 	fmt.Println()
 }
 
-var loggedFault = regexp.MustCompile(`msg="no node runs here, trying again" err="(.*)"`)
+var loggedFault = regexp.MustCompile(`msg="the node is not running; retrying" err="(.*)"`)
 
 // unitFault returns the fault that a unit without a node reports as its status. It reads the log of
 // the current start, because no process receives notifications after the start.

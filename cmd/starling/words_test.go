@@ -82,17 +82,25 @@ func TestEachNonstandardPhraseIsFound(t *testing.T) {
 	require.Empty(t, objection("r4 is ready and waiting for quorum: 3 of 4 voters needed; see /media/stick/halt.json"))
 }
 
-// Messages use the standard terms. Strings without a space are keys, codes and identifiers, and log
-// messages never change, so neither is checked.
+// stableLogMessages lists the values of msg= that the manual documents or that scripts match.
+var stableLogMessages = []string{
+	"phase", "proposal", "leader", "order certified", "decision refused", "listening", "joined", "robot joined",
+	"payload started", "payload adopted", "payload exited", "payload ended", "safe to leave", "updates are frozen",
+	"member is on the local network",
+}
+
+// Messages, including log messages, use the standard terms. Strings without a space are keys, codes
+// and identifiers, so they are not checked.
 func TestMessagesSpeakToUsers(t *testing.T) {
 	exempt := exemptStrings(t)
-	read := 0
+	read, logged := 0, map[string]bool{}
 	for _, file := range productFiles(t, ".go") {
 		set := token.NewFileSet()
 		tree, err := parser.ParseFile(set, file, nil, 0)
 		require.NoError(t, err)
 		ast.Inspect(tree, func(n ast.Node) bool {
-			if call, ok := n.(*ast.CallExpr); ok && logs(call) {
+			if msg := logMessage(n); slices.Contains(stableLogMessages, msg) {
+				logged[msg] = true
 				return false
 			}
 			if _, ok := n.(*ast.StructType); ok { // its only strings are tags
@@ -118,6 +126,9 @@ func TestMessagesSpeakToUsers(t *testing.T) {
 		})
 	}
 	require.Greater(t, read, 5000)
+	for _, msg := range stableLogMessages {
+		require.True(t, logged[msg], "scripts match the log message %q, so it must not change", msg)
+	}
 	for text, used := range exempt {
 		require.True(t, used, "remove this line from testdata/exempt-strings.txt: %q", text)
 	}
@@ -200,12 +211,18 @@ func productFiles(t *testing.T, extensions ...string) (files []string) {
 	return files
 }
 
-// logs reports whether a call writes to the log.
-func logs(call *ast.CallExpr) bool {
+// logMessage returns the literal message of a call that writes to the log, or "" for any other node.
+func logMessage(n ast.Node) string {
+	call, ok := n.(*ast.CallExpr)
+	if !ok || len(call.Args) == 0 {
+		return ""
+	}
 	f, ok := call.Fun.(*ast.SelectorExpr)
 	if !ok || !slices.Contains([]string{"Debug", "Info", "Warn", "Error"}, f.Sel.Name) {
-		return false
+		return ""
 	}
-	receiver, ok := f.X.(*ast.Ident)
-	return !ok || receiver.Name != "http"
+	if lit, ok := call.Args[0].(*ast.BasicLit); ok {
+		return strings.Trim(lit.Value, `"`)
+	}
+	return ""
 }

@@ -268,7 +268,7 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 	}
 	data, err := printableJSON(p)
 	if err != nil {
-		s.log.Error("problem not encoded", "err", err)
+		s.log.Error("cannot encode an API error", "err", err)
 		w.WriteHeader(http.StatusInternalServerError)
 		return
 	}
@@ -279,6 +279,6 @@ func (s *Server) fail(w http.ResponseWriter, err error) {
 
 func (s *Server) send(w http.ResponseWriter, b []byte) {
 	if _, err := w.Write(b); err != nil {
-		s.log.Debug("answer not delivered", "err", err)
+		s.log.Debug("cannot send an API response", "err", err)
 	}
 }

@@ -38,10 +38,10 @@ func (s *Server) getBundle(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Content-Length", strconv.FormatInt(e.Bytes(), 10))
 	if err := e.Write(r.Context(), w); err != nil {
-		s.log.Warn("export broken off", "release", e.Release().Describe(), "err", err)
+		s.log.Warn("export aborted", "release", e.Release().Describe(), "err", err)
 	}
 	if err := e.Close(); err != nil {
-		s.log.Warn("exported images not closed", "err", err)
+		s.log.Warn("cannot close the exported images", "err", err)
 	}
 }
 

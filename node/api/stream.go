@@ -82,7 +82,7 @@ func (s *Server) events(w http.ResponseWriter, r *http.Request) {
 		err = s.follow(r.Context(), out, last, asked)
 	}
 	if err != nil && r.Context().Err() == nil {
-		s.log.Debug("stream of events ended", "err", err)
+		s.log.Debug("event stream ended", "err", err)
 	}
 }
 
@@ -145,7 +145,7 @@ func (s *Server) watch(w http.ResponseWriter, r *http.Request) {
 		err = s.watchStatus(r.Context(), out)
 	}
 	if err != nil && r.Context().Err() == nil {
-		s.log.Debug("stream of statuses ended", "err", err)
+		s.log.Debug("status stream ended", "err", err)
 	}
 }
 

@@ -62,11 +62,11 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 	switch {
 	case ctx.Err() != nil && err == nil && self.Dir != "": // a clean shutdown also gives skipped versions new attempts
 		if err := self.ResetBootCounters(update.A, update.B); err != nil {
-			log.Warn("this start still counts as one that went badly", "err", err)
+			log.Warn("cannot reset the boot counter; this start still counts as failed", "err", err)
 		}
 	case ctx.Err() == nil && context.Cause(running) == errRestart:
 		if err != nil {
-			log.Warn("the node has not ended in good order", "err", err)
+			log.Warn("the node did not shut down cleanly", "err", err)
 		}
 		return fmt.Errorf("start %s: %w", self.Rescue, syscall.Exec(self.Rescue, []string{self.Rescue, "--config", file}, env))
 	}

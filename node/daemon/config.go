@@ -162,7 +162,7 @@ func placeOf(name, dir string) place {
 func component(c *config.Config, name string, cc config.Component, log *slog.Logger) (node.Component, error) {
 	by := launcher(name, cc.Dir, log.With("component", name))
 	if by == (install.Launcher{}) && len(cc.Service) > 0 {
-		log.Warn("the program runs without the properties that service has: systemd does not run it", "component", name)
+		log.Warn("the program does not run under systemd, so its service properties are ignored", "component", name)
 	}
 	out := node.Component{Name: name, Hooks: install.Hooks{Dir: cc.Hooks, Launcher: by}, MinHealthy: cc.MinHealthy, HealthyDeadline: cc.HealthyDeadline}
 	p := placeOf(name, cc.Dir)
@@ -209,12 +209,12 @@ func launcher(component, dir string, log *slog.Logger) install.Launcher {
 	ctx, cancel := context.WithTimeout(context.Background(), systemdTimeout) // Config takes no context
 	defer cancel()
 	if err := install.CheckSystemd(ctx); errors.Is(err, install.ErrOldSystemd) {
-		log.Info("programs run as processes of the node", "err", err)
+		log.Info("running programs as child processes instead of systemd services", "err", err)
 		return install.Launcher{}
 	}
 	l := install.SystemdLauncher(component, dir)
 	if err := l.Sweep(ctx); err != nil {
-		log.Warn("scripts of the daemon before may still run", "err", err)
+		log.Warn("scripts started by the previous daemon may still be running", "err", err)
 	}
 	return l
 }
@@ -225,7 +225,7 @@ func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate,
 	path := filepath.Join(c.Dir, "state", name, "gate")
 	if install.GateMode(mode) == install.GateHold {
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // the installed release must run regardless
-			log.Warn("a hold will not survive a restart", "component", name, "err", err)
+			log.Warn("cannot store the update lock; it will be lost at a restart", "component", name, "err", err)
 		}
 	}
 	return install.NewGate(install.GateMode(mode), path)

@@ -64,7 +64,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	}
 	if err != nil {
 		if err := node.StartPrograms(cfg); err != nil {
-			log.Error("what is installed here was not started", "err", err)
+			log.Error("cannot start the installed programs", "err", err)
 		}
 		return &startError{err, cfg}
 	}
@@ -147,7 +147,7 @@ func leave(n *node.Node, systemd *systemdNotifier, log *slog.Logger) {
 	ctx, cancel := context.WithTimeout(context.Background(), leaveTimeout)
 	defer cancel()
 	if err := n.Leave(ctx); err != nil {
-		log.Warn("goodbye not heard by everybody", "err", err)
+		log.Warn("cannot announce the shutdown to all members", "err", err)
 	}
 }
 

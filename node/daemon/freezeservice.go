@@ -46,7 +46,7 @@ func ServeFreeze(ctx context.Context, file string, env []string, stderr io.Write
 		if err == nil || errors.Is(err, freeze.ErrMoved) {
 			continue
 		}
-		f.log.Warn("no freeze is heard apart from the node, trying again", "err", err)
+		f.log.Warn("the freeze service cannot receive freeze commands; retrying", "err", err)
 		f.systemd.send(f.log, "READY=1\nWATCHDOG=1\nSTATUS=not listening: "+reason(err))
 		async.Sleep(ctx, freezeRetry)
 	}
@@ -80,7 +80,7 @@ type freezeService struct {
 func (f *freezeService) reload() {
 	c, err := loadGood(f.file, f.env)
 	if err != nil {
-		f.log.Warn("the configuration of before counts", "err", reason(err))
+		f.log.Warn("invalid configuration; using the previous configuration", "err", reason(err))
 		return
 	}
 	f.c = c
@@ -114,7 +114,7 @@ func (f *freezeService) alive() {
 // freezes updates, changed also runs the "halt" hooks of all components concurrently.
 func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 	if !t.Halted {
-		f.log.Info("updates go on")
+		f.log.Info("updates are unfrozen")
 		f.systemd.send(f.log, "STATUS=updates are not frozen")
 		return
 	}
@@ -128,7 +128,7 @@ func (f *freezeService) changed(ctx context.Context, t halt.Token) {
 		f.hooks.Go(func() {
 			hooks := install.Hooks{Dir: comp.Hooks, Launcher: launcher(name, comp.Dir, f.log)}
 			if err := hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: name, Reason: t.Reason}); err != nil {
-				f.log.Error("a hook of the freeze has failed", "component", name, "err", err)
+				f.log.Error("a freeze hook failed", "component", name, "err", err)
 			}
 		})
 	}

@@ -20,11 +20,11 @@ func TestTheJournalReadsWell(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(newJournal(&out, slog.LevelDebug))
 	log.Info("payload started", "slot", "a", "release", "1.0")
-	log.Warn("not let in yet, trying again", "addresses", []string{"10.0.0.1:7947"}, "err", errors.Join(errors.New("no route"), errors.New("no answer")))
+	log.Warn("cannot join the swarm yet; retrying", "addresses", []string{"10.0.0.1:7947"}, "err", errors.Join(errors.New("no route"), errors.New("no answer")))
 	log.With("component", "app").Error("feature level not raised", "level", 2)
 	log.Debug("said")
 	require.Equal(t, `<6>payload started  slot=a release=1.0
-<4>not let in yet, trying again: no route; no answer  addresses=[10.0.0.1:7947]
+<4>cannot join the swarm yet; retrying: no route; no answer  addresses=[10.0.0.1:7947]
 <3>feature level not raised  component=app level=2
 <7>said
 `, out.String())

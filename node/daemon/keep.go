@@ -61,7 +61,7 @@ func keep(ctx context.Context, run func(context.Context) error, env []string, st
 			return errors.Join(err, systemd.close())
 		}
 		text := advice(err, nil)
-		log.Error("no node runs here, trying again", "err", text)
+		log.Error("the node is not running; retrying", "err", text)
 		systemd.send(log, "READY=1\nSTATUS="+text)
 		if systemd.superviseWithoutNode(ctx, log, pause, err); ctx.Err() != nil {
 			return systemd.close()
@@ -90,10 +90,10 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 			}
 			log, opts.Env = l, env
 			if _, _, err := config.CheckRunnable(file, env); err != nil { // the installed release must run regardless
-				log.Warn("no release can be kept here", "err", reason(err))
+				log.Warn("no release can be committed on this robot", "err", reason(err))
 			}
 			if all := configWarnings(c); all != nil {
-				log.Warn("the configuration will not do all that it says", "err", strings.Join(all, "; "))
+				log.Warn("some settings in the configuration will not work", "err", strings.Join(all, "; "))
 			}
 		}
 		try := opts
@@ -107,7 +107,7 @@ func newAttempt(file string, env []string, stderr io.Writer, prepare func(*confi
 		if try.warnings = warnings; warnings == nil && underSystemd(env) && file != "" {
 			try.Started = func(n *node.Node) {
 				if err := saveLastGood(file); err != nil {
-					log.Debug("configuration not kept for the day on which it has a mistake", "err", err)
+					log.Debug("cannot back up the last valid configuration", "err", err)
 				}
 				if opts.Started != nil {
 					opts.Started(n)
@@ -141,7 +141,7 @@ func warnOfMistakes(c *config.Config, checked error, log *slog.Logger) []node.Wa
 		return nil
 	}
 	cause := reason(checked)
-	log.Warn("the node runs despite a mistake in its configuration", "err", cause)
+	log.Warn("the node is running despite an error in its configuration", "err", cause)
 	return []node.Warning{{
 		Code: "bad_config", Text: "the node is running, but its configuration has an error: " + cause,
 		Next: "fix the file and restart the node; to validate the file, run: starlingd --config FILE --check",
@@ -224,7 +224,7 @@ func (s *systemdNotifier) superviseWithoutNode(ctx context.Context, log *slog.Lo
 			}
 		})
 		if err != nil {
-			log.Error("what is installed here is not looked after", "err", err)
+			log.Error("cannot supervise the installed programs", "err", err)
 		}
 	}()
 	watchdogTicks, end := s.watchdogTicks()

@@ -33,11 +33,11 @@ func listen(ctx context.Context, c *config.Config, log *slog.Logger) (*socket, e
 	var err error
 	s.Listener, err = s.open(ctx, c.API)
 	if errors.Is(err, syscall.EROFS) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) {
-		p, who := api.ProblemOf(err), "the application cannot ask this node"
+		p, msg := api.ProblemOf(err), "cannot open the local API socket, so programs cannot reach this node"
 		if s.spare, err = s.open(ctx, api.Spare(c.API)); err != nil {
-			who += ", and starling status cannot either"
+			msg += "; starling status cannot reach it either"
 		}
-		log.Error(who, "err", p.Reason, "next", p.Next)
+		log.Error(msg, "err", p.Reason, "next", p.Next)
 		return s, nil
 	}
 	return s, err
@@ -81,7 +81,7 @@ func (s *socket) serve(ctx context.Context, a *api.Server) error {
 			case <-tick.C:
 				l, err := s.open(ctx, s.c.API)
 				if err != nil {
-					s.log.Debug("no local API yet", "err", err)
+					s.log.Debug("the local API is not available yet", "err", err)
 					continue
 				}
 				s.Listener = l

@@ -136,7 +136,7 @@ func (s *systemdNotifier) alive(ctx context.Context, n *node.Node, log *slog.Log
 	ctx, cancel := context.WithTimeout(ctx, s.watchdog/2)
 	defer cancel()
 	if err := n.Ping(ctx); err != nil {
-		log.Error("the node does not answer; systemd is not told that it lives", "err", err)
+		log.Error("the node is not responding; skipping the systemd watchdog notification", "err", err)
 		return
 	}
 	s.send(log, "WATCHDOG=1")
@@ -147,7 +147,7 @@ func (s *systemdNotifier) send(log *slog.Logger, state string) {
 		return
 	}
 	if _, err := s.conn.Write([]byte(state)); err != nil {
-		log.Warn("systemd not told", "state", state, "err", err)
+		log.Warn("cannot notify systemd", "state", state, "err", err)
 	}
 }
 

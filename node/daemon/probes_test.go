@@ -47,7 +47,7 @@ func TestANodeWarnsOfAProbeThatCanNeverSucceed(t *testing.T) {
 		var log bytes.Buffer
 		run := newAttempt(file, nil, &log, func(*config.Config, *slog.Logger) (Options, error) { return Options{}, nil })
 		require.ErrorIs(t, run(t.Context()), node.ErrNotJoined)
-		require.Equal(t, warns, strings.Contains(log.String(), "no release can be kept here"), log.String())
+		require.Equal(t, warns, strings.Contains(log.String(), "no release can be committed"), log.String())
 		require.Equal(t, warns, strings.Contains(log.String(), "use http://localhost:8080/ok"), log.String())
 	}
 }

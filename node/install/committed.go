@@ -56,7 +56,7 @@ func (d *DirSlot) withCommitted(p Payload) Payload {
 	}
 	var f committedFile
 	if err := fsutil.ReadJSON(d.committedPath(p.Slot), maxCommittedFile, &f); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.log.Warn("what the slot ran is not known", "slot", p.Slot, "err", err)
+		d.log.Warn("cannot determine which release the slot ran", "slot", p.Slot, "err", err)
 		return p
 	}
 	p.Run, p.Release.Version = f.Run, f.Version

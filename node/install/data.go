@@ -70,7 +70,7 @@ func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {
 		return err
 	}
 	if undo := errors.Join(d.Switch(before), d.reload(ctx, Payload{Slot: before})); undo != nil {
-		d.log.Warn("those who use the data may have neither release whole", "err", undo)
+		d.log.Warn("cannot undo the switch; the installed data may be incomplete", "err", undo)
 	}
 	return err
 }

@@ -84,7 +84,7 @@ func (d *DirSlot) restoreData(s update.Slot) error {
 		if err := os.Rename(d.cfg.Data, other); err != nil {
 			return err
 		}
-		d.log.Info("the program finds its data as it had left it; what came later is kept aside", "slot", s, "aside", other)
+		d.log.Info("restored the program's data from its backup; the newer data was moved aside", "slot", s, "aside", other)
 	}
 	if err := os.Rename(d.dataOf(s), d.cfg.Data); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (d *DirSlot) installed(s update.Slot) (f installedFile) {
 		err = json.Unmarshal(data, &f)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.log.Warn("what a slot holds is not known", "slot", s, "err", err)
+		d.log.Warn("cannot read the record of the slot's release", "slot", s, "err", err)
 		return installedFile{}
 	}
 	return f
@@ -237,7 +237,7 @@ func (d *DirSlot) recordInstalled(p Payload) error {
 		err = durable.WriteVital(d.installedPath(p.Slot), append(data, '\n'), 0o644)
 	}
 	if err != nil {
-		d.log.Warn("what a slot holds is not written down", "slot", p.Slot, "err", err)
+		d.log.Warn("cannot record the slot's release", "slot", p.Slot, "err", err)
 		if err := fsutil.Remove(d.installedPath(p.Slot)); err != nil {
 			return err
 		}

@@ -127,7 +127,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	}
 	for _, dir := range folders {
 		if err := os.MkdirAll(dir, 0o755); err != nil { // on a full or read-only disk, the installed release may still run
-			cfg.Logger.Warn("no folder for the payload", "component", cfg.Component, "err", err)
+			cfg.Logger.Warn("cannot create the program's directory", "component", cfg.Component, "err", err)
 		}
 	}
 	return d, nil
@@ -164,7 +164,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	d.hideComposeFiles()
 	p, err := d.readPid()
 	if err != nil {
-		d.log.Warn("pid file unreadable, looking for the payload among all that runs", "err", err)
+		d.log.Warn("cannot read the PID file; searching all processes for the program", "err", err)
 	}
 	if p == nil || !p.Alive() {
 		p = d.findByEnvironment(f)
@@ -188,7 +188,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 		return slices.DeleteFunc(proc.Payloads(d.slotDirs()), func(x proc.Process) bool { return x.Main == 0 || x.Main == p.PID })
 	}
 	if second := others(p); len(second) > 0 {
-		d.log.Warn("a second payload runs, and is ended", "processes", proc.Names(second))
+		d.log.Warn("stopping a second instance of the program", "processes", proc.Names(second))
 		if err := d.terminate(ctx, nil, d.cfg.Grace, others); err != nil {
 			return f, fmt.Errorf("stop a duplicate of the program: %w", err)
 		}
@@ -217,7 +217,7 @@ func (d *DirSlot) findByEnvironment(f Found) *process {
 		p.unit = d.service.Name
 	}
 	if err := d.writePid(p); err != nil {
-		d.log.Warn("pid file not written", "err", err)
+		d.log.Warn("cannot write the PID file", "err", err)
 	}
 	return p
 }
@@ -270,7 +270,7 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 		return err
 	}
 	if err := d.preparePython(ctx, p); err != nil { // Python then compiles its modules at each start
-		d.log.Warn("bytecode of Python not prepared", "slot", p.Slot, "err", err)
+		d.log.Warn("cannot precompile Python bytecode", "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
 }
@@ -317,15 +317,15 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 	}
 	if left := d.processTree(p); len(left) > 0 && !p.isDropped() { // otherwise Stop signals them
 		e.Left = proc.Names(left)
-		d.log.Warn("what the payload had started ends with it", "processes", e.Left)
+		d.log.Warn("stopping the program's remaining child processes", "processes", e.Left)
 		if err := d.terminate(ctx, p, d.cfg.Grace, d.processTree); err != nil {
-			d.log.Error("what the payload had started still runs", "err", err)
+			d.log.Error("the program's child processes are still running", "err", err)
 		}
 	}
 	e.Why = cmp.Or(e.Why, outcome.Diagnose(e, p.program))
 	var err error
 	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot), d.config.Redactor(d.config.running())); err != nil {
-		d.log.Warn("payload log not read", "err", err)
+		d.log.Warn("cannot read the program's log", "err", err)
 	}
 	if container.ComposeFile(d.SlotDir(p.Slot)) != "" && e.Code == 0 { // the tool exits with 0 even if services have failed
 		e.Reason, e.Why = "all services have exited", ""

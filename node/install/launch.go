@@ -147,7 +147,7 @@ func (d *DirSlot) prepareDirs(l *launch) {
 		owner = container.ImageAccount(l.dir)
 	}
 	if err := d.chownDirs(owner, l.Slot); err != nil {
-		d.log.Warn("the payload's user does not own its folders", "user", owner.User, "err", err)
+		d.log.Warn("cannot make the program's user the owner of its directories", "user", owner.User, "err", err)
 	}
 }
 

@@ -28,14 +28,14 @@ const (
 func (d *DirSlot) trim(ctx context.Context) error {
 	watch, err := newLogWatch()
 	if err != nil {
-		d.log.Debug("the system does not tell when the payload's log grows", "err", err)
+		d.log.Debug("cannot watch the program's log for changes; polling instead", "err", err)
 	} else {
 		defer watch.close() //nolint:errcheck // nothing was written to it
 	}
 	for {
 		told := watch != nil && watch.arm(d.cfg.Log) == nil // fails until the log exists
 		if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
-			d.log.Warn("payload log not trimmed", "err", err)
+			d.log.Warn("cannot rotate the program's log", "err", err)
 		}
 		pause := logPollInterval
 		if told {
@@ -52,16 +52,16 @@ func (d *DirSlot) trim(ctx context.Context) error {
 // opened, openLog opens /dev/null instead, because the payload must run even without a log.
 func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 	if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
-		d.log.Warn("payload log not trimmed", "err", err)
+		d.log.Warn("cannot rotate the program's log", "err", err)
 	}
 	out, err = os.OpenFile(d.cfg.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o640) // write-only, because the payload inherits it
 	if err != nil {
-		d.log.Warn("payload log not opened; what the payload says is lost until it is started again", "err", err)
+		d.log.Warn("cannot open the program's log; its output is lost until it restarts", "err", err)
 		out, err = os.OpenFile(os.DevNull, os.O_WRONLY, 0)
 		return out, 0, err
 	}
 	if at, err = out.Seek(0, io.SeekEnd); err != nil {
-		d.log.Warn("length of the payload log not known", "err", err)
+		d.log.Warn("cannot determine the size of the program's log", "err", err)
 	}
 	if endsMidLine(d.cfg.Log, at) { // after a power cut; the next line must not be joined to it
 		n, _ := out.WriteString("\n") // fails on a full disk, as the payload's own writes will

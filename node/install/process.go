@@ -97,7 +97,7 @@ func (p *process) reap() {
 // until spawn has written the pid file, and then executes the payload.
 func (d *DirSlot) spawn(l *launch) (*process, error) {
 	if s := l.settings; len(unit.LimitProperties(s.Limits)) > 0 || s.Devices != nil || s.Confines() && l.as.Credential() == nil {
-		d.log.Warn("the program is less confined than its settings say: limits and devices need systemd, another user needs root")
+		d.log.Warn("some sandbox settings are not applied: limits and devices require systemd, and a different user requires root")
 	}
 	out, logAt, err := d.openLog()
 	if err != nil {
@@ -122,7 +122,7 @@ func (d *DirSlot) spawn(l *launch) (*process, error) {
 	if !running {
 		err = errors.New("the process exited immediately")
 	} else if err = d.writePid(p); err != nil && proc.FindsByEnvironment { // the payload can also be found by its environment
-		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
+		d.log.Warn("cannot write the PID file; the program is running and can be found without it", "err", err)
 		err = nil
 	}
 	if err == nil {
@@ -167,7 +167,7 @@ func (d *DirSlot) recordPid(p *process) {
 		return
 	}
 	if err := d.writePid(p); err != nil {
-		d.log.Warn("pid file not written; the payload runs, and is found without it", "err", err)
+		d.log.Warn("cannot write the PID file; the program is running and can be found without it", "err", err)
 	}
 }
 

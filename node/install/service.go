@@ -70,7 +70,7 @@ func (d *DirSlot) handleManualAction(ctx context.Context, p *process, s unit.Sta
 		t.Reason = d.stopReason()
 		d.service.ResetFailed(ctx) // otherwise "systemctl start" would run it unmonitored
 		if err := d.containers.StopCompose(ctx); err != nil {
-			d.log.Error("containers still run, though their service was stopped", "err", err)
+			d.log.Error("containers are still running although their service was stopped", "err", err)
 		}
 	} else {
 		next := d.serviceProcess(s, p.Slot, p.logAt)

@@ -110,7 +110,7 @@ func (s *slots) read(link string) (update.Slot, bool) {
 // links removes temporary files left by a power cut, restricts private files, and reads the links.
 func (s *slots) links(log *slog.Logger) Found {
 	if err := durable.Sweep(s.dir); err != nil {
-		log.Warn("leftovers of a power cut not removed", "err", err)
+		log.Warn("cannot remove temporary files left by a power cut", "err", err)
 	}
 	s.hideFiles(log)
 	var f Found

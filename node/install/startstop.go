@@ -117,7 +117,7 @@ func (d *DirSlot) Stop(ctx context.Context) error {
 		return fmt.Errorf("stop the program: %w", err)
 	}
 	if err := fsutil.Remove(d.pidPath()); err != nil { // a stale pid file is harmless
-		d.log.Debug("pid file not removed", "err", err)
+		d.log.Debug("cannot remove the PID file", "err", err)
 	}
 	return nil
 }
@@ -135,7 +135,7 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 		return err
 	}
 	if err != nil {
-		d.log.Info("the engine of the other slot's release does not answer", "err", err)
+		d.log.Info("the container engine of the other slot's release is not responding", "err", err)
 	}
 	if d.service.Enabled || p != nil && p.unit != "" && p.Alive() {
 		if err := d.stopService(ctx, p); err != nil {

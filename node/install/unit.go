@@ -102,7 +102,7 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 	}
 	data, cache := d.Folders()
 	if err := chownIfRoot(s["User"], data, cache); err != nil {
-		d.log.Warn("the unit's user does not own its data", "user", s["User"], "err", err)
+		d.log.Warn("cannot make the unit's user the owner of its data directory", "user", s["User"], "err", err)
 	}
 	var known bool
 	f.Slot, known = d.read(linkRunning)
@@ -126,10 +126,10 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 		return err
 	}
 	if s.User != "" || s.Groups != nil || s.Devices != nil {
-		d.log.Warn("the release names a user, groups or devices; those of the unit count", "release", p.Release.Version)
+		d.log.Warn("ignoring the release's user, groups and devices; the unit's settings apply", "release", p.Release.Version)
 	}
 	if _, _, err := restorePythonTimes(ctx, d.SlotDir(p.Slot)); err != nil {
-		d.log.Warn("bytecode of Python is stale, and compiled at each start", "slot", p.Slot, "err", err)
+		d.log.Warn("Python bytecode is stale and will be recompiled at each start", "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
 }
@@ -216,7 +216,7 @@ func (d *Unit) endFormerPayload(ctx context.Context) error {
 	if p, err := former.readPid(); err != nil || p == nil || !p.Alive() { // the pid file is stale
 		return nil
 	}
-	d.log.Info("the payload that ran without the unit is ended")
+	d.log.Info("stopped the program that was running outside the unit")
 	return former.Stop(ctx)
 }
 
@@ -225,7 +225,7 @@ func (d *Unit) endFormerPayload(ctx context.Context) error {
 // If p is nil, the unit's environment stays unchanged.
 func (d *Unit) configure(ctx context.Context, p *Payload) {
 	if err := errors.Join(d.environment(ctx, p), d.supervisor.WriteFiles(ctx)); err != nil {
-		d.log.Warn("the unit lacks what it should know; add to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
+		d.log.Warn("cannot pass environment variables to the unit; add this line to it: EnvironmentFile=-"+unit.EnvironmentFile(d.dir), "err", err)
 	}
 }
 

@@ -28,7 +28,7 @@ func servePieces(wrong func(*server, wire.Ask) error) func(*adversary) {
 	return func(v *adversary) {
 		v.bulk.Handle(artifacts.Protocol, func(ctx context.Context, s *p2p.Stream) {
 			if err := v.serve(s, wrong); err != nil && ctx.Err() == nil {
-				v.Node.Log.Debug("a liar's transfer ended", "err", err)
+				v.Node.Log.Debug("malicious transfer ended", "err", err)
 			}
 			_ = s.Close() // the peer has finished or disconnected
 		})

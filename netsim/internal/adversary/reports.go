@@ -118,7 +118,7 @@ func (v *adversary) sendRequest(ctx context.Context, to []envelope.Key, protocol
 			ctx, cancel := context.WithTimeout(ctx, callTimeout)
 			defer cancel()
 			if _, err := v.control.Call(ctx, k, protocol, request, 2<<10); err != nil {
-				v.Node.Log.Debug("a lie was not taken", "protocol", protocol, "err", err)
+				v.Node.Log.Debug("forged message rejected", "protocol", protocol, "err", err)
 			}
 			done <- struct{}{}
 		}()

@@ -24,7 +24,7 @@ func (c *Compose) stopOrder(grace time.Duration) []composefile.StopGroup {
 	if !c.resolved() { // a service may inherit its stop_grace_period
 		var seconds uint16
 		if err := readDocument(filepath.Join(c.dir, manifest.ComposeGrace), &seconds); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			c.log.Warn("the compose file's stop_grace_period is not known", "err", err)
+			c.log.Warn("cannot read the compose file's stop_grace_period", "err", err)
 		}
 		grace = max(grace, time.Duration(seconds)*time.Second)
 	}
@@ -107,7 +107,7 @@ func (c *Compose) stopServices(ctx context.Context, e *Engine, ids []string, gra
 	groups := c.stopOrder(grace)
 	containers, err := e.inspect(ctx, ids)
 	if err := errors.Join(err, c.loadErr); err != nil {
-		c.log.Warn("the order of the services is not known; stopping all at once", "err", err)
+		c.log.Warn("cannot determine the order of the services; stopping all at once", "err", err)
 		e.stop(ctx, c.log, c.StopTimeout(grace), ids...)
 		return
 	}
@@ -162,7 +162,7 @@ func (r *Runtime) StopCompose(ctx context.Context) error {
 		}
 	}
 	if _, err := e.query(ctx, "network", "prune", "--force", "--filter", ofProject(r.Project())); err != nil {
-		r.Log.Info("networks of the compose file not removed", "err", err)
+		r.Log.Info("cannot remove the compose file's networks", "err", err)
 	}
 	return nil
 }

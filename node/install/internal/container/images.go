@@ -50,7 +50,7 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 		err = r.recordLoaded(append(all, held...))
 	}
 	if err != nil { // the only effect is an image that is never removed
-		r.Log.Warn("not written down which images were loaded", "err", err)
+		r.Log.Warn("cannot record the loaded container images", "err", err)
 	}
 	began := time.Now()
 	if i := ImageIn(dir); i == nil {
@@ -159,7 +159,7 @@ func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 		}
 		_, err := e.query(ctx, "rmi", tag)
 		if err != nil { // probably in use by another container
-			r.Log.Info("container image not removed", "image", tag, "err", err)
+			r.Log.Info("cannot remove a container image", "image", tag, "err", err)
 		}
 		return err == nil || !e.hasImage(ctx, tag) && e.ping(ctx) == nil // it may have been removed just before a power cut
 	})
@@ -167,7 +167,7 @@ func (r *Runtime) PruneImages(ctx context.Context, s update.Slot) {
 		return
 	}
 	if err := r.recordLoaded(kept); err != nil {
-		r.Log.Warn("not written down which images are loaded", "err", err)
+		r.Log.Warn("cannot record the loaded container images", "err", err)
 	}
 }
 

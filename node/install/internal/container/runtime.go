@@ -173,7 +173,7 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 		}
 		e.stop(ctx, r.Log, r.Grace, name)
 		if err := r.saveOutput(ctx, e, name); err != nil {
-			r.Log.Warn("the container's output is lost with it", "err", err)
+			r.Log.Warn("cannot save the container's output before removing it", "err", err)
 		}
 		if _, err := e.query(ctx, "rm", "--force", name); err != nil {
 			return err
@@ -187,7 +187,7 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 func (e *Engine) stop(ctx context.Context, log *slog.Logger, grace time.Duration, names ...string) {
 	seconds := strconv.Itoa(int((grace + time.Second - 1) / time.Second))
 	if _, err := e.run(ctx, grace+engineTimeout, nil, append([]string{"stop", "-t", seconds}, names...)...); err != nil {
-		log.Warn("containers not stopped in good order; they are removed by force", "err", err)
+		log.Warn("containers did not stop cleanly; removing them by force", "err", err)
 	}
 }
 

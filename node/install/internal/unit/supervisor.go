@@ -94,7 +94,7 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	}
 	// Earlier starts, possibly of another release, must not count towards the start limit.
 	if _, err := u.Systemctl(ctx, "reset-failed", u.Name); err != nil {
-		u.Log.Debug("start limit not reset", "err", err)
+		u.Log.Debug("cannot reset the unit's start limit", "err", err)
 	}
 	if s, err := u.State(ctx); err == nil && s.manuallyStopped() {
 		return u.stoppedDuringStart()
@@ -114,7 +114,7 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 		err = u.recordInvocation(runStarted, s)
 	}
 	if err != nil {
-		u.Log.Warn("the next daemon takes this start for somebody else's", "err", err)
+		u.Log.Warn("cannot record the start; after a restart, starlingd will treat it as a manual start", "err", err)
 	}
 	u.Log.Info("payload started", logAttrs...)
 	return nil
@@ -143,7 +143,7 @@ func (u *Supervisor) CheckStart(ctx context.Context) (State, error) {
 // armStopDetection starts the marker target, so that the next manual stop is detected.
 func (u *Supervisor) armStopDetection(ctx context.Context) {
 	if err := u.Allow(ctx); err != nil {
-		u.Log.Warn("whoever stops the unit by hand must use starling program stop: systemd cannot tell us", "err", err)
+		u.Log.Warn("cannot detect a manual stop of the unit; stop it with starling program stop", "err", err)
 	}
 }
 
@@ -155,7 +155,7 @@ func (u *Supervisor) StopReason() string {
 // stoppedDuringStart handles a manual stop that interrupted Start. It returns nil so that Start
 // succeeds, and leaves the stop for Run to report.
 func (u *Supervisor) stoppedDuringStart() error {
-	u.Log.Info("somebody has stopped the unit while it was being started")
+	u.Log.Info("the unit was stopped manually while it was starting")
 	u.expect(observation{watched: true, up: true})
 	return nil
 }
@@ -181,7 +181,7 @@ func (u *Supervisor) stop(ctx context.Context) error {
 		return err
 	}
 	if err := u.recordInvocation(runEnded, s); err != nil {
-		u.Log.Warn("the next daemon may take this stop for somebody else's", "err", err)
+		u.Log.Warn("cannot record the stop; after a restart, starlingd may treat it as a manual stop", "err", err)
 	}
 	if _, err := u.Systemctl(ctx, "stop", "--no-block", u.Name); err != nil {
 		return err

@@ -126,7 +126,7 @@ func (u *Supervisor) listen(ctx context.Context) {
 		if err == nil {
 			err = systemd.Watch(ctx, func() { wake(true) }, s["Id"], u.allowed())
 		}
-		u.Log.Debug("systemd does not tell of the unit, and is asked", "err", err)
+		u.Log.Debug("cannot subscribe to the unit's state; polling systemd instead", "err", err)
 		wake(false)
 		async.Sleep(ctx, pollInterval)
 	}

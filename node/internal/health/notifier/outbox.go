@@ -98,7 +98,7 @@ func (o *outbox) add(letters []queuedMessage) {
 	}
 	o.mu.Unlock()
 	for i := range lost {
-		o.log.Error("alert given up", "err", "the alert queue is full", "id", lost[i].Message.ID)
+		o.log.Error("alert dropped", "err", "the alert queue is full", "id", lost[i].Message.ID)
 	}
 	for _, c := range o.wake {
 		async.Signal(c)
@@ -203,10 +203,10 @@ func (o *outbox) deliver(ctx context.Context, i int) {
 		o.recordAttempt(i, m.ID, err, again)
 		switch {
 		case again:
-			o.log.Warn("alert not sent, trying again", "err", errorText(err), "way", w.name)
+			o.log.Warn("cannot send an alert; retrying", "err", errorText(err), "way", w.name)
 			async.Sleep(ctx, min(firstRetry<<min(tries-1, 10), longestRetry))
 		case err != nil:
-			o.log.Error("alert given up", "err", errorText(err), "way", w.name, "id", m.ID)
+			o.log.Error("alert dropped", "err", errorText(err), "way", w.name, "id", m.ID)
 		}
 	}
 }

@@ -104,7 +104,7 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	}
 	m, err := loadState(s.path(), s.self.Load().Swarm)
 	if err != nil {
-		s.cfg.Log.Warn("alerts of the last run unreadable, some may be told again", "err", err)
+		s.cfg.Log.Warn("cannot read the saved alerts; some may be sent again", "err", err)
 	}
 	quiet := s.cfg.QuietTime
 	s.began = time.Now()
@@ -124,7 +124,7 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	}
 	if s.cfg.Swarm && s.needsMetrics() {
 		others.Go(func() {
-			s.poller.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("metrics not known", "member", id, "err", err) })
+			s.poller.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("cannot fetch metrics", "member", id, "err", err) })
 		})
 	}
 	tick := time.NewTicker(s.intervals.evaluate)
@@ -237,7 +237,7 @@ func (s *Service) save(more []queuedMessage) {
 	letters := append(s.out.waiting(), more...)
 	m := savedState{stateFormat, s.self.Load().Swarm, s.tracker.Notified(), letters[max(0, len(letters)-maxQueued):], s.goodbyes}
 	if err := m.save(s.path()); err != nil {
-		s.cfg.Log.Warn("alerts not written down", "err", err)
+		s.cfg.Log.Warn("cannot save the alerts", "err", err)
 		s.saveErr.Store(new(errorText(err)))
 		return
 	}

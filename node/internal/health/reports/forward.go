@@ -69,7 +69,7 @@ func (rs *Service) Forward(ctx context.Context) error {
 			for _, to := range rs.Cluster.ReportRecipients() {
 				g.TryGo(func() error {
 					if err := rs.relayTo(ctx, to, r); err != nil && ctx.Err() == nil {
-						rs.Log.Debug("not passed on", "reports", len(r.Sealed), "peer", to.Short(), "err", err)
+						rs.Log.Debug("cannot forward health reports", "reports", len(r.Sealed), "peer", to.Short(), "err", err)
 					}
 					return nil
 				})

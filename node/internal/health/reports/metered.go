@@ -108,7 +108,7 @@ func (ms *meteredSender) deliver(ctx context.Context, g *errgroup.Group, v *veri
 			rs.Recipient.Add(1)
 		}
 		refused = refused || errors.Is(err, p2p.ErrRefused)
-		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Short(), "err", err)
+		rs.Log.Debug("cannot deliver health reports; trying another voter", "protocol", BatchProtocol, "peer", to.Short(), "err", err)
 	}
 	if ms.undelivered.Store(!refused); refused { // older builds without BatchProtocol
 		for _, report := range sealed {

@@ -53,7 +53,7 @@ func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *memb
 		return // h is from the latest boot
 	}
 	if _, err := rs.RPC.Call(ctx, to, newerReportProtocol, r.Sealed, 0); err != nil {
-		rs.Log.Debug("member not told that others have a newer report", "member", h.Robot, "err", err)
+		rs.Log.Debug("cannot notify a member that its report is outdated", "member", h.Robot, "err", err)
 	}
 }
 
@@ -66,7 +66,7 @@ func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request 
 	if err != nil || h.Robot != v.Self || h.Sequence <= rs.Sequence.Load() {
 		return nil, err
 	}
-	rs.Log.Warn("others have a newer report of this member: a cloned card, or a copy of an old disk?", "sequence", h.Sequence)
+	rs.Log.Warn("other members have a newer report from this member; check for a cloned or restored disk", "sequence", h.Sequence)
 	rs.newerReport.Store(h.Sequence) // wait for the next regular report, so that two running clones do not race
 	return nil, nil
 }

@@ -35,7 +35,7 @@ func (rs *Service) Send(ctx context.Context) error {
 	rs.inUse, rs.soaks = hoursInUse{}, map[string]*soakCounter{}
 	boots, err := rs.Cluster.Dir.NextBoot(time.Now())
 	if err != nil {
-		rs.Log.Error("start not counted; the clock must do", "err", err)
+		rs.Log.Error("cannot update the start counter; numbering reports by the clock instead", "err", err)
 	}
 	boot := randomUint64()
 	sequence, round := boots<<32, 0
@@ -199,7 +199,7 @@ func roundsPerRecipient(o *order.Order) int {
 func (rs *Service) deliverToGrantor(ctx context.Context, voter *envelope.Key, sealed []byte) bool {
 	err := rs.relayTo(ctx, *voter, &Message{Format: Format, Sealed: [][]byte{sealed}})
 	if err != nil {
-		rs.Log.Debug("not delivered, trying another voter", "peer", voter.Short(), "err", err)
+		rs.Log.Debug("cannot deliver health reports; trying another voter", "peer", voter.Short(), "err", err)
 		rs.grantor.CompareAndSwap(voter, nil)
 	}
 	return err == nil
@@ -221,7 +221,7 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 			rs.RPC.Push(ctx, g, reportProtocol, sealed)
 			return
 		}
-		rs.Log.Debug("not delivered, trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
+		rs.Log.Debug("cannot deliver health reports; trying another voter", "protocol", BatchProtocol, "peer", to.Key.Short(), "err", err)
 		rs.Recipient.CompareAndSwap(turn, turn+1) // advance only once if several reports fail concurrently
 	}
 }

@@ -237,16 +237,16 @@ func (s *Cache) Resume(ctx context.Context) error {
 	defer done()
 	images, unfinished, err := s.List()
 	if err != nil { // the node can run without the cache
-		s.log.Warn("the folder of images cannot be read", "err", err)
+		s.log.Warn("cannot read the image directory", "err", err)
 	}
 	for _, dir := range unfinished {
 		if err := store.Remove(dir); err != nil {
-			s.log.Warn("what was left half made, or half removed, is still there", "err", err)
+			s.log.Warn("cannot remove incomplete images", "err", err)
 		}
 	}
 	for _, d := range images {
 		if err := s.Serve(d); err != nil {
-			s.log.Warn("image not served", "image", d.Short(), "err", err)
+			s.log.Warn("cannot serve an image", "image", d.Short(), "err", err)
 		}
 	}
 	return nil

@@ -40,7 +40,7 @@ func (s *Slots) CheckInodes(slot update.Slot, m *manifest.Manifest) error {
 		return short
 	}
 	if err := errors.Join(s.drop(slot), statedir.Remove(s.journal(slot)), store.Remove(s.dir(slot)), localfs.MkdirAll(s.dir(slot))); err != nil {
-		s.cache.log.Warn("incomplete image not removed", "slot", slot, "err", err)
+		s.cache.log.Warn("cannot remove an incomplete image", "slot", slot, "err", err)
 	}
 	return short
 }

@@ -94,7 +94,7 @@ func (s *Cache) readPacks(ctx context.Context, v *verified.View, rel *manifest.R
 		img, err := s.openPack(ctx, x.Pack)
 		if err != nil {
 			done()
-			s.log.Warn("pack not exported", "pack", x.Pack.Short(), "err", err)
+			s.log.Warn("cannot export a delta pack", "pack", x.Pack.Short(), "err", err)
 			continue
 		}
 		r.releases, r.opened = append(r.releases, done), append(r.opened, img)

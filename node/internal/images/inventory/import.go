@@ -97,7 +97,7 @@ func (s *Cache) CopyTo(into *store.Image) {
 	}
 	chunks, bytes, err := into.CopyFrom(from)
 	if err != nil {
-		s.log.Warn("imported image not used as a source", "err", err)
+		s.log.Warn("cannot reuse chunks from the imported image", "err", err)
 	}
 	s.log.Info("copied from the imported image", "chunks", chunks, "bytes", bytes)
 }

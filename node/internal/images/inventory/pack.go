@@ -42,9 +42,9 @@ const (
 
 // PackLogMessages gives the log message for each Pack.Text. Log messages never change their wording.
 var PackLogMessages = map[string]string{
-	packExists:  "the pack is here already",
-	packUseless: "a pack would save little: the chunks are as good",
-	packServed:  "the pack is signed and served here",
+	packExists:  "the delta pack already exists",
+	packUseless: "no delta pack created: it would save too little",
+	packServed:  "signed the delta pack and started serving it",
 }
 
 // BuildPacks builds, signs and serves the delta packs from one release to another. It builds a pack

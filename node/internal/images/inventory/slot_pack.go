@@ -93,7 +93,7 @@ func (s *Slots) IsBadPack(pack manifest.Digest) bool {
 // SweepPack removes a leftover pack at startup.
 func (s *Slots) SweepPack() {
 	if err := s.removePack(); err != nil {
-		s.cache.log.Warn("pack not removed", "err", err)
+		s.cache.log.Warn("cannot remove a delta pack", "err", err)
 	}
 }
 

@@ -102,7 +102,7 @@ func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	}
 	chunks, bytes, err := into.CopyFrom(old)
 	if err != nil {
-		s.cache.log.Warn("installed image not used as a source", "err", err)
+		s.cache.log.Warn("cannot reuse chunks from the installed image", "err", err)
 	}
 	if chunks > 0 {
 		s.cache.log.Info("copied from the installed image", "chunks", chunks, "bytes", bytes)
@@ -120,7 +120,7 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 		}
 		data, err := s.cache.docs.Get(join.ManifestDocument, c.Manifest)
 		if err != nil {
-			s.cache.log.Warn("image not served until its manifest is here again", "release", c.Release.Version, "err", err)
+			s.cache.log.Warn("cannot serve an image until its manifest is downloaded again", "release", c.Release.Version, "err", err)
 			s.cache.want(join.ManifestDocument, c.Manifest)
 			all = false
 			continue
@@ -130,7 +130,7 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 			_, err = s.Reopen(update.Slot(slot), m, true)
 		}
 		if err != nil {
-			s.cache.log.Warn("image not served", "release", c.Release.Version, "err", err)
+			s.cache.log.Warn("cannot serve an image", "release", c.Release.Version, "err", err)
 		}
 	}
 	return all

@@ -82,11 +82,11 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		}
 		over, err := im.collectAbove(ctx)
 		if err != nil && ctx.Err() == nil {
-			im.Log.Warn("images not collected", "err", err)
+			im.Log.Warn("cannot remove unused images", "err", err)
 			continue
 		}
 		if over > 0 && !told {
-			im.Log.Warn("above the store's high watermark, and everything here is needed", "bytes", over)
+			im.Log.Warn("the store is above its high watermark, but all images are in use", "bytes", over)
 			im.History.Record(model.Event{Kind: "store", Text: fmt.Sprintf("the image cache is %s above the limit \"store.low\", and all remaining images are needed; free disk space, or run: starling release rm VERSION", human.FormatBytes(over))})
 		}
 		told = over > 0

@@ -40,7 +40,7 @@ func (im *Images) Ping(ctx context.Context) error {
 		im.Cache.At(manifest.Digest{})
 		im.Cache.Refs.InUse(manifest.Digest{})
 		if _, _, err := im.Cache.List(); err != nil {
-			im.Log.Warn("the folder of images cannot be read", "err", err)
+			im.Log.Warn("cannot read the image directory", "err", err)
 		}
 	}()
 	select {

@@ -95,7 +95,7 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	out.addPacks()
 	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)
 	if len(out.Refused) > 0 {
-		im.Log.Warn("packs not used", "release", rel.Describe(), "err", errors.Join(out.Refused...))
+		im.Log.Warn("ignoring delta packs", "release", rel.Describe(), "err", errors.Join(out.Refused...))
 	}
 	im.History.Record(model.Event{Kind: "imported", Release: rel.Version, Text: out.Text})
 	return out, b.Close()

@@ -150,7 +150,7 @@ func (pk *Packer) Run(ctx context.Context) error {
 				return nil
 			}
 			if err != nil {
-				pk.Images.Log.Warn("no pack: robots fetch whole chunks", "component", j.to.Component, "from", j.from.Version, "to", j.to.Version, "err", err)
+				pk.Images.Log.Warn("cannot create a delta pack; robots will download whole chunks", "component", j.to.Component, "from", j.from.Version, "to", j.to.Version, "err", err)
 				continue
 			}
 			for _, p := range packs.Packs {

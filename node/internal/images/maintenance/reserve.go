@@ -37,7 +37,7 @@ type Reserve struct {
 func (rv *Reserve) Open() {
 	r, err := durable.Keep(string(rv.Cluster.Dir), reserveBytes)
 	if err != nil {
-		rv.Log.Warn("no reserve for a full disk", "err", err)
+		rv.Log.Warn("cannot reserve emergency disk space", "err", err)
 		return
 	}
 	rv.file = r
@@ -58,7 +58,7 @@ func (rv *Reserve) fill() {
 		err = rv.file.Refill()
 	}
 	if err != nil {
-		rv.Log.Warn("reserve for a full disk not filled", "err", err)
+		rv.Log.Warn("cannot refill the emergency disk space reserve", "err", err)
 	}
 }
 
@@ -76,7 +76,7 @@ func (rv *Reserve) Run(ctx context.Context) error {
 				rv.fill()
 			}
 			if refused := rv.History.WriteError(); refused != nil && rv.History.RetryWrite() == nil {
-				rv.Log.Info("the disk takes files again")
+				rv.Log.Info("the disk is writable again")
 				rv.OnWritable()
 			}
 		}

@@ -17,7 +17,7 @@ func Sweep(dir statedir.Dir, log *slog.Logger) {
 	for _, above := range []string{"docs", "state", "slots"} { // one subdirectory per document kind or component
 		entries, err := os.ReadDir(dir.Path(above))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			log.Warn("folder not looked through for leftovers", "err", err)
+			log.Warn("cannot scan a directory for temporary files", "err", err)
 		}
 		for _, e := range entries {
 			if e.IsDir() {
@@ -27,7 +27,7 @@ func Sweep(dir statedir.Dir, log *slog.Logger) {
 	}
 	for _, f := range folders {
 		if err := durable.Sweep(f); err != nil {
-			log.Warn("leftovers of a power cut not removed", "err", err)
+			log.Warn("cannot remove temporary files left by a power cut", "err", err)
 		}
 	}
 }

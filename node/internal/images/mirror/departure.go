@@ -160,7 +160,7 @@ func (c *Checker) queryStations(ctx context.Context, v *verified.View, targets [
 			case errors.Is(err, p2p.ErrRefused):
 				s.absent = "runs an older version of Starling, which stores no releases"
 			case err != nil:
-				c.Log.Debug("base station not queried", "member", m.ID, "err", err)
+				c.Log.Debug("cannot query a base station", "member", m.ID, "err", err)
 				s.absent = "does not respond"
 			default:
 				s.absent = "stores no releases"

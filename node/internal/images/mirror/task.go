@@ -154,7 +154,7 @@ func (t *task) syncPack(ctx context.Context, v *verified.View) (*delta.Notice, e
 		notice, err = t.m.Transfer.Notice(ctx, t.oldImage, t.image)
 	}
 	if err != nil {
-		t.m.Log.Debug("no pack", "release", t.name(), "err", err)
+		t.m.Log.Debug("no delta pack available", "release", t.name(), "err", err)
 		return nil, nil
 	}
 	if err := t.download(ctx, notice.Pack, func(in *inventory.Incoming) error { return notice.Fits(in.Manifest()) }); err != nil {

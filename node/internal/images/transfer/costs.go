@@ -178,7 +178,7 @@ func (c *costs) learnDownloader(ctx context.Context, k envelope.Key) {
 		return
 	}
 	if err := c.ts.Paths.Learn(ctx, k); err != nil {
-		c.ts.Log.Debug("kind of link unknown", "peer", k.Short(), "err", err)
+		c.ts.Log.Debug("cannot determine the link type", "peer", k.Short(), "err", err)
 	}
 	c.forget(k)
 }

@@ -24,7 +24,7 @@ func (ts *Service) ApplyLimits() {
 		}
 	}
 	if l, fresh := ts.updateLimits(); fresh {
-		ts.Log.Info("limits of transfers", "up", l.Up, "down", l.Down, "peer", l.Peer)
+		ts.Log.Info("transfer rate limits", "up", l.Up, "down", l.Down, "peer", l.Peer)
 		ts.History.NotifyChange()
 	}
 }

@@ -207,7 +207,7 @@ func (r *Recorder) start(now time.Time, v *verified.View) {
 		r.resumed, r.state = true, newState()
 		all, unreadable, err := r.segments.resume(v.Root)
 		if err != nil || unreadable > 0 {
-			r.cfg.Log.Warn("the end of the audit cannot be read; it is kept, and a new segment begins", "bytes", unreadable, "err", err)
+			r.cfg.Log.Warn("cannot read the end of the audit log; keeping it and starting a new segment", "bytes", unreadable, "err", err)
 		}
 		r.replay(all, v.Root)
 	}
@@ -241,7 +241,7 @@ func (r *Recorder) flush(now time.Time, v *verified.View) {
 		}
 	}
 	if err != nil && !r.failing {
-		r.cfg.Log.Error("the audit is not written", "err", err)
+		r.cfg.Log.Error("cannot write the audit log", "err", err)
 	}
 	r.failing, r.wrote = err != nil, now
 }

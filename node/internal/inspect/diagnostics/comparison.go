@@ -64,7 +64,7 @@ func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	c, err := ro.requestComparison(ctx, v, r.ID)
 	switch {
 	case err != nil:
-		ro.Log.Debug("comparison not known", "err", err)
+		ro.Log.Debug("cannot fetch the metric comparison", "err", err)
 		return []string{"the result of the metric comparison is unavailable: no voter responded"}
 	case c == nil && r.Status.Final():
 		return nil

@@ -76,7 +76,7 @@ func (ip *Inspector) localDetails(v *verified.View, why bool) *selfreport.View {
 	if ip.Metrics.Measure.Root != "" {
 		free, all, err := store.Disk(string(ip.Cluster.Dir))
 		if err != nil {
-			ip.Log.Debug("disk not known", "err", err)
+			ip.Log.Debug("cannot read the disk usage", "err", err)
 		}
 		o.Free, o.Disk = uint64(free), uint64(all)
 	}

@@ -74,7 +74,7 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 		w := rel.For(m.Labels)
 		a, err := ip.requestDiskSpace(ctx, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
 		if err != nil {
-			ip.Log.Debug("room not known", "member", m.ID, "err", err)
+			ip.Log.Debug("cannot fetch a member's disk space", "member", m.ID, "err", err)
 		}
 		answers[m.Index] = a
 	})

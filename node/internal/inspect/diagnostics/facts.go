@@ -33,7 +33,7 @@ func (ip *Inspector) Facts(ctx context.Context) (*Facts, error) {
 	err := ip.surveyRobots(ctx, v, v.Roster.Robots(), func(ctx context.Context, m *member.Member) {
 		r, err := ip.Metrics.requestMetrics(ctx, m.Key, measure.Facts)
 		if err != nil {
-			ip.Log.Debug("facts not known", "member", m.ID, "err", err)
+			ip.Log.Debug("cannot fetch a member's system information", "member", m.ID, "err", err)
 			return
 		}
 		mu.Lock()

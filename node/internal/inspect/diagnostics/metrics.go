@@ -62,7 +62,7 @@ func OpenMetrics(cfg MetricsConfig) *Metrics {
 	mt := &Metrics{MetricsConfig: cfg, switched: make(chan struct{}, 1)}
 	var err error
 	if mt.Series, err = series.Open(cfg.Cluster.Dir.Path("metrics")); err != nil {
-		cfg.Log.Warn("metrics of the last run unreadable, starting without", "err", err)
+		cfg.Log.Warn("cannot read the saved metrics; starting without them", "err", err)
 	}
 	mt.openCollector()
 	return mt
@@ -138,7 +138,7 @@ func (mt *Metrics) SavePeriodically(ctx context.Context) error {
 		case <-mt.switched:
 		}
 		if err := mt.Series.Save(time.Now()); err != nil {
-			mt.Log.Warn("metrics not written down", "err", err)
+			mt.Log.Warn("cannot save the metrics", "err", err)
 		}
 	}
 	return nil

@@ -121,7 +121,7 @@ func (mt *Metrics) requestMetrics(ctx context.Context, to envelope.Key, d measur
 	case err != nil && ctx.Err() != nil:
 		return nil, ctx.Err()
 	case err != nil:
-		mt.Log.Debug("metrics not known", "peer", to.Short(), "err", err)
+		mt.Log.Debug("cannot fetch metrics", "peer", to.Short(), "err", err)
 		if errors.Is(err, rpc.ErrRateLimited) {
 			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, rpc.ErrRateLimited)
 		}

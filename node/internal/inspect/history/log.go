@@ -238,7 +238,7 @@ func (hl *Log) Close() error {
 // Record adds an event and notifies the watchers. A write error is only logged.
 func (hl *Log) Record(ev model.Event) {
 	if err := hl.Add(ev); err != nil {
-		hl.log.Warn("history not written", "err", err)
+		hl.log.Warn("cannot write the event history", "err", err)
 	}
 	hl.NotifyChange()
 }

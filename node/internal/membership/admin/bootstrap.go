@@ -146,7 +146,7 @@ func BootstrapsAutomatically(v *verified.View) bool {
 func (ad *Service) probeFounder(ctx context.Context, seat order.Voter) {
 	a, err := ad.Voter.Probe(ctx, seat.Key)
 	if err != nil || !a.Ready {
-		ad.Log.Debug("robot is not ready to be a first voter", "member", seat.Server, "err", err)
+		ad.Log.Debug("robot is not ready to be an initial voter", "member", seat.Server, "err", err)
 		return
 	}
 	ad.founding.seen(time.Now(), seat.Member, true)

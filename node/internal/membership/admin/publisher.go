@@ -84,7 +84,7 @@ func (pb *publisher) run(ctx context.Context) error {
 			retry.Reset(pb.Cluster.Timing.Retry)
 		}
 		if err := pb.publishOnce(ctx, pb.Cluster.View()); err != nil && ctx.Err() == nil {
-			pb.Log.Warn("the swarm does not have it yet, trying again", "err", err)
+			pb.Log.Warn("cannot publish to the swarm yet; retrying", "err", err)
 		}
 	}
 }

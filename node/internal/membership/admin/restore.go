@@ -167,7 +167,7 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 	path := ad.Cluster.Dir.Path("replaces")
 	lost, _, err := statedir.Load[member.ID](path)
 	if err != nil {
-		ad.Log.Error("whom this node replaces is not known any more: starling node revoke NAME", "err", err)
+		ad.Log.Error("cannot read which member this node replaces; revoke it with: starling node revoke NAME", "err", err)
 		lost = ""
 	}
 	if me := ad.Cluster.View().Me(); lost == "" && (!cluster.IsSpare(me) || cluster.IsJob(me)) {
@@ -177,7 +177,7 @@ func (ad *Service) finishRestore(ctx context.Context) error {
 		v := ad.Cluster.View()
 		if v.Roster.ByID(lost) != nil || cluster.IsSpare(v.Me()) {
 			if err := ad.takeOver(ctx, lost); err != nil && ctx.Err() == nil {
-				ad.Log.Warn("this node has not taken the place of the lost one yet, trying again", "member", lost, "err", err)
+				ad.Log.Warn("cannot replace the lost operator's node yet; retrying", "member", lost, "err", err)
 			}
 		} else if v.Order == nil || v.Order.Roster == v.RosterRef {
 			return statedir.Remove(path)

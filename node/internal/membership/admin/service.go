@@ -131,7 +131,7 @@ func (ad *Service) serve(ctx context.Context) error {
 		case j := <-ad.joins:
 			r, err := ad.admit(ctx, ad.Cluster.View(), j) // v may be outdated by now
 			if err != nil {
-				ad.Log.Error("robot not let in", "err", err)
+				ad.Log.Error("cannot admit a robot", "err", err)
 				continue // send no response; the robot retries
 			}
 			if r.Refusal == join.None {
@@ -161,7 +161,7 @@ func (ad *Service) serve(ctx context.Context) error {
 			continue
 		}
 		if err := ad.writeFirstGenesis(ctx, v, voters, "enough robots have joined"); err != nil && ctx.Err() == nil {
-			ad.Log.Warn("the first generation has not started, trying again", "err", err)
+			ad.Log.Warn("cannot bootstrap the swarm yet; retrying", "err", err)
 		}
 	}
 }

@@ -42,7 +42,7 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 		}
 		if err != nil {
 			why := "cannot download the swarm's metadata from any member: the operator's node " + rpc.WhyUnreachable(err)
-			jn.Log.Warn("roster not here yet, trying again", "err", err, "explanation", why)
+			jn.Log.Warn("cannot download the member list yet; retrying", "err", err, "explanation", why)
 			jn.setWaitReason(why)
 		}
 		select {
@@ -132,7 +132,7 @@ func (jn *Joiner) unverifiedKeys() map[member.Index]envelope.Key {
 	}
 	all, err := jn.Cluster.Docs.All(join.RosterDocument)
 	if err != nil {
-		jn.Log.Debug("no roster among the documents", "err", err)
+		jn.Log.Debug("the received documents contain no member list", "err", err)
 	}
 	for _, d := range all {
 		if data, err := jn.Cluster.Docs.Get(join.RosterDocument, d); err == nil {

@@ -63,7 +63,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		return err
 	}
 	if mine := jn.Cluster.Profile; i.Profile != "" && i.Profile != mine {
-		jn.Log.Warn("the swarm's timers are others than this node's; set the profile", "profile", mine, "swarm", i.Profile)
+		jn.Log.Warn("this node's timing profile differs from the swarm's; set the profile", "profile", mine, "swarm", i.Profile)
 	}
 	lastResponse := time.Now()
 	for search := false; ; {
@@ -88,7 +88,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if errors.Is(err, errWait) {
 			explanation, next = join.Wait.Text(), "bring an offline voter back online"
 		}
-		jn.Log.Warn("not let in yet, trying again", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
+		jn.Log.Warn("cannot join the swarm yet; retrying", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
 		jn.setWaitReason(why)
 		select {
@@ -220,7 +220,7 @@ func (jn *Joiner) MeetFounder(ctx context.Context) error {
 		if err == nil {
 			return nil
 		}
-		jn.Log.Debug("the operator's node was not met", "err", err)
+		jn.Log.Debug("cannot reach the operator's node", "err", err)
 		select {
 		case <-pause:
 		case <-ctx.Done():

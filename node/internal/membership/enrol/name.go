@@ -26,7 +26,7 @@ const (
 func (jn *Joiner) KeepName(ctx context.Context) error {
 	switch requested, ok, err := statedir.Load[string](jn.Cluster.Dir.Path(overruledFile)); {
 	case err != nil:
-		jn.Log.Warn("keeps its name: which one it wished for when it joined is not known", "err", err)
+		jn.Log.Warn("cannot read the name requested when joining; keeping the current name", "err", err)
 		return nil
 	case ok && (requested == jn.Name || requested == jn.FormerName):
 		return nil
@@ -40,12 +40,12 @@ func (jn *Joiner) KeepName(ctx context.Context) error {
 		id, err := jn.requestRename(ctx, v)
 		switch {
 		case err == nil:
-			jn.Log.Info("has another name now", "member", id, "before", v.ID)
+			jn.Log.Info("this member was renamed", "member", id, "before", v.ID)
 			return nil
 		case ctx.Err() != nil:
 			return nil
 		case !warned:
-			jn.Log.Warn("is still called by its old name; an operator's node must be on to change that", "member", v.ID, "name", jn.Name, "err", err)
+			jn.Log.Warn("cannot rename this member yet; an operator's node must be online", "member", v.ID, "name", jn.Name, "err", err)
 			warned = true
 		}
 		if !async.Sleep(ctx, async.Jitter(jn.Cluster.Timing.Pull)) {

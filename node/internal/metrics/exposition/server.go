@@ -85,7 +85,7 @@ func (s *Server) Run(ctx context.Context, n Node, alerts api.Alerter) error {
 			return nil
 		}
 		s.listening.Store(&listenState{fault: err.Error()})
-		s.log.Warn("not scraped by Prometheus, trying again", "err", err)
+		s.log.Warn("cannot serve Prometheus metrics; retrying", "err", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -144,7 +144,7 @@ func (s *Server) handler(n Node, alerts api.Alerter, loopback bool) http.Handler
 			}
 			w.Header().Set("Content-Type", contentType)
 			if _, err := w.Write(page); err != nil {
-				s.log.Debug("page not delivered", "err", err)
+				s.log.Debug("cannot send the metrics page", "err", err)
 			}
 		}
 	})

@@ -58,7 +58,7 @@ func (b *Collector) collectBuiltin(ctx context.Context, components []string) err
 		b.mu.Unlock()
 		for _, name := range slices.Sorted(maps.Keys(values)) {
 			if err := b.add(now, name, math.Round(values[name]*100)/100, missedReadings*b.cfg.Machine.Every); err != nil {
-				b.cfg.Log.Warn("own metric not kept", "err", err)
+				b.cfg.Log.Warn("cannot store a built-in metric", "err", err)
 			}
 		}
 	})
@@ -68,7 +68,7 @@ func (b *Collector) collectBuiltin(ctx context.Context, components []string) err
 func (b *Collector) disk(values map[string]float64) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(b.cfg.Disk, &st); err != nil {
-		b.cfg.Log.Debug("disk not measured", "err", err) // the node's status already warns about this
+		b.cfg.Log.Debug("cannot measure the disk usage", "err", err) // the node's status already warns about this
 		return
 	}
 	if used, free := float64(st.Blocks-st.Bfree), float64(st.Bavail); used+free > 0 {

@@ -63,7 +63,7 @@ func (b *Collector) setFault(component string, s *scope, name string, f *fault) 
 	}
 	b.mu.Unlock()
 	if f != nil && !known {
-		b.cfg.Log.Warn("source of metrics fails", "component", component, "source", name, "err", f.text)
+		b.cfg.Log.Warn("a metrics source failed", "component", component, "source", name, "err", f.text)
 	}
 }
 

@@ -125,7 +125,7 @@ func (ds *Service) ownAddresses() []netip.Addr {
 	}
 	own, err := m.Addresses()
 	if err != nil {
-		ds.Log.Warn("this machine's addresses are not known", "err", err)
+		ds.Log.Warn("cannot list this machine's addresses", "err", err)
 	}
 	ds.own.Store(&own)
 	return own
@@ -250,10 +250,10 @@ func (ds *Service) announce() bool {
 		return false
 	}
 	self, _ := ds.Self(ds.Cluster.View())
-	ds.Log.Info("others reach this node at another address now", "addr", self.Host)
+	ds.Log.Info("this node's advertised address has changed", "addr", self.Host)
 	ds.History.Record(model.Event{Kind: "address", Text: "this node's address changed to " + self.Host})
 	if err := ds.Cluster.Gossip.Move(hostPort(self.Host, self.Gossip)); err != nil {
-		ds.Log.Warn("the others are not told of the new address", "err", err)
+		ds.Log.Warn("cannot announce the new address", "err", err)
 	}
 	ds.History.NotifyChange()
 	return true

@@ -145,11 +145,11 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 		case <-tick.C:
 			v := ds.Cluster.View()
 			if err := errors.Join(ds.Book.Save(), ds.Paths.directory.save(v)); err != nil {
-				ds.Log.Warn("addresses not written down", "err", err)
+				ds.Log.Warn("cannot save the members' addresses", "err", err)
 			}
 			ds.Absences.Observe(v.Now(), ds.Cluster.Started, v, ds.Cluster.Members())
 			if err := ds.Absences.Save(); err != nil {
-				ds.Log.Warn("absences not written down", "err", err)
+				ds.Log.Warn("cannot save the list of offline members", "err", err)
 			}
 		}
 	}

@@ -64,7 +64,7 @@ func (ds *Service) WatchClones(ctx context.Context) error {
 		case x := <-ds.Cluster.Gossip.Conflicts():
 			if ds.Clones.add(x) {
 				name := ds.Cluster.View().NameOf(x.Index)
-				ds.Log.Error("one member, two machines", "member", name, "first", x.HostA, "second", x.HostB)
+				ds.Log.Error("two machines use the same member identity", "member", name, "first", x.HostA, "second", x.HostB)
 				ds.History.Record(model.Event{Kind: "clone", Member: name, Text: fmt.Sprintf("two machines use the identity of %s, at %s and %s", name, x.HostA, x.HostB)})
 			}
 		}

@@ -35,7 +35,7 @@ func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neigh
 	}
 	found, err := l.Find(ctx, swarm)
 	if err != nil {
-		ds.Log.Debug("nobody found near this machine", "err", err)
+		ds.Log.Debug("no members found on the local network", "err", err)
 	}
 	ds.ownAddresses() // nothing else updates them before the node has joined
 	// This node responds to its own query on each of its interfaces.

@@ -230,7 +230,7 @@ func (p *Paths) foundNearby(near []network.Neighbour) {
 func (p *Paths) exchange(ctx context.Context, key envelope.Key, _ int) (complete bool) {
 	err := p.directory.exchange(ctx, key)
 	if err != nil {
-		p.cfg.Log.Debug("addresses not exchanged", "peer", key.Short(), "err", err)
+		p.cfg.Log.Debug("cannot exchange addresses", "peer", key.Short(), "err", err)
 	}
 	return err == nil || !p.peer(key).online
 }

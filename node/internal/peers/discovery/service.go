@@ -71,14 +71,14 @@ func New(cfg Config) *Service {
 func (ds *Service) Open() {
 	var err error
 	if ds.Book, err = OpenAddressBook(ds.Cluster.Dir.Path("peers")); err != nil {
-		ds.Log.Warn("addresses of the last run unreadable, starting without", "err", err)
+		ds.Log.Warn("cannot read the saved addresses; starting without them", "err", err)
 	}
 	ds.Book.isOwn, ds.Paths.book = ds.IsOwnAddress, ds.Book
 	if err := ds.Paths.directory.open(ds.Cluster.Dir.Path("addresses")); err != nil {
-		ds.Log.Warn("cannot read the members' further addresses; they will be requested again", "err", err)
+		ds.Log.Warn("cannot read the members' additional addresses; they will be requested again", "err", err)
 	}
 	if err := ds.Absences.Open(ds.Cluster.Dir.Path("absences")); err != nil {
-		ds.Log.Warn("absences of the last run unreadable, starting without", "err", err)
+		ds.Log.Warn("cannot read the saved list of offline members; starting without it", "err", err)
 	}
 }
 

@@ -21,7 +21,7 @@ func Advertise(ctx context.Context, name string, n Neighbour, changed <-chan str
 	for ctx.Err() == nil {
 		servers, err := serve(name, n)
 		if err != nil {
-			log.Info("others on the local network cannot find this machine without its address", "err", err)
+			log.Info("cannot advertise this machine on the local network; other machines need its address", "err", err)
 		}
 		select {
 		case <-ctx.Done():

@@ -39,7 +39,7 @@ func Listen(cfg ListenConfig) (*Ports, error) {
 	ctx := context.Background() // opening a local port does not block
 	kept, _, err := statedir.Load[statedir.Ports](cfg.File)
 	if err != nil {
-		cfg.Log.Warn("ports of the last start unknown", "err", err)
+		cfg.Log.Warn("cannot read the previously used ports", "err", err)
 	}
 	p := &Ports{}
 	err = p.listenAt(cfg, cmp.Or(cfg.Gossip, ":7946"), kept.Gossip, func(addr string) (err error) {
@@ -63,7 +63,7 @@ func Listen(cfg ListenConfig) (*Ports, error) {
 	}
 	if now := (statedir.Ports{Gossip: PortOf(p.Streams.Addr()), Bulk: PortOf(p.Bulk.Addr()), Control: PortOf(p.Control.Addr())}); now != kept {
 		if err := statedir.Save(cfg.File, now); err != nil { // a full disk must not prevent a rollback
-			cfg.Log.Warn("ports not written down; others must find this node anew after a restart", "err", err)
+			cfg.Log.Warn("cannot save the ports; other members must rediscover this node after a restart", "err", err)
 		}
 	}
 	return p, nil
@@ -80,7 +80,7 @@ func (p *Ports) listenAt(cfg ListenConfig, addr string, kept int, open func(stri
 	if !errors.Is(err, model.ErrPortTaken) || !cfg.AnyPort || bad != nil || port == "0" {
 		return err
 	}
-	cfg.Log.Warn("listens at another port", "err", err)
+	cfg.Log.Warn("listening on a different port", "err", err)
 	p.Displaced = append(p.Displaced, port)
 	return openPreferringSaved(net.JoinHostPort(host, "0"), kept, open)
 }

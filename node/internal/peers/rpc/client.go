@@ -80,7 +80,7 @@ func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol
 
 func (rc *Client) Reset(c *p2p.Stream) {
 	if err := c.Reset(); err != nil {
-		rc.Log.Debug("stream not reset", "peer", c.Peer().Short(), "err", err)
+		rc.Log.Debug("cannot reset a stream", "peer", c.Peer().Short(), "err", err)
 	}
 }
 
@@ -95,7 +95,7 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 	case errors.Is(err, ErrRateLimited):
 		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
 	}
-	rc.Log.Debug("member not asked", "member", who, "err", err)
+	rc.Log.Debug("cannot send a request to a member", "member", who, "err", err)
 	return fmt.Errorf("%s %w: it is offline or unreachable, or its link is too slow", who, model.ErrNoAnswer)
 }
 

@@ -31,7 +31,7 @@ func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol str
 				return err
 			})
 			if err != nil && ctx.Err() == nil {
-				rc.Log.Debug("not delivered", "protocol", protocol, "peer", to.Short(), "err", err)
+				rc.Log.Debug("cannot deliver a message", "protocol", protocol, "peer", to.Short(), "err", err)
 			}
 			return nil
 		})

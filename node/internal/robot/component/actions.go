@@ -86,7 +86,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 		spawn(func() update.Event {
 			r.stopErr.Store(nil)
 			if err := r.cfg.Installer.Stop(ctx); err != nil {
-				r.log.Error("payload not stopped", "err", err)
+				r.log.Error("cannot stop the program", "err", err)
 				r.stopErr.Store(&err)
 			}
 			return update.Stopped(a)
@@ -293,7 +293,7 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	}
 	if err != nil {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
-			r.log.Warn("hook after a refusal", "err", e)
+			r.log.Warn("a hook failed after the switch was refused", "err", e)
 		}
 		queued := errors.As(err, new(QueueError))
 		return update.Refused{Op: a.Op, Reason: err.Error(), Turn: queued || errors.As(err, new(TurnError)), Queued: queued}
@@ -307,7 +307,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 		if err := r.hook(ctx, install.PreRevert, a.To, a.Content.Release); err != nil && shouldDefer(err) {
 			return update.ActivateFailed{Op: a.Op, Err: err.Error(), Later: true}
 		} else if err != nil {
-			r.log.Warn("hook before going back failed; going back all the same", "err", err)
+			r.log.Warn("a hook failed before the rollback; rolling back anyway", "err", err)
 		}
 	}
 	var e update.Event
@@ -319,7 +319,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 	}
 	if a.Back {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
-			r.log.Warn("hook after going back", "err", err)
+			r.log.Warn("a hook failed after the rollback", "err", err)
 		}
 	}
 	return e
@@ -332,7 +332,7 @@ func (r *Runner) prepareStart(ctx context.Context, op uint32, slot update.Slot, 
 		return nil
 	}
 	if err := r.env.BeforeStart(ctx, r.cfg.Name); err != nil {
-		r.log.Warn("payload not started", "err", err)
+		r.log.Warn("cannot start the program", "err", err)
 		return update.ActivateFailed{Op: op, Err: err.Error(), Later: true}
 	}
 	return nil
@@ -356,7 +356,7 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 func (r *Runner) activated(op uint32, err error) update.Event {
 	if err = r.env.Secrets.Error(err); err != nil {
 		if r.startErr != err.Error() { // the start is retried, so log each error only once
-			r.log.Warn("payload not started", "err", err)
+			r.log.Warn("cannot start the program", "err", err)
 		}
 		r.startErr = err.Error()
 		r.fails.Add(1)
@@ -374,7 +374,7 @@ func (r *Runner) commit(ctx context.Context, a update.Commit) update.Event {
 		return update.CommitFailed{Op: a.Op, Err: err.Error()}
 	}
 	if err := r.hook(ctx, install.Committed, a.Slot, a.Content.Release); err != nil {
-		r.log.Warn("hook after the commit", "err", err)
+		r.log.Warn("a hook failed after the commit", "err", err)
 	}
 	return update.CommitDone{Op: a.Op}
 }

@@ -134,7 +134,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		c.Gate = g
 	}
 	if err := os.MkdirAll(env.Dir, 0o700); err != nil { // not fatal: the installed program can run without it
-		env.Log.Error("no folder for the component's state", "component", c.Name, "err", err)
+		env.Log.Error("cannot create the component's state directory", "component", c.Name, "err", err)
 	}
 	var r *Runner
 	hooked := c.Hooks.HealthWatches(func(ctx context.Context) error { return r.runHealthHooks(ctx) })
@@ -192,7 +192,7 @@ func (r *Runner) Shutdown() {
 	close(r.shutdown)
 	if d, self := r.cfg.Installer.(*selfupdate.Driver); self {
 		if err := d.Shutdown(); err != nil {
-			r.log.Warn("this start still counts as one that went badly", "err", err)
+			r.log.Warn("cannot reset the boot counter; this start still counts as failed", "err", err)
 		}
 	}
 }

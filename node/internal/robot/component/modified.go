@@ -64,7 +64,7 @@ func (r *Runner) watchImage(ctx context.Context) error {
 		changed, err := r.images.Modified(ctx, now.record.Committed)
 		added, listing := r.images.Added(ctx, now.record.Committed)
 		if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
-			r.log.Warn("the image that runs was not looked at", "err", err)
+			r.log.Warn("cannot check the running release for modified files", "err", err)
 		}
 		r.noteModified(of.Version, &w.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")
 		r.noteModified(of.Version, &w.added, added, "image-added", "added files to its release directory", "the next update discards these files")
@@ -83,7 +83,7 @@ func (r *Runner) noteModified(version string, known *[]string, names []string, k
 		return
 	}
 	*known = append(*known, names...)
-	r.log.Warn("the program writes into its own release", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
+	r.log.Warn("the program modifies files in its release directory", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
 	r.note(kind, fmt.Sprintf("%s %s %s (%s): %s; store persistent data in $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
 }
 

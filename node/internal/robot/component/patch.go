@@ -41,7 +41,7 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	}
 	x, err := r.node.Notice(ctx, old.Digest(), img.Digest())
 	if err != nil {
-		r.log.Debug("no pack", "err", err)
+		r.log.Debug("no delta pack available", "err", err)
 		return true
 	}
 	if !x.Worth(missing) || r.images.IsBadPack(x.Pack) {
@@ -51,26 +51,26 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	share := func(permille int64) { progress(int(((bytes-missing)*1000 + missing*permille) / bytes)) }
 	pack, err := r.fetchPack(ctx, release, x, img, packStallCalls*r.env.RequestTimeout, func(permille int) { share(int64(permille) * patchShare / 1000) })
 	if err != nil {
-		r.log.Warn("pack not used", "pack", x.Pack.Short(), "err", err)
+		r.log.Warn("cannot use a delta pack", "pack", x.Pack.Short(), "err", err)
 		return false
 	}
 	a, err := inventory.ApplyPack(ctx, x, pack, old, img, func(done, total int64) {
 		share(patchShare + (1000-patchShare)*done/total)
 	})
 	if a.Chunks > 0 {
-		r.log.Info("made from a pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
+		r.log.Info("applied a delta pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
 		r.node.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
 	}
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, delta.ErrBad) || errors.Is(err, delta.ErrNotPack):
-		r.log.Error("pack is of no use, fetching chunks instead", "pack", x.Pack.Short(), "err", err)
+		r.log.Error("the delta pack is invalid; downloading chunks instead", "pack", x.Pack.Short(), "err", err)
 		r.node.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
 		if err := r.images.DropBadPack(x.Pack); err != nil {
-			r.log.Warn("pack not removed", "err", err)
+			r.log.Warn("cannot remove a delta pack", "err", err)
 		}
 	case err != nil:
-		r.log.Warn("pack not applied to its end", "err", err)
+		r.log.Warn("cannot finish applying a delta pack", "err", err)
 	}
 	return false
 }

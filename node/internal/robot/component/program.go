@@ -93,7 +93,7 @@ func (r *Runner) applyStopMarker(found install.Found) install.Found {
 		return found
 	}
 	if err := errors.Join(err, statedir.Remove(r.stopMarkerPath())); err != nil {
-		r.log.Warn("whether a person has stopped the program is not known", "err", err)
+		r.log.Warn("cannot read whether the program was stopped manually", "err", err)
 	}
 	return found
 }

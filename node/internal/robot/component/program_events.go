@@ -26,14 +26,14 @@ func (r *Runner) externalChanges() <-chan install.Turn {
 func (r *Runner) onExternalChange(t install.Turn) update.Event {
 	r.stopProbes()
 	if !t.On {
-		r.log.Info("payload stopped by somebody else; it stays stopped until it is started", "reason", t.Reason)
+		r.log.Info("the program was stopped outside Starling; it stays stopped until it is started", "reason", t.Reason)
 		r.note("payload-stopped", r.cfg.Name+" is "+t.Reason)
 		return update.PayloadStopped{Reason: t.Reason}
 	}
 	if err := statedir.Remove(r.stopMarkerPath()); err != nil {
-		r.log.Warn("a word that no longer counts is still on disk", "err", err)
+		r.log.Warn("cannot remove the marker of a manual stop", "err", err)
 	}
-	r.log.Info("payload started by somebody else", "slot", t.Slot)
+	r.log.Info("the program was started outside Starling", "slot", t.Slot)
 	r.note("payload-started", r.cfg.Name+" was started manually")
 	r.failure.Store(nil)
 	return update.PayloadStarted{Slot: t.Slot}

@@ -23,7 +23,7 @@ func (r *Runner) reconcile(ctx context.Context) error {
 		e, valid := r.withWindow(v, e)
 		retry := time.NewTimer(cmp.Or(valid, time.Hour))
 		if err != nil {
-			r.log.Debug("not clear yet what is wanted", "err", err)
+			r.log.Debug("cannot determine the target release yet", "err", err)
 			retry.Reset(r.env.RetryDelay)
 		} else if e != nil {
 			select {

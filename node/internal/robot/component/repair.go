@@ -48,12 +48,12 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	case isNew:
 		r.log.Info("downloaded the release into an empty slot", "slot", slot)
 	case err != nil && damaged:
-		r.log.Error("files of the payload are damaged, and not mended yet", "slot", slot, "err", err)
+		r.log.Error("the program's files are damaged and not repaired yet", "slot", slot, "err", err)
 		r.note("image-damaged", what+" and could not be downloaded again: "+err.Error())
 	case err != nil:
-		r.log.Warn("files of the payload not looked at", "slot", slot, "err", err)
+		r.log.Warn("cannot verify the program's files", "slot", slot, "err", err)
 	case damaged:
-		r.log.Warn("files of the payload were damaged, and are mended", "slot", slot)
+		r.log.Warn("repaired the program's damaged files", "slot", slot)
 		r.note("image-mended", what+" and have been downloaded again")
 	}
 }

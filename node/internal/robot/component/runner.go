@@ -293,7 +293,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 			if s, ok := actions[0].(update.Save); ok {
 				actions = actions[1:]
 				if err := r.record.Save(s.Record); err != nil {
-					r.log.Error("record not saved", "err", err)
+					r.log.Error("cannot save the update record", "err", err)
 					queue = append(queue, update.SaveFailed{Err: err.Error()})
 					continue
 				}

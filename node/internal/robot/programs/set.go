@@ -158,7 +158,7 @@ func (ps *Set) WaitStarted() {
 		select {
 		case <-r.Started():
 		case <-limit.C:
-			ps.Log.Warn("the program takes long to start; the node goes on without waiting for it", "component", r.Name())
+			ps.Log.Warn("the program is slow to start; the node continues without waiting for it", "component", r.Name())
 			return
 		}
 	}

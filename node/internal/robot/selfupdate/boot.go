@@ -103,7 +103,7 @@ func (h Home) Boot(become func(program string) error, log *slog.Logger) {
 				return
 			}
 		}
-		log.Error("this program is passed over", "program", h.program(s), "err", err)
+		log.Error("skipping this starlingd executable", "program", h.program(s), "err", err)
 	}
 }
 
@@ -116,7 +116,7 @@ func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 	path, limit := h.path(bootCounterFile+s.String()), update.MaxAttempts
 	was, _, err := statedir.Load[bootCounter](path)
 	if err != nil {
-		log.Warn("starts are counted anew", "err", err)
+		log.Warn("cannot read the boot counter; resetting it", "err", err)
 	}
 	if !trial {
 		if limit = update.CrashLoop; was.Boot != statedir.BootID() {
@@ -128,7 +128,7 @@ func (h Home) countStart(s update.Slot, trial bool, log *slog.Logger) error {
 	}
 	err = statedir.Save(path, bootCounter{was.Count + 1, statedir.BootID()})
 	if err != nil && !trial {
-		log.Warn("this start is not counted", "err", err)
+		log.Warn("cannot update the boot counter", "err", err)
 		return nil
 	}
 	return err

@@ -149,7 +149,7 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		}
 		return nil
 	}
-	d.cfg.Log.Info("this process restarts; other programs go on", "release", p.Release.Version)
+	d.cfg.Log.Info("restarting starlingd; other programs keep running", "release", p.Release.Version)
 	d.cfg.Restart()
 	<-ctx.Done() // block, so that the probes do not check this process instead of its successor
 	return nil
@@ -213,7 +213,7 @@ func (d *Driver) Run(ctx context.Context) error {
 	}
 	own := slices.DeleteFunc([]update.Slot{update.A, update.B}, func(s update.Slot) bool { return !d.runs(s) })
 	if err := d.cfg.ResetBootCounters(own...); err != nil {
-		d.cfg.Log.Warn("this start still counts as one that went badly", "err", err)
+		d.cfg.Log.Warn("cannot reset the boot counter; this start still counts as failed", "err", err)
 	}
 	<-ctx.Done()
 	return nil

@@ -82,7 +82,7 @@ func (pm *Permits) requestPlace(ctx context.Context, v *verified.View, rollback 
 		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
 	}
 	if rollback && pm.Cluster.View().Pointer() == v.Pointer() {
-		pm.Log.Info("rolls back without a voter's permission", "err", errors.Join(errs...))
+		pm.Log.Info("rolling back without a voter's permission", "err", errors.Join(errs...))
 		return nil
 	}
 	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))

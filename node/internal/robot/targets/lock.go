@@ -138,7 +138,7 @@ func (pm *Permits) acquireLockForRollback(ctx context.Context, v *verified.View,
 		return err
 	}
 	pm.lockMisses.Store(0)
-	pm.Log.Info("rolls back without the voter lock", "err", err)
+	pm.Log.Info("rolling back without the voter lock", "err", err)
 	return nil
 }
 

@@ -31,7 +31,7 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 		if err := pm.requestAck(ctx, v, to, sealed); err == nil {
 			return nil
 		} else if !errors.Is(err, errSwitchRefused) {
-			pm.Log.Debug("asked whether all are ready to switch together", "voter", to.Member, "err", err)
+			pm.Log.Debug("checked whether all robots are ready to switch together", "voter", to.Member, "err", err)
 		}
 		if !async.Sleep(ctx, async.Jitter(pm.Cluster.Timing.Retry)) {
 			return ctx.Err()

@@ -90,7 +90,7 @@ func Open(cfg Config) (s *Service, err error) {
 		return nil, err
 	}
 	if err := s.file.open(); err != nil {
-		cfg.Log.Warn("no room is set aside for a freeze", "err", err)
+		cfg.Log.Warn("cannot reserve disk space for the freeze state", "err", err)
 	}
 	return s, nil
 }
@@ -128,7 +128,7 @@ func (s *Service) loadToken() {
 		}
 	}
 	if err != nil {
-		s.cfg.Log.Warn("the last freeze is not known here; the node and others are asked", "err", err)
+		s.cfg.Log.Warn("cannot read the freeze state; requesting it from the node and other members", "err", err)
 	}
 }
 
@@ -148,7 +148,7 @@ func (s *Service) reload() error {
 	if s.changed(swarmFiles...) {
 		switch now, err := Read(s.cfg.Dir); {
 		case err != nil:
-			s.cfg.Log.Warn("goes by what it knew of the swarm", "err", err)
+			s.cfg.Log.Warn("cannot reload the swarm's documents; using the previous ones", "err", err)
 		case now.port != s.swarm.port || !now.key.Equal(s.swarm.key):
 			return ErrMoved
 		default:
@@ -187,14 +187,14 @@ func (s *Service) accept(t halt.Token, sealed []byte) {
 	if nodes := s.cfg.Dir.Path("halt"); t.Halted && halt.Load(nodes).Counter() < t.Counter {
 		err = errors.Join(err, statedir.Remove(nodes)) // a node that starts without this file is frozen
 	}
-	s.cfg.Log.Error("whether updates are frozen is not written down; it is tried again", "err", err)
+	s.cfg.Log.Error("cannot save the freeze state; retrying", "err", err)
 }
 
 // handle processes one message. A validly signed token is accepted from any sender.
 func (s *Service) handle(w *message, from netip.AddrPort) {
 	if w.Counter > s.token.Counter && len(w.Token) > 0 {
 		if t, err := s.swarm.Open(w.Token); err != nil {
-			s.cfg.Log.Warn("a freeze was refused", "peer", from.Addr(), "err", err)
+			s.cfg.Log.Warn("rejected a freeze command", "peer", from.Addr(), "err", err)
 		} else {
 			s.accept(*t, w.Token)
 		}
@@ -214,7 +214,7 @@ func (s *Service) handle(w *message, from netip.AddrPort) {
 // startBroadcast queues the current token for all peers, in random order.
 func (s *Service) startBroadcast() {
 	if s.swarm.peersErr != nil {
-		s.cfg.Log.Warn("nobody is known to pass a freeze on to", "err", s.swarm.peersErr)
+		s.cfg.Log.Warn("cannot forward the freeze command: no member addresses are known", "err", s.swarm.peersErr)
 	}
 	peers := slices.Clone(s.swarm.peers)
 	rand.Shuffle(len(peers), func(i, j int) { peers[i], peers[j] = peers[j], peers[i] })
@@ -255,6 +255,6 @@ func (s *Service) syncPeer(peers []peer) peer {
 
 func (s *Service) send(w message, to netip.AddrPort) {
 	if err := send(s.conn, s.swarm.seal(w), to); err != nil {
-		s.cfg.Log.Debug("member not told", "peer", to, "err", err)
+		s.cfg.Log.Debug("cannot forward the freeze command to a member", "peer", to, "err", err)
 	}
 }

@@ -37,7 +37,7 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 		sy.requestNamedDocuments(v)
 		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {
 			if err := sy.Cluster.Gossip.SetKeys(v.KeysInUse); err != nil {
-				sy.Log.Warn("gossip keys refused", "err", err)
+				sy.Log.Warn("cannot apply the gossip keys", "err", err)
 			}
 			ring = v.KeysInUse
 		}
@@ -95,7 +95,7 @@ func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	missing := func() bool { return sy.Cluster.View().Pointer().Before(h.Pointer.Pointer) }
 	err := sy.RPC.Redial(ctx, key, missing, func() error { return sy.pullSince(ctx, key, "", since) })
 	if err != nil && ctx.Err() == nil {
-		sy.Log.Debug("order not pulled", "peer", v.NameOf(h.From), "err", err)
+		sy.Log.Debug("cannot pull the swarm state", "peer", v.NameOf(h.From), "err", err)
 	}
 }
 

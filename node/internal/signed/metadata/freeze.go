@@ -109,7 +109,7 @@ func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint6
 		g.Go(func() error { return fz.Syncer.Pull(ctx, k, "") })
 	}
 	if err := g.Wait(); err != nil {
-		fz.Log.Debug("newer halt not asked for", "err", err)
+		fz.Log.Debug("cannot request the newer freeze command", "err", err)
 	}
 	return fz.Cluster.View().HaltCounter
 }
@@ -126,7 +126,7 @@ func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []
 		})
 	}
 	if err := g.Wait(); err != nil {
-		fz.Log.Debug("halt token", "err", err)
+		fz.Log.Debug("cannot accept a freeze command", "err", err)
 	}
 	return results
 }
@@ -147,7 +147,7 @@ func (fz *Freezes) Forward(ctx context.Context) error {
 		}
 		known = v.HaltCounter
 		if err := errors.Join(fz.sendToken(ctx, fz.nextHops(v), v.SealedHalt)...); err != nil && ctx.Err() == nil {
-			fz.Log.Debug("halt token not passed on everywhere", "err", err)
+			fz.Log.Debug("cannot forward the freeze command to all members", "err", err)
 		}
 	}
 }

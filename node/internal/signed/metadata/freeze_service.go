@@ -26,7 +26,7 @@ func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
 	}
 	sealed, err := freeze.StoredToken(fz.Cluster.Dir)
 	if err != nil { // the service logs this itself and requests the token from other members
-		fz.Log.Debug("the freeze service's file is not read", "err", err)
+		fz.Log.Debug("cannot read the freeze service's file", "err", err)
 	}
 	if sealed == nil || bytes.Equal(sealed, v.SealedHalt) {
 		return nil
@@ -38,7 +38,7 @@ func (fz *Freezes) serviceToken(v *verified.View) *join.MetaReply {
 func (fz *Freezes) SyncWithService(ctx context.Context) *verified.View {
 	if r := fz.serviceToken(fz.Cluster.View()); r != nil {
 		if err := fz.Cluster.Keeper.Offer(ctx, r); err != nil {
-			fz.Log.Debug("the freeze service's token is not kept", "err", err)
+			fz.Log.Debug("cannot store the freeze service's command", "err", err)
 		}
 	}
 	return fz.Cluster.View()
@@ -87,7 +87,7 @@ func (fz *Freezes) RunHooks(ctx context.Context, component string, hooks install
 		v := fz.Cluster.View()
 		if v.Halted && v.HaltCounter != last && !freeze.ServiceRunning(fz.Cluster.Dir) {
 			if err := hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: component, Reason: v.HaltReason}); err != nil {
-				fz.Log.Error("a hook of the freeze has failed", "component", component, "err", err)
+				fz.Log.Error("a freeze hook failed", "component", component, "err", err)
 			}
 		}
 		last = v.HaltCounter

@@ -206,7 +206,7 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 		if err == nil || ctx.Err() != nil {
 			return
 		}
-		sy.Log.Debug("member is missing", "peer", v.Member(key).ID, "err", err)
+		sy.Log.Debug("member unreachable", "peer", v.Member(key).ID, "err", err)
 	}
 }
 
@@ -223,7 +223,7 @@ func (sy *Syncer) findGossipKey(ctx context.Context, v *verified.View) bool {
 				continue
 			}
 			if err := sy.Pull(ctx, m.Key, ""); err != nil && ctx.Err() == nil {
-				sy.Log.Debug("gossip key not pulled", "peer", m.ID, "err", err)
+				sy.Log.Debug("cannot pull the gossip key", "peer", m.ID, "err", err)
 			}
 			if sy.Cluster.View().GossipKey > v.GossipKey || ctx.Err() != nil {
 				return true

@@ -56,7 +56,7 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 		}
 		request, err := sy.encodePush(before, v)
 		if err != nil {
-			sy.Log.Debug("order not pushed", "err", err)
+			sy.Log.Debug("cannot push the swarm state", "err", err)
 		}
 		if request == nil {
 			continue
@@ -68,7 +68,7 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 					return err
 				})
 				if err != nil && ctx.Err() == nil {
-					sy.Log.Debug("order not pushed", "peer", to.Short(), "err", err)
+					sy.Log.Debug("cannot push the swarm state", "peer", to.Short(), "err", err)
 				}
 				return nil
 			})

@@ -60,7 +60,7 @@ func (ws *Withdrawals) Exchange(ctx context.Context, to envelope.Key) error {
 		return err
 	}
 	if err := ws.Cluster.Keeper.OfferWithdrawals(ctx, response); err != nil && ctx.Err() == nil {
-		ws.Log.Warn("rollbacks of another member not stored", "peer", to.Short(), "err", err)
+		ws.Log.Warn("cannot store another member's rollbacks", "peer", to.Short(), "err", err)
 	}
 	return nil
 }
@@ -77,7 +77,7 @@ func (ws *Withdrawals) exchangeAll(ctx context.Context, v *verified.View, peers 
 		})
 	}
 	if err := g.Wait(); err != nil && ctx.Err() == nil {
-		ws.Log.Debug("rollbacks not passed on everywhere", "err", err)
+		ws.Log.Debug("cannot forward the rollbacks to all members", "err", err)
 	}
 	return results
 }

@@ -175,7 +175,7 @@ func (k *Keeper) rotateKeys() {
 		return
 	}
 	if err := k.saveKeys(keys, k.state.GossipKey); err != nil {
-		k.log.Warn("an old gossip key is still on the disk, and heard for a while after a restart", "err", err)
+		k.log.Warn("cannot remove an old gossip key; it will be accepted for a while after a restart", "err", err)
 	}
 	k.state.GossipKeys = keys
 }

@@ -77,7 +77,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	k := &Keeper{dir: d, docs: NewDocuments(d.Path("docs")), log: log, offers: make(chan offer), halt: halt.Load(d.Path("halt")), pages: chainPages{dir: d}}
 	k.state = View{Swarm: m.Swarm, Root: m.Root, Self: m.Index, ID: m.ID, Key: key, GossipKeys: m.GossipKeys, GossipKey: m.GossipKey, Learnt: time.Now()}
 	if err := k.halt.Err(); err != nil {
-		log.Error("halted", "err", err)
+		log.Error("cannot read the freeze state; treating updates as frozen", "err", err)
 	}
 	reply := &join.MetaReply{}
 	var orders []byte
@@ -87,18 +87,18 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	}{{"trust", &reply.Trust}, {"roster", &reply.Roster}, {"orders", &orders}} {
 		data, err := statedir.ReadOptional(d.Path(f.name))
 		if err != nil {
-			log.Error("a document of the swarm cannot be read, asking other members", "err", err)
+			log.Error("cannot read a swarm document; requesting it from other members", "err", err)
 		}
 		*f.into = data
 	}
 	var err error
 	if reply.Genesis, err = d.Genesis(); err != nil {
-		log.Error("how this generation began is not kept twice", "err", err)
+		log.Error("cannot save a second copy of the bootstrap document", "err", err)
 	}
 	if len(orders) > 0 && !planted.Is("forget-orders") {
 		var s storedOrders
 		if err := canonical.DecodeFormat(orders, 64<<20, "orders", 1, &s); err != nil {
-			log.Error("orders unreadable, asking other members", "err", err)
+			log.Error("cannot read the swarm state; requesting it from other members", "err", err)
 		}
 		reply.Chain, reply.Order = s.Chain, s.Order
 	}
@@ -109,25 +109,25 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	k.state.Alarm = a.Text
 	k.loadBase(reply.Trust)
 	if err := k.Apply(reply, false); err != nil {
-		log.Error("stored documents refused, asking other members", "err", err)
+		log.Error("the stored documents are invalid; requesting them from other members", "err", err)
 	}
 	if err := k.resumeSuccession(); err != nil {
-		log.Error("stored documents refused, asking other members", "err", err)
+		log.Error("the stored documents are invalid; requesting them from other members", "err", err)
 	}
 	if k.state.Trust == nil || k.state.Roster == nil {
 		if err := k.recoverFromStore(reply); err != nil {
-			log.Warn("documents of before are not taken either", "err", err)
+			log.Warn("the previous documents are invalid too", "err", err)
 		}
 	}
 	k.dropUnprovenKey()
 	if k.ledger != nil && err == nil && a.Text != "" && k.ledger.Genesis().Order.Generation > a.Generation {
 		k.state.Alarm = "" // power was lost before the file was removed
 		if err := statedir.Remove(d.Path("alarm")); err != nil {
-			log.Warn("an alarm that is over is still on the disk", "err", err)
+			log.Warn("cannot remove a resolved alarm from the disk", "err", err)
 		}
 	}
 	if err := k.loadWithdrawals(); err != nil {
-		log.Error("stored rollbacks refused, waiting for other members to send them", "err", err)
+		log.Error("the stored rollbacks are invalid; waiting for other members to send them", "err", err)
 	}
 	k.publish()
 	return k, nil
@@ -258,7 +258,7 @@ func (k *Keeper) acceptParts(r *join.MetaReply, keep bool) error {
 	err := errors.Join(errs...)
 	if errors.Is(err, order.ErrFork) && k.state.Alarm == "" {
 		k.state.Alarm = err.Error()
-		k.log.Error("conflicting certified orders: updates are suspended until the operator starts a new generation", "err", err)
+		k.log.Error("conflicting certified swarm states: updates are suspended until the operator re-bootstraps the swarm", "err", err)
 		a := alarm{Text: err.Error()}
 		if k.ledger != nil {
 			a.Generation = k.ledger.Genesis().Order.Generation

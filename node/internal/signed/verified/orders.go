@@ -32,7 +32,7 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	if k.ledger != nil {
 		switch known := k.ledger.Genesis().Order.Generation; {
 		case g.Order.Generation <= known && k.overrules(g):
-			k.log.Warn("a start of the swarm by a key that counts no more is given up", "generation", known)
+			k.log.Warn("discarding a bootstrap signed by a key that is no longer valid", "generation", known)
 			if err := statedir.Remove(k.dir.Path("orders")); err != nil { // they could be mistaken for orders of g
 				return err
 			}
@@ -74,7 +74,7 @@ func (k *Keeper) loadPages() {
 		k.pages.links = 0
 	}
 	if err := errors.Join(unreadable, err); err != nil {
-		k.log.Error("orders unreadable, asking other members", "err", err)
+		k.log.Error("cannot read the swarm state; requesting it from other members", "err", err)
 	}
 }
 
@@ -94,7 +94,7 @@ func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
 	}
 	if newest.Order.Level >= rollout.IntermittentLevel { // older builds do not read pages
 		if err := k.pages.save(k.ledger); err != nil {
-			k.log.Warn("older voter changes not moved out of the file of orders, trying again with the next order", "err", err)
+			k.log.Warn("cannot archive older voter changes; retrying with the next swarm state", "err", err)
 		}
 	}
 	s := storedOrders{Format: 1, Chain: EncodeProofs(k.ledger.Chain()[k.pages.links:]...), Order: EncodeProofs(newest)}

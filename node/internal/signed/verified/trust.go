@@ -172,7 +172,7 @@ func (k *Keeper) loadBase(stored []byte) {
 		_, err = trust.Open(k.state.Root, base, nil, k.state.TimeFloor())
 	}
 	if err != nil {
-		k.log.Error("trust-base unreadable, what was signed here counts as decided", "err", err)
+		k.log.Error("cannot read trust-base; treating locally signed trust metadata as published", "err", err)
 		return
 	}
 	if s.Undecided == manifest.Sum(stored) {
@@ -187,7 +187,7 @@ func (k *Keeper) baseSet() *trust.Set {
 	}
 	s, err := trust.Open(k.state.Root, k.base, nil, k.state.TimeFloor())
 	if err != nil {
-		k.log.Error("the trust metadata before this one does not open any more", "err", err)
+		k.log.Error("cannot open the previous trust metadata", "err", err)
 		return nil
 	}
 	return s

@@ -81,7 +81,7 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		if _, err := vt.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err == nil {
 			_, err = vt.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan)
 			if err != nil {
-				vt.Log.Warn("plan not kept", "err", err)
+				vt.Log.Warn("cannot store the plan", "err", err)
 			}
 		}
 	}

@@ -106,7 +106,7 @@ func (ac *accusations) collect(r *consensus.Replica) {
 	for _, e := range r.Evidence() {
 		a := &accusation{Format: accuseFormat, A: e.A.Encode(), B: e.B.Encode()}
 		if err := ac.record(a); err != nil { // the voter has since left the roster
-			ac.Log.Debug("a voter that signed twice is not accused", "member", e.Voter.Member, "err", err)
+			ac.Log.Debug("cannot report a voter that signed conflicting swarm states", "member", e.Voter.Member, "err", err)
 		}
 	}
 }
@@ -127,7 +127,7 @@ func (ac *accusations) record(a *accusation) error {
 		return nil
 	}
 	text := fmt.Sprintf("%s signed two conflicting swarm states with index %d: it is compromised, its disk has lost data, or two machines share its key (%s)", m.ID, s.Statement.Index, key.Short())
-	ac.Log.Error("a voter signed twice", "member", m.ID, "index", s.Statement.Index)
+	ac.Log.Error("a voter signed conflicting swarm states", "member", m.ID, "index", s.Statement.Index)
 	ac.History.Record(model.Event{Kind: model.SignedTwiceEvent, Member: string(m.ID), Text: text})
 	return nil
 }

@@ -176,7 +176,7 @@ func (ab *arbiter) wakeWaiters(ctx context.Context) error {
 		for _, i := range robots {
 			calls.Go(func() {
 				if _, err := ab.RPC.Call(ctx, v.KeyOf(i), WakeProtocol, []byte{wakeFormat}, 0); err != nil {
-					ab.Log.Debug("waiting robot not woken", "member", v.NameOf(i), "err", err)
+					ab.Log.Debug("cannot notify a waiting robot", "member", v.NameOf(i), "err", err)
 					ab.catchups.cancel(i)
 				}
 			})

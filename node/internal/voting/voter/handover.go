@@ -180,7 +180,7 @@ func (vt *Voter) acceptResignation(ctx context.Context, peer envelope.Key, q *el
 	err := vt.handOver.resign(peer)
 	if v.Electorate.Version < q.Version {
 		if err := vt.Syncer.Pull(ctx, peer, ""); err != nil {
-			vt.Log.Debug("order not pulled", "peer", peer.Short(), "err", err)
+			vt.Log.Debug("cannot pull the swarm state", "peer", peer.Short(), "err", err)
 		}
 	}
 	async.Signal(vt.wakeLeader)

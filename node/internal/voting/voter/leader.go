@@ -19,7 +19,7 @@ import (
 func (vt *Voter) lead(ctx context.Context, r *consensus.Replica) error {
 	for {
 		if r.IsLeader() {
-			vt.Log.Info("leads", "term", r.Term())
+			vt.Log.Info("elected leader", "term", r.Term())
 			vt.History.Record(model.Event{Kind: "leader", Member: string(vt.Cluster.ID()), Text: fmt.Sprintf("became the leader (term %d)", r.Term())})
 			vt.History.NotifyChange()
 			async.Signal(vt.wakeLeader)
@@ -98,7 +98,7 @@ func (vt *Voter) runController(ctx context.Context, r *consensus.Replica) error 
 		case err := <-results:
 			inFlight--
 			if err != nil && ctx.Err() == nil {
-				vt.Log.Debug("proposal came to nothing", "err", err)
+				vt.Log.Debug("proposal failed", "err", err)
 			}
 		case <-timer.C:
 			do(rollout.Tick{})

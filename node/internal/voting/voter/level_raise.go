@@ -54,7 +54,7 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 		err = r.Propose(ctx, d)
 	}
 	if err != nil {
-		vt.Log.Warn("feature level not raised, trying again", "level", d.Level, "err", err)
+		vt.Log.Warn("cannot raise the feature level; retrying", "level", d.Level, "err", err)
 		return
 	}
 	vt.Log.Info("feature level raised", "level", d.Level)

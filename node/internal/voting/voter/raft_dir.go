@@ -40,7 +40,7 @@ func (vt *Voter) moveDamagedLog(v *verified.View) error {
 	if err := os.RemoveAll(dir + damagedSuffix); err != nil {
 		return err
 	}
-	vt.Log.Error("the directory of this seat is damaged and set aside", "kept", dir+damagedSuffix)
+	vt.Log.Error("this voter's raft directory is damaged and was moved aside", "kept", dir+damagedSuffix)
 	return os.Rename(dir, dir+damagedSuffix)
 }
 
@@ -70,6 +70,6 @@ func (vt *Voter) RemoveOldLogs(v *verified.View) {
 		}
 	}
 	if err != nil {
-		vt.Log.Warn("seats of past generations not removed", "err", err)
+		vt.Log.Warn("cannot remove the raft directories of previous generations", "err", err)
 	}
 }

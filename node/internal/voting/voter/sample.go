@@ -64,7 +64,7 @@ func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.P
 	for i, robot := range robots {
 		g.Go(func() (err error) {
 			if samples[i], err = vt.requestSample(ctx, member.Index(robot), p.Question); err != nil {
-				vt.Log.Debug("metrics not sent", "member", robot, "err", err)
+				vt.Log.Debug("a robot did not send its metrics", "member", robot, "err", err)
 			}
 			return nil
 		})
@@ -76,7 +76,7 @@ func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.P
 			continue
 		}
 		if err := r.State().CheckSample(member.Index(robots[i]), sealed); err != nil {
-			vt.Log.Warn("metrics not taken", "member", robots[i], "err", err)
+			vt.Log.Warn("rejected a robot's metrics", "member", robots[i], "err", err)
 			continue
 		}
 		d.Observe = append(d.Observe, sealed)
@@ -85,7 +85,7 @@ func (vt *Voter) pollOnce(ctx context.Context, r *consensus.Replica, p rollout.P
 		return
 	}
 	if err := r.Propose(ctx, d); err != nil && ctx.Err() == nil {
-		vt.Log.Debug("proposal came to nothing", "err", err)
+		vt.Log.Debug("proposal failed", "err", err)
 	}
 }
 

@@ -169,11 +169,11 @@ func (vt *Voter) recordReplicaFailure(v *verified.View, server string, err error
 		vt.seating.mu.Lock()
 		vt.seating.lost = invitation{generation: v.Generation(), server: server}
 		vt.seating.mu.Unlock()
-		vt.Log.Error("the log of this seat is gone; waiting to be given a new one", "server", server, "err", err)
+		vt.Log.Error("this voter's raft log is lost; waiting to be added as a voter again", "server", server, "err", err)
 		vt.History.Record(model.Event{Kind: "seat-lost", Member: string(v.ID), Text: "this voter has lost its Raft log and is waiting for the other voters to add it again"})
 		return true
 	}
-	vt.Log.Error("voting ended, trying again", "err", err)
+	vt.Log.Error("the voter stopped; restarting it", "err", err)
 	vt.History.Record(model.Event{Kind: "voting-ended", Text: err.Error()})
 	if !errors.Is(err, consensus.ErrDamaged) && !errors.Is(err, consensus.ErrDiverged) || took > vt.Cluster.Timing.VoterDead {
 		vt.damaged = 0
@@ -184,7 +184,7 @@ func (vt *Voter) recordReplicaFailure(v *verified.View, server string, err error
 	}
 	vt.damaged = 0
 	if err := vt.moveDamagedLog(v); err != nil {
-		vt.Log.Error("directory of the seat not set aside", "err", err)
+		vt.Log.Error("cannot move this voter's raft directory aside", "err", err)
 	}
 	return false
 }

@@ -62,7 +62,7 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 	a.Endorsement = sig
 	if err != nil {
 		a.Refusal = human.Clip(err.Error(), 1<<10)
-		vt.Log.Debug("seat request refused", "peer", peer.Short(), "kind", q.Kind, "err", err)
+		vt.Log.Debug("voter change request refused", "peer", peer.Short(), "kind", q.Kind, "err", err)
 	}
 	return canonical.Encode(a), nil
 }
@@ -74,7 +74,7 @@ func (vt *Voter) probeVoters(ctx context.Context, e *order.Electorate) {
 	for _, v := range e.Voters {
 		g.Go(func() error {
 			if _, err := vt.probeVoter(ctx, v.Key); err != nil && ctx.Err() == nil {
-				vt.Log.Debug("voter does not answer", "member", v.Member, "err", err)
+				vt.Log.Debug("voter is not responding", "member", v.Member, "err", err)
 			}
 			return nil
 		})

@@ -235,7 +235,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	vt.Liveness.Reset()
 	vt.Serving.Store(&server)
 	vt.seatChanged.Wake()
-	vt.Log.Info("runs a voter's replica", "generation", v.Generation(), "server", server, "votes", v.IsVoter())
+	vt.Log.Info("starting a voter's replica", "generation", v.Generation(), "server", server, "votes", v.IsVoter())
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	g, ctx := errgroup.WithContext(ctx)
@@ -275,7 +275,7 @@ func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error
 			lacks := order.ChangesAfter(r.Chain(), vt.Cluster.View().Electorate.Version)
 			reply := &join.MetaReply{Chain: verified.EncodeProofs(lacks...), Order: verified.EncodeProofs(p)}
 			if err := vt.Cluster.Keeper.Offer(ctx, reply); err != nil && ctx.Err() == nil {
-				vt.Log.Error("certified order not kept", "err", err)
+				vt.Log.Error("cannot store the certified swarm state", "err", err)
 			}
 		}
 		v := vt.Cluster.View()
@@ -283,7 +283,7 @@ func (vt *Voter) exchangeOrders(ctx context.Context, r *consensus.Replica) error
 			lacks := order.ChangesAfter(v.Chain, r.Certified().Order.Electorate.Version)
 			for _, p := range append(slices.Clip(lacks), v.Proven) { // voter changes first: the replica may not know the newest order's signers
 				if err := r.AddCertified(p); err != nil {
-					vt.Log.Debug("certified order not taken", "err", err)
+					vt.Log.Debug("certified swarm state not accepted", "err", err)
 				}
 			}
 		}

@@ -140,7 +140,7 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 	}
 	s, err := vt.leaderSnapshot(ctx, r, memory)
 	if err != nil {
-		vt.Log.Debug("electorate not looked after", "err", err)
+		vt.Log.Debug("cannot maintain the set of voters", "err", err)
 		return
 	}
 	timeout := voterChangeHeartbeats * vt.Cluster.Timing.Heartbeat
@@ -155,7 +155,7 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 	}
 	if ok || len(s.State.Electorate.Voters) < electorate.InitialVoters { // few voters tolerate no extra server that is off
 		if err := r.RemoveUnseated(ctx, c.Add); err != nil {
-			vt.Log.Debug("raft configuration not changed, trying again", "err", err)
+			vt.Log.Debug("cannot change the raft configuration; retrying", "err", err)
 			return
 		}
 	}
@@ -164,12 +164,12 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 	}
 	if next := s.Successors(); c.Removes(s.Self) && len(next) > 0 {
 		if err := r.HandOverTo(ctx, next); err != nil {
-			vt.Log.Debug("lead not handed over", "err", err)
+			vt.Log.Debug("cannot transfer leadership", "err", err)
 		}
 		return
 	}
 	change := s.Describe(&c)
-	vt.Log.Info("seat to be given away", "change", change)
+	vt.Log.Info("changing the voters", "change", change)
 	var unable candidateError
 	err = vt.changeVoters(ctx, r, s.State, c.SetVoters())
 	switch memory.refused = err != nil; {
@@ -179,7 +179,7 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 		memory.excludedUntil[c.Add.Member] = time.Now().Add(exclusionFactor * vt.Cluster.Timing.VoterDead)
 		fallthrough
 	default:
-		vt.Log.Warn("seat not given away, trying again", "change", change, "err", err)
+		vt.Log.Warn("cannot change the voters; retrying", "change", change, "err", err)
 	}
 }
 
