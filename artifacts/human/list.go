@@ -20,3 +20,19 @@ func JoinFirst(names []string, n int, sep string) string {
 	}
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:n], sep), len(names)-n)
 }
+
+// Count formats a number with a noun that has a regular plural, as in "1 robot" or "2 robots".
+func Count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+// WithCause returns "text: cause", or only text if cause is empty.
+func WithCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + ": " + cause
+}

@@ -12,3 +12,12 @@ func TestJoinFirst(t *testing.T) {
 	require.Equal(t, "a, b and 1 more", JoinFirst(names, 2, ", "))
 	require.Empty(t, JoinFirst(nil, 2, ", "))
 }
+
+func TestCount(t *testing.T) {
+	require.Equal(t, []string{"0 robots", "1 robot", "2 robots"}, []string{Count(0, "robot"), Count(1, "robot"), Count(2, "robot")})
+}
+
+func TestWithCause(t *testing.T) {
+	require.Equal(t, "failed: disk full", WithCause("failed", "disk full"))
+	require.Equal(t, "failed", WithCause("failed", ""))
+}
