@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -191,7 +192,7 @@ func (w *World) describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
-	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, format.Status(o.Rollout.Status.String()), format.Reason(w.nameRobots(o.Rollout.Reason)))
+	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, terms.Status(o.Rollout.Status.String()), format.Reason(w.nameRobots(o.Rollout.Reason)))
 }
 
 // outcomes records the facts that expectations need and that are visible only during the run. The
@@ -250,7 +251,7 @@ func (w *World) unsettledRobot() string {
 	}
 	for _, r := range w.checks.UnderWay(o) {
 		if r.Status == order.Running || r.Status == order.RollingOff {
-			return fmt.Sprintf("rollout %d was %s", r.ID, format.Status(r.Status.String()))
+			return fmt.Sprintf("rollout %d was %s", r.ID, terms.Status(r.Status.String()))
 		}
 	}
 	for _, m := range w.checks.Core() {

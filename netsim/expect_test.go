@@ -85,7 +85,7 @@ func TestUnmet(t *testing.T) {
 		}, []string{`holds "lease": rollout 1 is held: canary failed`}},
 		"holds, but runs": {scenario.Expect{Holds: "canary"}, func(w *World, _ []*invariant.PayloadState) {
 			w.observer.setOrder(rolledOut(order.Running, "canary"), nil)
-		}, []string{`holds "canary": rollout 1 is running: canary`}},
+		}, []string{`holds "canary": rollout 1 is in progress: canary`}},
 		"holds, no rollout": {scenario.Expect{Holds: "canary"}, nil, []string{`holds "canary": there was no rollout`}},
 		"says": {scenario.Expect{Says: "2 of 2"}, func(w *World, _ []*invariant.PayloadState) {
 			w.observer.setOrder(rolledOut(order.Reverted, "2 of 2 failed"), nil)

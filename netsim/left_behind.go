@@ -73,7 +73,7 @@ func (w *World) describeLeft(p *payload, want manifest.Ref, core []int) Left {
 			l.Says = x.Text
 		}
 		for _, c := range n.node.Status().Here {
-			if c.Release != nil && c.Release.Digest == want.Digest && c.Phase == member.Fetching.String() {
+			if c.Release != nil && c.Release.Digest == want.Digest && c.PhaseValue() == member.Fetching {
 				l.Fetched = float64(c.Progress) / 1000
 			}
 		}

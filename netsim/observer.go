@@ -174,7 +174,7 @@ func (w *World) readNodes() {
 // after its simulated crash.
 func (w *World) readEnded(m *machine, s lastSeen) {
 	for _, e := range s.run.node.Events(s.events) {
-		if e.Number > s.events && e.Kind == "phase" && e.Phase == member.Armed.String() {
+		if e.Number > s.events && e.Kind == "phase" && e.PhaseValue() == member.Armed {
 			w.observer.markReached(scenario.Condition{Event: e.Phase, Release: w.refOf(e.Component, e.Release), Robot: m.name})
 		}
 	}

@@ -95,9 +95,9 @@ func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]nod
 	for _, m := range l.members {
 		var name string
 		switch {
-		case m.Revoked || m.Role == member.Operator.String():
+		case m.Revoked || m.RoleValue() == member.Operator:
 			continue
-		case m.Role == member.Base.String():
+		case m.RoleValue() == member.Base:
 			s.Base.Count, s.Base.Radio = s.Base.Count+1, radio
 			name = fmt.Sprint("base-", s.Base.Count)
 		default:
@@ -113,7 +113,7 @@ func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]nod
 		if m.Voter {
 			voters = append(voters, name)
 		}
-		if m.State != gossip.Alive.String() && m.State != gossip.Suspect.String() {
+		if !m.Online() {
 			off = append(off, name)
 		}
 	}

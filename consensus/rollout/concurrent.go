@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -263,7 +264,7 @@ func (s *State) mayStartConcurrently(p *Plan) error {
 			continue
 		}
 		if s.Level < ChoiceLevel || r.Plan.Component == p.Component || r.Plan.isDowngrade() || p.isDowngrade() {
-			return fmt.Errorf("%w: rollout %d (%s %s) is %s; wait for it to end, or roll it back", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version, statusDisplayName(r.Status))
+			return fmt.Errorf("%w: rollout %d (%s %s) is %s; wait for it to end, or roll it back", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version, terms.Status(r.Status.String()))
 		}
 	}
 	if n := p.Choice.Replaces; n != 0 && s.replaced(p) == nil {

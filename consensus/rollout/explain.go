@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 )
 
 // FinishedWords is the phrase that Explain uses for a rollout that has passed all its stages.
@@ -52,7 +53,7 @@ func Explain(o *order.Order) string {
 		}
 		text += "; " + describeActive(o, r.Component)
 	default:
-		text = withReason(statusDisplayName(r.Status)+" in "+stage, reason)
+		text = withReason(terms.Status(r.Status.String())+" in "+stage, reason)
 	}
 	return fmt.Sprintf("Rollout %d (%s %s): %s", r.ID, r.Component, r.Release.Version, text)
 }

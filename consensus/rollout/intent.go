@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 )
 
 // MaxIntentReason is the maximum length of Intent.Reason, in bytes.
@@ -131,7 +132,7 @@ func (s *State) renewLease() {
 // checkInProgress returns ErrNoRollout if r cannot be paused, resumed or renewed any more.
 func (r *Rollout) checkInProgress() error {
 	if r.Status.Final() || r.Status == order.RollingOff || r.draining() {
-		return fmt.Errorf("%w: rollout %d is %s", ErrNoRollout, r.ID, statusDisplayName(r.Status))
+		return fmt.Errorf("%w: rollout %d is %s", ErrNoRollout, r.ID, terms.Status(r.Status.String()))
 	}
 	return nil
 }

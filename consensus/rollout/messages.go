@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -36,34 +37,7 @@ func truncate(s string) string {
 
 // stageDisplayName returns a stage's name for users. The log uses stageName.
 func stageDisplayName(stage order.Stage, wave uint8) string {
-	switch stage {
-	case order.Verify:
-		return "preparation"
-	case order.Sim:
-		return "simulation"
-	case order.HIL:
-		return "bench test"
-	case order.Soak:
-		return "final soak"
-	}
-	return stageName(stage, wave)
-}
-
-// statusDisplayName returns a status in the words of messages.
-func statusDisplayName(s order.Status) string {
-	switch s {
-	case order.Running:
-		return "in progress"
-	case order.RollingOff:
-		return "rolling back"
-	case order.Finished:
-		return "completed"
-	case order.Reverted:
-		return "rolled back"
-	case order.Superseded:
-		return "replaced"
-	}
-	return s.String()
+	return terms.Stage(stage.String(), wave)
 }
 
 // countRobots returns "1 robot" or "n robots".

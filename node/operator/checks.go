@@ -77,7 +77,7 @@ func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, erro
 		return false, err
 	}
 	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d }) // the list is sorted newest first
-	return i >= 0 && all.Rollouts[i].Status == order.Reverted.String(), nil
+	return i >= 0 && all.Rollouts[i].StatusValue() == order.Reverted, nil
 }
 
 // checkFallback rejects a downgrade to a release that is not a fallback of the active release.
@@ -149,7 +149,7 @@ func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
 		tooOld := fleetconfig.IsRelease(p.Release) && n.Level > 0 && n.Level < rollout.WindowLevel
-		if n.State != gossip.Alive.String() && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
+		if n.StateValue() != gossip.Alive && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: p.Release.Component})
 		}
 	}

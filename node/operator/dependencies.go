@@ -93,7 +93,7 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unme
 		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the needed release is active or is being rolled out
 		for i := range all.Nodes {
 			w := &all.Nodes[i]
-			if w.Role != member.Robot.String() || w.Revoked || rel.For(w.Labels) == nil {
+			if w.RoleValue() != member.Robot || w.Revoked || rel.For(w.Labels) == nil {
 				continue
 			}
 			at := slices.IndexFunc(w.Reports, func(r node.ReportView) bool { return r.Component == n.Component })

@@ -49,7 +49,7 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 	}
 	const first = "roll back the dependent release first, then repeat this command: starling rollback "
 	for _, r := range v.Status.Open() {
-		if r.Component != w.component && r.Status != order.RollingOff.String() && w.breaks(ctx, v, &r.Release) {
+		if r.Component != w.component && r.StatusValue() != order.RollingOff && w.breaks(ctx, v, &r.Release) {
 			return refuse(r.Component, &r.Release, fmt.Sprint(first, r.ID))
 		}
 	}

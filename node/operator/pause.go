@@ -39,7 +39,7 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 	if err != nil {
 		return nil, err
 	}
-	if r.Final || r.Status == order.RollingOff.String() {
+	if r.Final || r.StatusValue() == order.RollingOff {
 		return nil, problem(api.Refused, NextStep(r), "nothing to %s: %s", in.Verb, r.Text)
 	}
 	if in.Verb == rollout.VerbResume && !withoutCanary && skipsCanary(r) {
@@ -61,7 +61,7 @@ func (v *Operator) changeStatus(ctx context.Context, in rollout.Intent, withoutC
 // waiting for them.
 func skipsCanary(r *node.RolloutView) bool {
 	n := r.Counts
-	return r.Stage == order.Canary.String() && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
+	return r.StageValue() == order.Canary && len(r.Open) == 0 && n != nil && n.Opened > 0 && n.Deferred >= n.Opened
 }
 
 // NextStep returns a hint on what a user can do about a rollout that has ended or is rolling back.
@@ -70,10 +70,10 @@ func NextStep(r *node.RolloutView) string {
 	if r.Component == fleetconfig.Component {
 		next = "to apply further changes, run: starling config apply"
 	}
-	switch r.Status {
-	case order.RollingOff.String():
+	switch r.StatusValue() {
+	case order.RollingOff:
 		return "to follow the rollback, run: starling rollout watch"
-	case order.Finished.String():
+	case order.Finished:
 		return "to roll back, run: starling rollback; " + next
 	}
 	return next

@@ -31,7 +31,7 @@ func (p *Planner) Rebase(plan *rollout.Plan) error {
 		return nil
 	}
 	plan.From = p.Swarm.Active(plan.Component)
-	if open.Stage != order.Soak.String() || open.Status != order.Running.String() {
+	if open.StageValue() != order.Soak || open.StatusValue() != order.Running {
 		return nil
 	}
 	replaced, err := p.PlanOf(open)
@@ -60,7 +60,7 @@ func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 		return nil
 	}
 	takesPart := func(n *node.NodeView) bool {
-		return n.Role == member.Robot.String() && !n.Revoked && p.Release.For(n.Labels) != nil && (len(c.Only) == 0 || c.Only.Has(int(n.Index)))
+		return n.RoleValue() == member.Robot && !n.Revoked && p.Release.For(n.Labels) != nil && (len(c.Only) == 0 || c.Only.Has(int(n.Index)))
 	}
 	canaries := max(int(plan.CanaryMin), len(open.Opened)*int(plan.CanaryPermille)/1000, 1)
 	onlyVoters := !slices.ContainsFunc(p.Nodes, func(n node.NodeView) bool { return takesPart(&n) && !n.Voter })
@@ -69,7 +69,7 @@ func (p *Planner) replace(plan *rollout.Plan, c *rollout.Choice) error {
 	}
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
-		eligible := takesPart(n) && n.State == gossip.Alive.String() && n.Voter == onlyVoters && !c.Together.Has(int(n.Index))
+		eligible := takesPart(n) && n.StateValue() == gossip.Alive && n.Voter == onlyVoters && !c.Together.Has(int(n.Index))
 		if eligible && c.First.Count() < canaries && n.Runs(open.Component, open.Release.Digest) {
 			c.First = c.First.With(int(n.Index))
 		}

@@ -73,7 +73,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 			return nil, err
 		}
 	}
-	if r.Status == order.Reverted.String() && to == "" {
+	if r.StatusValue() == order.Reverted && to == "" {
 		next := "there is no earlier release to roll back to; to ship a fixed release, run: starling ship PATH --version V"
 		if r.Component == fleetconfig.Component {
 			next = NextStep(r)
@@ -107,7 +107,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	}
 	// With a target version, the rollback applies to the active release, whichever rollout
 	// installed it.
-	beyond := r.Status == order.Reverted.String() || comp != r.Component
+	beyond := r.StatusValue() == order.Reverted || comp != r.Component
 	was := v.Swarm().Active(comp)
 	if beyond && in.To == was {
 		all, err := v.Client.Nodes(ctx)
@@ -125,7 +125,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if beyond {
 		what, w.from, w.partial = was.Version, was, in.To == v.Swarm().Active(comp)
 	}
-	if beyond || r.Status != order.RollingOff.String() {
+	if beyond || r.StatusValue() != order.RollingOff {
 		if err := v.checkDependents(ctx, w); err != nil {
 			return nil, err
 		}

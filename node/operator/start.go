@@ -89,11 +89,11 @@ func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(co
 func (v *Operator) CheckCanStart(component string, replace bool) error {
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
-		case level < rollout.ChoiceLevel && replace && r.Component == component && r.Status != order.RollingOff.String(): // see rollBackReplaced
+		case level < rollout.ChoiceLevel && replace && r.Component == component && r.StatusValue() != order.RollingOff: // see rollBackReplaced
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("roll back with starling rollback, or wait for the rollout to end: starling rollout wait %d", r.ID),
 				"%srollout %d (%s %s) has not ended, and feature level %d allows only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, level)
-		case r.Component == component && (!replace || r.Status == order.RollingOff.String()):
+		case r.Component == component && (!replace || r.StatusValue() == order.RollingOff):
 			return problem(api.Refused, fmt.Sprintf("add --replace to replace that rollout, roll it back with starling rollback %d, or wait for it to end: starling rollout wait %d", r.ID, r.ID),
 				"%srollout %d (%s %s) has not ended, and a component can have only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release)
 		}

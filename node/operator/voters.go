@@ -23,7 +23,7 @@ func (v *Operator) SetVoters(ctx context.Context, names []member.ID) (*node.Vote
 	if err != nil || !out.Changed {
 		return out, err
 	}
-	open := slices.DeleteFunc(v.Status.Open(), func(r *node.RolloutView) bool { return out.Carried || r.Status != order.Running.String() })
+	open := slices.DeleteFunc(v.Status.Open(), func(r *node.RolloutView) bool { return out.Carried || r.StatusValue() != order.Running })
 	if len(out.Voters)-len(out.Offline) >= out.Need {
 		err = v.awaitNewVoters(ctx, out.Carried)
 	} else if len(open) > 0 {
@@ -66,13 +66,13 @@ func (v *Operator) restart(ctx context.Context, r *node.RolloutView) error {
 	plan.From = v.Swarm().Active(plan.Component)
 	before := []string{order.Verify.String(), order.Sim.String()}
 	if plan.Sim && !slices.Contains(before, r.Stage) || plan.HIL && !slices.Contains(append(before, order.HIL.String()), r.Stage) {
-		plan.Sim, plan.HIL = false, plan.HIL && r.Stage == order.HIL.String()
+		plan.Sim, plan.HIL = false, plan.HIL && r.StageValue() == order.HIL
 		plan.Waived = fmt.Sprintf("the tests have passed in rollout %d", r.ID)
 	}
 	if planner := (&Planner{Swarm: v.Swarm(), Nodes: all.Nodes}); planner.namesRobots() {
 		c := plan.Choice
 		c.Generation, c.Replaces = v.Status.Order.Generation, 0
-		if r.Stage == order.Canary.String() { // no further robot gets an untested release
+		if r.StageValue() == order.Canary { // no further robot gets an untested release
 			c.First = c.First.Union(openedCanaries(v.Roster, r)).Trim()
 		}
 		c.Last = c.Last.Union(planner.unavailable(plan.Component)).Minus(c.First).Trim()

@@ -115,18 +115,18 @@ const (
 // user or by the robot's application. If the callback show is not nil, settle calls it with each
 // update.
 func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
-	if len(r.Missing) == 0 && (r.Missing == nil || r.Status == order.Finished.String()) {
+	if len(r.Missing) == 0 && (r.Missing == nil || r.StatusValue() == order.Finished) {
 		return r, nil
 	}
 	arrived := map[string]bool{}
 	shown, followed := true, false // the latest status shows r; a later rollout of the component exists
 	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
-		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.Status == order.Finished.String())
-		if !followed && r.Status != order.Finished.String() && inRollbackTrial(n, r) {
+		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.StatusValue() == order.Finished)
+		if !followed && r.StatusValue() != order.Finished && inRollbackTrial(n, r) {
 			return true
 		}
-		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.Status == order.Finished.String() && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
+		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.StatusValue() == order.Finished && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
 	}, func(s *node.Status) error {
 		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, hasSuccessor(s, r)
 		if !shown {
@@ -139,7 +139,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	})
 	if !shown { // r is out of date
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
-		if len(r.Missing) == 0 && r.Status == order.Finished.String() && !followed {
+		if len(r.Missing) == 0 && r.StatusValue() == order.Finished && !followed {
 			r.Text = fmt.Sprintf("Rollout %d (%s %s): completed", r.ID, r.Component, &r.Release)
 		}
 	}
@@ -212,17 +212,17 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	if r.Component == fleetconfig.Component && rep.Held && slices.ContainsFunc(n.Reports, stopped) {
 		return true // new settings wait until the program is started
 	}
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.Result == member.Failed.String() || rep.LacksNeed() || rollout.BlockedByWindow(rep.Reason)) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rollout.BlockedByWindow(rep.Reason)) {
 		return true
 	}
-	return r.Counts != nil && r.Counts.Apart > 0 && rep.Phase != member.Armed.String() && rep.Phase != member.Trial.String()
+	return r.Counts != nil && r.Counts.Apart > 0 && rep.PhaseValue() != member.Armed && rep.PhaseValue() != member.Trial
 }
 
 // inRollbackTrial reports whether a robot is rolling back and has not committed the earlier release
 // yet.
 func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == r.Component && rep.Phase == member.Trial.String() && rep.Release != nil && rep.Release.Digest != r.Release.Digest
+		return rep.Component == r.Component && rep.PhaseValue() == member.Trial && rep.Release != nil && rep.Release.Digest != r.Release.Digest
 	})
 }
 
@@ -230,8 +230,8 @@ func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
 // replace d has failed on that robot, or because its program was stopped manually.
 func cannotLeave(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		failed := rep.Result == member.Failed.String() && rep.Release != nil && rep.Release.Digest != d
-		stopped := rep.Program == member.ProgramStopped && rep.Phase != member.Reverting.String()
+		failed := rep.ResultValue() == member.Failed && rep.Release != nil && rep.Release.Digest != d
+		stopped := rep.Program == member.ProgramStopped && rep.PhaseValue() != member.Reverting
 		return rep.Component == component && rep.Running != nil && rep.Running.Digest == d && (failed || stopped)
 	})
 }

@@ -76,7 +76,7 @@ func (v *Operator) describeWithdrawal(ctx context.Context, w withdrawal) (*rollo
 	seen := map[manifest.Digest]bool{w.from.Digest: true}
 	for _, r := range all.Rollouts { // newest first
 		l, listed := v.Trust.ReleaseByDigest(r.Release.Digest)
-		abandoned := r.Status == order.Superseded.String() || r.Status == order.Expired.String()
+		abandoned := r.StatusValue() == order.Superseded || r.StatusValue() == order.Expired
 		if listed && !seen[l.Ref.Digest] && r.Component == w.component && l.Ref.Counter > w.to.Counter && (abandoned || w.partial) &&
 			!v.isBlocked(l.Ref.Digest) && len(d.Releases) < rollout.MaxWithdrawn {
 			d.Releases = append(d.Releases, l.Ref)

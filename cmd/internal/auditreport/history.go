@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 )
@@ -74,38 +75,16 @@ func (s *history) add(e entry, evidence, format string, args ...any) {
 	}
 }
 
-var stageNames = map[order.Stage]string{order.Sim: "simulation", order.HIL: "bench test", order.Soak: "final soak"}
-
-// statusName returns the display name of a rollout's status.
-func statusName(s order.Status) string {
-	switch s {
-	case order.RollingOff:
-		return "rolling back"
-	case order.Superseded:
-		return "replaced"
-	case order.Reverted:
-		return "rolled back"
-	case order.Finished:
-		return "completed"
-	}
-	return s.String()
-}
-
 func describeRollout(r *order.Rollout, roster *member.Roster) string {
-	stage, ok := stageNames[r.Stage]
-	if r.Stage == order.Wave {
-		stage = fmt.Sprintf("wave %d", r.Wave)
-	} else if !ok {
-		stage = r.Stage.String()
-	}
 	release := r.Release.Version
 	if r.Component == fleetconfig.Component {
 		release = fleetconfig.DescribeVersion(release)
 	}
-	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, release, statusName(r.Status))
+	state := terms.Status(r.Status.String())
 	if !r.Status.Final() {
-		text += " in " + stage
+		state = terms.StatusIn(r.Status.String(), terms.Stage(r.Stage.String(), r.Wave))
 	}
+	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, release, state)
 	if r.Status != order.Running && r.Reason != "" && roster != nil {
 		text += ": " + rollout.Named(r.Reason, roster)
 	}
@@ -254,7 +233,7 @@ func (s *history) tested(e entry, data []byte) error {
 	}
 	if rel, _ := s.release(r.Release); err == nil && rel != nil && rel.Component == s.component {
 		verdict := map[bool]string{true: "passed", false: "failed"}[r.Passed]
-		s.add(e, "result signed by "+names(by), "%s of release %s (run by %s) %s, %d of %d runs failed%s", stageNames[r.Stage], rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
+		s.add(e, "result signed by "+names(by), "%s of release %s (run by %s) %s, %d of %d runs failed%s", terms.Stage(r.Stage.String(), 0), rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
 	}
 	return err
 }

@@ -49,7 +49,7 @@ func (m *demoFaults) inject(ctx context.Context) {
 		m.err = m.restartRobot(ctx)
 		return
 	}
-	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.Stage != order.Wave.String() {
+	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != "1.1" || s.Rollout.StageValue() != order.Wave {
 		return
 	}
 	switch {
@@ -97,7 +97,7 @@ func (m *demoFaults) killDownload(s *node.Status) error {
 		}
 		r := m.d.robots[name]
 		a := r.app()
-		if a.Phase != member.Fetching.String() || a.Release == nil || a.Release.Version != "1.1" || a.Progress < 100 || a.Progress > 800 {
+		if a.PhaseValue() != member.Fetching || a.Release == nil || a.Release.Version != "1.1" || a.Progress < 100 || a.Progress > 800 {
 			continue
 		}
 		m.robot, m.robotName, m.witness = true, name, string(s.Quorum.Leader)
@@ -125,7 +125,7 @@ func (m *demoFaults) restartRobot(ctx context.Context) error {
 		if err != nil {
 			return fmt.Errorf("get the state of %s from %s: %w", m.robotName, leader.name, err)
 		}
-		if w.State == gossip.Dead.String() {
+		if w.StateValue() == gossip.Dead {
 			m.offlineAt = time.Now()
 		}
 	} else if time.Since(m.offlineAt) >= robotDowntime {

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -57,6 +57,6 @@ func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, see
 		}
 	}
 	r := d.held
-	fact(r.Status == order.Held.String() && r.Stage == order.Canary.String() && strings.Contains(r.Text, "path_error_m "+demoWorse), "the worse metric held 1.2.1 in the canary stage", "%s in %s", viewmodel.StatusName(r.Status), viewmodel.StageName(r.Stage, r.Wave))
+	fact(r.StatusValue() == order.Held && r.StageValue() == order.Canary && strings.Contains(r.Text, "path_error_m "+demoWorse), "the worse metric held 1.2.1 in the canary stage", "%s in %s", terms.Status(r.Status), terms.Stage(r.Stage, r.Wave))
 	fact(len(touched) > 0 && subset(touched, r.Opened), "only canaries ran 1.2.1", "ran on %s", strings.Join(touched, ", "))
 }

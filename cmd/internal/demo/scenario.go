@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -235,7 +235,7 @@ func (d *demo) shipGood(ctx context.Context) error {
 		}
 		s := d.newest()
 		over := s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.1" && s.Rollout.Final
-		return m.err != nil || (over && s.Rollout.Status != order.Finished.String()) || (over && !m.leaderless && d.count("1.1") == d.o.Robots)
+		return m.err != nil || (over && s.Rollout.StatusValue() != order.Finished) || (over && !m.leaderless && d.count("1.1") == d.o.Robots)
 	})
 	if err == nil {
 		err = m.err
@@ -261,18 +261,18 @@ func (d *demo) printRollout(version string) {
 		if a.Release == nil || a.Release.Version != version {
 			continue
 		}
-		switch a.Phase {
-		case member.Fetching.String():
+		switch a.PhaseValue() {
+		case member.Fetching:
 			fetching++
 			permille += int(a.Progress)
-		case member.Reverting.String(), member.Reverted.String():
+		case member.Reverting, member.Reverted:
 			back++
 		}
 	}
 	r := s.Rollout
-	state := viewmodel.StatusName(r.Status)
-	if r.Status == order.Running.String() {
-		state = viewmodel.StageName(r.Stage, r.Wave)
+	state := terms.Status(r.Status)
+	if r.StatusValue() == order.Running {
+		state = terms.Stage(r.Stage, r.Wave)
 	}
 	counts := fmt.Sprintf("%d of %d updated", d.count(version), d.o.Robots)
 	if fetching > 0 { // steps of 25% keep the output short

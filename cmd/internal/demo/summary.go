@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -158,7 +158,7 @@ func (d *demo) check(all map[string]records) {
 	for _, name := range d.order {
 		digests[d.summary.Running[name]]++
 		if slices.ContainsFunc(all[name].events, func(e node.Event) bool {
-			return e.Kind == "phase" && e.Release == "1.1" && e.Phase == member.Committed.String()
+			return e.Kind == "phase" && e.Release == "1.1" && e.PhaseValue() == member.Committed
 		}) {
 			took++
 		}
@@ -173,8 +173,8 @@ func (d *demo) check(all map[string]records) {
 	fact(on11 == d.o.Robots && len(digests) == 1, "every robot now runs 1.1, with the same digest", "%s", strings.Join(slices.Sorted(maps.Keys(digests)), ", "))
 	fact(len(d.summary.Killed) == 3, "the operator's node, a downloading robot and the leader were killed", "%s", strings.Join(d.summary.Killed, ", "))
 	fact(len(d.summary.Leaders) >= 2, "a new leader was elected", "%s", strings.Join(d.summary.Leaders, " → "))
-	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Status == order.Reverted.String(), "1.2 was rolled back automatically", "status: %s", viewmodel.StatusName(statusOf(s)))
-	fact(s.Rollout != nil && s.Rollout.Stage == order.Canary.String(), "the rollout of 1.2 stopped before the first wave", "stage: %s", viewmodel.StageName(stageOf(s), 0))
+	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.StatusValue() == order.Reverted, "1.2 was rolled back automatically", "status: %s", terms.Status(statusOf(s)))
+	fact(s.Rollout != nil && s.Rollout.StageValue() == order.Canary, "the rollout of 1.2 stopped before the first wave", "stage: %s", terms.Stage(stageOf(s), 0))
 	canaries := d.canaries()
 	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "only canaries ran 1.2",
 		"ran on %s; canaries: %s", strings.Join(d.summary.TouchedByBad, ", "), strings.Join(canaries, ", "))

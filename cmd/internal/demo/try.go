@@ -20,8 +20,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -285,7 +285,7 @@ func (t *trial) awaitVersion(ctx context.Context, version string) error {
 			case failed[name]:
 			case a.LastExit != "":
 				failed[name], ended = true, cmp.Or(ended, "the program exited on "+name+": "+a.LastExit)
-			case a.Phase == member.Reverted.String() && a.Release != nil && a.Release.Version == version:
+			case a.PhaseValue() == member.Reverted && a.Release != nil && a.Release.Version == version:
 				failed[name], ended = true, cmp.Or(ended, name+" rolled back release "+version+": "+rollout.Named(a.Reason, nil))
 			case a.Committed == nil || a.Committed.Version != version:
 				continue
@@ -315,7 +315,7 @@ func (t *trial) printPhases(version string) {
 	for _, name := range t.order {
 		a := t.robots[name].app()
 		if a.Release != nil && a.Release.Version == version {
-			words = append(words, name+" "+viewmodel.PhaseName(a.Phase))
+			words = append(words, name+" "+terms.Phase(a.Phase))
 		}
 	}
 	if len(words) > 0 {

@@ -39,7 +39,7 @@ func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Sta
 func ReportOf(all []node.NodeView, robot, component string) (out node.ReportView) {
 	for _, n := range all {
 		for _, rep := range n.Reports {
-			if string(n.ID) == robot && n.State == gossip.Alive.String() && rep.Component == component {
+			if string(n.ID) == robot && n.StateValue() == gossip.Alive && rep.Component == component {
 				out = rep
 			}
 		}

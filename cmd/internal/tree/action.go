@@ -81,7 +81,7 @@ func (m *model) pauseOrResume() tea.Cmd {
 		return nil
 	}
 	id := fmt.Sprint(m.rollout.ID)
-	if m.rollout.Status == order.Held.String() {
+	if m.rollout.StatusValue() == order.Held {
 		m.control = &task{request: action.Request{Kind: action.Resume, Rollout: m.rollout.ID}, question: "Resume rollout " + id + "? It will continue despite any robots that caused the hold."}
 		return nil
 	}

@@ -83,7 +83,7 @@ func robotOf(m *viewmodel.Member, component string) *robot {
 	case m.Mark == viewmodel.Offline:
 		out.since = m.Since
 	case p != nil:
-		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.Phase == member.Fetching.String(), int(p.Progress)
+		out.mark, out.text, out.fetching, out.progress = p.Mark, p.Text, p.PhaseValue() == member.Fetching, int(p.Progress)
 	default: // the member's mark belongs to another component
 		out.mark = viewmodel.Idle
 	}

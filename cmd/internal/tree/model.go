@@ -158,10 +158,10 @@ func (m *model) footer() []string {
 		return append(lines, m.keys("h freeze", "q quit"))
 	}
 	keys := []string{"h freeze"}
-	switch m.rollout.Status {
-	case order.Running.String():
+	switch m.rollout.StatusValue() {
+	case order.Running:
 		keys = append(keys, "p pause")
-	case order.Held.String():
+	case order.Held:
 		keys = append(keys, "p resume")
 	}
 	switch {

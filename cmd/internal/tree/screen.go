@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -70,7 +71,7 @@ func (s *screen) header() []string {
 	if r.From != "" {
 		release = r.From + " → " + r.To
 	}
-	status := "  " + st.mark(r.Mark) + " " + st.sanitize(viewmodel.StatusName(r.Status))
+	status := "  " + st.mark(r.Mark) + " " + st.sanitize(terms.Status(r.Status))
 	if r.Robots > 0 {
 		status += "  " + viewmodel.FormatRunning(r.Run, r.Unknown, r.Robots)
 	}

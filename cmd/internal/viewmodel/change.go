@@ -75,7 +75,7 @@ func (c *Change) Apply(before *Frame) *Frame {
 // waiting for its turn to update does this every few seconds.
 func isArmRetry(was, is *Program) bool {
 	ready := func(p *Program) bool {
-		return p.Mark != Failed && (p.Phase == member.Staged.String() || p.Phase == member.Armed.String())
+		return p.Mark != Failed && (p.PhaseValue() == member.Staged || p.PhaseValue() == member.Armed)
 	}
 	return ready(was) && ready(is) && was.Phase != is.Phase && was.Release == is.Release
 }

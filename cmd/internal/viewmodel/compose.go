@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -131,7 +131,7 @@ func (l *Responses) past(current []Rollout) (out []PastRollout) {
 func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
 	name := string(w.ID)
 	m := &Member{
-		Name: name, Index: int(w.Index), Robot: w.Role == member.Robot.String(), Voter: w.Voter, Leader: w.Leader, Role: Role(w), Labels: w.Labels,
+		Name: name, Index: int(w.Index), Robot: w.RoleValue() == member.Robot, Voter: w.Voter, Leader: w.Leader, Role: Role(w), Labels: w.Labels,
 		Presence: Presence(w), Link: Link(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
 	}
 	if !w.Self && w.State != "unheard" {
@@ -168,7 +168,7 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 			}
 		}
 	}
-	if !w.Self && (w.Leaving || w.State != gossip.Alive.String() && w.State != gossip.Suspect.String()) {
+	if !w.Self && (w.Leaving || !w.Online()) {
 		m.Mark, m.Text = Offline, "is "+m.Presence
 	}
 	return m
@@ -180,7 +180,7 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: DescribeReport(rep), State: rep.Program,
 		ReportedAt: ago(l.Nodes.Time, rep.AgeSeconds), HealthySeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
 	}
-	if rep.Phase == member.Fetching.String() {
+	if rep.PhaseValue() == member.Fetching {
 		p.Progress = rep.Progress
 	}
 	if was != nil {
@@ -199,12 +199,12 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 		p.Mark = Failed
 	case rep.Program == member.ProgramStopped:
 		p.Mark = Waiting
-	case rep.Result == member.Failed.String() && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
-	case rep.Result == member.Failed.String():
+	case rep.ResultValue() == member.Failed && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
+	case rep.ResultValue() == member.Failed:
 		p.Mark = Failed
-	case rep.Result == member.Deferred.String():
+	case rep.ResultValue() == member.Deferred:
 		p.Mark = Waiting
-	case rep.Held && turn && p.Mark != Done && p.Phase != member.Trial.String():
+	case rep.Held && turn && p.Mark != Done && p.PhaseValue() != member.Trial:
 		p.Mark, p.Text = Waiting, p.Text+"; the update lock is locked"
 	}
 	return p
@@ -216,7 +216,7 @@ func (l *Responses) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView)
 		p := Program{Component: o.Component, Runs: o.Running, Phase: o.Phase, Text: "has " + cmp.Or(o.Running, "nothing") + " installed", ReportedAt: own.Time}
 		p.Mark = l.markOf(&p, rolloutOf(rollouts, o.Component))
 		if p.Mark == Busy || p.Mark == Waiting {
-			p.Text += " (update: " + PhaseName(o.Phase) + ")"
+			p.Text += " (update: " + terms.Phase(o.Phase) + ")"
 		}
 		for _, probe := range o.Probes {
 			if probe.Result == "fails" {
@@ -245,10 +245,10 @@ func (l *Responses) markOf(p *Program, r *node.RolloutView) Mark {
 	} else if i := slices.IndexFunc(l.Status.Components, func(c node.SwarmComponent) bool { return c.Name == p.Component }); i >= 0 {
 		goal = version(l.Status.Components[i].Active)
 	}
-	switch p.Phase {
-	case member.Fetching.String(), member.Staging.String(), member.Armed.String(), member.Trial.String(), member.Reverting.String():
+	switch p.PhaseValue() {
+	case member.Fetching, member.Staging, member.Armed, member.Trial, member.Reverting:
 		return Busy
-	case member.Fetched.String(), member.Staged.String():
+	case member.Fetched, member.Staged:
 		if r != nil && !r.Final || p.Release == goal {
 			return Waiting
 		}

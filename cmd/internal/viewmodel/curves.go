@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 )
 
 const (
@@ -67,11 +68,11 @@ func (c *Curves) add(f *Frame, r *Rollout) {
 		c.Start = r.Started
 	}
 	if slices.ContainsFunc(r.Stages, func(s Stage) bool {
-		return s.Open && (s.Name == stageNames[order.Sim.String()] || s.Name == stageNames[order.HIL.String()])
+		return s.Open && (s.Name == terms.Stage(order.Sim.String(), 0) || s.Name == terms.Stage(order.HIL.String(), 0))
 	}) {
 		c.Rehearsed = f.Time
 	}
-	ends := r.Final && (r.Status != order.Finished.String() || r.Run >= r.Robots)
+	ends := r.Final && (r.StatusValue() != order.Finished || r.Run >= r.Robots)
 	if n := len(c.Points); c.ended && ends || r.Unknown > 0 && r.Unknown >= r.Robots || f.Head.StaleReason != "" || n > 0 && !ends && f.Time.Sub(c.Points[n-1].Time) < c.step {
 		return
 	}

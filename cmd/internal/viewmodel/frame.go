@@ -15,6 +15,9 @@ package viewmodel
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -171,6 +174,9 @@ type Program struct {
 	Failures       uint16    `json:"probe_failures"`
 }
 
+// PhaseValue returns Phase as a constant.
+func (p *Program) PhaseValue() member.Phase { return terms.Parse[member.Phase](p.Phase) }
+
 // A Mark is the status indicator of a member, a stage or a rollout. Each mark is drawn with a
 // distinct shape.
 type Mark string
@@ -236,3 +242,6 @@ func (m *Member) Program(component string) *Program {
 	}
 	return nil
 }
+
+// StatusValue returns Status as a constant.
+func (r *Rollout) StatusValue() order.Status { return terms.Parse[order.Status](r.Status) }

@@ -22,7 +22,7 @@ func (p *Program) describeSettings() {
 		p.Runs = ""
 	}
 	switch {
-	case !p.settled() || p.Phase != member.Committed.String():
+	case !p.settled() || p.PhaseValue() != member.Committed:
 	case p.Runs == "":
 		p.Text = "has no settings"
 	default:

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -45,7 +46,7 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	for _, m := range members {
 		if p := m.Program(r.Component); hasCommitted(p, out.To) {
 			out.Run, out.Fetched = out.Run+1, out.Fetched+1
-		} else if p != nil && (p.Runs == out.To && p.Phase != member.Reverting.String() || p.Release == out.To && slices.Contains(phasesWithImage, p.Phase)) {
+		} else if p != nil && (p.Runs == out.To && p.PhaseValue() != member.Reverting || p.Release == out.To && slices.Contains(phasesWithImage, p.Phase)) {
 			out.Fetched++
 		}
 	}
@@ -89,7 +90,7 @@ func statusMark(status string) Mark {
 // hasCommitted reports whether p, which may be nil, has committed the given version and is not
 // known to have stopped running it.
 func hasCommitted(p *Program, version string) bool {
-	return p != nil && p.Runs == version && !p.State.NotRunning() && p.Phase != member.Trial.String() && p.Phase != member.Reverting.String()
+	return p != nil && p.Runs == version && !p.State.NotRunning() && p.PhaseValue() != member.Trial && p.PhaseValue() != member.Reverting
 }
 
 // countCommitted counts the robots that have committed the release of r.
@@ -116,7 +117,7 @@ func countUnknown(names []string, members map[string]*Member) (n int) {
 // reported the full list of stages.
 func openStage(r *node.RolloutView, members map[string]*Member) Stage {
 	return Stage{
-		Name: StageName(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
+		Name: terms.Stage(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
 		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Unknown: countUnknown(r.Opened, members), Batch: nonNil(r.Open),
 	}
 }
@@ -124,11 +125,11 @@ func openStage(r *node.RolloutView, members map[string]*Member) Stage {
 func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, now time.Time) Stage {
 	c := &course.Stages[i]
 	s := Stage{
-		Name: StageName(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Unknown: countUnknown(c.Robots, members), Batch: []string{},
-		All: c.Stage == order.Soak.String(), Rule: describeGate(c, course.InUse), SoakSeconds: c.SoakSeconds,
+		Name: terms.Stage(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Unknown: countUnknown(c.Robots, members), Batch: []string{},
+		All: c.StageValue() == order.Soak, Rule: describeGate(c, course.InUse), SoakSeconds: c.SoakSeconds,
 	}
 	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)
-	if ahead == 0 && c.Stage == order.Wave.String() {
+	if ahead == 0 && c.StageValue() == order.Wave {
 		ahead = int(c.Wave) - int(r.Wave)
 	}
 	switch {
@@ -136,10 +137,10 @@ func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*
 		s.Mark = Done
 	case ahead == 0:
 		s.Mark, s.Open = statusMark(r.Status), true
-		if r.Status == order.Running.String() {
+		if r.StatusValue() == order.Running {
 			s.Batch = nonNil(r.Open)
 		}
-		if r.Status == order.Running.String() && len(r.Open) == 0 {
+		if r.StatusValue() == order.Running && len(r.Open) == 0 {
 			s.SoakEnds = soakEnd(r, c, members, now)
 		}
 	}

@@ -15,46 +15,16 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-// StageName returns the display name of a stage. wave is 0 if it is unknown.
-func StageName(stage string, wave uint8) string {
-	if stage == order.Wave.String() && wave > 0 {
-		return fmt.Sprintf("wave %d", wave)
-	}
-	return cmp.Or(stageNames[stage], stage)
-}
-
-// stageNames maps the stages with cryptic API names to display names.
-var stageNames = map[string]string{
-	order.Sim.String():  "simulation",
-	order.HIL.String():  "bench test",
-	order.Soak.String(): "final soak",
-}
-
-// StatusName returns the display name of a rollout's status.
-func StatusName(status string) string { return cmp.Or(statusNames[status], status) }
-
-// statusNames holds the display names that differ from the API's. The web page has the same table.
-var statusNames = map[string]string{
-	order.Running.String():    "in progress",
-	order.RollingOff.String(): "rolling back",
-	order.Finished.String():   "completed",
-	order.Reverted.String():   "rolled back",
-	order.Superseded.String(): "replaced",
-}
-
-// PhaseName returns the display name of a phase of a robot's update.
-func PhaseName(phase string) string { return cmp.Or(phases[phase].name, phase) }
-
-// phases holds each phase's display name, and its description with a placeholder for the release.
-var phases = map[string]struct{ name, format string }{
-	member.Fetching.String():  {"downloading", "is downloading %s"},
-	member.Fetched.String():   {"downloaded", "has downloaded %s"},
-	member.Staging.String():   {"staging", "is staging %s"},
-	member.Staged.String():    {"ready", "is ready to activate %s"},
-	member.Armed.String():     {"preparing to activate", "is preparing to activate %s"},
-	member.Trial.String():     {"on trial", "has %s on trial"},
-	member.Reverting.String(): {"rolling back", "is rolling back from %s"},
-	member.Reverted.String():  {"rolled back", "has rolled back from %s"},
+// phaseFormats describes each phase, with a placeholder for the release.
+var phaseFormats = map[member.Phase]string{
+	member.Fetching:  "is downloading %s",
+	member.Fetched:   "has downloaded %s",
+	member.Staging:   "is staging %s",
+	member.Staged:    "is ready to activate %s",
+	member.Armed:     "is preparing to activate %s",
+	member.Trial:     "has %s on trial",
+	member.Reverting: "is rolling back from %s",
+	member.Reverted:  "has rolled back from %s",
 }
 
 // Presence describes whether a member is online. The result fits after "NAME is".
@@ -64,7 +34,7 @@ func Presence(w *node.NodeView) string {
 		return "revoked"
 	case w.Self:
 		return "online"
-	case w.State == gossip.Left.String() || w.Leaving:
+	case w.StateValue() == gossip.Left || w.Leaving:
 		return "shut down"
 	}
 	return cmp.Or(presenceNames[w.State], w.State)
@@ -114,7 +84,7 @@ func DescribeState(w *node.NodeView) string {
 		return "revoked"
 	case w.Self:
 		return "here"
-	case w.State == gossip.Left.String() || w.Leaving:
+	case w.StateValue() == gossip.Left || w.Leaving:
 		return "switched off"
 	case w.State == "unheard":
 		return "not heard yet"
@@ -146,25 +116,25 @@ func DescribeReport(rep *node.ReportView) string {
 	}
 	release, running := nameRelease(rep.Component, rep.Release), nameRelease(rep.Component, rep.Running)
 	switch {
-	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.Phase != member.Trial.String() && rep.Phase != member.Reverting.String(),
-		rep.Program == member.ProgramUnhealthy && rep.Phase == member.Reverted.String():
+	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.PhaseValue() != member.Trial && rep.PhaseValue() != member.Reverting,
+		rep.Program == member.ProgramUnhealthy && rep.PhaseValue() == member.Reverted:
 		return rep.DescribeProblem()
 	case rep.Release == nil, rep.Stale && rep.Release.Ref() == rep.Running.Ref():
 		return rep.Describe() + why
-	case rep.Result == member.Failed.String() && rep.Running != nil && rep.Running.Digest == rep.Release.Digest && !rep.Program.NotRunning():
+	case rep.ResultValue() == member.Failed && rep.Running != nil && rep.Running.Digest == rep.Release.Digest && !rep.Program.NotRunning():
 		if rep.Component == fleetconfig.Component {
 			return rep.Describe() + ", with which a program is unhealthy" + why
 		}
 		return fmt.Sprintf("runs %s, which is unhealthy%s", running, why)
-	case rep.Result == member.Failed.String():
+	case rep.ResultValue() == member.Failed:
 		return fmt.Sprintf("failed to update to %s and %s%s", release, rep.Describe(), why)
-	case rep.Phase == member.Committed.String():
+	case rep.PhaseValue() == member.Committed:
 		return rep.Describe()
-	case rep.Phase == member.Idle.String():
+	case rep.PhaseValue() == member.Idle:
 		return fmt.Sprintf("stays on %s%s", running, why)
 	}
-	if p, ok := phases[rep.Phase]; ok {
-		return fmt.Sprintf(p.format, release) + why
+	if format, ok := phaseFormats[rep.PhaseValue()]; ok {
+		return fmt.Sprintf(format, release) + why
 	}
 	return fmt.Sprintf("is in phase %s of %s%s", rep.Phase, release, why)
 }
@@ -183,10 +153,10 @@ func FormatRunning(running, unknown, robots int) string {
 
 // describeGate describes the conditions that a stage must meet before the rollout continues.
 func describeGate(s *node.CourseStage, inUse bool) string {
-	switch s.Stage {
-	case order.Sim.String():
+	switch s.StageValue() {
+	case order.Sim:
 		return "requires a signed simulation result"
-	case order.HIL.String():
+	case order.HIL:
 		return "requires a signed bench test result"
 	}
 	var rule []string

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 )
 
 // Seconds formats a duration in seconds as "41.2 s", "12m05s" or "3h20m".
@@ -30,27 +31,12 @@ func Count(n int, noun string) string {
 	return fmt.Sprintf("%d %s", n, noun)
 }
 
-// Status returns the term that messages use for a rollout status as it appears in JSON.
-func Status(status string) string {
-	switch status {
-	case order.Finished.String():
-		return "completed"
-	case order.RollingOff.String():
-		return "rolling back"
-	case order.Reverted.String():
-		return "rolled back"
-	case order.Superseded.String():
-		return "replaced"
-	}
-	return status
-}
-
 // Progress combines a status and a stage, as in "running in wave 1" or "completed".
 func Progress(status, stage string) string {
 	if stage == status {
-		return Status(status)
+		return terms.Status(status)
 	}
-	return Status(status) + " in " + stage
+	return terms.StatusIn(status, stage)
 }
 
 // Stage names the stage of a rollout, including the number of a wave.

@@ -264,7 +264,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 		}
 		alive := []string{}
 		for _, n := range l.Nodes().Nodes {
-			if n.State == gossip.Alive.String() && !n.Revoked && !c.wasAdversary(string(n.ID)) {
+			if n.StateValue() == gossip.Alive && !n.Revoked && !c.wasAdversary(string(n.ID)) {
 				alive = append(alive, string(n.ID))
 			}
 		}

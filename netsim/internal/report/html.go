@@ -9,6 +9,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -17,7 +18,7 @@ import (
 var pageSource string
 
 var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
-	"clock": format.Seconds, "since": formatSince, "series": colorClass, "nothing": orNothing, "status": format.Status,
+	"clock": format.Seconds, "since": formatSince, "series": colorClass, "nothing": orNothing, "status": terms.Status,
 	"percent": func(share float64) string { return fmt.Sprintf("%.1f%%", 100*share) },
 	"mib":     func(b uint64) string { return fmt.Sprintf("%.1f MiB", float64(b)/(1<<20)) },
 	"curve":   curvePlot, "gantt": rolloutPlot, "rule": leadershipPlot, "faults": faultPlot, "split": splitPlot, "traffic": trafficPlot,

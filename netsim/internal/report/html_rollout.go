@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -89,10 +90,10 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 		class := cmp.Or(map[string]string{statusRunning: "stage", statusDone: "committed", statusHeld: "trial"}[s.Status], "back")
 		title := s.Stage
 		if s.Status != statusRunning {
-			title = format.Status(s.Status)
+			title = terms.Status(s.Status)
 		}
 		x0, x1 := d.x(s.At-from), d.x(end)
-		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, format.Status(s.Status), format.Seconds(s.At), format.Reason(s.Reason)))
+		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, terms.Status(s.Status), format.Seconds(s.At), format.Reason(s.Reason)))
 		if x1-x0 > 7*float64(len(title)) {
 			d.text(x0+4, rowHeight-6, "start", "on", title)
 		}

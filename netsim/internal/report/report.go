@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -170,7 +171,7 @@ func (r *Report) End() string {
 	}
 	end := r.Kind()
 	for _, x := range r.Rollouts {
-		end += fmt.Sprintf("; %s is %s", x.Release, format.Status(x.Status))
+		end += fmt.Sprintf("; %s is %s", x.Release, terms.Status(x.Status))
 	}
 	if n := len(r.Untold); n > 0 {
 		end += fmt.Sprintf("; story steps not completed: %d", n)

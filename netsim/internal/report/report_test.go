@@ -282,9 +282,9 @@ func TestEnd(t *testing.T) {
 	r := told()
 	require.Equal(t, r.Kind(), r.End(), "a broken promise says it all")
 	r.Violations = nil
-	require.Equal(t, "does not meet active 1.1; 1.1 is running", r.End())
+	require.Equal(t, "does not meet active 1.1; 1.1 is in progress", r.End())
 	r.Untold = []string{"story[1]"}
-	require.Equal(t, "does not meet active 1.1; 1.1 is running; story steps not completed: 1", r.End())
+	require.Equal(t, "does not meet active 1.1; 1.1 is in progress; story steps not completed: 1", r.End())
 	r.Unmet = nil
 	require.Empty(t, r.End())
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -164,7 +165,7 @@ func (r *Report) outcome(x *RolloutResult) string {
 	c := r.completionOf(x.Release)
 	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
 	if x.rolledBack() {
-		return fmt.Sprintf("is %s after %s, in %s; it ran on %d of %d robots%s", format.Status(x.Status), after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
+		return fmt.Sprintf("is %s after %s, in %s; it ran on %d of %d robots%s", terms.Status(x.Status), after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
 	}
 	var text string
 	switch {

@@ -68,7 +68,7 @@ type NodeView struct {
 
 // Online reports whether the member's gossip state is alive or suspect.
 func (w *NodeView) Online() bool {
-	return w.State == gossip.Alive.String() || w.State == gossip.Suspect.String()
+	return w.StateValue() == gossip.Alive || w.StateValue() == gossip.Suspect
 }
 
 // A ReportView is a robot's latest health report for one component.
@@ -113,7 +113,7 @@ func ReportOf(w *NodeView, component string) *ReportView {
 // TrialWaits reports whether the release on trial is not running, either because it cannot be
 // started or because it was stopped manually.
 func (r *ReportView) TrialWaits() bool {
-	return r.Phase == member.Trial.String() && r.Result == member.Deferred.String() && r.Reason != update.TrialAgain
+	return r.PhaseValue() == member.Trial && r.ResultValue() == member.Deferred && r.Reason != update.TrialAgain
 }
 
 // Runs reports whether the member has reported that it runs a release of a component.
@@ -126,5 +126,5 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 // LacksNeed reports whether the robot defers its update because a required component is missing or
 // too old.
 func (r *ReportView) LacksNeed() bool {
-	return r.Result == member.Deferred.String() && (strings.HasPrefix(r.Reason, NeedWaits) || strings.HasPrefix(r.Reason, NeedNever))
+	return r.ResultValue() == member.Deferred && (strings.HasPrefix(r.Reason, NeedWaits) || strings.HasPrefix(r.Reason, NeedNever))
 }

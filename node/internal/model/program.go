@@ -49,7 +49,7 @@ func (r *ReportView) DescribeProblem() string {
 	if r.Running == nil || !r.Program.Failing() && !r.Program.NotRunning() {
 		return ""
 	}
-	if r.Result != member.Failed.String() || r.Release == nil || r.Release.Digest == r.Running.Digest {
+	if r.ResultValue() != member.Failed || r.Release == nil || r.Release.Digest == r.Running.Digest {
 		if stop := DescribeStop(r.ProgramCause); r.Program == member.ProgramStopped && stop != r.ProgramCause {
 			return r.Describe() + " " + stop
 		}

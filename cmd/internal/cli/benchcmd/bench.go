@@ -118,7 +118,7 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 	if err := b.prepare(ctx, name); err != nil {
 		return err
 	}
-	if b.r != nil && b.r.Stage != order.HIL.String() && b.r.Stage != order.Verify.String() && !bench.RolledBack(b.r) {
+	if b.r != nil && b.r.StageValue() != order.HIL && b.r.StageValue() != order.Verify && !bench.RolledBack(b.r) {
 		return b.c.Result(b.result(), func() { b.c.Print("The release has already passed its bench test. %s", b.r.Text) })
 	}
 	if err := b.confirm(); err != nil {

@@ -110,7 +110,7 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 	r := b.r
 	switch stage := r.Stage; {
 	case bench.RolledBack(r):
-	case r.Status == order.RollingOff.String():
+	case r.StatusValue() == order.RollingOff:
 		return false, problem.New(api.Refused, operator.NextStep(r), "%s", r.Text)
 	case !b.plan.HIL:
 		return false, problem.New(api.Refused, fmt.Sprintf("let the rollout continue, or run starling rollback %d and then: starling bench run %s --allow-blocked --reason TEXT", r.ID, b.name()),
@@ -119,7 +119,7 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 		return false, problem.New(api.Refused, "submit the simulation result, then run this command again; for instructions, run: starling rollout explain", "rollout %d is still waiting for its simulation result", r.ID)
 	case stage != order.HIL.String() && stage != order.Verify.String():
 		return true, nil
-	case r.Status == order.Held.String() && !bench.IsHeld(r):
+	case r.StatusValue() == order.Held && !bench.IsHeld(r):
 		return false, problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d, then run this command again", r.ID), "%s", r.Text)
 	}
 	if err := b.flags.LoadFile(b.flags.File); err != nil {
@@ -176,7 +176,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 	var labelled []string
 	for i := range all {
 		n := &all[i]
-		if n.Role != member.Robot.String() || n.Revoked || n.Labels["role"] != "hil" {
+		if n.RoleValue() != member.Robot || n.Revoked || n.Labels["role"] != "hil" {
 			continue
 		}
 		id := string(n.ID)
@@ -185,7 +185,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		}
 		instead := "; or remove the robot from the bench: starling node label " + id + " role="
 		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
-		case n.State != gossip.Alive.String():
+		case n.StateValue() != gossip.Alive:
 			return problem.New(api.Refused, "bring the robot online"+instead, "bench robot %s is %s", id, viewmodel.Presence(n))
 		case n.Labels[member.PinLabel(b.component)] != "":
 			return problem.New(api.Refused, "unpin the robot: starling pin "+id+" --clear"+instead, "bench robot %s is pinned", id)
@@ -221,14 +221,14 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 	unsure := ""                        // a version among them that other robots may run
 	for _, l := range append(above, release) {
 		i := slices.IndexFunc(history, func(r node.RolloutView) bool { return r.Release.Digest == l.Digest && (b.r == nil || r.ID != b.r.ID) })
-		moves[l.Digest] = l == release || i < 0 || history[i].Status != order.Finished.String()
-		if i >= 0 && moves[l.Digest] && history[i].Status != order.Reverted.String() && history[i].Stage != order.HIL.String() {
+		moves[l.Digest] = l == release || i < 0 || history[i].StatusValue() != order.Finished
+		if i >= 0 && moves[l.Digest] && history[i].StatusValue() != order.Reverted && history[i].StageValue() != order.HIL {
 			unsure = l.Version
 		}
 	}
 	for _, n := range all {
 		id := string(n.ID)
-		if n.Role != member.Robot.String() || n.Revoked || n.Labels["role"] == "hil" || b.r != nil && slices.Contains(b.r.Opened, id) {
+		if n.RoleValue() != member.Robot || n.Revoked || n.Labels["role"] == "hil" || b.r != nil && slices.Contains(b.r.Opened, id) {
 			continue
 		}
 		next := "test the release manually, and when its rollout is waiting for the result, run: starling report sign " + b.name() + " --stage bench --by BENCH"
@@ -246,7 +246,7 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 // restartReason returns why an existing rollout can no longer deliver the release to every bench
 // robot. It returns "" if the rollout still can, or already has.
 func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
-	if b.r.Status == order.Held.String() && !strings.Contains(b.r.Reason, bench.ReasonOver) {
+	if b.r.StatusValue() == order.Held && !strings.Contains(b.r.Reason, bench.ReasonOver) {
 		return "its bench test failed, and robots try a release only once per rollout", nil
 	}
 	_, err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {
@@ -254,12 +254,12 @@ func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
 			why = "it is waiting for " + b.r.Open[i] + ", which is no longer a bench robot"
 			return true
 		}
-		if b.r.Stage != order.HIL.String() || len(b.r.Open) > 0 && !b.allRun(all, b.release.Ref()) {
+		if b.r.StageValue() != order.HIL || len(b.r.Open) > 0 && !b.allRun(all, b.release.Ref()) {
 			return false
 		}
 		for _, id := range b.robots {
 			rep := drill.ReportOf(all, id, b.component)
-			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.Phase != member.Trial.String() && !failedWith(rep, b.release.Ref()) {
+			if !slices.Contains(b.r.Opened, id) || rep.Running.Ref() != b.release.Ref() && rep.PhaseValue() != member.Trial && !failedWith(rep, b.release.Ref()) {
 				why = id + " missed its batch"
 			}
 		}

@@ -36,7 +36,7 @@ func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: bench.Truncate(reason, bench.MaxReason)}); err != nil {
 		return err
 	}
-	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.Status == order.RollingOff.String() })
+	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.StatusValue() == order.RollingOff })
 	if err == nil && !bench.RolledBack(b.r) { // a user rolled it back first, so the block is intended
 		b.blocking = false
 		return b.checkStillWaiting(b.v.Status)

@@ -55,7 +55,7 @@ func (b *benchRun) checkStillWaiting(s *node.Status) error {
 	switch {
 	case s.Halted:
 		return problem.New(api.Refused, "clear the freeze with starling freeze --clear, then run this command again", "the bench test was aborted because updates are frozen: %s", s.Halt)
-	case r.Final || r.Status == order.RollingOff.String() || r.Status == order.Held.String() && r.Reason != b.heldFor || r.Stage != order.HIL.String() && r.Stage != order.Verify.String():
+	case r.Final || r.StatusValue() == order.RollingOff || r.StatusValue() == order.Held && r.Reason != b.heldFor || r.StageValue() != order.HIL && r.StageValue() != order.Verify:
 		return problem.New(api.Refused, "starling rollout explain", "the bench test was aborted because the rollout is no longer waiting for it: %s", r.Text)
 	}
 	return nil
@@ -138,14 +138,14 @@ func hasCommitted(rep node.ReportView, release manifest.Ref) bool {
 		return false
 	}
 	if rep.Release.Ref().Digest != release.Digest {
-		return rep.Phase == member.Reverted.String()
+		return rep.PhaseValue() == member.Reverted
 	}
-	return rep.Phase == member.Committed.String() && rep.Result != member.Failed.String() && rep.Result != member.Deferred.String()
+	return rep.PhaseValue() == member.Committed && rep.ResultValue() != member.Failed && rep.ResultValue() != member.Deferred
 }
 
 // failedWith reports whether a robot has abandoned a release or is unhealthy with it.
 func failedWith(rep node.ReportView, release manifest.Ref) bool {
-	return rep.Release.Ref().Digest == release.Digest && rep.Result == member.Failed.String() && rep.Phase != member.Reverting.String()
+	return rep.Release.Ref().Digest == release.Digest && rep.ResultValue() == member.Failed && rep.PhaseValue() != member.Reverting
 }
 
 func formatReport(rep node.ReportView) string {

@@ -91,7 +91,7 @@ func (s *session) rollbackHint(ctx context.Context) (string, error) {
 		return "", err
 	}
 	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Component == fleetconfig.Component }) // newest first
-	if i < 0 || all.Rollouts[i].Status != order.Reverted.String() {
+	if i < 0 || all.Rollouts[i].StatusValue() != order.Reverted {
 		return "", nil
 	}
 	return fmt.Sprintf("version %s was rolled back, and the file no longer has its changes, so there is nothing to apply; "+

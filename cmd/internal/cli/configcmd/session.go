@@ -72,7 +72,7 @@ func (s *session) command(words string) string {
 // latest returns the version that is being rolled out, or else the active version. It is zero if the
 // swarm has no configuration.
 func (s *session) latest() manifest.Ref {
-	if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil && r.Status != order.RollingOff.String() {
+	if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil && r.StatusValue() != order.RollingOff {
 		return r.Release.Ref()
 	}
 	return s.v.Swarm().Active(fleetconfig.Component)

@@ -38,7 +38,7 @@ the active version.`,
   starling config show r07 --json`,
 		Args: cobra.MaximumNArgs(1),
 	}, func(ctx context.Context, s *session, args []string) error {
-		if self := s.v.Status.Self; len(args) == 0 && self.Role == member.Robot.String() {
+		if self := s.v.Status.Self; len(args) == 0 && self.RoleValue() == member.Robot {
 			args = []string{string(self.ID)}
 		}
 		if len(args) == 0 {

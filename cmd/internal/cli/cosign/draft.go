@@ -18,8 +18,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/operator"
@@ -288,7 +288,7 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 		verdict = "passed"
 	}
 	lines := []string{fmt.Sprintf("release %s %s (%s) %s the %s, reported by %q: %d of %d runs failed",
-		all[i].Component, all[i].Ref.Version, r.Release, verdict, viewmodel.StageName(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
+		all[i].Component, all[i].Ref.Version, r.Release, verdict, terms.Stage(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
 	if r.Summary != "" {
 		lines = append(lines, fmt.Sprintf("summary: %q", r.Summary))
 	}

@@ -45,7 +45,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.State == gossip.Alive.String() }); i >= 0 {
+	if i := slices.IndexFunc(all.Nodes, func(n node.NodeView) bool { return n.Halted && n.StateValue() == gossip.Alive }); i >= 0 {
 		return problem.New(api.Refused, "when the freeze is no longer needed, run: starling freeze --clear", "cannot run the drill: updates are frozen on %s, and the drill would clear that freeze", all.Nodes[i].ID)
 	}
 	// The drill uses the next two counter values instead of the time. A real freeze therefore
@@ -71,7 +71,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 	}
 	took, on := since(began), 0
 	for _, n := range all.Nodes {
-		if n.Role == member.Robot.String() && !n.Revoked && n.State == gossip.Alive.String() {
+		if n.RoleValue() == member.Robot && !n.Revoked && n.StateValue() == gossip.Alive {
 			if on++; !slices.Contains(out.Told, string(n.ID)) {
 				r.observe(false, "%s did not confirm the freeze. For details, run: starling node show %[1]s", n.ID)
 			} else if !slices.Contains(out.Apart, string(n.ID)) {
@@ -197,7 +197,7 @@ func (r *drillRun) rollback(ctx context.Context) error {
 	}
 	began, now, rep := time.Now(), started, node.ReportView{}
 	back := func() bool {
-		return rep.Phase == member.Reverted.String() && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
+		return rep.PhaseValue() == member.Reverted && rep.Release.Ref().Digest == started.Release.Digest && rep.Running.Ref().Digest == before.Digest
 	}
 	_, err = drill.Poll(ctx, r.v.Client, began.Add(r.limit), func(s *node.Status, all []node.NodeView) bool {
 		now, rep = cmp.Or(operator.LatestRollout(s, started.ID), now), drill.ReportOf(all, r.arg, r.component)
@@ -205,7 +205,7 @@ func (r *drillRun) rollback(ctx context.Context) error {
 	})
 	if err == nil {
 		r.observe(back(), "%s activated %s and rolled back to %s within %s (reported phase: %s, reason: %s)", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rollout.Named(rep.Reason, nil)))
-		r.observe(now.Status == order.Reverted.String(), "the swarm rolled back the release: %s", now.Text)
+		r.observe(now.StatusValue() == order.Reverted, "the swarm rolled back the release: %s", now.Text)
 	}
 	if !now.Final { // the robot must not install the failing release once it is back at work
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout)

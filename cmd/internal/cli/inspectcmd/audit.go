@@ -163,7 +163,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 // auditCollector returns a collector of audit logs. On an operator's node, it queries every member
 // that currently keeps an audit log. On any other node, it queries only this machine.
 func auditCollector(v *operator.Operator) auditreport.Collector {
-	c := auditreport.Collector{FollowVoters: v.Status.Self.Role == member.Operator.String()}
+	c := auditreport.Collector{FollowVoters: v.Status.Self.RoleValue() == member.Operator}
 	c.Request = func(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 		ctx, cancel := context.WithTimeout(ctx, auditPageTimeout)
 		defer cancel()

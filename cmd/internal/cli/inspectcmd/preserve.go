@@ -108,7 +108,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if !slices.ContainsFunc(p.v.Roster.Members, func(m member.Member) bool { return string(m.ID) == p.name }) {
 		return fmt.Errorf("%w: %q", node.ErrNoMember, p.name)
 	}
-	if p.name != string(self.ID) && self.Role != member.Operator.String() {
+	if p.name != string(self.ID) && self.RoleValue() != member.Operator {
 		return fmt.Errorf("%w: a robot can preserve only its own data, because logs may contain secrets", node.ErrNotOperator)
 	}
 	p.file = cmp.Or(p.file, p.name+time.Now().UTC().Format("-20060102-150405.zip"))

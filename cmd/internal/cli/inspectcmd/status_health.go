@@ -41,12 +41,12 @@ func assess(s *node.Status, members []node.NodeView) *swarmHealth {
 	if !s.Joined {
 		return h
 	}
-	members = slices.DeleteFunc(slices.Clone(members), func(m node.NodeView) bool { return m.Revoked || m.Role == member.Operator.String() })
+	members = slices.DeleteFunc(slices.Clone(members), func(m node.NodeView) bool { return m.Revoked || m.RoleValue() == member.Operator })
 	h.checkPresence(members)
 	h.checkPrograms(members)
 	h.checkInstalled(members)
 	for _, r := range s.Open() {
-		if r.Status == order.Held.String() && !h.warns("rollout_held") {
+		if r.StatusValue() == order.Held && !h.warns("rollout_held") {
 			h.addProblem(r.Text, fmt.Sprintf("to continue: starling rollout resume %d; to roll back: starling rollout rollback %[1]d", r.ID))
 		}
 	}
@@ -95,13 +95,13 @@ func presenceOf(m *node.NodeView) presence {
 	switch {
 	case m.Self:
 		return online
-	case m.Goodbye || m.Leaving || m.State == gossip.Left.String():
+	case m.Goodbye || m.Leaving || m.StateValue() == gossip.Left:
 		return shutDown
-	case m.State == gossip.Alive.String():
+	case m.StateValue() == gossip.Alive:
 		return online
-	case m.State == gossip.Suspect.String():
+	case m.StateValue() == gossip.Suspect:
 		return notResponding
-	case m.State == gossip.Dead.String():
+	case m.StateValue() == gossip.Dead:
 		return offline
 	}
 	return notSeen
@@ -124,7 +124,7 @@ func (h *swarmHealth) checkPresence(members []node.NodeView) {
 		} else {
 			all[p] = append(all[p], string(m.ID))
 		}
-		if m.Role == member.Robot.String() {
+		if m.RoleValue() == member.Robot {
 			robots[p] = append(robots[p], string(m.ID))
 		}
 	}
@@ -193,7 +193,7 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 	var unreported, updating []string
 	for i := range members {
 		m := &members[i]
-		if m.Self || m.Role != member.Robot.String() || presenceOf(m) != online {
+		if m.Self || m.RoleValue() != member.Robot || presenceOf(m) != online {
 			continue
 		}
 		if len(m.Reports) == 0 {
@@ -206,7 +206,7 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 				h.stopped = append(h.stopped, fmt.Sprintf("%s: %s %s", r.Component, m.ID, cmp.Or(r.DescribeProblem(), r.Describe())))
 			}
 		}
-		if slices.ContainsFunc(m.Reports, func(r node.ReportView) bool { return r.Phase == member.Trial.String() }) {
+		if slices.ContainsFunc(m.Reports, func(r node.ReportView) bool { return r.PhaseValue() == member.Trial }) {
 			updating = append(updating, string(m.ID))
 		}
 	}
@@ -222,7 +222,7 @@ func (h *swarmHealth) checkPrograms(members []node.NodeView) {
 	caveat("program stopped on ", byState[member.ProgramStopped])
 	caveat("program starting on ", byState[member.ProgramStarting])
 	caveat("program state unknown on ", append(byState[member.ProgramUnknown], byState[""]...)) // older agents send no state
-	if len(unreported) > 0 && s.Self.Role == member.Robot.String() && !s.Self.Voter {
+	if len(unreported) > 0 && s.Self.RoleValue() == member.Robot && !s.Self.Voter {
 		h.caveats = append(h.caveats, "the health of other robots is shown on the operator's laptop")
 	} else {
 		caveat("no health report from ", unreported)
@@ -270,7 +270,7 @@ func (h *swarmHealth) headline() (text, color string) {
 	case s.Order == nil:
 		return swarm + " is not bootstrapped yet: " + robots + h.problemsOtherThan("no_voters"), cli.Yellow
 	case len(h.problems) > 0:
-		if open = slices.DeleteFunc(open, func(r *node.RolloutView) bool { return r.Status == order.Held.String() }); len(open) > 0 {
+		if open = slices.DeleteFunc(open, func(r *node.RolloutView) bool { return r.StatusValue() == order.Held }); len(open) > 0 {
 			swarm += describeActivity(open) + " and"
 		}
 		return swarm + " needs attention: " + cli.Plural(len(h.problems), "problem"), cli.Red
@@ -293,7 +293,7 @@ func describeActivity(open []*node.RolloutView) string {
 		if r.Component == fleetconfig.Component {
 			name = fleetconfig.DescribeVersion(r.Release.String())
 		}
-		if r.Status == order.RollingOff.String() {
+		if r.StatusValue() == order.RollingOff {
 			rollbacks = append(rollbacks, name)
 		} else {
 			updates = append(updates, name)

@@ -81,7 +81,7 @@ func swarmRows(h *swarmHealth) [][]string {
 	}
 	for i := range rollouts {
 		r, counts := &rollouts[i], ""
-		if r.Status != order.Reverted.String() { // the text of a rollback names the robots that still have the release
+		if r.StatusValue() != order.Reverted { // the text of a rollback names the robots that still have the release
 			counts = cli.FormatCounts(r.Counts)
 		}
 		rows = append(rows, labelled("Rollout", strings.TrimPrefix(r.Text, "Rollout "), counts)...)
@@ -138,7 +138,7 @@ func localRows(s *node.Status) (rows [][]string) {
 		switch {
 		case here.Stopped != "":
 			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, stopCommand.ReplaceAllString(here.Stopped, "; to start it, run: $1"))
-		case here.Reason != "" && (here.Phase != member.Committed.String() || here.Result == member.Failed.String()):
+		case here.Reason != "" && (here.PhaseValue() != member.Committed || here.ResultValue() == member.Failed):
 			text += ": " + rollout.Named(here.Reason, nil)
 		}
 		rows = append(rows, []string{"Program", text})
@@ -190,7 +190,7 @@ func describeLaptop(s *node.Status) string {
 	}
 	needed := map[manifest.Digest]bool{}
 	for _, r := range s.Open() {
-		if r.Status != order.RollingOff.String() {
+		if r.StatusValue() != order.RollingOff {
 			needed[r.Release.Digest] = true
 		} else if r.From != nil {
 			needed[r.From.Digest] = true

@@ -25,11 +25,11 @@ func describeSettings(s *node.Status) (lines []string) {
 		}
 		text := "this robot " + here.Describe()
 		switch {
-		case here.Result == member.Failed.String():
+		case here.ResultValue() == member.Failed:
 			text += fmt.Sprintf("; version %s has failed: %s", here.Release, rollout.Named(here.Reason, nil))
-		case here.Phase != member.Committed.String() && here.Reason != "":
+		case here.PhaseValue() != member.Committed && here.Reason != "":
 			text += fmt.Sprintf(" (phase %s): %s", here.Phase, rollout.Named(here.Reason, nil))
-		case here.Phase != member.Committed.String():
+		case here.PhaseValue() != member.Committed:
 			text += fmt.Sprintf(" (phase %s)", here.Phase)
 		}
 		lines = append(lines, text)

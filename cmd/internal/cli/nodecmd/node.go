@@ -46,12 +46,12 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		runs, phase, said := "-", "-", "-"
-		if w.Role == member.Robot.String() && !w.Revoked && !w.Self {
+		if w.RoleValue() == member.Robot && !w.Revoked && !w.Self {
 			runs = "unknown"
 		}
 		for j, r := range w.Reports {
 			if r.Component == fleetconfig.Component {
-				if r.Phase != member.Committed.String() && r.Phase != member.Idle.String() && !r.Stale && !w.Revoked {
+				if r.PhaseValue() != member.Committed && r.PhaseValue() != member.Idle && !r.Stale && !w.Revoked {
 					phase += " (settings: " + r.Phase + ")"
 				}
 			} else if j == 0 {
@@ -86,14 +86,14 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 
 // settingsRolledBack reports whether r is about settings that have failed on the robot.
 func settingsRolledBack(r *node.ReportView) bool {
-	return r.Component == fleetconfig.Component && r.Result == member.Failed.String() && r.Release.Ref() != r.Running.Ref()
+	return r.Component == fleetconfig.Component && r.ResultValue() == member.Failed && r.Release.Ref() != r.Running.Ref()
 }
 
 // formatPhase returns a report's phase, with its progress if it has any. It adds a remark if the
 // installed release is not known to run well.
 func formatPhase(r *node.ReportView) string {
 	phase := r.Phase
-	if r.Phase == member.Fetching.String() {
+	if r.PhaseValue() == member.Fetching {
 		phase += " " + cli.FormatPermille(int(r.Progress))
 	}
 	switch {
@@ -201,7 +201,7 @@ func reportRows(r *node.ReportView) [][]string {
 	} else {
 		what += ", phase " + phase
 	}
-	if r.Result != member.Unknown.String() && r.Result != "" {
+	if r.ResultValue() != member.Unknown && r.Result != "" {
 		what += ", result " + r.Result
 	}
 	rows := [][]string{

@@ -77,7 +77,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 	if err != nil {
 		return err
 	}
-	if old.Role == member.Operator.String() {
+	if old.RoleValue() == member.Operator {
 		return problem.New(api.Refused, "to replace a laptop, restore a file from starling key backup on the new laptop, which also revokes the old laptop: starling restore FILE",
 			"cannot replace %s with an invite: it is an operator's laptop", id)
 	}
@@ -120,7 +120,7 @@ func replaceQuestion(old *node.NodeView, last bool) string {
 	if last {
 		text = "Without this voter the swarm loses its quorum and must be re-bootstrapped. " + text
 	}
-	if old.State == gossip.Alive.String() {
+	if old.StateValue() == gossip.Alive {
 		text = string(old.ID) + " is online. " + text
 	}
 	return text

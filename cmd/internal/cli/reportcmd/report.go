@@ -16,9 +16,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -65,7 +65,7 @@ func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, 
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s, reported by %s: %d of %s failed; %s",
-		viewmodel.StageName(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
+		terms.Stage(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
 	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err
 	}

@@ -88,7 +88,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 // Only the kind of node determines the argument's meaning, so that a mistyped name never selects
 // another machine: a laptop has no components, and a robot cannot control other robots.
 func programTarget(s *node.Status, args []string, component string) (member.ID, string, error) {
-	laptop := s.Self.Role == member.Operator.String() && len(s.Here) == 0
+	laptop := s.Self.RoleValue() == member.Operator && len(s.Here) == 0
 	switch {
 	case laptop && (len(args) == 0 || args[0] == ""):
 		return "", "", problem.New(api.Usage, "name a robot; to list the robots, run: starling node ls", "no robot is specified, and this machine runs no program")

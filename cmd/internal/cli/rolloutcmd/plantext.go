@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -128,7 +128,7 @@ func (p *Plan) stageRows(v *operator.Operator, verbose bool) [][]string {
 		if s.Limit > 0 && s.Stage != order.HIL {
 			onFail += fmt.Sprintf(" (tolerates %s)", cli.Plural(s.Limit, "failure"))
 		}
-		rows = append(rows, []string{viewmodel.StageName(s.Stage.String(), s.Wave), robots, soak, onFail, fmt.Sprint(s.Batches), human.FormatDuration(s.Opens)})
+		rows = append(rows, []string{terms.Stage(s.Stage.String(), s.Wave), robots, soak, onFail, fmt.Sprint(s.Batches), human.FormatDuration(s.Opens)})
 	}
 	if !verbose {
 		for i := range rows {

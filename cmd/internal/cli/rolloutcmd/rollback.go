@@ -172,7 +172,7 @@ func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Roll
 	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
 		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
 	}
-	if r.Missing != nil && r.Status == order.Reverted.String() { // nil means that this node does not know
+	if r.Missing != nil && r.StatusValue() == order.Reverted { // nil means that this node does not know
 		noteRolledBack(c, r.Release.Version)
 	}
 	return nil

@@ -9,9 +9,9 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -51,18 +51,18 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 
 // statusName returns the status of a rollout. The API reports a paused rollout as held.
 func statusName(r *node.RolloutView) string {
-	if r.Status == order.Held.String() && strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
+	if r.StatusValue() == order.Held && strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
 		return "paused"
 	}
-	return viewmodel.StatusName(r.Status)
+	return terms.Status(r.Status)
 }
 
 // formatStage returns the stage that a rollout is in or has ended in, or "" if all stages have passed.
 func formatStage(r *node.RolloutView) string {
-	if r.Stage == order.Done.String() {
+	if r.StageValue() == order.Done {
 		return ""
 	}
-	return viewmodel.StageName(r.Stage, r.Wave)
+	return terms.Stage(r.Stage, r.Wave)
 }
 
 // formatStatus returns a rollout's status, with its stage if it has one.
@@ -76,7 +76,7 @@ func formatStatus(r *node.RolloutView) string {
 
 // formatReason returns the reason for a rollout's status.
 func formatReason(r *node.RolloutView) string {
-	if r.Reason == "" && r.Status == order.Finished.String() {
+	if r.Reason == "" && r.StatusValue() == order.Finished {
 		return "every stage passed"
 	}
 	return cli.OrDash(r.Reason)
@@ -243,7 +243,7 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 	return c.Result(watchcmd.NewRolloutResult(r), func() {
 		c.Print("%s", r.Text)
 		switch {
-		case r.Status == order.Held.String():
+		case r.StatusValue() == order.Held:
 			c.Hint("to continue, run: starling rollout resume %d; to roll back, run: starling rollout rollback %[1]d", r.ID)
 		case !r.Final:
 			c.Hint("starling rollout watch %d", r.ID)

@@ -12,17 +12,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
-
-func TestTheHistoryDoesNotTellWhichWave(t *testing.T) {
-	require.Equal(t, "wave 2", viewmodel.StageName("wave", 2))
-	require.Equal(t, "wave", viewmodel.StageName("wave", 0))
-}
 
 func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
 	r := &node.RolloutView{Component: "arm", Release: node.ReleaseName{Version: "2.0"}}

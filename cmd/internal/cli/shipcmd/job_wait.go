@@ -79,7 +79,7 @@ func (w *departureWatch) observe(ctx context.Context, s *node.Status, r *node.Ro
 	if err := w.check(ctx); err != nil {
 		return err
 	}
-	if w.departure.Safe && (!w.toEnd || r.Status == order.Held.String()) {
+	if w.departure.Safe && (!w.toEnd || r.StatusValue() == order.Held) {
 		return errEnough
 	}
 	return nil
@@ -96,7 +96,7 @@ func (w *departureWatch) check(ctx context.Context) error {
 // abandoned reports whether the rollout will never complete, so that no robot needs its images.
 func (w *departureWatch) abandoned() bool {
 	r := w.rollout
-	return r.Status == order.RollingOff.String() || r.Final && r.Status != order.Finished.String()
+	return r.StatusValue() == order.RollingOff || r.Final && r.StatusValue() != order.Finished
 }
 
 func (w *departureWatch) report(c *cli.Env) error {
@@ -121,7 +121,7 @@ func (w *departureWatch) report(c *cli.Env) error {
 	switch {
 	case w.abandoned():
 		return problem.Outcome{Code: api.Halted}
-	case out.Safe && !w.toEnd && r.Status != order.Held.String():
+	case out.Safe && !w.toEnd && r.StatusValue() != order.Held:
 		return nil
 	}
 	return watchcmd.OutcomeOf(r)

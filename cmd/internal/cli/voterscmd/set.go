@@ -129,8 +129,8 @@ func describeRisks(out *node.VotersChange, s *node.Status) (risks []string) {
 	}
 	for _, r := range s.Open() {
 		switch {
-		case out.Carried, r.Status == order.RollingOff.String(): // the release is blocked, so the rollback goes on
-		case r.Status == order.Running.String() && quorum:
+		case out.Carried, r.StatusValue() == order.RollingOff: // the release is blocked, so the rollback goes on
+		case r.StatusValue() == order.Running && quorum:
 			risks = append(risks, fmt.Sprintf("rollout %d (%s %s) starts again under a new number; updated robots keep the release", r.ID, r.Component, &r.Release))
 		default:
 			risks = append(risks, fmt.Sprintf("rollout %d (%s %s) ends; updated robots keep the release until you start it again or roll it back", r.ID, r.Component, &r.Release))

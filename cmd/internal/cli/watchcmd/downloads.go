@@ -38,7 +38,7 @@ type downloadProgress struct {
 // robot's last report.
 func downloading(n *node.NodeView, r *node.RolloutView) bool {
 	rep := reportOn(n, r)
-	return rep != nil && rep.Phase == member.Fetching.String()
+	return rep != nil && rep.PhaseValue() == member.Fetching
 }
 
 // update computes the combined download progress from the robots' newest reports. It returns nil if
@@ -61,7 +61,7 @@ func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgre
 			e := d.estimate(n.ID, rep, all.Time)
 			p.add(n.ID, e, size)
 			permille, allKnown = int(rep.Progress), allKnown && e.Left > 0
-		case rep == nil || d.robots[n.ID] == nil || rep.Phase == member.Idle.String(): // idle: it gave up
+		case rep == nil || d.robots[n.ID] == nil || rep.PhaseValue() == member.Idle: // idle: it gave up
 			continue
 		}
 		counted++

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -22,12 +22,12 @@ func formatProgress(r *node.RolloutView, left time.Duration, download *downloadP
 		full := min(n.Committed, robots) * barWidth / robots
 		line = fmt.Sprintf("[%s%s] %d/%d updated, ", strings.Repeat("#", full), strings.Repeat("-", barWidth-full), n.Committed, robots)
 	}
-	switch stage := viewmodel.StageName(r.Stage, r.Wave); {
-	case r.Status == order.RollingOff.String(), r.Status == order.Reverted.String():
+	switch stage := terms.Stage(r.Stage, r.Wave); {
+	case r.StatusValue() == order.RollingOff, r.StatusValue() == order.Reverted:
 		line += "rolling back"
 	case r.Final:
 		line += "waiting for pending robots"
-	case r.Status == order.Held.String():
+	case r.StatusValue() == order.Held:
 		line += stage + ", waiting for rollout resume"
 	default:
 		line += stage
@@ -49,7 +49,7 @@ func formatProgress(r *node.RolloutView, left time.Duration, download *downloadP
 // of the rollout's current wait, and is not positive if that is unknown.
 func soakLeft(stages []node.CourseStage, r *node.RolloutView, waitLeft time.Duration) time.Duration {
 	current := slices.IndexFunc(stages, func(s node.CourseStage) bool {
-		return s.Stage == r.Stage && (s.Stage != order.Wave.String() || s.Wave == r.Wave)
+		return s.Stage == r.Stage && (s.StageValue() != order.Wave || s.Wave == r.Wave)
 	})
 	if current < 0 {
 		return 0
@@ -60,7 +60,7 @@ func soakLeft(stages []node.CourseStage, r *node.RolloutView, waitLeft time.Dura
 	}
 	for i := current + 1; i < len(stages); i++ {
 		soak := soakOf(&stages[i])
-		if stages[i].Stage == order.Soak.String() { // it counts from each robot's commit
+		if stages[i].StageValue() == order.Soak { // it counts from each robot's commit
 			soak = max(soak-soakOf(&stages[i-1]), 0)
 		}
 		left += soak

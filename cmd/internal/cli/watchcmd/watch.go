@@ -42,7 +42,7 @@ func codeOf(status string) api.Code {
 // OutcomeOf returns nil if a rollout has completed on all robots. Otherwise it returns a
 // problem.Outcome, which sets the command's exit code.
 func OutcomeOf(r *node.RolloutView) error {
-	if r.Status == order.Finished.String() && len(r.Missing) > 0 {
+	if r.StatusValue() == order.Finished && len(r.Missing) > 0 {
 		return problem.Outcome{Code: api.Missing}
 	}
 	if code := codeOf(r.Status); code != api.Done {
@@ -208,7 +208,7 @@ func (w *Watcher) showResult(r *node.RolloutView) {
 
 // timeLeft returns a lower bound of the rollout's remaining time, or 0 if it is unknown.
 func (w *Watcher) timeLeft(ctx context.Context, s *node.Status, r *node.RolloutView) time.Duration {
-	if r.Status != order.Running.String() {
+	if r.StatusValue() != order.Running {
 		return 0
 	}
 	if w.course == nil {
@@ -335,7 +335,7 @@ func (w *Watcher) showRobots(at string, all *node.Nodes, r *node.RolloutView) {
 
 // isUpdated reports whether a robot has committed the release of its report and runs it.
 func isUpdated(rep *node.ReportView) bool {
-	return rep != nil && rep.Phase == member.Committed.String() && !rep.Stale && rep.DescribeProblem() == ""
+	return rep != nil && rep.PhaseValue() == member.Committed && !rep.Stale && rep.DescribeProblem() == ""
 }
 
 // robotText describes a robot's progress with the rollout's release. It returns "" if the robot is
@@ -426,7 +426,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 
 // HintNext prints the next step after a rollout has ended.
 func HintNext(c *cli.Env, r *node.RolloutView) {
-	if r.Status != order.Finished.String() {
+	if r.StatusValue() != order.Finished {
 		c.Hint("for details, run: starling rollout show %d", r.ID) // "rollout explain" may refer to another rollout
 		return
 	}
@@ -437,7 +437,7 @@ func HintNext(c *cli.Env, r *node.RolloutView) {
 func HintMissing(c *cli.Env, r *node.RolloutView) {
 	switch {
 	case len(r.Missing) == 0:
-	case r.Status != order.Finished.String():
+	case r.StatusValue() != order.Finished:
 		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", r.Missing[0])
 	default:
 		c.Hint("pending robots update automatically when they can, for example when their update window opens; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])

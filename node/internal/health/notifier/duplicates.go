@@ -76,12 +76,12 @@ func wallClock() time.Time { return time.Now().Round(0) }
 func (f *duplicateFilter) observe(s *node.Status, nodes []node.NodeView) {
 	var all []*node.NodeView
 	for i := range nodes {
-		if w := &nodes[i]; w.Self || w.Online() && !w.Revoked && w.Role != member.Robot.String() {
+		if w := &nodes[i]; w.Self || w.Online() && !w.Revoked && w.RoleValue() != member.Robot {
 			all = append(all, w)
 		}
 	}
 	laptop := func(w *node.NodeView) int {
-		if w.Role == member.Base.String() {
+		if w.RoleValue() == member.Base {
 			return 0
 		}
 		return 1

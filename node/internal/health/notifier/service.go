@@ -207,7 +207,7 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 	var others []string
 	metered := map[string]bool{}
 	for i := range nodes {
-		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && w.Role != member.Operator.String() && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
+		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && w.RoleValue() != member.Operator && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
 			others, metered[string(w.ID)] = append(others, string(w.ID)), w.Metered
 		}
 	}

@@ -203,7 +203,7 @@ func (c *check) isolated() bool { return c.Status.Members.Alive+c.Status.Members
 // lacksReports reports whether this node is isolated, or an online robot has not reported yet.
 func (c *check) lacksReports() bool {
 	return c.isolated() || slices.ContainsFunc(c.members, func(w *model.NodeView) bool {
-		return w.Online() && w.Role == member.Robot.String() && len(w.Reports) == 0
+		return w.Online() && w.RoleValue() == member.Robot && len(w.Reports) == 0
 	})
 }
 

@@ -89,9 +89,9 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 	switch {
 	case w.Revoked:
 		explainAs(x, "revoked", "nothing", "%s is revoked: other members refuse its connections", w.ID)
-	case w.Role != member.Robot.String():
+	case w.RoleValue() != member.Robot:
 		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, describeRole(w.Role))
-	case w.State == gossip.Left.String():
+	case w.StateValue() == gossip.Left:
 		explainAs(x, "off", "switch on the robot; it then updates automatically", "%s was shut down %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
 		explainAs(x, "off", "switch on the robot again; it then updates automatically", "%s is shutting down", w.ID)
@@ -235,77 +235,77 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		because = ": " + model.DisplayReason(rep.Reason)
 	}
 	progress := fmt.Sprintf("%d.%d%%", rep.Progress/10, rep.Progress%10)
-	switch phase := rep.Phase; {
-	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial.String() && phase != member.Reverting.String() &&
+	switch phase := rep.PhaseValue(); {
+	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial && phase != member.Reverting &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
 		code, next := "ill", unhealthyHint(v.Order, w.ID, name, running(rep))
-		if rep.Result == member.Failed.String() && !unhealthy(rep) { // both releases fail
+		if rep.ResultValue() == member.Failed && !unhealthy(rep) { // both releases fail
 			code, next = "failed", repairHint(w.ID, open)
 		}
 		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
 		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s %s%s", w.ID, describeUnhealthy(rep), because)
-	case phase == member.Reverting.String() && gate != "":
+	case phase == member.Reverting && gate != "":
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
-	case rep.Result == member.Failed.String() && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
+	case rep.ResultValue() == member.Failed && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
-	case rep.Result == member.Failed.String():
+	case rep.ResultValue() == member.Failed:
 		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
 	case rep.Reason == settingsAwaitStart:
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not change its settings", "%s %s; %s", w.ID, rep.Describe(), rep.Reason)
 	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, model.DescribeStop(rep.Reason))
-	case phase == member.Reverting.String():
+	case phase == member.Reverting:
 		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, release, because)
 	case rep.TrialWaits():
 		explainAs(x, "deferred", "if the problem persists, fix it on the robot, which retries automatically and then continues its trial; to roll back, run: starling rollback",
 			"%s cannot start %s%s", w.ID, release, because)
-	case phase == member.Trial.String() && rep.Program.NotRunning():
+	case phase == member.Trial && rep.Program.NotRunning():
 		explainAs(x, "trial", wait, "%s is in its trial (health check period) and %s", w.ID, rep.DescribeProblem())
-	case phase == member.Trial.String():
+	case phase == member.Trial:
 		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, release)
 	case rollout.BlockedByWindow(rep.Reason):
 		explainWindow(x, w.ID, rep)
 	case gate != "" && t.Cause != rollout.Stay:
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show", "%s is waiting to update to %s: %s", w.ID, to, gate)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, localfs.NoInodes):
+	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, localfs.NoInodes):
 		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, reports.NoRoom):
+	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, reports.NoRoom):
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedWaits):
+	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.NeedWaits):
 		explainAs(x, "deferred", dependencyHint, "%s is deferred: it %s", w.ID, rep.Reason)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.NeedNever):
+	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.NeedNever):
 		explainAs(x, "deferred", missingComponentHint, "%s cannot install %s: it %s", w.ID, to, rep.Reason)
-	case rep.Result == member.Deferred.String() && strings.HasPrefix(rep.Reason, model.WaitsForQuorum):
+	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.WaitsForQuorum):
 		explainAs(x, "deferred", quorumHint, "%s is ready and %s", w.ID, rep.Reason)
-	case rep.Result == member.Deferred.String():
+	case rep.ResultValue() == member.Deferred:
 		again := "within ten minutes"
 		if v.Order.Level >= rollout.RecoveryLevel {
 			again = "as soon as it is ready"
 		}
 		explainAs(x, "deferred", fmt.Sprintf("if the problem persists, fix it on the robot, which retries %s; to continue without this robot, run: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
-	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
+	case phase == member.Fetching && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
 		explainAs(x, "fetch_waits", "switch on a member that has the release, such as the laptop that shipped it, or copy the release to the robot and run there: starling release import FILE.star",
 			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
-	case phase == member.Fetching.String() && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
+	case phase == member.Fetching && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
 		explainAs(x, "fetch_waits", "wait until the download conditions of the plan and of robot.yaml are met (on the robot: starling condition show), or copy the release to the robot and run there: starling release import FILE.star",
 			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
-	case phase == member.Fetching.String():
+	case phase == member.Fetching:
 		explainAs(x, "fetching", wait, "%s is downloading %s (%s)", w.ID, release, progress)
-	case phase == member.Armed.String() && len(sn.unreadyPeers(v, w)) > 0:
+	case phase == member.Armed && len(sn.unreadyPeers(v, w)) > 0:
 		others := sn.unreadyPeers(v, w)
 		explainAs(x, "gathering", fmt.Sprintf("wait until all robots of the group are ready or the install deadline has passed; to continue without %s, run: starling rollout skip %[1]s", others[0]),
 			"%s is ready to activate %s and is waiting for the rest of its group (%s)", w.ID, release, strings.Join(others, ", "))
-	case phase == member.Armed.String():
+	case phase == member.Armed:
 		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, release, because)
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", "nothing", "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
-		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, phase, model.WithMemberNames(v, t.Reason))
+		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, model.WithMemberNames(v, t.Reason))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":
 		explainAs(x, "moving", wait, "%s is waiting to update to %s: %s, and %s is updating now", w.ID, to, oneAtATime, sn.switchingVoter(v, w.Index))
 	default:
-		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, phase, model.WithMemberNames(v, t.Reason), because)
+		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, rep.Phase, model.WithMemberNames(v, t.Reason), because)
 	}
 }
 

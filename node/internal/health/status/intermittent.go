@@ -62,5 +62,5 @@ func suspects(v *verified.View, r *order.Rollout, all []model.NodeView, robots m
 // silentOnTrial reports whether a robot lost power or contact during its trial of r's release.
 func silentOnTrial(w *model.NodeView, r *order.Rollout) bool {
 	rep := model.ReportOf(w, r.Component)
-	return !w.Online() && !w.Goodbye && rep != nil && rep.Phase == member.Trial.String() && rep.Release.Ref().Digest == r.Release.Digest
+	return !w.Online() && !w.Goodbye && rep != nil && rep.PhaseValue() == member.Trial && rep.Release.Ref().Digest == r.Release.Digest
 }

@@ -57,7 +57,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 			sn.addCauses(&w, &r.Health, &view)
 			addReport(&w, view)
 		}
-		w.Goodbye = w.State == gossip.Left.String() || w.State == gossip.Dead.String() && w.Leaving || sn.LeftUnheard(m.Index)
+		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
 		out.Nodes = append(out.Nodes, w)
 	}
 	return out

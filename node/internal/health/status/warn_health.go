@@ -20,7 +20,7 @@ func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.Repo
 	}
 	for _, w := range c.members {
 		if !w.Online() || w.Leaving || len(w.Reports) == 0 {
-			if c.Monitor != nil && !w.Self && w.Role == member.Robot.String() {
+			if c.Monitor != nil && !w.Self && w.RoleValue() == member.Robot {
 				c.markUnknown(string(w.ID), anyName)
 			}
 			continue
@@ -35,7 +35,7 @@ func (c *check) eachReport(f func(robot string, w *model.NodeView, r *model.Repo
 func (c *check) retryHint(robot string, r *model.ReportView) string {
 	var open uint64
 	for _, o := range c.Status.Open() {
-		if o.Status != order.RollingOff.String() && o.Release.Digest == r.Release.Ref().Digest {
+		if o.StatusValue() != order.RollingOff && o.Release.Digest == r.Release.Ref().Digest {
 			open = o.ID
 		}
 	}
@@ -55,26 +55,26 @@ func withCause(text, cause string) string {
 
 // unhealthy reports whether the robot's running release has failed and is not being rolled back.
 func unhealthy(r *model.ReportView) bool {
-	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest == running(r) && r.Phase != member.Reverting.String() && !leftCrashLoop(r)
+	return r.ResultValue() == member.Failed && r.Release != nil && r.Release.Digest == running(r) && r.PhaseValue() != member.Reverting && !leftCrashLoop(r)
 }
 
 // leftCrashLoop reports whether a program runs again after a crash loop. The robot keeps the failed
 // result for a while longer, so the program's state decides. Other failures are not covered, because
 // the state that is inferred for an older build can be "running" while its probes fail.
 func leftCrashLoop(r *model.ReportView) bool {
-	return r.Result == member.Failed.String() && r.Phase == member.Committed.String() && strings.HasPrefix(r.Reason, "crash loop") &&
+	return r.ResultValue() == member.Failed && r.PhaseValue() == member.Committed && strings.HasPrefix(r.Reason, "crash loop") &&
 		(r.Program == member.ProgramRunning || r.Program == member.ProgramStarting)
 }
 
 // rolledBack reports whether a release has failed on the robot and is not installed any more.
 func rolledBack(r *model.ReportView) bool {
-	return r.Result == member.Failed.String() && r.Release != nil && r.Release.Digest != running(r)
+	return r.ResultValue() == member.Failed && r.Release != nil && r.Release.Digest != running(r)
 }
 
 // switching reports whether the robot is trying a release or rolling back, so that the outcome is not
 // known yet.
 func switching(r *model.ReportView) bool {
-	return r.Phase == member.Trial.String() && !r.TrialWaits() || r.Phase == member.Reverting.String() && !r.Held
+	return r.PhaseValue() == member.Trial && !r.TrialWaits() || r.PhaseValue() == member.Reverting && !r.Held
 }
 
 // bothFail reports whether the robot has rolled back to a release that fails too, and returns the
@@ -159,7 +159,7 @@ func findRobotRollback(c *check) {
 	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
 		component := c.Order.Component(r.Component)
 		_, _, both := bothFail(r)
-		settled := r.Phase == member.Committed.String() || r.Phase == member.Idle.String() || r.Phase == member.Reverted.String()
+		settled := r.PhaseValue() == member.Committed || r.PhaseValue() == member.Idle || r.PhaseValue() == member.Reverted
 		if both || !settled { // a retry or the next release may fail too
 			c.markUnknown(robot, r.Component)
 		}

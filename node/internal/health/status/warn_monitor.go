@@ -90,7 +90,7 @@ func rolloutName(r *model.RolloutView) (id, name string) {
 
 func trackHeld(c *check) {
 	for _, r := range c.Status.Open() {
-		if id, name := rolloutName(r); r.Status == order.Held.String() {
+		if id, name := rolloutName(r); r.StatusValue() == order.Held {
 			f := c.holds("", id, alertstate.Description{
 				Text: name + " is held: " + r.Reason, Over: name + " is no longer held",
 				Next: "for details: starling rollout explain; to continue: starling rollout resume " + id + "; to roll back: starling rollout rollback " + id,
@@ -111,7 +111,7 @@ func trackStalled(c *check) {
 // the pending robots.
 func trackPending(c *check) {
 	const name = "pending"
-	if r := c.Status.Rollout; r != nil && r.Status == order.Finished.String() && !c.fromWarning("", name, 0, "") && c.lacksReports() {
+	if r := c.Status.Rollout; r != nil && r.StatusValue() == order.Finished && !c.fromWarning("", name, 0, "") && c.lacksReports() {
 		c.markUnknown("", name)
 	}
 }
@@ -177,7 +177,7 @@ func trackBattery(c *check) {
 	low := c.Monitor.BatteryBelow
 	for _, w := range c.members {
 		switch id, left := string(w.ID), c.metrics(w).Battery; {
-		case w.Role == member.Operator.String(): // a laptop warns about its own battery
+		case w.RoleValue() == member.Operator: // a laptop warns about its own battery
 		case left < low:
 			c.holds(id, "", alertstate.Description{Text: fmt.Sprintf("the battery of %s is at %.0f%%", id, math.Floor(left)), Next: "charge the robot", Over: "the battery of " + id + " is no longer low"})
 		case !(left >= min(low+hysteresis, (low+100)/2)): // also true for NaN
@@ -227,7 +227,7 @@ func (c *check) diskError(w *model.NodeView) (code, text string) {
 		case !w.Online():
 		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
 			return "disk_refuses", "the disk is not writable: " + strings.TrimPrefix(r.Reason, reports.DiskRefuses)
-		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.Result == member.Deferred.String():
+		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.ResultValue() == member.Deferred:
 			return "robot_full", "not enough disk space for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
 		}
 	}

@@ -120,7 +120,7 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 	var offline []string
 	for _, w := range all().Nodes {
 		rep := model.ReportOf(&w, r.Component)
-		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.State != gossip.Dead.String() || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
+		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.StateValue() != gossip.Dead || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
 			continue
 		}
 		if rep.HealthySeconds < g.SoakSeconds || r.Opened.Count() == 1 && uint64(rep.HealthySeconds) < g.ExposureSeconds {

@@ -13,7 +13,7 @@ import (
 // applyHint returns the next step for a warning that a new version of the settings ends.
 func (c *localCheck) applyHint(hint string) string {
 	for _, r := range c.status.Open() {
-		if r.Component == fleetconfig.Component && r.Status != order.RollingOff.String() {
+		if r.Component == fleetconfig.Component && r.StatusValue() != order.RollingOff {
 			return fmt.Sprintf("wait for rollout %d (%s); if this warning remains, %s", r.ID, fleetconfig.DescribeVersion(r.Release.String()), hint)
 		}
 	}

@@ -51,18 +51,18 @@ func (c *check) lastRollout(component string) (*model.RolloutView, time.Time) {
 
 // findRolloutRollback finds the rollouts that a gate has rolled back.
 func findRolloutRollback(c *check) {
-	if c.Order == nil || c.Status.Self.Role == member.Robot.String() { // a robot reports only its own rollback
+	if c.Order == nil || c.Status.Self.RoleValue() == member.Robot { // a robot reports only its own rollback
 		return
 	}
 	for _, component := range c.Order.Components {
 		r, at := c.lastRollout(component.Name)
-		if r == nil || r.Status != order.RollingOff.String() && r.Status != order.Reverted.String() ||
+		if r == nil || r.StatusValue() != order.RollingOff && r.StatusValue() != order.Reverted ||
 			strings.Contains(r.Reason, manualRollback) || c.Now.Sub(at) > rollbackShownFor {
 			continue
 		}
 		var failed []string
 		for _, w := range c.members {
-			if rep := model.ReportOf(w, r.Component); rep != nil && rep.Result == member.Failed.String() && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
+			if rep := model.ReportOf(w, r.Component); rep != nil && rep.ResultValue() == member.Failed && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
 				failed = append(failed, string(w.ID))
 			}
 		}
@@ -167,7 +167,7 @@ func findAbandonedRelease(c *check) {
 			c.markUnknown(robot, r.Component)
 			return
 		}
-		if of.Status == order.Finished.String() { // it was for selected robots
+		if of.StatusValue() == order.Finished { // it was for selected robots
 			return
 		}
 		next := "ship a newer release: starling ship PATH --version V"

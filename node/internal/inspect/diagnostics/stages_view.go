@@ -3,6 +3,8 @@ package diagnostics
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -36,6 +38,9 @@ type CourseStage struct {
 	SoakSeconds     uint32 `json:"soak_seconds"`
 	ExposureSeconds uint64 `json:"exposure_seconds"`
 }
+
+// StageValue returns Stage as a constant.
+func (s *CourseStage) StageValue() order.Stage { return terms.Parse[order.Stage](s.Stage) }
 
 // A CourseMetric is a metric that a plan monitors.
 type CourseMetric struct {

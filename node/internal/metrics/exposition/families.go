@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -84,7 +83,7 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	each := func(value func(w *node.NodeView, on bool) bool) {
 		for i := range all {
 			if w := &all[i]; !w.Revoked {
-				p.add(boolValue(value(w, w.State == gossip.Alive.String() || w.State == gossip.Suspect.String())), "member", string(w.ID), "role", w.Role)
+				p.add(boolValue(value(w, w.Online())), "member", string(w.ID), "role", w.Role)
 			}
 		}
 	}
@@ -92,7 +91,7 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	each(func(_ *node.NodeView, on bool) bool { return on })
 	p.family("member_silent", "Whether the member is unreachable and did not announce a shutdown. Always 0 for robots with intermittent power.")
 	each(func(w *node.NodeView, on bool) bool {
-		return !on && !w.Goodbye && !(s.IntermittentPower && w.Role == member.Robot.String())
+		return !on && !w.Goodbye && !(s.IntermittentPower && w.RoleValue() == member.Robot)
 	})
 }
 
@@ -108,7 +107,7 @@ func (p *page) rollouts(s *node.Status) {
 	}
 	p.family("rollout_held", "Whether the latest rollout of a component is held or paused.")
 	for i := range all {
-		p.add(boolValue(all[i].Status == order.Held.String()), "component", all[i].Component)
+		p.add(boolValue(all[i].StatusValue() == order.Held), "component", all[i].Component)
 	}
 	p.family("rollout_robots", "Number of robots by their state in the latest rollout, as reported to this node.")
 	for i := range all {
@@ -146,7 +145,7 @@ func (p *page) components(here []node.ComponentView) {
 			p.add(value(&of[i]), "component", of[i].Name)
 		}
 	}
-	each(here, "component_failed", "Whether the component's newest release has failed on this robot.", func(c *node.ComponentView) float64 { return boolValue(c.Result == member.Failed.String()) })
+	each(here, "component_failed", "Whether the component's newest release has failed on this robot.", func(c *node.ComponentView) float64 { return boolValue(c.ResultValue() == member.Failed) })
 	each(programs, "component_stopped", "Whether the component's program was stopped manually or cannot be started.", func(c *node.ComponentView) float64 { return boolValue(c.Stopped != "") })
 	each(programs, "component_locked", "Whether the component's update lock is locked.", func(c *node.ComponentView) float64 { return boolValue(!c.Gate.Open) })
 	each(programs, "component_healthy_seconds", "How long the component's program has been healthy.", func(c *node.ComponentView) float64 { return float64(c.HealthySeconds) })
