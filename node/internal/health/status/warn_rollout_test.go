@@ -115,7 +115,7 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 // The warning about a stalled rollout gives the cause, the duration and the next step.
 func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 	const (
-		stands = "rollout_stands: Rollout 4 (app 1.1.0): wave 0"
+		stands = "rollout_stands: Rollout 4 (app 1.1.0): wave"
 		batch  = stands + ", updating r01, r02 (0 of 2 updated); no progress for "
 		soaks  = stands + ", soaking (0 of 2 updated); no progress for "
 		back   = "; to roll back: starling rollout rollback 4"
@@ -145,7 +145,7 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		{"switched off while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "left", Reports: r02.Reports}, ""},
 		{"out of reach after the commit", order.Running, order.Wave, true, 40 * time.Minute, model.NodeView{State: "dead", SinceSeconds: 60}, soaks + "40m; r01 has been unreachable from op for 1m → switch on the robot or check its network connection; it then updates automatically" + verbs},
 		{"a report is to come", order.Running, order.HIL, true, time.Hour, r02, "rollout_stands: Rollout 4 (app 1.1.0): bench test, waiting for a signed result; no progress for 1h → starling bench run app/1.1.0; if you use another bench test, run: starling report sign --stage bench --by BENCH 1.1.0"},
-		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: Rollout 4 (app 1.1.0): held in wave 0: r02 failed → to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
+		{"held", order.Held, order.Wave, true, 0, model.NodeView{}, "rollout_held: Rollout 4 (app 1.1.0): held in wave: r02 failed → to continue: starling rollout resume 4; to roll back: starling rollout rollback 4"},
 		{"over", order.Finished, order.Done, true, time.Hour, model.NodeView{State: "dead"}, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
