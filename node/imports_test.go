@@ -92,6 +92,14 @@ func packages(t *testing.T, args ...string) []goPackage {
 	}
 }
 
+// commandTree is the only package that imports command groups.
+const commandTree = "cmd/internal/cli/rootcmd"
+
+// isCommandGroup reports whether a package implements commands of starling.
+func isCommandGroup(name string) bool {
+	return strings.HasPrefix(name, "cmd/internal/cli/") && strings.HasSuffix(name, "cmd")
+}
+
 func TestImportsFollowLayers(t *testing.T) {
 	rules := readImportRules(t)
 	unused := maps.Clone(rules)
@@ -106,6 +114,8 @@ func TestImportsFollowLayers(t *testing.T) {
 			if !ours {
 				continue
 			}
+			assert.False(t, isCommandGroup(to) && name != commandTree && name+" "+to != "cmd/starling "+commandTree,
+				"%s must not import the command package %s: move the shared code into a package below the commands", name, to)
 			layer := rules[to].layer
 			pure := rule.layer <= slices.Index(layerNames, "logic")
 			assert.True(t, layer < rule.layer || layer == rule.layer && (pure || slices.Contains(rule.siblings, to)),

@@ -14,23 +14,27 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/benchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/configcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/doctorcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/inspectcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/joincmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/nodecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/operatorcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/cli/recovercmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/robotcmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/voterscmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
 	"github.com/starling-swarm/starling/cmd/internal/demo"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 )
@@ -58,18 +62,18 @@ func TestReleasedExamplesParse(t *testing.T) {
 func TestKeys(t *testing.T) {
 	var lines []string
 	for name, of := range map[string]any{
-		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.agent-service/v1": joincmd.AgentServiceResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasecmd.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keycmd.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
+		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.agent-service/v1": joincmd.AgentServiceResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasebuild.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keychange.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
 		invitecmd.ListSchema: invitecmd.InviteList{}, "starling.replaced/v1": nodecmd.ReplaceResult{}, "starling.passwd/v1": keycmd.PasswdResult{}, "starling.unlocked/v1": keycmd.UnlockResult{}, "starling.locked/v1": keycmd.LockResult{},
 		configcmd.EditSchema: configcmd.EditResult{}, configcmd.DiffSchema: configcmd.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
-		"starling.amended/v1": keycmd.ChangeResult{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
+		"starling.amended/v1": keychange.Result{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
 		"starling.operator/v1": operatorcmd.JoinResult{}, "starling.operators/v1": operatorcmd.OperatorList{}, "starling.recovery/v1": recovercmd.RecoverResult{},
 		"starling.voters/v1": voterscmd.Result{},
-		"starling.invite/v1": invitecmd.Invitation{}, "starling.join/v1": joincmd.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": rolloutcmd.PlanResult{},
-		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": watchcmd.RolloutResult{}, "starling.signed/v1": releasecmd.SignResult{}, "starling.step/v1": watchcmd.RobotStep{},
+		"starling.invite/v1": enroll.Invitation{}, "starling.join/v1": enroll.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": planning.Result{},
+		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": follow.RolloutResult{}, "starling.signed/v1": shipping.SignResult{}, "starling.step/v1": follow.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
 		benchcmd.Schema:                benchcmd.Result{},
-		shipcmd.JobSchema:              shipcmd.JobResult{},
-		"starling.retry-results/v1":    rolloutcmd.RetryResults{},
+		shipping.JobSchema:             shipping.JobResult{},
+		"starling.retry-results/v1":    intervene.RetryResults{},
 		doctorcmd.Schema:               doctorcmd.Result{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},

@@ -30,9 +30,8 @@ type Options struct {
 	Prometheus bool   // like Keep, and write a configuration for Prometheus
 	Rules      string // the alerting rules for that configuration
 
-	Headless     bool   // serve no web page
-	Record       string // a file to record the page to
-	HistoryBytes int    // size limit of the web page's history
+	Headless bool   // serve no web page
+	Record   string // a file to record the page to
 }
 
 // Run runs the demo, and cleans up even if it is interrupted.

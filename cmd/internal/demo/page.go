@@ -23,7 +23,7 @@ func (d *demo) runWithPage(ctx context.Context, scenario func(context.Context) e
 		sockets = append(sockets, filepath.Join(d.dir, demoRobotName(i), "state", "api.sock"))
 	}
 	page := &ui.Page{
-		History: viewmodel.NewHistory(d.o.HistoryBytes), Watcher: &viewmodel.Watcher{Sockets: func() []string { return sockets }, PollMembers: true},
+		History: viewmodel.NewHistory(viewmodel.LiveHistoryBytes), Watcher: &viewmodel.Watcher{Sockets: func() []string { return sockets }, PollMembers: true},
 		ReadOnly: `This page is read-only because the demo controls the swarm. To control a swarm yourself, run "starling demo --keep" and then "starling ui".`,
 	}
 	g, ctx := errgroup.WithContext(ctx)

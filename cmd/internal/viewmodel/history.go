@@ -47,6 +47,10 @@ type block struct {
 	data []byte
 }
 
+// LiveHistoryBytes and PlayedHistoryBytes limit the compressed frames that the page's slider can
+// reach, for a live swarm and for a recording.
+const LiveHistoryBytes, PlayedHistoryBytes = 32 << 20, 1 << 30
+
 // NewHistory returns a history that drops its oldest frames when their compressed size exceeds
 // limit bytes.
 func NewHistory(limit int) *History {

@@ -14,10 +14,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/reportcmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -102,12 +102,12 @@ type benchRun struct {
 	flags     *planflags.Flags
 	release   *manifest.Release
 
-	robots  []string          // the bench robots
-	watcher *watchcmd.Watcher // prints the robots' progress
+	robots  []string        // the bench robots
+	watcher *follow.Watcher // prints the robots' progress
 
 	r     *node.RolloutView // the newest rollout of the release; nil before there is one
 	plan  *rollout.Plan     // the plan of r
-	draft *rolloutcmd.Plan  // the first plan, if this run must start the rollout
+	draft *planning.Plan    // the first plan, if this run must start the rollout
 	// heldFor is the reason for which an earlier run left the rollout held.
 	heldFor string
 	// blocking is true from the rollback, which blocks the release, until the rollout is restarted.
@@ -140,7 +140,7 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 func (b *benchRun) confirm() error {
 	then := "is paused until you resume it"
 	if b.draft != nil && !b.c.JSON {
-		rolloutcmd.PrintPlan(b.c, b.v, b.draft)
+		planning.Print(b.c, b.v, b.draft)
 	} else if b.draft == nil && !bench.MarkOf(b.plan).Holds {
 		then = "continues to the other robots if the test passed"
 	}
@@ -182,7 +182,7 @@ func (b *benchRun) runSteps(ctx context.Context) error {
 // still update every bench robot, or the bench robots are already rolling back.
 func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 	if b.r == nil {
-		b.r, err = rolloutcmd.Start(ctx, b.c, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
+		b.r, err = planning.Start(ctx, b.c, b.v, b.draft.Draft, operator.StartOptions{NoPacks: true})
 		return err
 	}
 	if b.blocking = bench.RolledBack(b.r); b.blocking {
@@ -223,7 +223,7 @@ func (b *benchRun) submit(ctx context.Context) error {
 	// enough for a failed result, which users read and which cannot recur within ReportLag.
 	at := map[bool]string{true: time.RFC3339Nano, false: time.RFC3339}[r.Passed]
 	r.Summary = bench.Truncate(strings.Join(said, "; "), maxSummary) + "; " + time.Now().UTC().Format(at)
-	if _, err := reportcmd.SignAndSubmit(ctx, b.c, b.v, b.key, r); err != nil || !b.result().Held {
+	if _, err := cosign.SignAndSubmitReport(ctx, b.c, b.v, b.key, r); err != nil || !b.result().Held {
 		return err
 	}
 	_, err := b.v.AwaitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID})

@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
@@ -131,7 +131,7 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 			break
 		}
 	}
-	if err := b.flags.Demand.Check(b.component, releasecmd.FetchBuild(ctx, b.c, b.v, b.release)); err != nil {
+	if err := b.flags.Demand.Check(b.component, buildverify.Fetch(ctx, b.c, b.v, b.release)); err != nil {
 		return false, err
 	}
 	return false, b.checkCanRollBack()
@@ -161,7 +161,7 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 		return problem.Usage("--allow-blocked requires --reason")
 	}
 	k.Reason = bench.Mark{Holds: true, Reason: k.Reason}.String()
-	if b.draft, err = rolloutcmd.DraftVersion(ctx, b.c, b.v, b.component+"/"+b.release.Version, k); err != nil {
+	if b.draft, err = planning.DraftVersion(ctx, b.c, b.v, b.component+"/"+b.release.Version, k); err != nil {
 		return err
 	}
 	if b.plan = b.draft.Plan; b.plan.Sim {

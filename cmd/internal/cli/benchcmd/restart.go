@@ -7,7 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -55,7 +55,7 @@ func (b *benchRun) restart(ctx context.Context, second bool) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cli.CallTimeout) // ignore cancellation, as in rollBack
 	defer cancel()
-	r, err := rolloutcmd.Start(ctx, b.c, b.v, p, operator.StartOptions{NoPacks: true})
+	r, err := planning.Start(ctx, b.c, b.v, p, operator.StartOptions{NoPacks: true})
 	if err == nil {
 		b.r, b.plan, b.blocking = r, p.Plan, false
 	}

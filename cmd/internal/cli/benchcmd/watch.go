@@ -8,7 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -25,7 +25,7 @@ import (
 // advances the rollout.
 func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) (bool, error) {
 	if b.watcher == nil {
-		b.watcher = watchcmd.NewSideWatcher(b.c, b.v.Client)
+		b.watcher = follow.NewSideWatcher(b.c, b.v.Client)
 	}
 	var stop error
 	done, err := drill.Poll(ctx, b.v.Client, late, func(s *node.Status, all []node.NodeView) bool {

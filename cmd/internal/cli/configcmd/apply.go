@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -82,7 +82,7 @@ func checkPlanFlags(k *planflags.Flags) error {
 			return problem.New(api.Usage, f[1], "--%s cannot be used with starling config apply, on the command line or in a plan file", f[0])
 		}
 	}
-	k.Requires = &releasecmd.Requirements{}
+	k.Requires = &releasebuild.Requirements{}
 	k.Demand.SkipLockfiles()
 	return nil
 }
@@ -154,7 +154,7 @@ func (s *session) recordVersion(ctx context.Context, applied *configfile.File, v
 }
 
 // explain adapts the outcome of a shipment to this command.
-func (s *session) explain(err error, shipment *shipcmd.Shipment) error {
+func (s *session) explain(err error, shipment *shipping.Shipment) error {
 	if o, ok := errors.AsType[problem.Outcome](err); ok && o.Code == api.Halted {
 		s.c.Hint("%s still has the values of version %s; correct them before you run %s again", s.path, shipment.Release.Version, s.command("config apply"))
 	}

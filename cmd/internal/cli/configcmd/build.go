@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -25,28 +25,28 @@ import (
 //
 // Sealing never yields the same bytes twice. If an earlier attempt has built the same values, build
 // returns that file, so that the owners' signatures on it stay valid.
-func (s *session) build(ctx context.Context, p *proposal, h *history) (*shipcmd.Shipment, error) {
+func (s *session) build(ctx context.Context, p *proposal, h *history) (*shipping.Shipment, error) {
 	var revision string
 	var err error
 	if s.named { // a repository around the swarm's directory holds something else
-		if revision, err = releasecmd.Revision(ctx, s.path); err != nil && s.c.Verbose {
+		if revision, err = releasebuild.Revision(ctx, s.path); err != nil && s.c.Verbose {
 			s.c.Note("warning: no source revision is recorded: %v", err)
 		}
 	}
-	fileOf := func(counter uint64) shipcmd.Output {
-		return shipcmd.DefaultOutput(s.c, s.home, fleetconfig.Component, strconv.FormatUint(counter, 10))
+	fileOf := func(counter uint64) shipping.Output {
+		return shipping.DefaultOutput(s.c, s.home, fleetconfig.Component, strconv.FormatUint(counter, 10))
 	}
 	if h.unused {
 		file := fileOf(h.newest)
 		if rel := builtBefore(file.Path, p.next, revision); rel != nil {
 			if l, ok := s.v.Trust.Release(rel.Component, rel.Version); ok && l.Ref == rel.Ref() {
 				s.c.Note("Version %s is already signed but was not rolled out; continuing with that version", rel.Version)
-				return &shipcmd.Shipment{Release: rel, File: file}, nil
+				return &shipping.Shipment{Release: rel, File: file}, nil
 			}
 		}
 	}
 	counter := h.newest + 1
-	out := &shipcmd.Shipment{File: fileOf(counter)}
+	out := &shipping.Shipment{File: fileOf(counter)}
 	if out.Release = builtBefore(out.File.Path, p.next, revision); out.Release != nil && out.Release.Counter == counter {
 		return out, nil
 	}

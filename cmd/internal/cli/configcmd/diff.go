@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -91,7 +91,7 @@ func (s *session) propose(ctx context.Context) (p *proposal, err error) {
 	if s.named && safefile.Missing(s.path) {
 		return nil, problem.New(api.Usage, "check the path; to create the file, run: "+s.command("config set NAME=VALUE"), "%s does not exist", s.path)
 	}
-	if taken, err := releasecmd.RobotsHaveConfigName(ctx, s.v); err != nil {
+	if taken, err := releasebuild.RobotsHaveConfigName(ctx, s.v); err != nil {
 		return nil, err
 	} else if taken {
 		return nil, problem.New(api.Refused, "give that component another name in robot.yaml", "the robots have a component of their own named %s, so they cannot receive settings", fleetconfig.Component)

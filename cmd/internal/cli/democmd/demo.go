@@ -11,8 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/demo"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
@@ -42,7 +41,7 @@ exit status is 0 only if all checks pass.`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless, // the demo has its own, longer timeout
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			o.JSON, o.Rules, o.HistoryBytes = c.JSON, c.PrometheusRules, uicmd.LiveHistoryBytes
+			o.JSON, o.Rules = c.JSON, c.PrometheusRules
 			return demo.Run(cmd.Context(), o, cmd.OutOrStdout(), cmd.ErrOrStderr())
 		},
 	}
@@ -99,12 +98,12 @@ The temporary swarm is deleted afterwards. Your own swarms are not affected.`,
 
 // checkProgram rejects a directory that cannot be built into a release or has no program to run.
 func checkProgram(ctx context.Context, o *demo.TryOptions, path string) error {
-	run, err := releasecmd.SplitCommand(o.Command)
+	run, err := releasebuild.SplitCommand(o.Command)
 	if err != nil {
 		return err
 	}
 	of := bundle.VariantSpec{Name: "all", Path: path, Driver: bundle.DefaultDriver, Run: run}
-	if err := releasecmd.CheckDirectories(ctx, &bundle.Spec{Variants: []bundle.VariantSpec{of}, FollowLinks: o.FollowLinks}); err != nil {
+	if err := releasebuild.CheckDirectories(ctx, &bundle.Spec{Variants: []bundle.VariantSpec{of}, FollowLinks: o.FollowLinks}); err != nil {
 		return err
 	}
 	if _, err := os.Stat(filepath.Join(path, "run")); len(run) == 0 && err != nil {

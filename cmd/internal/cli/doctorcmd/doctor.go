@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/doctor"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -67,7 +67,7 @@ are errors, and 7 if the node is not running or has not joined.`,
 			case len(args) > 0:
 				id = member.ID(args[0])
 			case m.Trial:
-				if m.Invite, _, err = invitecmd.Read(c, []string{invite}); err != nil {
+				if m.Invite, _, err = enroll.ReadInvite(c, []string{invite}); err != nil {
 					return err
 				}
 			}

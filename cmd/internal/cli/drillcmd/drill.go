@@ -89,17 +89,22 @@ func wrap(text string) string {
 	return strings.Join(lines, "\n")
 }
 
+// Commands are the constructors of the commands that drills run.
+type Commands struct {
+	Renew, Ship func(*cli.Env) *cobra.Command
+}
+
 // NewDrill returns "starling drill".
-func NewDrill(c *cli.Env) *cobra.Command {
+func NewDrill(c *cli.Env, commands Commands) *cobra.Command {
 	var all []*cobra.Command
 	for _, d := range definitions() {
-		all = append(all, oneDrill(c, d))
+		all = append(all, oneDrill(c, commands, d))
 	}
 	return cli.Group("drill", "Rehearse a failure on parked robots or in the simulator", append(all, drillList(c))...)
 }
 
-func oneDrill(c *cli.Env, d definition) *cobra.Command {
-	r := &drillRun{c: c, definition: d}
+func oneDrill(c *cli.Env, commands Commands, d definition) *cobra.Command {
+	r := &drillRun{c: c, commands: commands, definition: d}
 	name, wants, _ := strings.Cut(d.use, " ")
 	line := strings.TrimSpace("starling drill " + name + " " + d.example)
 	cmd := &cobra.Command{
@@ -135,11 +140,12 @@ type drillRun struct {
 	arg, component, secret string
 	sim                    bool
 
-	c      *cli.Env
-	home   swarmdir.Dir
-	key    ed25519.PrivateKey // the operator's key
-	v      *operator.Operator // nil in the simulator
-	record drill.Record
+	c        *cli.Env
+	commands Commands
+	home     swarmdir.Dir
+	key      ed25519.PrivateKey // the operator's key
+	v        *operator.Operator // nil in the simulator
+	record   drill.Record
 }
 
 func (r *drillRun) run(ctx context.Context, name string) (err error) {

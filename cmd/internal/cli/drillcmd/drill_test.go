@@ -13,7 +13,7 @@ import (
 func TestRollbackDrillKeepsItsFormerName(t *testing.T) {
 	var out strings.Builder
 	c := &cli.Env{Out: &out}
-	cmd, _, err := NewDrill(c).Find([]string{"revert"})
+	cmd, _, err := NewDrill(c, Commands{}).Find([]string{"revert"})
 	require.NoError(t, err)
 	require.Equal(t, "rollback", cmd.Name())
 

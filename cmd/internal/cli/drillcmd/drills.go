@@ -21,8 +21,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -112,8 +111,8 @@ func (r *drillRun) loseLeader(ctx context.Context) error {
 	if r.observe(led, "new leader elected within %s after %s went offline: %s", since(began), q.Leader, now.Text); !led {
 		return nil
 	}
-	var out keycmd.RenewResult
-	if err := r.runCommand(ctx, keycmd.NewRenew, &out); err != nil {
+	var out keychange.RenewResult
+	if err := r.runCommand(ctx, r.commands.Renew, &out); err != nil {
 		return err
 	}
 	r.observe(out.Published && since(began) <= r.limit, "trust metadata renewed after %s: %s", since(began), out.Text)
@@ -234,6 +233,6 @@ func (r *drillRun) shipFailing(ctx context.Context) (*node.RolloutView, error) {
 	// With milliseconds: an earlier drill may have started in the same second, and its release is blocked.
 	version := "drill-" + time.Now().UTC().Format(drill.TimeLayout+".000")
 	out := &node.RolloutView{}
-	return out, r.runCommand(ctx, shipcmd.NewShip, out, image, "--version", version, "--component", r.component,
+	return out, r.runCommand(ctx, r.commands.Ship, out, image, "--version", version, "--component", r.component,
 		"--only", r.arg, "--quick", "--expires", max(r.limit, 10*time.Minute).Round(time.Second).String(), "--reason", "a drill", "--detach", "--out", filepath.Join(dir, "drill.star"))
 }

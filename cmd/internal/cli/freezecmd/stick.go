@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -150,7 +151,7 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 			if len(out.Unheard) > 0 {
 				c.Note("warning: an unreachable member may hold a newer \"freeze --clear\" that cancels this freeze. Check the status again when those members reconnect")
 			}
-			return c.Result(out, func() { PrintResult(c, out) })
+			return c.Result(out, func() { intervene.PrintFreeze(c, out) })
 		case old:
 			known = higher
 		case strings.Contains(err.Error(), envelope.ErrUnsigned.Error()):

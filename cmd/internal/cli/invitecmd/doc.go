@@ -1,3 +1,2 @@
-// Package invitecmd implements "starling invite", and reads invites for the commands that join a
-// swarm.
+// Package invitecmd implements "starling invite".
 package invitecmd

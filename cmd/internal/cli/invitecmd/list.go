@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -256,7 +257,7 @@ func inviteID(arg string, ids []string) (string, error) {
 			return "", err
 		}
 		name = arg
-	case !looksLikeFile(arg):
+	case !enroll.LooksLikeFile(arg):
 	case errors.Is(err, fs.ErrNotExist):
 		return "", fmt.Errorf("%q is neither the ID of an invite on this laptop nor a file", arg)
 	default:

@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -45,26 +43,6 @@ type joinOptions struct {
 	links        setup.Network
 	profileGiven bool // --profile was set; otherwise the invite's profile applies
 }
-
-// JoinResult is the output of "starling join".
-type JoinResult struct {
-	Schema string `json:"schema"`
-	Swarm  string `json:"swarm"`
-	Node   string `json:"node"`
-	Index  uint16 `json:"index"`
-	Dir    string `json:"dir"`
-	Config string `json:"config"`
-	// Service is the systemd unit that runs the node, if join has set one up.
-	Service string `json:"service,omitempty"`
-	// Waits lists the services that may drive this robot. The node installs nothing until the user
-	// adopts one of them or passes "--adopt none".
-	Waits []string `json:"waits_for,omitempty"`
-	// Pending is the reason why the service has not joined yet, or empty if the robot is a member.
-	// While it is set, Node and Index have no meaning.
-	Pending string `json:"pending,omitempty"`
-}
-
-const joinedSchema = "starling.join/v1"
 
 // NewJoin returns "starling join".
 func NewJoin(c *cli.Env) *cobra.Command {
@@ -141,11 +119,11 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 	if err := o.check(); err != nil {
 		return err
 	}
-	i, file, err := invitecmd.Read(c, args)
+	i, file, err := enroll.ReadInvite(c, args)
 	if err != nil {
 		return err
 	}
-	if invitecmd.IsForOperator(i) {
+	if enroll.IsForOperator(i) {
 		return problem.New(api.Usage, "on that operator's laptop, run: starling operator join INVITE", "this invite is for the operator %s, not for a robot", i.Labels[operator.PersonLabel])
 	}
 	if i.Profile != "" && !o.profileGiven {
@@ -175,12 +153,12 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		c.Note("warning: the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set \"profile: %[1]s\" in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
 	if o.run {
-		if err := leaveSwarm(c, cfg.Dir, o.asNew); err != nil {
+		if err := enroll.LeaveSwarm(c, cfg.Dir, o.asNew); err != nil {
 			return err
 		}
 		return runNode(ctx, c, cfg, daemon.Options{Invite: i, Env: os.Environ()})
 	}
-	out, err := Join(ctx, c, cfg, i, o.asNew)
+	out, err := enroll.Join(ctx, c, cfg, i, o.asNew)
 	if err != nil {
 		return err
 	}
@@ -275,90 +253,6 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 		}
 	}
 	return safefile.Write(h.Path(swarmdir.RobotFile), []byte(text+o.yaml(links)), 0o600)
-}
-
-// leaveSwarm archives the machine's identity if asNew is set. The machine then joins as a new
-// member.
-func leaveSwarm(c *cli.Env, dir string, asNew bool) error {
-	if !asNew {
-		return nil
-	}
-	kept, err := node.Leave(dir)
-	if err == nil {
-		c.Note("archived this machine's previous identity in %s", kept)
-	}
-	return err
-}
-
-// Join joins the swarm with the invite i. It runs a node that manages no components, and returns
-// once that node has become a member.
-func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (*JoinResult, error) {
-	if err := leaveSwarm(c, cfg.Dir, asNew); err != nil {
-		return nil, err
-	}
-	c.Note("joining swarm %s through %s", i.Swarm, strings.Join(i.Addrs, " or "))
-	c.Note("waiting until the operator's node admits this machine; the invite expires at %s", i.Expires.Local().Format("2006-01-02 15:04"))
-	bare := *cfg
-	bare.Base = true
-	log := newJoinLog(c.Note)
-	inner, stop := context.WithCancel(ctx)
-	defer stop()
-	in := make(chan *JoinResult, 1) // sent at most once, before inner is stopped
-	var robot *node.Node
-	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Started: func(n *node.Node) {
-		robot = n
-		go func() { // exits when the node is ready or stopped
-			select {
-			case <-n.Ready():
-				v := n.View()
-				in <- &JoinResult{Schema: joinedSchema, Swarm: v.Swarm, Node: string(v.ID), Index: uint16(v.Self)}
-				log.mute()
-				stop()
-			case <-inner.Done():
-			}
-		}()
-	}})
-	if err != nil {
-		return nil, err
-	}
-	select {
-	case out := <-in:
-		noteOtherName(c, cfg, out.Node)
-		return out, nil
-	default:
-		again := "run the command again"
-		if asNew { // repeating --rejoin would create yet another member
-			again += " without --rejoin"
-		}
-		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
-	}
-}
-
-// noteOtherName prints a note if the new member did not get the name that it requested.
-func noteOtherName(c *cli.Env, cfg *config.Config, got string) {
-	bare := *cfg
-	bare.Base, bare.Join = true, ""
-	wish, err := daemon.Config(&bare, nil)
-	if err != nil || wish.Name == got {
-		return
-	}
-	why := "another member is already named " + wish.Name
-	if manifest.ValidName(wish.Name) && !strings.HasPrefix(got, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
-		why = "the invite replaces an existing robot"
-	}
-	c.Note("%s, so this robot is named %s; to rename it, set \"name\" in the configuration and restart the node", why, got)
-}
-
-// notJoined returns the error for a join that timed out or was interrupted.
-func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
-	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
-		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), or run on that laptop: starling voters set laptop; then "+again+"; the invite is still valid for this robot",
-			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
-	}
-	cause = cmp.Or(cause, "no response from "+strings.Join(i.Addrs, " or "))
-	return problem.New(api.ProblemOf(ctx.Err()).Code,
-		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
-		"this machine has not joined swarm %s: %s", i.Swarm, cause)
 }
 
 // check returns an error for incompatible flags.

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -61,7 +62,7 @@ func storeInvite(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.In
 		if err != nil {
 			return err
 		}
-		return leaveSwarm(c, cfg.Dir, asNew)
+		return enroll.LeaveSwarm(c, cfg.Dir, asNew)
 	})
 	if err != nil {
 		return nil, err
@@ -90,7 +91,7 @@ func awaitJoin(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invi
 	case err != nil:
 		return nil, err
 	case s.Self.ID != "":
-		noteOtherName(c, cfg, string(s.Self.ID))
+		enroll.NoteOtherName(c, cfg, string(s.Self.ID))
 	case ctx.Err() != nil:
 		code := api.ProblemOf(ctx.Err()).Code
 		if code == api.TimedOut && strings.Contains(s.Text, join.Wait.Text()) {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -94,8 +95,8 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err != nil {
 		return err
 	}
-	out := &JoinResult{
-		Schema: joinedSchema, Swarm: s.Swarm, Node: string(s.Self.ID), Index: uint16(s.Self.Index), Dir: cfg.Dir, Config: m.Path(setup.ConfigFile), Service: setup.NodeUnit, Waits: waits,
+	out := &enroll.JoinResult{
+		Schema: enroll.JoinedSchema, Swarm: s.Swarm, Node: string(s.Self.ID), Index: uint16(s.Self.Index), Dir: cfg.Dir, Config: m.Path(setup.ConfigFile), Service: setup.NodeUnit, Waits: waits,
 	}
 	if s.Self.ID == "" {
 		out.Pending = waitReason(s)
@@ -107,7 +108,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 const firstShip = "when all robots have joined, run on the operator's laptop: starling bootstrap (only with fewer than four robots), then starling ship PATH --version 1.0 --quick"
 
 // printServiceSetup prints the result of join --service and the next step.
-func printServiceSetup(c *cli.Env, out *JoinResult, o joinOptions) {
+func printServiceSetup(c *cli.Env, out *enroll.JoinResult, o joinOptions) {
 	unit := o.adopt
 	if out.Pending == "" {
 		c.Print("%s is member %d of swarm %s; systemd runs its node now and after each boot (%s, %s)", out.Node, out.Index, out.Swarm, setup.NodeUnit, out.Config)

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -133,7 +134,7 @@ func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, 
 	if !v.Status.Self.Operator {
 		return nil, problem.New(api.Refused, "start \"starling agent\" on this laptop, then run the command again without --addr", "a backup requires this laptop's own agent, but the command is connected to %s", v.Status.Self.ID)
 	}
-	if err := CheckOperatorKey(v, operator); err != nil {
+	if err := keychange.CheckOperatorKey(v, operator); err != nil {
 		return nil, err
 	}
 	if err := v.AwaitQuorum(ctx); err != nil {

@@ -1,22 +1,16 @@
 package keycmd
 
 import (
-	"bytes"
-	"cmp"
 	"context"
-	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
-	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/reportcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 // CosignResult is the output of "starling key cosign".
@@ -65,7 +59,7 @@ func runCosign(ctx context.Context, c *cli.Env, file string) error {
 	}
 	r, err := d.Review(base)
 	if err != nil {
-		return explainOutdated(err, base)
+		return keychange.ExplainOutdated(err, base)
 	}
 	if r.Missing() != "" {
 		if err := c.ConfirmChange(r.Lines, "Sign this draft?"); err != nil {
@@ -95,16 +89,6 @@ func runCosign(ctx context.Context, c *cli.Env, file string) error {
 	})
 }
 
-// explainOutdated turns trust.ErrDraft into an error that names the last publisher of the metadata.
-// It returns other errors unchanged.
-func explainOutdated(err error, now *trust.Set) error {
-	if !errors.Is(err, trust.ErrDraft) {
-		return err
-	}
-	return problem.New(api.Refused, "run the command that created the draft again, and collect new signatures",
-		"the draft is outdated or was modified: it does not match the current trust metadata, which %s published on %s", cmp.Or(now.Publisher(), "an operator"), now.SignedAt().Local().Format("2006-01-02 15:04"))
-}
-
 func keyPublish(c *cli.Env) *cobra.Command {
 	var stolen bool
 	cmd := &cobra.Command{
@@ -114,49 +98,10 @@ func keyPublish(c *cli.Env) *cobra.Command {
   starling key publish unfreeze.draft
   starling key publish keys.draft --stolen --yes`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return publishDraft(cmd.Context(), c, args[0], stolen) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return keychange.Publish(cmd.Context(), c, args[0], stolen)
+		},
 	}
-	StolenFlag(cmd, &stolen)
+	keychange.StolenFlag(cmd, &stolen)
 	return cmd
-}
-
-func publishDraft(ctx context.Context, c *cli.Env, file string, stolen bool) error {
-	d, err := cosign.Read(file)
-	if err != nil {
-		return err
-	}
-	a, err := BeginChange(ctx, c, stolen)
-	if err != nil {
-		return err
-	}
-	defer a.Operator.Client.Close()
-	if _, err := d.VerifyBase(a.Operator.Trust); err != nil {
-		return err
-	}
-	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.Operator.Trust.Bundle().Targets) {
-		return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the draft was already published"})
-	}
-	r, err := d.Review(a.Operator.Trust)
-	if err != nil {
-		return explainOutdated(err, a.Operator.Trust)
-	}
-	if lacks := r.Missing(); lacks != "" {
-		return problem.New(api.BadSignature, "send the draft to the next signer, who runs: starling key cosign "+human.ShellQuote(file), "nothing was changed: %s has only %s", file, lacks)
-	}
-	if err := a.confirm(r); err != nil {
-		return err
-	}
-	if len(d.Report) > 0 {
-		return reportcmd.Submit(ctx, c, a.Operator, d.Report, file)
-	}
-	if len(d.Halt) == 0 {
-		return a.apply(ctx, d, r)
-	}
-	out, err := a.Operator.Client.Halt(ctx, d.Halt)
-	if _, old := operator.StaleCounter(err, 0); old {
-		return problem.New(api.Refused, "check \"starling status\". If updates are still frozen, run: starling freeze --clear", "the draft is outdated: updates were frozen or unfrozen after it was created")
-	} else if err != nil {
-		return err
-	}
-	return c.Result(out, func() { freezecmd.PrintResult(c, out) })
 }

@@ -1,32 +1,11 @@
 package keycmd
 
 import (
-	"context"
-	"crypto/ed25519"
-	"strings"
-	"time"
-
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 )
-
-// RenewResult is the output of "starling key renew".
-type RenewResult struct {
-	Schema       string    `json:"schema"`
-	Expires      time.Time `json:"expires"`
-	OwnerExpires time.Time `json:"owner_expires"` // expiry of the metadata signed by the owner key
-	Published    bool      `json:"published"`     // the voters have accepted the metadata
-	Text         string    `json:"text"`
-}
 
 // NewRenew returns "starling key renew".
 func NewRenew(c *cli.Env) *cobra.Command {
@@ -50,118 +29,8 @@ correct date. Nothing else changes.`,
   starling key renew --today 2027-03-01
   starling key renew --json`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runRenew(cmd.Context(), c, today) },
+		RunE: func(cmd *cobra.Command, _ []string) error { return keychange.Renew(cmd.Context(), c, today) },
 	}
 	cmd.Flags().StringVar(&today, "today", "", "confirm today's `DATE`, such as 2027-03-01, if the swarm's date differs from this machine's clock")
 	return cmd
-}
-
-// ownerRenewalWindow is how long before its expiry the owner-signed metadata is renewed.
-const ownerRenewalWindow = 60 * 24 * time.Hour
-
-func runRenew(ctx context.Context, c *cli.Env, today string) error {
-	now := time.Now()
-	if today != "" {
-		date, err := human.Date(today, now)
-		if err != nil {
-			return problem.Usage("--today " + err.Error())
-		}
-		if !strings.ContainsAny(today, "0123456789") { // the word "today" would match any clock
-			return problem.Usage("invalid --today: expected an explicit date such as 2027-03-01, to confirm this machine's clock")
-		}
-		today = date.Format(time.DateOnly)
-	}
-	if today != "" && today != cli.FormatDay(now) {
-		return problem.New(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s does not match this machine's clock, which shows %s", today, cli.FormatDay(now))
-	}
-	h, err := c.Home()
-	if err != nil {
-		return err
-	}
-	base, cl, err := c.CurrentTrust(ctx, h)
-	if err != nil {
-		return err
-	}
-	var s *node.Status
-	if cl != nil {
-		defer cl.Close()
-		if s, err = cl.Status(ctx); err != nil {
-			return err
-		}
-	}
-	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
-	if err != nil {
-		return err
-	}
-	if today == "" {
-		if now, err = c.SigningTime(now, set, s); err != nil {
-			return err
-		}
-	}
-	next, err := resign(ctx, c, h, base, set, now, today != "")
-	if err != nil {
-		return err
-	}
-	if set, err = trust.Open(set.Root(), next, nil, time.Time{}); err != nil {
-		return err
-	}
-	out := &RenewResult{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "not published yet, because the agent is not running. The renewal is published with the next release that is signed on this laptop"}
-	if cl != nil {
-		done, err := c.NewOperator(cl).Publish(ctx, next)
-		if err != nil {
-			return problem.OlderAgent(err, "/v1/publish")
-		}
-		out.Published, out.Text = done.Published, done.Text
-		if today != "" {
-			if err := correctSwarmTime(ctx, c, cl, s, now); err != nil {
-				return err
-			}
-		}
-	}
-	if err := safefile.Write(h.Path("trust"), next.Encode(), 0o600); err != nil {
-		return err
-	}
-	return c.Result(out, func() {
-		c.Print("Renewed the trust metadata until %s (owner-signed part: until %s).\nStatus: %s.", cli.FormatDay(out.Expires), cli.FormatDay(out.OwnerExpires), out.Text)
-		if out.OwnerExpires.Sub(now) < ownerRenewalWindow {
-			c.Hint("the owner-signed part expires soon. To renew it, copy the owner key to %s and run the command again", h.KeyFile(trust.RoleOwner))
-		}
-	})
-}
-
-// resign renews the signatures of the trust metadata. It always renews the operator-signed part. If
-// the owner-signed part expires within ownerRenewalWindow and the owner key is present, resign
-// renews that part too. If redate is set and the metadata is dated in the future, resign signs the
-// metadata again with the current time, which requires the owner key.
-func resign(ctx context.Context, c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
-	operator, err := c.Keys().Open(h, trust.RoleOperator)
-	if err != nil {
-		return nil, err
-	}
-	signers := trust.Signers{Operator: []ed25519.PrivateKey{operator}}
-	late := redate && set.SignedAt().Sub(now) > cli.ClockSlack
-	hasOwner := c.Keys().Signer != "" || !safefile.Missing(h.KeyFile(trust.RoleOwner))
-	if late || set.OwnerExpires().Sub(now) < ownerRenewalWindow && hasOwner {
-		if signers.External, err = c.Keys().OpenOwner(ctx, h, set.Owner().Keys); err != nil {
-			return nil, err
-		}
-	}
-	switch {
-	case late:
-		return trust.Redate(base, signers, now)
-	case len(signers.External) > 0:
-		return trust.RotateRoot(base, trust.RootChange{}, signers, now)
-	}
-	return trust.Renew(base, signers, now)
-}
-
-// correctSwarmTime checks whether the swarm's orders (the voters' signed decisions) are dated in
-// the future. If so, it re-bootstraps the swarm with the current time.
-func correctSwarmTime(ctx context.Context, c *cli.Env, cl *api.Client, s *node.Status, now time.Time) error {
-	if s.Order == nil || s.Order.Time.Sub(now) <= cli.ClockSlack {
-		return nil
-	}
-	c.Note("The swarm state has a future date (%s). Re-bootstrapping the swarm with today's date.", cli.FormatDay(s.Order.Time))
-	_, err := cl.Renew(ctx)
-	return err
 }

@@ -3,7 +3,6 @@ package keycmd
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,19 +11,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/api"
 )
-
-// DraftHelp ends the help of the commands that need the owners' signatures.
-const DraftHelp = `
-
-This command needs the owner key. If that key is not on this laptop, or if
-several owners must sign, the command only writes a draft. Sign the draft with
-"starling key cosign", and apply it with "starling key publish".`
 
 func keyRotate(c *cli.Env) *cobra.Command {
 	var stolen bool
@@ -40,71 +33,18 @@ keep running, and a freeze stays in effect.
 
 With --stolen, the command does not wait for quorum, and ends any rollout in
 progress. If the thief has revoked this laptop, use --addr to connect to a
-robot's agent.` + DraftHelp,
+robot's agent.` + keychange.DraftHelp,
 		Example: `  starling key rotate operator
   starling key rotate operator owner --stolen
   starling key rotate operator --stolen --addr unix:/tmp/r07.sock`,
 		Args: cobra.RangeArgs(1, 2),
-		RunE: func(cmd *cobra.Command, args []string) error { return rotate(cmd.Context(), c, args, of, stolen) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return keychange.Rotate(cmd.Context(), c, args, of, stolen)
+		},
 	}
-	StolenFlag(cmd, &stolen)
+	keychange.StolenFlag(cmd, &stolen)
 	cmd.Flags().StringVar(&of, "of", "", "`name` of the person whose key to replace, if the old key is not on this laptop")
 	return cmd
-}
-
-func rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen bool) error {
-	for _, role := range roles {
-		if role != trust.RoleOwner && role != trust.RoleOperator {
-			return problem.New(api.Usage, "starling key rotate operator", "invalid role %q: expected operator or owner (all other roles use the operator key)", role)
-		}
-	}
-	a, err := BeginChange(ctx, c, stolen)
-	if err != nil {
-		return err
-	}
-	defer a.Operator.Client.Close()
-	for _, name := range slices.Compact(roles) {
-		if next, err := keystore.PublicKey(a.Home.NextKeyFile(name)); err != nil {
-			return err
-		} else if a.people.HasRole(next) {
-			return a.finish(ctx, &ChangeResult{Changes: []string{}, Text: "the swarm had already accepted the previous key rotation, and this laptop now uses the new key too"})
-		}
-		old, err := a.ownKey(name, of)
-		if err != nil {
-			return err
-		}
-		key, err := c.Keys().Ensure(a.Home, name, a.Home.NextKeyFile(name))
-		if err != nil {
-			return err
-		}
-		a.people.Replace(old, key)
-	}
-	return a.propose(ctx)
-}
-
-// ownKey returns the public key with which this laptop's user holds a role. It normally reads the
-// local key file. If that file is lost, ownKey looks up the key by the user's name, which the last
-// argument gives (the value of --of).
-func (a *Change) ownKey(role, of string) (envelope.Key, error) {
-	r, err := keystore.RoleNamed(role)
-	if err != nil {
-		return envelope.Key{}, err
-	}
-	keys := r.Keys(&a.people.Keyring).Keys
-	here, err := keystore.PublicKey(a.Home.KeyFile(role))
-	lost, named := a.people.Find(keys, of)
-	switch {
-	case err != nil:
-		return here, err
-	case a.people.HasRole(here) && (of == "" || of == a.people.Name(here)):
-		return here, nil
-	case a.people.HasRole(here):
-		return here, problem.New(api.Refused, fmt.Sprintf("rotate the key on that person's laptop, or remove the key: starling key rm %s %s", role, human.ShellQuote(of)), "the key on this laptop belongs to %s, not to %s", a.people.Name(here), of)
-	case named:
-		return lost, nil
-	}
-	return here, problem.New(api.Refused, "if your key is lost, identify yourself with --of "+strings.Join(a.people.Names(keys), ", or --of "),
-		"no valid %s key for swarm %s found at %s", role, a.Operator.Status.Swarm, a.Home.KeyFile(role))
 }
 
 // NewKeyResult is the output of "starling key new".
@@ -181,42 +121,15 @@ or the role release, which signs releases but cannot change owners or operators.
 
 For freeze, unfreeze and report, you can omit KEY if NAME already has one of
 these roles. A role can have at most 8 people. To transfer a role, add the new
-person, then remove the previous person with "starling key rm".` + DraftHelp,
+person, then remove the previous person with "starling key rm".` + keychange.DraftHelp,
 		Example: `  starling key add owner ana 3f9a…
   starling key add release ci ci.pub
   starling key add report marshal`,
 		Args: cobra.RangeArgs(2, 3),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return AddKey(cmd.Context(), c, args[0], args[1], args[2:])
+			return keychange.AddKey(cmd.Context(), c, args[0], args[1], args[2:])
 		},
 	}
-}
-
-// AddKey grants a role to the named person. The first element of the slice given is the person's
-// public key. The slice may be empty if the person already has a key for another role and the new
-// role is not owner.
-func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) error {
-	r, err := keystore.RoleNamed(role)
-	if err != nil {
-		return err
-	}
-	var key envelope.Key
-	if len(given) > 0 {
-		if key, err = keystore.ParseKey(given[0]); err != nil {
-			return err
-		}
-	}
-	return changeKeys(ctx, c, false, func(p *keystore.People) error {
-		for _, place := range p.Delegated() {
-			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner && role != keystore.ReleaseRole {
-				key = has
-			}
-		}
-		if key.IsZero() {
-			return problem.New(api.Usage, "starling help key add", "missing KEY argument: the swarm has no key for %s that can be used for this role", name)
-		}
-		return p.Add(r, name, key)
-	})
 }
 
 func keyRm(c *cli.Env) *cobra.Command {
@@ -225,31 +138,17 @@ func keyRm(c *cli.Env) *cobra.Command {
 		Use:   "rm ROLE NAME",
 		Short: "Remove a person's key from a role",
 		Long: `Remove a person's key from a role. For the role "operator", this is the same as
-"starling operator rm".` + DraftHelp,
+"starling operator rm".` + keychange.DraftHelp,
 		Example: `  starling key rm owner ana
   starling key rm freeze marshal
   starling key rm operator ana --stolen`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return RemoveKey(cmd.Context(), c, args[0], args[1], stolen)
+			return keychange.RemoveKey(cmd.Context(), c, args[0], args[1], stolen)
 		},
 	}
-	StolenFlag(cmd, &stolen)
+	keychange.StolenFlag(cmd, &stolen)
 	return cmd
-}
-
-// RemoveKey removes a person from a role.
-func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool) error {
-	r, err := keystore.RoleNamed(role)
-	if err != nil {
-		return err
-	}
-	return changeKeys(ctx, c, stolen, func(p *keystore.People) error {
-		if stolen && role == keystore.ReleaseRole {
-			p.RemoveNonOperators()
-		}
-		return p.Remove(r, name)
-	})
 }
 
 func keyThreshold(c *cli.Env) *cobra.Command {
@@ -266,7 +165,7 @@ with "starling key add". These roles support a threshold:
 The roles "freeze" and "operator" always need only one signature. One person
 must be able to freeze updates. The operator key starts rollouts, but it also
 rolls them back and admits robots while the laptop is unattended. Robots never
-run a release that the owners have not signed.` + DraftHelp,
+run a release that the owners have not signed.` + keychange.DraftHelp,
 		Example: `  starling key threshold owner 2-of-3
   starling key threshold unfreeze 2-of-2
   starling key threshold report 2-of-3`,
@@ -295,7 +194,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
 		return problem.Usage(fmt.Sprintf("invalid threshold %q: expected K-of-N, such as 2-of-3, with K between 1 and N", share))
 	}
-	return changeKeys(ctx, c, false, func(p *keystore.People) error {
+	return keychange.Edit(ctx, c, false, func(p *keystore.People) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -23,7 +23,7 @@ import (
 
 // NewNode returns "starling node".
 func NewNode(c *cli.Env) *cobra.Command {
-	return cli.Group("node", "List and manage the members of the swarm", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), rolloutcmd.NewRetry(c), nodeReplace(c), nodeRevoke(c))
+	return cli.Group("node", "List and manage the members of the swarm", nodeLs(c), nodeShow(c), nodeLabel(c), nodeReach(c), nodeRetry(c), nodeReplace(c), nodeRevoke(c))
 }
 
 func nodeLs(c *cli.Env) *cobra.Command {
@@ -275,7 +275,7 @@ a new invite: starling join INVITE --service --rejoin`,
 			if err != nil {
 				return err
 			}
-			if err := rolloutcmd.SkipRevoked(cmd.Context(), c, member.ID(args[0])); err != nil {
+			if err := intervene.SkipRevoked(cmd.Context(), c, member.ID(args[0])); err != nil {
 				c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", args[0], err)
 			}
 			return c.Result(out, func() {

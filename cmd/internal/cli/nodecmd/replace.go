@@ -10,8 +10,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -21,19 +21,19 @@ import (
 
 // ReplaceResult is the output of "starling node replace".
 type ReplaceResult struct {
-	Schema     string               `json:"schema"`
-	Node       member.ID            `json:"node"`
-	WasRevoked bool                 `json:"was_revoked"` // the node was revoked before this command
-	Invite     invitecmd.Invitation `json:"invite"`
-	Withdrawn  []string             `json:"withdrawn"` // IDs of earlier invites for this name
-	Unpinned   []string             `json:"unpinned"`  // components whose pins do not pass to the new computer
+	Schema     string            `json:"schema"`
+	Node       member.ID         `json:"node"`
+	WasRevoked bool              `json:"was_revoked"` // the node was revoked before this command
+	Invite     enroll.Invitation `json:"invite"`
+	Withdrawn  []string          `json:"withdrawn"` // IDs of earlier invites for this name
+	Unpinned   []string          `json:"unpinned"`  // components whose pins do not pass to the new computer
 	// Begin is the command that re-bootstraps the swarm. It is set only if the revocation leaves no
 	// quorum.
 	Begin string `json:"begin,omitempty"`
 }
 
 func nodeReplace(c *cli.Env) *cobra.Command {
-	o := invitecmd.Options{Uses: 1}
+	o := enroll.InviteOptions{Uses: 1}
 	cmd := &cobra.Command{
 		Use:   "replace NODE",
 		Short: "Replace a robot's computer, keeping its name and labels",
@@ -60,7 +60,7 @@ earlier invite and writes a new invite.`,
 	return cmd
 }
 
-func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Options) error {
+func runReplace(ctx context.Context, c *cli.Env, id member.ID, o enroll.InviteOptions) error {
 	q, err := o.Request()
 	if err != nil {
 		return err
@@ -106,7 +106,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o invitecmd.Optio
 	}
 	var unwritten error
 	out.Invite, unwritten = o.Write(r.Invite)
-	if err := rolloutcmd.SkipRevoked(ctx, c, id); err != nil {
+	if err := intervene.SkipRevoked(ctx, c, id); err != nil {
 		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
 	}
 	if unwritten != nil {
@@ -173,5 +173,5 @@ func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
 		say("the pin of %s is removed: the new computer installs the active release", component)
 	}
 	say("the computer that joins with this invite becomes %s", out.Node)
-	invitecmd.Print(c, &out.Invite)
+	enroll.PrintInvite(c, &out.Invite)
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -50,7 +50,7 @@ With --release-key, also authorize the key that signs the jobs' releases. The
 jobs use that key through ssh-agent or a signing command.
 
 To revoke the credential, run "starling operator rm NAME". To revoke the release
-key, run "starling key rm release NAME".` + keycmd.DraftHelp,
+key, run "starling key rm release NAME".` + keychange.DraftHelp,
 		Example: `  starling operator credential ci --release-key ci.pub --peer base.example.com
   starling operator credential nightly -o nightly.credential
   starling operator credential ci --yes --json`,
@@ -75,7 +75,7 @@ func createCredential(ctx context.Context, c *cli.Env, name string, o credential
 			return err
 		}
 	}
-	a, err := keycmd.BeginChange(ctx, c, false)
+	a, err := keychange.Begin(ctx, c, false)
 	if err != nil {
 		return err
 	}

@@ -14,9 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/invitecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/joincmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -36,7 +35,7 @@ func NewOperator(c *cli.Env) *cobra.Command {
 }
 
 func operatorInvite(c *cli.Env) *cobra.Command {
-	o := invitecmd.Options{Role: "base", Uses: 1, NoVote: true}
+	o := enroll.InviteOptions{Role: "base", Uses: 1, NoVote: true}
 	cmd := &cobra.Command{
 		Use:   "invite NAME",
 		Short: "Invite a colleague to become an operator",
@@ -63,7 +62,7 @@ owner key. Until step 3, Ana's laptop is a read-only member of the swarm.`,
 	return cmd
 }
 
-func inviteOperator(ctx context.Context, c *cli.Env, name string, o invitecmd.Options) error {
+func inviteOperator(ctx context.Context, c *cli.Env, name string, o enroll.InviteOptions) error {
 	if err := keystore.CheckName(name); err != nil {
 		return err
 	}
@@ -148,12 +147,12 @@ To print that command again, repeat this command.`,
 }
 
 func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Network) error {
-	i, _, err := invitecmd.Read(c, args)
+	i, _, err := enroll.ReadInvite(c, args)
 	if err != nil {
 		return err
 	}
 	name := i.Labels[operator.PersonLabel]
-	if !invitecmd.IsForOperator(i) {
+	if !enroll.IsForOperator(i) {
 		return problem.New(api.Usage, "ask an operator to run: starling operator invite NAME", "this invite is for robots, not for operators")
 	}
 	h, err := invitedHome(c, i, name, links)
@@ -165,7 +164,7 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 		if err != nil {
 			return err
 		}
-		if _, err := joincmd.Join(ctx, c, cfg, i, false); err != nil {
+		if _, err := enroll.Join(ctx, c, cfg, i, false); err != nil {
 			return err
 		}
 	}
@@ -218,13 +217,13 @@ func operatorAccept(c *cli.Env) *cobra.Command {
 printed on the colleague's laptop.
 
 The key can then start and stop rollouts, and invite and revoke members. It
-cannot sign releases.` + keycmd.DraftHelp,
+cannot sign releases.` + keychange.DraftHelp,
 		Example: `  starling operator accept ana 3f9a…
   starling operator accept ana 3f9a… --yes
   starling operator accept ana 3f9a… --yes --json`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keycmd.AddKey(cmd.Context(), c, trust.RoleOperator, args[0], args[1:])
+			return keychange.AddKey(cmd.Context(), c, trust.RoleOperator, args[0], args[1:])
 		},
 	}
 }
@@ -239,16 +238,16 @@ spare nodes. Their invites stop working. The swarm is re-bootstrapped with the
 same voters.
 
 This also revokes the CI credential named NAME. An owner key or a release key of
-that name stays valid. To remove it, run "starling key rm ROLE NAME".` + keycmd.DraftHelp,
+that name stays valid. To remove it, run "starling key rm ROLE NAME".` + keychange.DraftHelp,
 		Example: `  starling operator rm ana
   starling operator rm ana --stolen
   starling operator rm ana --yes --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keycmd.RemoveKey(cmd.Context(), c, trust.RoleOperator, args[0], stolen)
+			return keychange.RemoveKey(cmd.Context(), c, trust.RoleOperator, args[0], stolen)
 		},
 	}
-	keycmd.StolenFlag(cmd, &stolen)
+	keychange.StolenFlag(cmd, &stolen)
 	return cmd
 }
 

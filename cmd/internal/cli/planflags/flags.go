@@ -9,7 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -23,7 +24,7 @@ type Flags struct {
 	Metrics      string
 	Reason       string
 	AllowBlocked bool
-	Demand       releasecmd.Demand
+	Demand       buildverify.Demand
 	selectionFlags
 
 	canary, waves, batch                                  string
@@ -55,7 +56,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	f.Uint16Var(&k.canaryMin, "canary-min", 1, "minimum number of canaries")
 	f.Uint16Var(&k.canaryFailures, "canary-max-failures", 0, "number of canary failures to tolerate")
 	k.selectionFlags.flags(cmd)
-	k.Requires = releasecmd.RequiresFlag(cmd)
+	k.Requires = releasebuild.RequiresFlag(cmd)
 	k.soak, k.soakValue.time = "2h", &k.soak
 	f.Var(&k.soakValue, "soak", "time for which each canary must stay healthy before the waves start")
 	f.StringVar(&k.Metrics, "metrics", "", "hold the rollout if one of these metrics rises by 20%, or changes by the given limit: path_error_m,cpu_percent=+50%,speed_mps=-10%")

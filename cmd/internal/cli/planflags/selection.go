@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -17,7 +17,7 @@ import (
 type selectionFlags struct {
 	operator.Selection // complete after parse
 
-	Requires       *releasecmd.Requirements // capabilities that the robots' drivers must have
+	Requires       *releasebuild.Requirements // capabilities that the robots' drivers must have
 	only, together string
 }
 

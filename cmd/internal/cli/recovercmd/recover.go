@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -78,7 +78,7 @@ command in the other part, from a different operator's laptop.`,
 }
 
 func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
-	a, err := keycmd.BeginChange(ctx, c, false)
+	a, err := keychange.Begin(ctx, c, false)
 	if err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := keycmd.CheckOperatorKey(v, key); err != nil {
+	if err := keychange.CheckOperatorKey(v, key); err != nil {
 		return err
 	}
 	own := a.OwnNodeKey()
@@ -120,7 +120,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 			all[i].Revoked = m.Revoked || r.Revoked && slices.Contains(r.Away, m.ID) && m.Key != own
 		}
 	}}
-	if err := keycmd.Rebootstrap(ctx, v, next, false); err != nil {
+	if err := keychange.Rebootstrap(ctx, v, next, false); err != nil {
 		return a.ExplainConflict(ctx, err)
 	}
 	r.Done = true
@@ -198,7 +198,7 @@ func printRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
 	quorum := fmt.Sprintf("quorum: %d of %s", order.Quorum(len(r.Deciding)), cli.Plural(len(r.Deciding), "voter"))
 	c.Table(append(rows, []string{"new voters", quorum, cli.JoinIDs(r.Deciding)}))
 	for _, o := range v.Status.Open() {
-		c.Print("The recovery will %s.", keycmd.DescribeEnd(v, o))
+		c.Print("The recovery will %s.", keychange.DescribeEnd(v, o))
 	}
 }
 

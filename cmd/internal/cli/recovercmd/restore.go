@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/keycmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -248,7 +248,7 @@ func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptio
 	if err != nil {
 		return err
 	}
-	if err := keycmd.CheckOperatorKey(v, operator); err != nil {
+	if err := keychange.CheckOperatorKey(v, operator); err != nil {
 		return err
 	}
 	if h == "" {

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -57,8 +58,8 @@ be computed only if both are .star files.`,
 			if err != nil {
 				return err
 			}
-			out.Build = compareBuilds(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
-			return c.Result(out, func() { printDiff(c, out); printBuild(c, out.Build, len(out.Build.Pins), true) })
+			out.Build = buildverify.Compare(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
+			return c.Result(out, func() { printDiff(c, out); buildverify.Print(c, out.Build, len(out.Build.Pins), true) })
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
@@ -117,11 +118,11 @@ func (s *comparedRelease) manifest(ctx context.Context, d manifest.Digest) (*man
 
 // DiffResult is the output of "starling release diff".
 type DiffResult struct {
-	Schema   string        `json:"schema"`
-	From     string        `json:"from"`
-	To       string        `json:"to"`
-	Variants []diffVariant `json:"variants"`
-	Build    *BuildChange  `json:"build,omitempty"`
+	Schema   string              `json:"schema"`
+	From     string              `json:"from"`
+	To       string              `json:"to"`
+	Variants []diffVariant       `json:"variants"`
+	Build    *buildverify.Change `json:"build,omitempty"`
 }
 
 type diffVariant struct {
@@ -311,4 +312,12 @@ func percentOf(n, of int64) string {
 		return fmt.Sprintf("%.3f%%", p)
 	}
 	return fmt.Sprintf("%.1f%%", p)
+}
+
+// build returns the build information of the release.
+func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildverify.Build {
+	if s.file != nil {
+		return buildverify.InFile(s.file)
+	}
+	return buildverify.Fetch(ctx, c, s.agent, s.rel)
 }

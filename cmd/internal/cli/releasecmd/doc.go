@@ -1,3 +1,2 @@
-// Package releasecmd implements "starling release", and the build flags that "starling ship"
-// shares.
+// Package releasecmd implements "starling release".
 package releasecmd

@@ -2,27 +2,19 @@ package releasecmd
 
 import (
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 // NewRelease returns "starling release".
@@ -52,7 +44,7 @@ with "starling key cosign", then run this command again.`,
   starling release sign nav-1.5.0.star --passphrase-file secret.txt --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			out, err := Sign(cmd.Context(), c, args[0])
+			out, err := shipping.Sign(cmd.Context(), c, args[0])
 			if err != nil {
 				return err
 			}
@@ -64,110 +56,6 @@ with "starling key cosign", then run this command again.`,
 	}
 	c.SignerFlag(cmd)
 	return cmd
-}
-
-// SignResult is the output of "starling release sign".
-type SignResult struct {
-	Schema    string           `json:"schema"`
-	File      string           `json:"file"`
-	Release   node.ReleaseName `json:"release"`
-	Published bool             `json:"published"` // the voters have accepted the new trust metadata
-	Text      string           `json:"text"`
-}
-
-// Sign publishes the release in a .star file under the owner's key.
-func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
-	b, err := bundle.Open(file)
-	if err != nil {
-		return nil, err
-	}
-	rel := b.Release()
-	if err := b.Close(); err != nil {
-		return nil, err
-	}
-	h, err := c.Home()
-	if err != nil {
-		return nil, err
-	}
-	base, cl, err := c.CurrentTrust(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	if cl != nil {
-		defer cl.Close()
-	}
-	next, err := publish(ctx, c, cl, h, base, file, rel)
-	if err != nil {
-		return nil, err
-	}
-	out := &SignResult{
-		Schema: "starling.signed/v1", File: file, Text: "the local node is not running and gets the signature when the file is imported",
-		Release: node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()},
-	}
-	// Publish before the file is marked as signed, so that the swarm resolves a conflict between
-	// two laptops first.
-	if cl != nil {
-		done, err := c.NewOperator(cl).Publish(ctx, next)
-		if err != nil {
-			return nil, problem.OlderAgent(err, "/v1/publish")
-		}
-		out.Published, out.Text = done.Published, done.Text
-	}
-	if err := safefile.Replacing(safefile.Resolve(file), safefile.HiddenPrefix, func() error { return bundle.SetMetadata(file, next.Encode()) }); err != nil {
-		return nil, err
-	}
-	return out, safefile.Write(h.Path("trust"), next.Encode(), 0o600)
-}
-
-// renewWithin is how long before its expiry the trust metadata is renewed even if it is unchanged.
-// The metadata is valid for 30 days.
-const renewWithin = 15 * 24 * time.Hour
-
-// publish returns trust metadata that lists the release, signed with the owner's and the operator's
-// key. If the release is already listed, publish returns the metadata unchanged. The exception is
-// metadata that is about to expire, which publish renews with the operator's key.
-func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, base *trust.Bundle, file string, rel *manifest.Release) (*trust.Bundle, error) {
-	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
-	if err != nil {
-		return nil, err
-	}
-	var s *node.Status
-	if cl != nil {
-		if s, err = cl.Status(ctx); err != nil {
-			return nil, err
-		}
-		if err := (&operator.Operator{Client: cl, Status: s}).CheckNeeds(ctx, len(rel.Needs)); err != nil {
-			return nil, err
-		}
-	}
-	now, err := c.SigningTime(time.Now(), set, s)
-	if err != nil {
-		return nil, err
-	}
-	if l, ok := set.Release(rel.Component, rel.Version); ok && l.Ref == rel.Ref() && set.Expires().Sub(now) < renewWithin {
-		operator, err := c.Keys().Open(h, trust.RoleOperator)
-		if err != nil {
-			return nil, err
-		}
-		return trust.Renew(base, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
-	}
-	if alone, err := cosign.SignsAlone(c, h, set); err != nil {
-		return nil, err
-	} else if l, ok := set.Release(rel.Component, rel.Version); !alone && ok && l.Ref == rel.Ref() {
-		return base, nil
-	} else if !alone {
-		return cosign.CollectRelease(ctx, c, h, set, file, rel, now)
-	}
-	owners, err := c.Keys().OpenOwner(ctx, h, slices.Concat(set.Owner().Keys, set.ReleaseKeys()))
-	if err != nil {
-		return nil, err
-	}
-	operator, err := c.Keys().Open(h, trust.RoleOperator)
-	if err != nil {
-		return nil, err
-	}
-	signers := trust.Signers{External: owners, Operator: []ed25519.PrivateKey{operator}}
-	return trust.Publish(base, []*manifest.Release{rel}, signers, now)
 }
 
 func releaseImport(c *cli.Env) *cobra.Command {

@@ -2,6 +2,7 @@ package releasecmd
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,9 +17,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -44,7 +48,7 @@ type ReleaseResult struct {
 	// operator has signed.
 	Packs int `json:"packs,omitempty"`
 	// Build is the release's build information.
-	Build *buildView `json:"build,omitempty"`
+	Build *buildverify.Build `json:"build,omitempty"`
 }
 
 // A needView is a dependency on another component, which must run at this counter or a higher one.
@@ -99,7 +103,7 @@ func printRelease(c *cli.Env, r *manifest.Release, t *trust.Set) {
 		if slices.Contains(v.Requires, manifest.ThresholdsRequirement) {
 			c.Print("the release%s has metric thresholds that can fail a trial; robots whose Starling version does not support thresholds defer the release", human.VariantSuffix(v.Name))
 		}
-		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(Abilities, w) }); len(asked) > 0 {
+		if asked := slices.DeleteFunc(slices.Clone(v.Requires), func(w string) bool { return !slices.Contains(releasebuild.Abilities, w) }); len(asked) > 0 {
 			c.Print("the release%s requires %s", human.VariantSuffix(v.Name), strings.Join(asked, ", "))
 		}
 	}
@@ -153,7 +157,7 @@ func releaseShow(c *cli.Env) *cobra.Command {
 				return err
 			}
 			out := viewBuilt("", rel, nil)
-			out.Root, out.Build = v.Trust.Root().String(), FetchBuild(cmd.Context(), c, v, rel)
+			out.Root, out.Build = v.Trust.Root().String(), buildverify.Fetch(cmd.Context(), c, v, rel)
 			for i := range all.Releases {
 				if all.Releases[i].Digest == l.Ref.Digest {
 					out.Stands = releaseStatus(&all.Releases[i])
@@ -161,12 +165,12 @@ func releaseShow(c *cli.Env) *cobra.Command {
 			}
 			if settings {
 				return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
-					return imageFile(cmd.Context(), v, c.Home, d, name, manifest.MaxSettingsBytes)
+					return buildverify.ImageFile(cmd.Context(), v, c.Home, d, name, manifest.MaxSettingsBytes)
 				})
 			}
 			return c.Result(out, func() {
 				printRelease(c, rel, v.Trust)
-				printBuild(c, compareBuilds(nil, out.Build), 0, true)
+				buildverify.Print(c, buildverify.Compare(nil, out.Build), 0, true)
 				c.Print("status in swarm %s: %s", v.Status.Swarm, cli.OrDash(out.Stands))
 			})
 		},
@@ -185,7 +189,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	rel := b.Release()
 	out := viewBuilt(path, rel, nil)
 	p, key := b.Provenance()
-	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildIn(b)
+	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildverify.InFile(b)
 	if md := b.Metadata(); len(md) > 0 {
 		if t, err := trust.DecodeBundle(md); err == nil {
 			out.Root = manifest.Sum(t.Roots[0]).String()
@@ -203,7 +207,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	return c.Result(out, func() {
 		printRelease(c, rel, nil)
 		c.Print("built with %s", strings.TrimSpace(out.Build.Tool+" "+out.Build.Revision))
-		printBuild(c, compareBuilds(nil, out.Build), 0, true)
+		buildverify.Print(c, buildverify.Compare(nil, out.Build), 0, true)
 		if out.Packs > 0 {
 			c.Print("delta packs: %d", out.Packs)
 		}
@@ -219,7 +223,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 
 func releaseVerify(c *cli.Env) *cobra.Command {
 	var root string
-	var d Demand
+	var d buildverify.Demand
 	cmd := &cobra.Command{
 		Use:   "verify FILE.star",
 		Short: "Verify the contents and signatures of a .star file",
@@ -260,7 +264,7 @@ in the file. Compare that value with your swarm's trust root.`,
 
 // reportVerified checks the signatures of b, checks that b meets the requirements in d, and
 // prints the result. The caller must have verified the content of b.
-func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *Demand) error {
+func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Digest, d *buildverify.Demand) error {
 	rel := b.Release()
 	_, key := b.Provenance()
 	out := viewBuilt(path, rel, nil)
@@ -290,7 +294,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 	} else if pin != nil {
 		return problem.New(api.BadSignature, "starling release sign "+human.ShellQuote(path), "%s is intact, but not signed by an owner", path)
 	}
-	out.Build = buildIn(b)
+	out.Build = buildverify.InFile(b)
 	if err := d.Check(rel.Component, out.Build); err != nil {
 		return err
 	}
@@ -298,7 +302,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 		c.Print("%s: all checksums match", path)
 		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
 		c.Print("builder key: %s", key)
-		printBuild(c, compareBuilds(nil, out.Build), 0, true)
+		buildverify.Print(c, buildverify.Compare(nil, out.Build), 0, true)
 		c.Print("%s", trusted)
 		if n := len(b.Packs()); n > 0 {
 			c.Print("delta packs: %d (%d signed by the operator; robots use only signed delta packs)", n, out.Packs)
@@ -322,4 +326,45 @@ func signedPacks(b *bundle.Bundle, root manifest.Digest, keys envelope.Keys) (n 
 		}
 	}
 	return n
+}
+
+// showSettings prints the settings of each variant as a YAML document.
+func showSettings(c *cli.Env, release *ReleaseResult, read imageReader) error {
+	for i, v := range release.Variants {
+		text, err := settingsText(v.Image, read)
+		if err != nil {
+			return fmt.Errorf("read the settings%s: %w", human.VariantSuffix(v.Name), err)
+		}
+		release.Variants[i].Settings = string(text)
+	}
+	return c.Result(release, func() {
+		for _, v := range release.Variants {
+			c.Print("--- # variant %s", v.Name)
+			for line := range strings.Lines(v.Settings) {
+				c.Print("%s", strings.TrimSuffix(line, "\n"))
+			}
+		}
+	})
+}
+
+// An imageReader reads a file from an image. It returns nil if the image has no such file.
+type imageReader func(image manifest.Digest, name string) ([]byte, error)
+
+func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
+	var s manifest.Settings
+	data, err := read(image, manifest.SettingsFile)
+	if err == nil && data != nil {
+		s, err = manifest.ParseSettings(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if data, err = read(image, manifest.MeasureFile); err == nil && data != nil {
+		s.Measure = new(manifest.Measure)
+		*s.Measure, err = manifest.ParseMeasure(data)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return config.PrintRelease(s)
 }

@@ -2,15 +2,12 @@ package reportcmd
 
 import (
 	"context"
-	"crypto/ed25519"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
-	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -18,9 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/consensus/terms"
-	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 func reportSubmit(c *cli.Env) *cobra.Command {
@@ -54,53 +48,7 @@ func submitReport(ctx context.Context, c *cli.Env, path string) error {
 	if err := cosign.CheckReport(v, data, cosign.UnusedName(path)); err != nil {
 		return err
 	}
-	return Submit(ctx, c, v, data, path)
-}
-
-// Submit sends a signed test result to the voters, and prints the outcome. path is the file from
-// which data was read.
-func Submit(ctx context.Context, c *cli.Env, v *operator.Operator, data []byte, path string) error {
-	r, _, err := rollout.OpenReport(data, envelope.TrustScope(v.Trust.Root()), v.Trust.Roles().Report)
-	if err != nil {
-		return fmt.Errorf("%s: %w", path, err)
-	}
-	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s, reported by %s: %d of %s failed; %s",
-		terms.Stage(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
-	if err := checkAwaited(ctx, v, r, path); err != nil {
-		return err
-	}
-	out, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: data})
-	if err != nil {
-		return err
-	}
-	return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling rollout explain") })
-}
-
-// releaseName returns the component and version of a release, or its short digest if it is not signed.
-func releaseName(v *operator.Operator, d manifest.Digest) string {
-	for _, l := range v.Trust.Releases() {
-		if l.Ref.Digest == d {
-			return l.Component + " " + l.Ref.Version
-		}
-	}
-	return d.Short()
-}
-
-// checkAwaited returns an error if no rollout is waiting for the test result rep. The voters make
-// the same check, but the error from checkAwaited shows release names instead of digests.
-func checkAwaited(ctx context.Context, v *operator.Operator, rep *rollout.Report, path string) error {
-	about := releaseName(v, rep.Release)
-	r, err := v.FindRollout(ctx, 0)
-	switch {
-	case err != nil:
-		return err
-	case r.Final:
-		return problem.New(api.Refused, "starling rollout start", "%s is a result for %s, but no rollout is waiting for a result: the latest rollout, %d (%s %s), has ended", path, about, r.ID, r.Component, &r.Release)
-	case r.Release.Digest != rep.Release:
-		return problem.New(api.Refused, fmt.Sprintf("submit a result for %s %s", r.Component, r.Release.Version),
-			"%s is a result for %s, but rollout %d is for %s %s", path, about, r.ID, r.Component, &r.Release)
-	}
-	return nil
+	return cosign.SubmitReport(ctx, c, v, data, path)
 }
 
 // NewReport returns "starling report".
@@ -166,20 +114,9 @@ func runReport(ctx context.Context, c *cli.Env, name string, o *reportOptions) e
 	if err != nil {
 		return err
 	}
-	out, err := SignAndSubmit(ctx, c, v, key, rollout.Report{Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary})
+	out, err := cosign.SignAndSubmitReport(ctx, c, v, key, rollout.Report{Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary})
 	if err != nil {
 		return err
 	}
 	return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling rollout explain") })
-}
-
-// SignAndSubmit signs a test result and submits it. If several people must sign, it writes a draft
-// instead.
-func SignAndSubmit(ctx context.Context, c *cli.Env, v *operator.Operator, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
-	r.Format = rollout.ReportFormat
-	e := r.Seal(envelope.TrustScope(v.Trust.Root())).Sign(key)
-	if err := cosign.CheckReport(v, e.Encode(), cosign.UnusedName("result")); err != nil {
-		return nil, err
-	}
-	return v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindReport, Report: e.Encode()})
 }

@@ -1,3 +1,2 @@
-// Package rolloutcmd implements "starling rollout" and "starling rollback" on top of package
-// operator.
+// Package rolloutcmd implements "starling rollout" and "starling rollback".
 package rolloutcmd

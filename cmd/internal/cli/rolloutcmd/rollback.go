@@ -7,13 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -65,7 +61,7 @@ This needs no key, no quorum and no network.`,
 			if component != "" && q.Component != component {
 				return problem.Usage(fmt.Sprintf("--to %s is not a release of --component %s", to, component))
 			}
-			return Rollback(cmd.Context(), c, q, detach)
+			return intervene.Rollback(cmd.Context(), c, q, detach)
 		},
 	}
 	cmd.Flags().StringVar(&to, "to", "", "roll back to this version: the previous release, or a fallback release of the active release")
@@ -91,111 +87,4 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 		}
 		c.Print("Rolling back %s (phase %s): %s", out.Name, out.Phase, out.Describe())
 	})
-}
-
-// Rollback rolls a release back everywhere. Unless detach is set, it waits for the robots.
-func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detach bool) error {
-	v, err := c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer v.Client.Close()
-	if q.Component != "" && q.Version == "" { // it must not be ignored in favour of another component
-		r, err := v.FindRollout(ctx, q.ID)
-		if err != nil {
-			return err
-		}
-		if r.Component != q.Component {
-			return problem.New(api.Usage, "starling rollback --to "+q.Component+"/VERSION",
-				"--component %s: rollout %d belongs to component %s; nothing was rolled back", q.Component, r.ID, r.Component)
-		}
-		q.Component = ""
-	}
-	q.Confirm = c.Confirm
-	back, err := v.Rollback(ctx, q)
-	if err == nil && (back.Component == fleetconfig.Component || back.Rollout != nil && back.Rollout.Component == fleetconfig.Component) {
-		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
-	}
-	if err == nil && back.Delivery != nil {
-		noteDelivery(c, back.Delivery)
-	}
-	switch {
-	case err != nil:
-		return err
-	case back.Rollout != nil && detach:
-		return printState(c, back.Rollout)
-	case back.Rollout != nil:
-		return watchRollback(ctx, c, v.Client, back.Rollout)
-	}
-	err = c.Result(v.Status, func() {
-		c.Print("%s %s is now the active release. Robots are rolling back to it.", back.Component, back.To.Version)
-	})
-	if err != nil || detach {
-		return err
-	}
-	return awaitRolledBack(ctx, c, v.Client, back.Component, back.From)
-}
-
-// noteDelivery states which members have received a rollback without a quorum.
-func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
-	const maxNames = 12
-	c.Note("No quorum: the rollback was sent directly to %s. The voters record it when they have a quorum.", cli.Plural(len(d.Received), "member"))
-	if len(d.Offline) > 0 {
-		c.Note("Offline: %s. They roll back when they reach a member that has the rollback.", human.JoinFirst(d.Offline, maxNames, ", "))
-	}
-	if len(d.Received) == 0 {
-		c.Note("warning: only this machine has the rollback; keep its node running until a robot is online")
-	}
-	if len(d.TooOld) > 0 {
-		c.Note("warning: these members run an older version of Starling, and roll back only when there is a quorum: %s", human.JoinFirst(d.TooOld, maxNames, ", "))
-		c.Hint("to roll such a robot back now, run on it: sudo starling rollback --local")
-	}
-}
-
-// watchRollback shows the progress of a rollback until all robots that can roll back automatically
-// have done so.
-func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
-	if c.JSON {
-		r, err = operator.Watch(ctx, cl, r.ID, nil, nil)
-	} else {
-		r, err = watchcmd.Follow(ctx, c, cl, r.ID, nil)
-	}
-	if err != nil {
-		return err
-	}
-	if err := c.Result(watchcmd.NewRolloutResult(r), func() { watchcmd.HintMissing(c, r) }); err != nil {
-		return err
-	}
-	if len(r.Missing) > 0 {
-		return problem.Outcome{Code: api.Missing}
-	}
-	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
-		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
-	}
-	if r.Missing != nil && r.StatusValue() == order.Reverted { // nil means that this node does not know
-		noteRolledBack(c, r.Release.Version)
-	}
-	return nil
-}
-
-func noteRolledBack(c *cli.Env, version string) {
-	c.Note("Rollback completed: no robot runs %s any more", version)
-}
-
-// awaitRolledBack waits until all robots that can roll back automatically have stopped running a
-// release. It lists the robots that still run it.
-func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
-	stop := watchcmd.NoteWaits(ctx, c, cl, component)
-	left, err := operator.AwaitRollback(ctx, cl, component, was)
-	stop()
-	if err != nil {
-		return err
-	}
-	if len(left) == 0 {
-		noteRolledBack(c, was.Version)
-		return nil
-	}
-	c.Note("%s is still running on %s: %s", was.Version, cli.Plural(len(left), "robot"), strings.Join(left, ", "))
-	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
-	return problem.Outcome{Code: api.Missing}
 }

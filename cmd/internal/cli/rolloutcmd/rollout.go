@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
@@ -19,9 +19,9 @@ import (
 )
 
 // NewRollout returns "starling rollout". The command given as watch becomes one of its subcommands.
-func NewRollout(c *cli.Env, watch *cobra.Command) *cobra.Command {
+func NewRollout(c *cli.Env, watch, wait *cobra.Command) *cobra.Command {
 	return cli.Group("rollout", "Plan, start, watch and control rollouts",
-		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, watchcmd.NewWait(c),
+		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, wait,
 		pauseOrResume(c, rollout.VerbPause, "Pause a rollout, so that no further robots start updating"),
 		pauseOrResume(c, rollout.VerbResume, "Resume a rollout, ignoring the robots that caused its hold"),
 		rolloutSkip(c), rolloutExplain(c), NewRollback(c))
@@ -202,9 +202,9 @@ func pauseOrResume(c *cli.Env, verb rollout.Verb, short string) *cobra.Command {
 				return err
 			}
 			if verb == rollout.VerbPause {
-				return Pause(cmd.Context(), c, id, reason)
+				return intervene.Pause(cmd.Context(), c, id, reason)
 			}
-			return Resume(cmd.Context(), c, id, operator.ResumeOptions{Reason: reason, WithoutCanary: unproven})
+			return intervene.Resume(cmd.Context(), c, id, operator.ResumeOptions{Reason: reason, WithoutCanary: unproven})
 		},
 	}
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the rollout's history")
@@ -212,41 +212,4 @@ func pauseOrResume(c *cli.Env, verb rollout.Verb, short string) *cobra.Command {
 		cmd.Flags().BoolVar(&unproven, "without-canary", false, "continue even though no canary has run the release")
 	}
 	return cmd
-}
-
-// Pause holds a rollout and prints its state. An id of 0 selects the only open rollout.
-func Pause(ctx context.Context, c *cli.Env, id uint64, reason string) error {
-	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
-}
-
-// Resume continues a held rollout and prints its state. An id of 0 selects the only open rollout.
-func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions) error {
-	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
-}
-
-// control connects, runs an operation on a rollout, and prints the rollout's state.
-func control(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
-	v, err := c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer v.Client.Close()
-	r, err := operation(v)
-	if err != nil {
-		return err
-	}
-	return printState(c, r)
-}
-
-// printState prints the state of a rollout after a command has changed it.
-func printState(c *cli.Env, r *node.RolloutView) error {
-	return c.Result(watchcmd.NewRolloutResult(r), func() {
-		c.Print("%s", r.Text)
-		switch {
-		case r.StatusValue() == order.Held:
-			c.Hint("to continue, run: starling rollout resume %d; to roll back, run: starling rollout rollback %[1]d", r.ID)
-		case !r.Final:
-			c.Hint("starling rollout watch %d", r.ID)
-		}
-	})
 }

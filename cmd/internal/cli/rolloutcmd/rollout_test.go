@@ -1,21 +1,11 @@
 package rolloutcmd
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"net/http"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
@@ -34,72 +24,6 @@ func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
 	require.Equal(t, "every stage passed", formatReason(&node.RolloutView{Status: "done"}))
 	require.Equal(t, "-", formatReason(&node.RolloutView{Status: "running"}))
 	require.Equal(t, "canary failed", formatReason(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))
-}
-
-// While the status shows another component's rollout, the robots' own reports show when they have
-// rolled back.
-func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
-	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
-	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
-	shown, looks := node.Status{Joined: true, Rollout: &node.RolloutView{ID: 13, Component: "maps", Status: "running"}}, 0
-	path := cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
-		var out any = shown
-		switch q.URL.Path {
-		case "/v1/watch":
-			data, err := json.Marshal(shown)
-			require.NoError(t, err)
-			_, err = fmt.Fprintf(w, "data: %s\n\n", data)
-			require.NoError(t, err)
-			return
-		case "/v1/rollouts/12":
-			out = node.RolloutDetail{RolloutView: node.RolloutView{ID: 12, Component: "app", Release: bad, Status: "reverted", Final: true}}
-		case "/v1/nodes":
-			runs := &bad
-			if looks++; looks > 3 {
-				runs = &old
-			}
-			out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: "alive", Reports: []node.ReportView{{Component: "app", Running: runs}}}}}
-		}
-		require.NoError(t, json.NewEncoder(w).Encode(out))
-	})
-	cl := api.Dial(path)
-	defer cl.Close()
-	var out, errOut bytes.Buffer
-	c := &cli.Env{Out: &out, Err: &errOut}
-	r, err := (&operator.Operator{Client: cl, Status: &shown}).AwaitIntent(t.Context(), rollout.Intent{Verb: rollout.VerbRollback, Rollout: 12})
-	require.NoError(t, err)
-	require.NoError(t, watchRollback(t.Context(), c, cl, r))
-	require.Equal(t, "Rollback completed: no robot runs 1.1 any more\n", errOut.String())
-	require.Greater(t, looks, 3)
-}
-
-// With several open rollouts, the suggested commands work only with the ID.
-func TestHintForAHeldRolloutHasItsID(t *testing.T) {
-	var out bytes.Buffer
-	require.NoError(t, printState(&cli.Env{Out: &out, Err: &out}, &node.RolloutView{ID: 4, Status: "held"}))
-	require.Contains(t, out.String(), "starling rollout resume 4; to roll back, run: starling rollout rollback 4")
-}
-
-// A stopped robot keeps its release until a person starts its program.
-func TestRollbackDoesNotWaitForAStoppedRobot(t *testing.T) {
-	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
-	looks := 0
-	cl := api.Dial(cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
-		var out any = node.Status{Joined: true}
-		if q.URL.Path == "/v1/nodes" {
-			state := "alive"
-			if looks++; looks > 2 { // ends a wait that should not have begun
-				state = "dead"
-			}
-			out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: state, Reports: []node.ReportView{{Component: "app", Running: &bad, Program: "stopped"}}}}}
-		}
-		require.NoError(t, json.NewEncoder(w).Encode(out))
-	}))
-	defer cl.Close()
-	left, err := operator.AwaitRollback(t.Context(), cl, "app", bad.Ref())
-	require.NoError(t, err)
-	require.Equal(t, []string{"r01"}, left)
-	require.Equal(t, 2, looks)
 }
 
 func TestAPausedRolloutIsNotCalledHeld(t *testing.T) {

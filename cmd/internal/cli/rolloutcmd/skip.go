@@ -1,19 +1,15 @@
 package rolloutcmd
 
 import (
-	"context"
-	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -53,10 +49,10 @@ If a canary is skipped, another robot becomes a canary.`,
 			if err := v.AwaitQuorum(cmd.Context()); err != nil {
 				return err
 			}
-			if err := skip(cmd.Context(), c, v, r, set, reason); err != nil {
+			if err := intervene.Skip(cmd.Context(), c, v, r, set, reason); err != nil {
 				return err
 			}
-			return c.Result(watchcmd.NewRolloutResult(r), func() {
+			return c.Result(follow.NewRolloutResult(r), func() {
 				c.Print("Rollout %d (%s %s): continuing without %s", r.ID, r.Component, &r.Release, strings.Join(args, ", "))
 				c.Hint("starling rollout watch %d", r.ID)
 			})
@@ -65,34 +61,6 @@ If a canary is skipped, another robot becomes a canary.`,
 	cmd.Flags().Uint64Var(&id, "id", 0, "ID of the rollout, if several are in progress")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the rollout's history")
 	return cmd
-}
-
-// skip excludes robots from an open rollout.
-func skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
-	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
-		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
-			"skipping robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, level)
-	}
-	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
-}
-
-// SkipRevoked removes a revoked member from the rollouts that wait for it.
-func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) error {
-	v, err := c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer v.Client.Close()
-	i := slices.IndexFunc(v.Roster.Members, func(m member.Member) bool { return m.ID == id })
-	if i < 0 || v.Roster.Members[i].Role != member.Robot {
-		return nil
-	}
-	for _, r := range v.Status.Open() {
-		if err := skip(ctx, c, v, r, member.Set(nil).With(i), "revoked"); err != nil {
-			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
-		}
-	}
-	return nil
 }
 
 // robotsToSkip resolves the arguments of skip, which are names or labels.

@@ -1,18 +1,20 @@
 package rolloutcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/watchcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -44,9 +46,9 @@ not run it, like "starling node retry --detach".`,
 			if h, err := c.Home(); err == nil {
 				c.Keys().OpenAhead(h, trust.RoleOperator)
 			}
-			return ConfirmAndStart(cmd.Context(), c, func(ctx context.Context, v *operator.Operator) (*Plan, error) {
+			return planning.ConfirmAndStart(cmd.Context(), c, func(ctx context.Context, v *operator.Operator) (*planning.Plan, error) {
 				if file == "" {
-					p, err := DraftVersion(ctx, c, v, args[0], k)
+					p, err := planning.DraftVersion(ctx, c, v, args[0], k)
 					if problem.HasCode(err, api.Refused) {
 						err = retryActive(ctx, c, v, args[0], k, err)
 					}
@@ -56,7 +58,7 @@ not run it, like "starling node retry --detach".`,
 				if err != nil {
 					return nil, fmt.Errorf("read the plan: %w", err)
 				}
-				return OpenPlan(ctx, c, v, file, data, k)
+				return planning.Open(ctx, c, v, file, data, k)
 			})
 		},
 	}
@@ -65,58 +67,38 @@ not run it, like "starling node retry --detach".`,
 	return cmd
 }
 
-// NoteFrozen warns, if updates are frozen, that no robot will install the release yet.
-func NoteFrozen(c *cli.Env, v *operator.Operator) {
-	if v.Status.Halted {
-		c.Note("warning: updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
+// retryActive handles "rollout start RELEASE --only ROBOTS" after planning has refused the release.
+// If the release is already active, no rollout is needed: the selected robots that lack it retry it.
+// Otherwise retryActive returns the refusal. The result is never nil, because no plan follows.
+func retryActive(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags, refusal error) error {
+	if k.Selection.Only.IsZero() || v.CheckBootstrapped() != nil {
+		return refusal
 	}
-}
-
-// ConfirmAndStart calls the function draft to get a plan. It shows the plan, asks for confirmation,
-// and starts the rollout.
-func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context, *operator.Operator) (*Plan, error)) error {
-	v, err := c.Connect(ctx)
+	component, version := cli.SplitRelease(name, k.Component)
+	l, err := v.FindRelease(component, version)
+	if err != nil || l.Ref.Digest != v.Swarm().Active(component).Digest {
+		return refusal
+	}
+	selected, err := v.Swarm().Select("--only", k.Selection.Only)
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
-	p, err := draft(ctx, v)
+	all, err := v.Client.Nodes(ctx)
 	if err != nil {
 		return err
 	}
-	NoteFrozen(c, v)
-	r, err := Start(ctx, c, v, p.Draft, operator.StartOptions{Confirm: func() error {
-		if c.Yes {
-			for _, w := range p.risks(v) {
-				c.Note("warning: %s", w)
-			}
-		} else if !c.JSON {
-			PrintPlan(c, v, p)
+	var robots []string
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; selected.Has(int(n.Index)) && !n.Runs(component, l.Ref.Digest) {
+			robots = append(robots, string(n.ID))
 		}
-		return c.Confirm(fmt.Sprintf("Start the rollout of %s %s?", p.Plan.Component, p.Plan.Release.Version))
-	}})
-	if err != nil {
+	}
+	if len(robots) == 0 {
+		return refusal
+	}
+	c.Note("%s %s is already active, so no rollout is needed and the plan's settings do not apply", component, l.Ref.Version)
+	if err := c.Confirm(fmt.Sprintf("Retry %s %s on %s?", component, l.Ref.Version, strings.Join(robots, ", "))); err != nil {
 		return err
 	}
-	return c.Result(watchcmd.NewRolloutResult(r), func() {
-		c.Print("Rollout %d (%s %s): started", r.ID, r.Component, &r.Release)
-		c.Hint("starling rollout watch %d", r.ID)
-	})
-}
-
-// Start starts a drafted rollout. If another release must be rolled back first, it shows the
-// progress of that rollback.
-func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Draft, o operator.StartOptions) (*node.RolloutView, error) {
-	o.AwaitRollback = func(ctx context.Context, id uint64) error {
-		r, err := watchcmd.Follow(ctx, c, v.Client, id, nil)
-		if err == nil {
-			watchcmd.HintMissing(c, r) // these robots get the new release when they can
-		}
-		return err
-	}
-	r, err := v.Start(ctx, p, o)
-	if err == nil && v.Status.Rollout == nil && v.Status.Order.Generation > 1 && r.ID > 1 && !c.JSON {
-		c.Note("The swarm was re-bootstrapped after the last rollout: that skips one rollout ID, which invalidates commands that were signed before it")
-	}
-	return r, err
+	return cmp.Or(intervene.Retry(ctx, c, v.Client, robots, component, true), error(problem.Outcome{Code: api.Done}))
 }

@@ -60,13 +60,13 @@ Getting started:
 		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
 		releasecmd.NewRelease(c), shipcmd.NewShip(c), reportcmd.NewReport(c), benchcmd.NewBench(c),
 		configcmd.NewConfig(c), configcmd.NewSecret(c),
-		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
+		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act), watchcmd.NewWait(c)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
 		inspectcmd.NewStatus(c), inspectcmd.NewMetrics(c), inspectcmd.NewLogs(c), inspectcmd.NewAlerts(c),
 		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c), doctorcmd.NewDoctor(c),
 		robotcmd.NewProgram(c), robotcmd.NewLock(c), robotcmd.NewCondition(c), robotcmd.NewStore(c), robotcmd.NewDriver(c),
 		keycmd.NewKey(c), operatorcmd.NewOperator(c), recovercmd.NewRestore(c), recovercmd.NewRecover(c),
 		uicmd.NewUI(c), uicmd.NewRecord(c),
-		democmd.NewDemo(c), democmd.NewTry(), drillcmd.NewDrill(c),
+		democmd.NewDemo(c), democmd.NewTry(), drillcmd.NewDrill(c, drillcmd.Commands{Renew: keycmd.NewRenew, Ship: shipcmd.NewShip}),
 		versionCommand(c), exitCodesCommand(), systemFilesCommand(),
 	)
 	eachCommand(root, func(cmd *cobra.Command) { completeNames(c, cmd) })

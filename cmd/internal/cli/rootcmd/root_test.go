@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 )
 
 func TestNoFlagIsOctalOrDropsAValueSilently(t *testing.T) {
 	lists := map[string][]string{
-		"require-provenance": {"revision", "lockfiles"}, "requires": releasecmd.Abilities, "canary": {"r03", "r11"},
+		"require-provenance": {"revision", "lockfiles"}, "requires": releasebuild.Abilities, "canary": {"r03", "r11"},
 		"waves": {"15%", "100%"}, "max-rate": {"up=1MB", "down=2MB"}, "only": {"r03", "r11"},
 		"together": {"r03", "r11"}, "metrics": {"aa", "bb"}, "only-when": {"idle", "still"},
 	}

@@ -1,31 +1,24 @@
 package shipcmd
 
 import (
-	"cmp"
-	"context"
-	"errors"
-	"iter"
-	"time"
+	"os"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/bundle"
-	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/operator"
 )
 
 // NewShip returns "starling ship".
 func NewShip(c *cli.Env) *cobra.Command {
-	o, k := &releasecmd.BuildFlags{}, &planflags.Flags{}
+	o, k := &releasebuild.Flags{}, &planflags.Flags{}
 	var detach bool
 	var ci jobFlags
 	cmd := &cobra.Command{
@@ -68,15 +61,14 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 				return err
 			}
 			k.Component = o.Component
-			b := &builder{c: c, args: args, flags: o, plan: k}
 			cred, err := ci.load(cmd)
 			switch {
 			case err != nil:
 				return err
 			case cred != nil:
-				return runJob(cmd.Context(), b, cred, ci)
+				return shipping.RunJob(cmd.Context(), c, args, o, k, cred, ci.JobOptions)
 			}
-			return runShip(cmd.Context(), b, detach)
+			return shipping.Run(cmd.Context(), c, args, o, k, detach)
 		},
 	}
 	o.Define(cmd)
@@ -89,184 +81,52 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 	return cmd
 }
 
-func runShip(ctx context.Context, b *builder, detach bool) error {
-	done, err := b.prepare(ctx)
-	defer done()
-	if err != nil {
-		return err
-	}
-	v, err := b.c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer v.Client.Close()
-	s, err := b.build(ctx, v)
-	if err != nil {
-		return err
-	}
-	s.Detach = detach
-	return s.Send(ctx, b.c, v)
+// credentialVariable holds the text of a credential.
+const credentialVariable = "STARLING_CREDENTIAL"
+
+// jobFlags are the flags of "starling ship" for CI jobs.
+type jobFlags struct {
+	credential string
+	shipping.JobOptions
 }
 
-// A builder turns the command line into a Shipment.
-type builder struct {
-	c     *cli.Env
-	args  []string
-	flags *releasecmd.BuildFlags
-	plan  *planflags.Flags
-
-	// prepare sets these.
-	file      Output
-	requested *rollout.Plan
+func (f *jobFlags) define(cmd *cobra.Command) {
+	set := cmd.Flags()
+	set.StringVar(&f.credential, "credential", "", "run as a CI job with the credential in this `file` (default the content of $"+credentialVariable+")")
+	set.StringArrayVar(&f.Peers, "peer", nil, "contact the member at `HOST[:PORT]` first, on its bulk port (can be repeated)")
+	set.BoolVar(&f.Wait, "wait", false, "wait until the rollout has ended, not only until it is safe to leave")
+	set.StringVar(&f.Previous, "previous", "", "build delta packs from the active release in this .star `file`")
 }
 
-// prepare stages the input and validates it, without contacting the swarm. The caller must call
-// done, even after an error.
-func (b *builder) prepare(ctx context.Context) (done func(), err error) {
-	c, o, done := b.c, b.flags, func() {}
-	h, err := c.Home()
-	if err != nil {
-		return done, err
+// load returns the credential, or nil if the command does not run as a job.
+func (f *jobFlags) load(cmd *cobra.Command) (cred *keystore.Credential, err error) {
+	text, set := os.LookupEnv(credentialVariable)
+	switch {
+	case f.credential != "":
+		cred, err = keystore.ReadCredential(f.credential)
+	case set && strings.TrimSpace(text) == "":
+		return nil, problem.New(api.Usage, "check that the job has access to the secret, or unset the variable", "$%s is empty", credentialVariable)
+	case set:
+		cred, err = keystore.ParseCredential([]byte(text), "$"+credentialVariable)
 	}
-	if o.Built == nil {
-		if done, err = releasecmd.Stage(ctx, c, b.args, o); err != nil {
-			return done, err
-		}
-		spec, err := o.Spec(b.args)
-		if err != nil {
-			return done, err
-		}
-		if err := releasecmd.CheckDirectories(ctx, spec); err != nil {
-			return done, err
-		}
-	}
-	if b.requested, err = b.plan.Plan(time.Now()); err != nil {
-		return done, err
-	}
-	planflags.NotePreset(c, b.plan)
-	b.file = newOutput(c, h, o)
-	o.Out = b.file.Path
-	return done, nil
-}
-
-// useSwarm makes builds cover the robots of a swarm.
-func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
-	b.flags.Robots = v.Roster.Robots()
-	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasecmd.CarryOver(ctx, b.c, b.file.home, v, s) }
-}
-
-// build checks that the swarm can roll out the release, and then builds it.
-func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, error) {
-	c, o, k := b.c, b.flags, b.plan
-	if err := cmp.Or(v.CheckLevel(k.Selection, k.Metrics != ""), v.CheckWindow(b.requested)); err != nil {
-		return nil, err
-	}
-	if o.Built != nil && !fleetconfig.IsRelease(o.Built) { // a build makes this check itself
-		if err := releasecmd.CheckComponentName(ctx, c, o.Component); err != nil {
-			return nil, err
-		}
-	}
-	b.useSwarm(ctx, v)
-	before, err := awaitReady(ctx, c, v, o, k.Replace)
 	if err != nil {
 		return nil, err
 	}
-	if err := v.CheckNeeds(ctx, len(o.Needs)); err != nil { // check before the build, which may be slow
-		return nil, err
-	}
-	rel := o.Built
-	if rel == nil {
-		if rel, err = releasecmd.BuildOrResume(ctx, c, b.args, o, before); err != nil {
-			return nil, err
+	if cred == nil {
+		if name := firstChanged(cmd, "peer", "wait", "previous"); name != "" {
+			return nil, problem.New(api.Usage, "add --credential FILE, or set "+credentialVariable, "--%s is only for CI jobs", name)
 		}
-		b.file.Written()
-		c.Note("Built %s", rel.Describe())
+		return nil, nil
 	}
-	return &Shipment{Release: rel, File: b.file, Plan: k, prebuilt: o.Built != nil}, nil
+	if name := firstChanged(cmd, "detach", "dir", "addr"); name != "" {
+		return nil, problem.New(api.Usage, "remove --"+name, "--%s cannot be used with a credential, because the job runs its own temporary node", name)
+	}
+	return cred, os.Unsetenv(credentialVariable) // build tools and signing commands do not need it
 }
 
-// awaitReady waits until the swarm is ready to roll out the release that o describes. It returns
-// the result of checkCanShip.
-func awaitReady(ctx context.Context, c *cli.Env, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
-	if before, err = checkCanShip(ctx, v, o, replace); err != nil {
-		return before, err
+func firstChanged(cmd *cobra.Command, names ...string) string {
+	if i := slices.IndexFunc(names, cmd.Flags().Changed); i >= 0 {
+		return names[i]
 	}
-	if v.Status.Order == nil {
-		if err := awaitBootstrap(ctx, c, v.Status, v.Client.Watch); err != nil {
-			return before, err
-		}
-		if err := v.Refresh(ctx); err != nil {
-			return before, err
-		}
-	}
-	if err := v.AwaitQuorum(ctx); err != nil {
-		return before, err
-	}
-	_, err = cli.PlanTime(v, c) // reject a wrong clock before the build
-	return before, err
-}
-
-// checkCanShip checks for problems that would prevent the rollout, so that they are reported before
-// the release is signed. If an earlier ship command signed the release but was interrupted before
-// the rollout, checkCanShip returns that release. Otherwise it returns the zero value.
-func checkCanShip(ctx context.Context, v *operator.Operator, o *releasecmd.BuildFlags, replace bool) (before manifest.Ref, err error) {
-	if err := v.CheckCanStart(o.Component, replace); err != nil {
-		return before, err
-	}
-	l, ok := v.Trust.Release(o.Component, o.Version)
-	if !ok {
-		return before, nil
-	}
-	if o.Built != nil && o.Built.Ref() != l.Ref {
-		return before, releasecmd.AlreadySigned(o, l.Ref)
-	}
-	if err := v.Swarm().CheckNotRollingOut(o.Component, l.Ref.Digest); err != nil {
-		return before, err
-	}
-	active := v.Swarm().Active(o.Component)
-	if active == l.Ref {
-		return before, problem.New(api.Refused, "use a new --version; robots that missed this release catch up automatically", "%s %s is already the active release", o.Component, o.Version)
-	}
-	tried, err := v.IsBlocked(ctx, l.Ref.Digest)
-	if err != nil {
-		return before, err
-	}
-	if tried {
-		return before, problem.New(api.Refused, "use a new --version; to roll out the blocked release anyway, run: starling rollout start "+o.Version+" --allow-blocked --reason TEXT",
-			"%s %s is blocked because it was rolled back earlier", o.Component, o.Version)
-	}
-	if l.Ref.Counter <= active.Counter || (o.Counter != 0 && o.Counter != l.Ref.Counter) {
-		return before, releasecmd.AlreadySigned(o, l.Ref)
-	}
-	return l.Ref, nil
-}
-
-// bootstrapTimeout is how long ship waits for the swarm to bootstrap. The operator's node
-// bootstraps it 30 seconds after enough robots have joined.
-const bootstrapTimeout = 2 * time.Minute
-
-// awaitBootstrap waits for the swarm to bootstrap, but only if a robot runs an adopted program. An
-// adopted program is one that was installed before Starling. A release that replaces such a program
-// must go to a canary first, but a release shipped before the bootstrap would be installed by all
-// robots at once. s is the current status, and the last argument yields later statuses.
-func awaitBootstrap(ctx context.Context, c *cli.Env, s *node.Status, all func(context.Context) iter.Seq2[*node.Status, error]) error {
-	if s.Order != nil || s.Adopted == 0 {
-		return nil
-	}
-	c.Note("Waiting for the swarm to bootstrap, so that a canary updates first: %s (timeout in %s)\nhint: if no more robots will join, run: starling bootstrap; if robots are rarely on together, run: starling voters set laptop", s.Quorum.Text, human.FormatDuration(bootstrapTimeout))
-	short, cancel := context.WithTimeout(ctx, bootstrapTimeout)
-	defer cancel()
-	for now, err := range all(short) {
-		if err != nil {
-			return err
-		}
-		if s = now; s.Order != nil {
-			return nil
-		}
-	}
-	if errors.Is(ctx.Err(), context.Canceled) {
-		return problem.Ended(ctx, "stopped waiting for the bootstrap; nothing was changed")
-	}
-	return problem.New(api.NoQuorum, "bring more robots online or invite more, or run starling bootstrap for a smaller swarm, or starling voters set laptop if robots are rarely on together; then run this command again",
-		"cannot ship, because the swarm is not bootstrapped yet: %s", s.Quorum.Text)
+	return ""
 }

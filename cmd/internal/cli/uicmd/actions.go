@@ -10,10 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/freezecmd"
-	"github.com/starling-swarm/starling/cmd/internal/cli/nodecmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/rolloutcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -64,30 +63,30 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 	c.Quiet = q.Kind == action.Plan || q.Kind == action.Start
 	switch q.Kind {
 	case action.Freeze:
-		return nil, freezecmd.Freeze(ctx, c, q.Reason)
+		return nil, intervene.Freeze(ctx, c, q.Reason)
 	case action.Unfreeze:
-		return nil, freezecmd.Unfreeze(ctx, c, "")
+		return nil, intervene.Unfreeze(ctx, c, "")
 	case action.Pause:
-		return nil, rolloutcmd.Pause(ctx, c, q.Rollout, q.Reason)
+		return nil, intervene.Pause(ctx, c, q.Rollout, q.Reason)
 	case action.Resume:
-		return nil, rolloutcmd.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
+		return nil, intervene.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
 	case action.Rollback:
-		return nil, rolloutcmd.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
+		return nil, intervene.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
 	case action.Restart:
 		return nil, restart(ctx, c, q)
 	case action.Retry:
-		return nil, rolloutcmd.StartRetry(ctx, c, q.Robot, q.Component)
+		return nil, intervene.StartRetry(ctx, c, q.Robot, q.Component)
 	case action.Pin, action.Unpin:
-		return nil, nodecmd.Pin(ctx, c, member.ID(q.Robot), q.Component, member.Pin{Reason: q.Reason}, q.Kind == action.Unpin)
+		return nil, intervene.Pin(ctx, c, member.ID(q.Robot), q.Component, member.Pin{Reason: q.Reason}, q.Kind == action.Unpin)
 	case action.Plan:
-		err := rolloutcmd.ShowPlan(ctx, c, q.Release, planflags.Preset(q.Preset), func(signed []byte) error {
+		err := planning.Show(ctx, c, q.Release, planflags.Preset(q.Preset), func(signed []byte) error {
 			plan = signed
 			return nil
 		})
 		return plan, err
 	case action.Start:
-		return nil, rolloutcmd.ConfirmAndStart(ctx, c, func(ctx context.Context, v *operator.Operator) (*rolloutcmd.Plan, error) {
-			return rolloutcmd.OpenPlan(ctx, c, v, "the plan", q.Plan, planflags.Preset(""))
+		return nil, planning.ConfirmAndStart(ctx, c, func(ctx context.Context, v *operator.Operator) (*planning.Plan, error) {
+			return planning.Open(ctx, c, v, "the plan", q.Plan, planflags.Preset(""))
 		})
 	}
 	return nil, problem.Usage(fmt.Sprintf("unknown action %q", q.Kind))

@@ -25,13 +25,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-const (
-	// phoneAccessTime is how long the URL for a phone stays valid.
-	phoneAccessTime = time.Hour
-	// LiveHistoryBytes and playedHistoryBytes limit the compressed frames that the page's slider
-	// can reach, for a live swarm and for a recording.
-	LiveHistoryBytes, playedHistoryBytes = 32 << 20, 1 << 30
-)
+// phoneAccessTime is how long the URL for a phone stays valid.
+const phoneAccessTime = time.Hour
 
 // uiOptions are the flags of starling ui.
 type uiOptions struct {
@@ -149,7 +144,7 @@ func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Sta
 	if err != nil {
 		return nil, nil, err
 	}
-	page := &ui.Page{History: viewmodel.NewHistory(LiveHistoryBytes), Watcher: w}
+	page := &ui.Page{History: viewmodel.NewHistory(viewmodel.LiveHistoryBytes), Watcher: w}
 	switch h, err := c.Home(); {
 	case o.readOnly:
 		page.ReadOnly = "This page was started with --read-only. To freeze all updates, run in a terminal: starling freeze"
@@ -174,7 +169,7 @@ func recordedPage(ctx context.Context, c *cli.Env, path, forecast string) (*ui.P
 		return nil, err
 	}
 	defer file.Close()
-	history := viewmodel.NewHistory(playedHistoryBytes)
+	history := viewmodel.NewHistory(viewmodel.PlayedHistoryBytes)
 	err = viewmodel.Read(file, func(change *viewmodel.Change) error { return errors.Join(ctx.Err(), history.Add(change)) })
 	last, _ := history.Latest()
 	switch {

@@ -1,3 +1,2 @@
-// Package watchcmd implements "starling watch" and "starling rollout wait", and shows the progress
-// of a rollout for other commands.
+// Package watchcmd implements "starling watch" and "starling rollout wait".
 package watchcmd

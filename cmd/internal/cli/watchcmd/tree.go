@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/tree"
@@ -87,11 +88,11 @@ func followInTree(ctx context.Context, c *cli.Env, cl *api.Client, id uint64, vi
 	}
 	r := operator.LatestRollout(s, id)
 	if r == nil { // the rollout does not exist, or is only in the history
-		return Follow(ctx, c, cl, id, nil)
+		return follow.Rollout(ctx, c, cl, id, nil)
 	}
 	w := &treeWatch{c: c, cl: cl, view: view}
 	w.id.Store(r.ID)
-	defer NoteIfNeeded(ctx, c, cl)
+	defer follow.NoteIfNeeded(ctx, c, cl)
 	var end tree.Result
 	if !r.Final || len(r.Missing) > 0 {
 		r, end, err = w.live(ctx)
@@ -130,8 +131,8 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 	// open prompt.
 	following, stopFollowing := context.WithCancel(ctx)
 	looking, stopLooking := context.WithCancel(w.c.Signal)
-	departure := watchDeparture(following, w.cl)
-	defer departure.stop()
+	departure := follow.WatchDeparture(following, w.cl)
+	defer departure.Stop()
 	var beside sync.WaitGroup
 	beside.Go(func() {
 		defer close(over)
@@ -142,7 +143,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 		_ = eyes.Run(looking, func(change *viewmodel.Change) error { // Run fails only if this callback does
 			f = change.Apply(f)
 			select {
-			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load(), Laptop: departure.text()}:
+			case scenes <- tree.Scene{Frame: f, Rollout: w.id.Load(), Laptop: departure.Text()}:
 			case <-looking.Done():
 			}
 			return nil
@@ -173,7 +174,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 	defer again.Stop()
 	var lost time.Time
 	for {
-		r, err := followWith(ctx, w.cl, w.id.Load(), nil, func(_ *node.Status, r *node.RolloutView) error {
+		r, err := follow.With(ctx, w.cl, w.id.Load(), nil, func(_ *node.Status, r *node.RolloutView) error {
 			w.id.Store(r.ID)
 			lost = time.Time{}
 			return nil

@@ -1,0 +1,159 @@
+package enroll
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// InviteOptions describe an invite and how it is delivered.
+type InviteOptions struct {
+	Role    string   // the role label; "base" invites a base station
+	Labels  []string // further labels, as KEY=VALUE
+	Uses    int      // how many machines may join
+	NoVote  bool     // they never become voters
+	Expires string   // a duration, such as "7d"
+	Addrs   []string // where robots reach this node; empty uses its own addresses
+	Text    bool     // print the invite as one line
+	Out     string   // the file to write
+
+	Model, Site string // labels
+}
+
+// DeliveryFlags defines the flags that control how the invite is delivered to robots, and how
+// robots connect to this node.
+func (o *InviteOptions) DeliveryFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
+	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node (can be repeated; default the node's own addresses)")
+	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text, and write a file only if -o is given")
+	f.StringVarP(&o.Out, "out", "o", "", "write the invite to this `file` (default invite.json, or invite-ID.json if that exists)")
+}
+
+// Request validates the options and returns the request for the agent.
+func (o *InviteOptions) Request() (node.InviteRequest, error) {
+	q := node.InviteRequest{Labels: map[string]string{}, Uses: o.Uses, NoVote: o.NoVote, Addresses: o.Addrs}
+	life, err := cli.ParseDuration("--expires", o.Expires)
+	if err != nil {
+		return q, err
+	}
+	if life < time.Second {
+		return q, problem.Usage(fmt.Sprintf("invalid --expires %q: expected a duration such as 1h or 7d", o.Expires))
+	}
+	q.Seconds = int64(life / time.Second)
+	if o.Uses < 1 {
+		return q, problem.Usage(fmt.Sprintf("invalid --uses %d: expected 1 or more", o.Uses))
+	}
+	if o.Role == "base" {
+		q.Role = "base"
+	}
+	var lists []string
+	for _, l := range []string{"model=" + o.Model, "site=" + o.Site, "role=" + o.Role} {
+		if _, value, _ := strings.Cut(l, "="); value != "" && l != "role=base" {
+			lists = append(lists, l)
+		}
+	}
+	if q.Labels, err = human.Labels(append(lists, o.Labels...)...); err != nil {
+		return q, problem.Usage("invalid --label " + err.Error())
+	}
+	for _, key := range slices.Sorted(maps.Keys(q.Labels)) {
+		if q.Labels[key] == "" {
+			return q, problem.Usage(fmt.Sprintf("invalid --label %q: expected KEY=VALUE", key+"="))
+		}
+	}
+	return q, nil
+}
+
+// CheckOutput returns an error if the output file cannot be written. Call it first, so that no
+// invite is created that cannot be saved.
+func (o *InviteOptions) CheckOutput() error {
+	if o.Out == "" {
+		return nil
+	}
+	if _, err := os.Lstat(o.Out); err == nil {
+		return problem.New(api.Refused, "choose another name with -o", "%s already exists", o.Out)
+	}
+	if _, err := os.Stat(filepath.Dir(o.Out)); err != nil {
+		return fmt.Errorf("write the invite: %w", err)
+	}
+	return nil
+}
+
+// Write turns an invite into a file, a line of text, or both.
+func (o *InviteOptions) Write(i *join.Invite) (out Invitation, err error) {
+	out = Invitation{
+		Schema: "starling.invite/v1", File: o.Out, ID: i.ID, Swarm: i.Swarm, Addrs: i.Addrs, Labels: i.Labels, Expires: i.Expires, Uses: i.Uses, base: i.Role == member.Base,
+	}
+	if o.Text {
+		if out.Text, err = i.Text(); err != nil {
+			return out, err
+		}
+	} else if out.File == "" {
+		if out.File = "invite.json"; !safefile.Missing(out.File) { // keep an earlier invite, which may still be valid
+			out.File = "invite-" + i.ID + ".json"
+		}
+	}
+	if out.File != "" {
+		if err := safefile.Create(out.File, i.Encode()); err != nil {
+			return out, fmt.Errorf("write the invite: %w", err)
+		}
+	}
+	return out, nil
+}
+
+// Invitation describes an invite that has been written.
+type Invitation struct {
+	Schema  string            `json:"schema"`
+	File    string            `json:"file"`
+	Text    string            `json:"text,omitempty"` // with --text: as secret as the file
+	ID      string            `json:"id"`
+	Swarm   string            `json:"swarm"`
+	Addrs   []string          `json:"addresses"`
+	Labels  map[string]string `json:"labels"`
+	Expires time.Time         `json:"expires"`
+	Uses    int               `json:"uses"`
+
+	base bool // it is for a base station
+}
+
+// PrintInvite describes an invite. A text invite is the only thing written to standard output, so that it
+// can be piped.
+func PrintInvite(c *cli.Env, i *Invitation) {
+	say, what, how := c.Print, i.File, human.ShellQuote(i.File)
+	if i.Text != "" {
+		c.Print("%s", i.Text)
+		say, what, how = c.Note, "this line", "LINE"
+	}
+	machine := "robot"
+	if i.base {
+		machine = "base station"
+	}
+	say("%s lets %s join swarm %s until %s", what, cli.Plural(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
+	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
+	if i.Text != "" {
+		say("hint: on the %s, run: sudo starling join %s --service", machine, how)
+	} else {
+		c.Hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, how)
+	}
+}
+
+// IsForOperator reports whether i was created by "starling operator invite".
+func IsForOperator(i *join.Invite) bool {
+	return i.Labels[operator.PersonLabel] != "" && i.Role == member.Base && i.NoVote && i.Uses == 1
+}

@@ -1,0 +1,122 @@
+package enroll
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/daemon"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// JoinResult is the output of "starling join".
+type JoinResult struct {
+	Schema string `json:"schema"`
+	Swarm  string `json:"swarm"`
+	Node   string `json:"node"`
+	Index  uint16 `json:"index"`
+	Dir    string `json:"dir"`
+	Config string `json:"config"`
+	// Service is the systemd unit that runs the node, if join has set one up.
+	Service string `json:"service,omitempty"`
+	// Waits lists the services that may drive this robot. The node installs nothing until the user
+	// adopts one of them or passes "--adopt none".
+	Waits []string `json:"waits_for,omitempty"`
+	// Pending is the reason why the service has not joined yet, or empty if the robot is a member.
+	// While it is set, Node and Index have no meaning.
+	Pending string `json:"pending,omitempty"`
+}
+
+const JoinedSchema = "starling.join/v1"
+
+// Join joins the swarm with the invite i. It runs a node that manages no components, and returns
+// once that node has become a member.
+func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (*JoinResult, error) {
+	if err := LeaveSwarm(c, cfg.Dir, asNew); err != nil {
+		return nil, err
+	}
+	c.Note("joining swarm %s through %s", i.Swarm, strings.Join(i.Addrs, " or "))
+	c.Note("waiting until the operator's node admits this machine; the invite expires at %s", i.Expires.Local().Format("2006-01-02 15:04"))
+	bare := *cfg
+	bare.Base = true
+	log := newJoinLog(c.Note)
+	inner, stop := context.WithCancel(ctx)
+	defer stop()
+	in := make(chan *JoinResult, 1) // sent at most once, before inner is stopped
+	var robot *node.Node
+	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Started: func(n *node.Node) {
+		robot = n
+		go func() { // exits when the node is ready or stopped
+			select {
+			case <-n.Ready():
+				v := n.View()
+				in <- &JoinResult{Schema: JoinedSchema, Swarm: v.Swarm, Node: string(v.ID), Index: uint16(v.Self)}
+				log.mute()
+				stop()
+			case <-inner.Done():
+			}
+		}()
+	}})
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case out := <-in:
+		NoteOtherName(c, cfg, out.Node)
+		return out, nil
+	default:
+		again := "run the command again"
+		if asNew { // repeating --rejoin would create yet another member
+			again += " without --rejoin"
+		}
+		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)
+	}
+}
+
+// LeaveSwarm archives the machine's identity if asNew is set. The machine then joins as a new
+// member.
+func LeaveSwarm(c *cli.Env, dir string, asNew bool) error {
+	if !asNew {
+		return nil
+	}
+	kept, err := node.Leave(dir)
+	if err == nil {
+		c.Note("archived this machine's previous identity in %s", kept)
+	}
+	return err
+}
+
+// NoteOtherName prints a note if the new member did not get the name that it requested.
+func NoteOtherName(c *cli.Env, cfg *config.Config, got string) {
+	bare := *cfg
+	bare.Base, bare.Join = true, ""
+	wish, err := daemon.Config(&bare, nil)
+	if err != nil || wish.Name == got {
+		return
+	}
+	why := "another member is already named " + wish.Name
+	if manifest.ValidName(wish.Name) && !strings.HasPrefix(got, wish.Name[:min(len(wish.Name), 27)]+"-") { // the name is not the requested one with a suffix
+		why = "the invite replaces an existing robot"
+	}
+	c.Note("%s, so this robot is named %s; to rename it, set \"name\" in the configuration and restart the node", why, got)
+}
+
+// notJoined returns the error for a join that timed out or was interrupted.
+func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
+	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), or run on that laptop: starling voters set laptop; then "+again+"; the invite is still valid for this robot",
+			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
+	}
+	cause = cmp.Or(cause, "no response from "+strings.Join(i.Addrs, " or "))
+	return problem.New(api.ProblemOf(ctx.Err()).Code,
+		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
+		"this machine has not joined swarm %s: %s", i.Swarm, cause)
+}

@@ -1,0 +1,72 @@
+package follow
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// newWait returns the wait of a component, formatted, if it differs from the one in last. It updates
+// last.
+func newWait(s *node.Status, component string, last *string) (text string, changed bool) {
+	for _, w := range s.Waits {
+		if w.Component == component && w.String() != *last {
+			*last = w.String()
+			return cli.FormatWait(w, s.Time), true
+		}
+	}
+	return "", false
+}
+
+// shortWait is the duration below which a wait is part of normal progress, and needs no explanation.
+const shortWait = 15 * time.Second
+
+// waitOf returns the wait of a component, or the zero value if it has none.
+func waitOf(s *node.Status, component string) node.Wait {
+	for _, w := range s.Waits {
+		if w.Component == component {
+			return w
+		}
+	}
+	return node.Wait{}
+}
+
+// showWait prints what the rollout is waiting for, once per wait. It omits short waits unless
+// --verbose is set.
+func (w *Watcher) showWait(at string, s *node.Status, r *node.RolloutView) {
+	wait := waitOf(s, r.Component)
+	if wait.String() != w.wait {
+		w.wait, w.waitSince, w.waitShown = wait.String(), s.Time, false
+	}
+	long := s.Time.Sub(w.waitSince) >= shortWait || wait.Ends.Sub(s.Time) >= shortWait
+	if wait.Reason != "" && !w.waitShown && (long || w.c.Verbose) {
+		w.waitShown = true
+		w.printf("%s    %s", at, cli.FormatWait(wait, s.Time))
+	}
+}
+
+// NoteWaits prints to standard error what the update of a component is waiting for, until stop is
+// called. The caller must not print in the meantime.
+func NoteWaits(ctx context.Context, c *cli.Env, cl *api.Client, component string) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		last := ""
+		for s, err := range cl.Watch(ctx) {
+			if err != nil {
+				return // the caller's own requests report the error
+			}
+			if text, changed := newWait(s, component, &last); changed {
+				c.Note("%s", text)
+			}
+		}
+	})
+	return func() {
+		cancel()
+		watching.Wait()
+	}
+}

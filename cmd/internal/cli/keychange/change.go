@@ -1,0 +1,412 @@
+package keychange
+
+import (
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// Change is a change to the swarm's keys that is in progress: it is drafted, signed by owners, and
+// published. Its effect on the swarm's members is derived only from the old and the new keys, so
+// any operator can publish any draft.
+type Change struct {
+	c        *cli.Env
+	Home     swarmdir.Dir
+	Operator *operator.Operator
+	people   *keystore.People // the current keys, which the command edits
+	now      time.Time
+	// stolen means that a thief may be using the removed key, so the change waits for nothing.
+	stolen bool
+	// Confirmed is called after the user has confirmed the change, before it is signed. It may be nil.
+	Confirmed func() error
+}
+
+// Result is the output of the commands that change keys.
+type Result struct {
+	Schema  string   `json:"schema"`
+	Changes []string `json:"changes"`
+	Revoked []string `json:"revoked,omitempty"` // names of revoked operator nodes
+	Text    string   `json:"text"`
+}
+
+// StolenFlag defines --stolen.
+func StolenFlag(cmd *cobra.Command, stolen *bool) {
+	cmd.Flags().BoolVar(stolen, "stolen", false, "treat the old key as stolen: do not wait for quorum or for rollouts, and revoke its holder's other laptops and spare nodes")
+}
+
+// Begin connects to the agent and prepares a change of keys. The caller closes the client.
+func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) {
+	a = &Change{c: c, stolen: stolen}
+	if a.Home, err = c.Home(); err != nil {
+		return nil, err
+	}
+	if a.Operator, err = c.Connect(ctx); err != nil {
+		return nil, err
+	}
+	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // the directory may hold only keys
+		a.Operator.Client.Close()
+		return nil, problem.New(api.Refused, "use --addr to connect to an agent of the swarm that the keys belong to", "the agent belongs to swarm %s, but %s holds the keys of a different swarm", a.Operator.Status.Swarm, a.Home)
+	}
+	dated := *a.Operator.Status
+	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have bootstrapped the swarm with any date
+		dated.Order = nil
+	}
+	if a.now, err = c.SigningTime(time.Now(), a.Operator.Trust, &dated); err != nil {
+		a.Operator.Client.Close()
+		return nil, err
+	}
+	a.people = keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
+	return a, nil
+}
+
+// Edit begins a change, and calls Edit.
+func Edit(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
+	a, err := Begin(ctx, c, stolen)
+	if err != nil {
+		return err
+	}
+	defer a.Operator.Client.Close()
+	return a.Edit(ctx, edit)
+}
+
+// Edit applies edit to the swarm's keys and proposes the result.
+func (a *Change) Edit(ctx context.Context, edit func(*keystore.People) error) error {
+	if err := edit(a.people); err != nil {
+		return err
+	}
+	return a.propose(ctx)
+}
+
+// propose drafts and signs a change with the edited keys. If the change then has enough signatures,
+// propose applies it. Otherwise, propose writes a draft for the other owners to sign.
+func (a *Change) propose(ctx context.Context) error {
+	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
+	if err != nil {
+		return err
+	}
+	d := cosign.New(a.Operator.Status.Swarm, a.Operator.Trust)
+	d.Trust = b.Encode()
+	r, err := d.Review(a.Operator.Trust)
+	if err != nil {
+		return err
+	}
+	if err := a.confirm(r); err != nil {
+		return err
+	}
+	if a.Confirmed != nil {
+		if err := a.Confirmed(); err != nil {
+			return err
+		}
+	}
+	if r, err = cosign.SignAndReview(ctx, a.c, a.Home, d, a.Operator.Trust); err != nil {
+		return err
+	}
+	if r.Missing() == "" {
+		return a.apply(ctx, d, r)
+	}
+	file, then := cosign.UnusedName("keys"), ""
+	if a.stolen {
+		then = " --stolen"
+	}
+	return cosign.HandOver(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
+}
+
+// removesSigner reports whether the change removes a key that may have signed the swarm's current
+// genesis, roster, plans or freeze.
+func (a *Change) removesSigner(r *cosign.Review) bool {
+	was := a.Operator.Trust.Roles()
+	gone := func(was, is envelope.Keys) bool {
+		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
+	}
+	is := r.People.Roles
+	return gone(was.Plan, is.Plan) || gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
+}
+
+// confirm describes a change and its consequences, and prompts for confirmation.
+func (a *Change) confirm(r *cosign.Review) error {
+	lines := slices.Clone(r.Lines)
+	if names := a.revoked(r); len(names) > 0 {
+		lines = append(lines, "revoke these members: "+strings.Join(names, ", "))
+	}
+	if a.removesSigner(r) && a.Operator.Status.Order != nil {
+		lines = append(lines, "re-bootstrap the swarm with the same voters (programs keep running)")
+		for _, o := range a.Operator.Status.Open() {
+			if !a.stolen {
+				return problem.New(api.Refused, fmt.Sprintf("if the key was stolen, add --stolen. Otherwise, try again after: starling rollout wait %d", o.ID),
+					"cannot change keys now: the change would end rollout %d (%s), which is still in progress", o.ID, &o.Release)
+			}
+			lines = append(lines, DescribeEnd(a.Operator, o))
+		}
+	}
+	return a.c.ConfirmChange(lines, "Apply these changes?")
+}
+
+// DescribeEnd explains what a re-bootstrap does to an open rollout.
+func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
+	if v.Status.Order.Level < rollout.ChoiceLevel {
+		return fmt.Sprintf("end rollout %d: robots that have installed %s roll back", r.ID, &r.Release)
+	}
+	return fmt.Sprintf("end rollout %d: robots that have installed %s keep it until the next rollout", r.ID, &r.Release)
+}
+
+// updateMembers edits the given members to reflect a change of keys. It gives the operator role to
+// the nodes of new operators. It revokes the nodes of operators who were removed or whose keys were
+// stolen.
+func (a *Change) updateMembers(r *cosign.Review, all []member.Member) {
+	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
+	for i := range all {
+		m := &all[i]
+		person := m.Labels[operator.PersonLabel]
+		if m.Role == member.Operator && person == "" && len(before.Operator) == 1 && !m.Revoked && len(m.Labels) < member.MaxLabels {
+			person, m.Labels = before.Name(before.Operator[0]), maps.Collect(maps.All(m.Labels))
+			m.Labels[operator.PersonLabel] = person
+		}
+		old, was := before.Find(before.Operator, person)
+		key, is := r.People.Find(r.People.Operator, person)
+		switch {
+		case m.Role == member.Base && is && !was:
+			m.Role = member.Operator
+		case m.Role != member.Operator || m.Key == a.OwnNodeKey():
+		case was && !is, a.stolen && a.removesSigner(r) && (!is || key != old):
+			m.Revoked = true
+		}
+	}
+}
+
+// OwnNodeKey returns the key of the node in the swarm directory, or zero.
+func (a *Change) OwnNodeKey() envelope.Key {
+	key, _ := keystore.PublicKey(a.Home.Path("node", "key")) // an unreadable key counts as missing
+	return key
+}
+
+func (a *Change) revoked(r *cosign.Review) (names []string) {
+	after := slices.Clone(a.Operator.Roster.Members)
+	a.updateMembers(r, after)
+	for i, m := range after {
+		if m.Revoked && !a.Operator.Roster.Members[i].Revoked {
+			names = append(names, string(m.ID))
+		}
+	}
+	return names
+}
+
+// apply applies a draft to the swarm. The owners must have signed the draft.
+func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
+	was, is := a.Operator.Trust.Operator().Keys, r.People.Operator
+	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(was, is))
+	if err != nil {
+		return err
+	}
+	among := func(of []envelope.Key) int {
+		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return slices.Contains(of, envelope.KeyOf(k)) })
+	}
+	if among(is) < 0 {
+		return problem.New(api.Refused, "ask one of these operators to run the command: "+strings.Join(r.People.Names(is), ", "), "cannot publish the change: this laptop has no operator key that stays valid after the change")
+	}
+	b, err := trust.DecodeBundle(d.Trust)
+	if err != nil {
+		return err
+	}
+	if b, err = trust.Finish(a.Operator.Trust, b, trust.Signers{Operator: keys}, a.now); err != nil {
+		return err
+	}
+	set, err := trust.Open(a.Operator.Trust.Root(), b, a.Operator.Trust.Bundle(), time.Time{})
+	if err != nil {
+		return err
+	}
+	out := &Result{Changes: r.Lines, Revoked: a.revoked(r), Text: "the swarm has accepted the change"}
+	if !a.stolen {
+		if err := a.Operator.AwaitQuorum(ctx); err != nil {
+			return err
+		}
+	}
+	if a.removesSigner(r) || among(was) < 0 {
+		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
+		err = Rebootstrap(ctx, a.Operator, node.Successors{
+			Trust: set, Members: func(all []member.Member) { a.updateMembers(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
+		}, !a.stolen)
+	} else {
+		err = a.publish(ctx, r, b, keys[among(was)])
+	}
+	if err != nil {
+		return a.ExplainConflict(ctx, err)
+	}
+	a.Operator.Trust = set
+	return a.finish(ctx, out)
+}
+
+// publish submits a change to the voters. It is used for changes that need no re-bootstrap.
+func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle, key ed25519.PrivateKey) error {
+	next := *a.Operator.Roster
+	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
+	a.updateMembers(r, next.Members)
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.Operator.Status.Swarm), &next).Sign(key)
+	return problem.OlderAgent(a.Operator.PublishChange(ctx, key, b, e, next.Epoch), "/v1/publish")
+}
+
+// rebootstrapAttempts limits the attempts at a re-bootstrap that conflicts with concurrent changes.
+const rebootstrapAttempts = 4
+
+// Rebootstrap starts a new generation of the swarm through any member's agent.
+func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	was := v.Trust.Ref()
+	for try := 1; ; try++ {
+		err := rebootstrapOnce(ctx, v, next, confirm)
+		if err == nil || try == rebootstrapAttempts || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+			return err
+		}
+		// Changed trust metadata needs new signatures, and a new rollout needs confirmation. After
+		// any other change it is safe to retry.
+		now, open := &operator.Operator{Client: v.Client}, len(v.Status.Open())
+		if now.Refresh(ctx) != nil || now.Trust.Ref() != was || len(now.Status.Open()) > open {
+			return err
+		}
+	}
+}
+
+func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
+	hand, err := v.Client.Handover(ctx)
+	if err != nil {
+		return problem.OlderAgent(err, "/v1/handover")
+	}
+	s, err := node.NewSuccession(v.Status.Swarm, hand, next)
+	if err != nil {
+		return err
+	}
+	s.Confirm = confirm
+	_, err = v.Client.Succeed(ctx, s)
+	return problem.OlderAgent(err, "/v1/succession")
+}
+
+// ExplainConflict explains an error that was caused by a concurrent change, by naming the publisher
+// of that change. It returns other errors unchanged.
+func (a *Change) ExplainConflict(ctx context.Context, err error) error {
+	known := a.Operator.Trust.Ref()
+	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+		return err
+	}
+	who := "another operator"
+	if a.Operator.Refresh(ctx) == nil && a.Operator.Trust.Ref() != known && a.Operator.Trust.Publisher() != "" {
+		who = a.Operator.Trust.Publisher()
+	}
+	return problem.New(api.Refused, "run the command again: "+a.c.CommandLine, "nothing was changed: %s published a conflicting change first", who)
+}
+
+// finish updates the swarm directory and its agent to the new trust metadata, and prints the
+// result.
+func (a *Change) finish(ctx context.Context, out *Result) error {
+	if err := safefile.Write(a.Home.Path("trust"), a.Operator.Trust.Bundle().Encode(), 0o600); err != nil {
+		return err
+	}
+	owner, err := keystore.FinishRotation(a.Home, trust.RoleOwner, a.Operator.Trust)
+	if err != nil {
+		return err
+	}
+	operator, err := keystore.FinishRotation(a.Home, trust.RoleOperator, a.Operator.Trust)
+	if err == nil && operator {
+		err = a.updateAgentKey(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	if a.stolen { // the local counter may have followed the thief's counter
+		if err := os.RemoveAll(a.Home.Path("keys", "halt.counter")); err != nil {
+			return err
+		}
+	}
+	out.Schema = "starling.amended/v1"
+	return a.c.Result(out, func() {
+		a.c.Print("Done: %s.", out.Text)
+		if a.stolen {
+			a.c.Print("Changes made with the stolen key are NOT undone. Review them with:\n  starling node ls\n  starling release ls\n  starling invite ls")
+		}
+		if operator {
+			a.c.Print("Freeze files signed with the old key no longer work. To create a new file, run: starling freeze --prepare FILE")
+		}
+		if (owner || slices.ContainsFunc(out.Changes, keystore.ChangesOwners)) && keystore.MayHaveSecrets(a.Home, a.Operator.Trust) {
+			a.c.Print("Secrets are still encrypted for the previous owner keys. Run: starling secret seal, then starling config apply\nA stolen or removed key can decrypt the current values, so change them too.")
+		}
+		if owner || operator {
+			a.c.Hint("your backup contains the old key. To create a new backup, run: starling key backup FILE")
+		}
+	})
+}
+
+// updateAgentKey sends the new operator key to this laptop's agent. If the old key was stolen, the
+// spare node has been revoked, so updateAgentKey also deletes that node's key. The spare node is
+// the identity that a new laptop takes on when it restores a backup.
+func (a *Change) updateAgentKey(ctx context.Context) error {
+	if spare := a.Home.KeyFile(trust.RoleSpare); a.stolen && !safefile.Missing(spare) {
+		if err := os.Remove(spare); err != nil {
+			return err
+		}
+	}
+	if m := a.Operator.Roster.ByID(a.Operator.Status.Self.ID); a.c.Addr != "" || m == nil || m.Key != a.OwnNodeKey() {
+		a.c.Note("warning: if \"starling agent\" is running on this laptop, restart it so that it loads the new key")
+		return nil
+	}
+	key, err := a.c.Keys().Open(a.Home, trust.RoleOperator)
+	if err != nil {
+		return err
+	}
+	if _, err := a.Operator.Client.SetOperatorKey(ctx, key); err != nil {
+		return errors.Join(problem.New(api.Unreachable, "restart the agent: starling agent", "the swarm now uses the new operator key, but the key could not be sent to this laptop's agent"), err)
+	}
+	return nil
+}
+
+// CheckOperatorKey returns an error unless the key is an operator's key of the swarm.
+func CheckOperatorKey(v *operator.Operator, operator ed25519.PrivateKey) error {
+	if k := envelope.KeyOf(operator); !slices.Contains(v.Trust.Operator().Keys, k) {
+		return problem.New(api.Refused, "use --addr to connect to a robot of the swarm that the key belongs to", "swarm %s does not accept this operator key (fingerprint %s)", v.Status.Swarm, k.Short())
+	}
+	return nil
+}
+
+// ownKey returns the public key with which this laptop's user holds a role. It normally reads the
+// local key file. If that file is lost, ownKey looks up the key by the user's name, which the last
+// argument gives (the value of --of).
+func (a *Change) ownKey(role, of string) (envelope.Key, error) {
+	r, err := keystore.RoleNamed(role)
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	keys := r.Keys(&a.people.Keyring).Keys
+	here, err := keystore.PublicKey(a.Home.KeyFile(role))
+	lost, named := a.people.Find(keys, of)
+	switch {
+	case err != nil:
+		return here, err
+	case a.people.HasRole(here) && (of == "" || of == a.people.Name(here)):
+		return here, nil
+	case a.people.HasRole(here):
+		return here, problem.New(api.Refused, fmt.Sprintf("rotate the key on that person's laptop, or remove the key: starling key rm %s %s", role, human.ShellQuote(of)), "the key on this laptop belongs to %s, not to %s", a.people.Name(here), of)
+	case named:
+		return lost, nil
+	}
+	return here, problem.New(api.Refused, "if your key is lost, identify yourself with --of "+strings.Join(a.people.Names(keys), ", or --of "),
+		"no valid %s key for swarm %s found at %s", role, a.Operator.Status.Swarm, a.Home.KeyFile(role))
+}

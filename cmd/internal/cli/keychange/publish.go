@@ -1,0 +1,70 @@
+package keychange
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// Publish submits a draft that has enough signatures.
+func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
+	d, err := cosign.Read(file)
+	if err != nil {
+		return err
+	}
+	a, err := Begin(ctx, c, stolen)
+	if err != nil {
+		return err
+	}
+	defer a.Operator.Client.Close()
+	if _, err := d.VerifyBase(a.Operator.Trust); err != nil {
+		return err
+	}
+	if b, err := trust.DecodeBundle(d.Trust); err == nil && bytes.Equal(b.Targets, a.Operator.Trust.Bundle().Targets) {
+		return a.finish(ctx, &Result{Changes: []string{}, Text: "the draft was already published"})
+	}
+	r, err := d.Review(a.Operator.Trust)
+	if err != nil {
+		return ExplainOutdated(err, a.Operator.Trust)
+	}
+	if lacks := r.Missing(); lacks != "" {
+		return problem.New(api.BadSignature, "send the draft to the next signer, who runs: starling key cosign "+human.ShellQuote(file), "nothing was changed: %s has only %s", file, lacks)
+	}
+	if err := a.confirm(r); err != nil {
+		return err
+	}
+	if len(d.Report) > 0 {
+		return cosign.SubmitReport(ctx, c, a.Operator, d.Report, file)
+	}
+	if len(d.Halt) == 0 {
+		return a.apply(ctx, d, r)
+	}
+	out, err := a.Operator.Client.Halt(ctx, d.Halt)
+	if _, old := operator.StaleCounter(err, 0); old {
+		return problem.New(api.Refused, "check \"starling status\". If updates are still frozen, run: starling freeze --clear", "the draft is outdated: updates were frozen or unfrozen after it was created")
+	} else if err != nil {
+		return err
+	}
+	return c.Result(out, func() { intervene.PrintFreeze(c, out) })
+}
+
+// ExplainOutdated turns trust.ErrDraft into an error that names the last publisher of the metadata.
+// It returns other errors unchanged.
+// ExplainOutdated explains the error of a draft that does not match the current trust metadata.
+func ExplainOutdated(err error, now *trust.Set) error {
+	if !errors.Is(err, trust.ErrDraft) {
+		return err
+	}
+	return problem.New(api.Refused, "run the command that created the draft again, and collect new signatures",
+		"the draft is outdated or was modified: it does not match the current trust metadata, which %s published on %s", cmp.Or(now.Publisher(), "an operator"), now.SignedAt().Local().Format("2006-01-02 15:04"))
+}

@@ -1,0 +1,58 @@
+package nodecmd
+
+import (
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// nodeRetry returns "starling node retry".
+func nodeRetry(c *cli.Env) *cobra.Command {
+	var component string
+	var detach bool
+	cmd := &cobra.Command{
+		Use:   "retry [ROBOT…]",
+		Short: "Retry the active release on robots where it failed",
+		Long: `Retry the active release on robots where it failed for a local reason, such as a
+loose cable. Repair the robot first.
+
+The retry is a normal update with a full trial. It waits for the robot's update
+lock and for the voters' permission. It is refused while updates are frozen, for
+a pinned robot, and for a release that is blocked or still rolling out. The
+command waits for the result.
+
+Run it on an operator's laptop, or without ROBOT on the robot itself.`,
+		Example: `  starling node retry r07
+  starling node retry r07 r11 --component maps
+  sudo starling node retry`,
+		Annotations: cli.Endless,
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, robots []string) error {
+			if slices.Contains(robots, "") {
+				return problem.Usage("the name of a robot is empty")
+			}
+			if len(robots) == 0 {
+				s, err := cl.Status(cmd.Context())
+				if err != nil {
+					return err
+				}
+				if len(s.Here) == 0 {
+					return problem.New(api.Usage, "starling node retry ROBOT", "no robot is specified, and this machine runs no program")
+				}
+				if !s.Joined {
+					return node.ErrNotReady
+				}
+				robots = []string{string(s.Self.ID)}
+			}
+			return intervene.Retry(cmd.Context(), c, cl, robots, component, detach)
+		}),
+	}
+	cmd.Flags().StringVar(&component, "component", "", "retry only this component (default all that have failed)")
+	cmd.Flags().BoolVar(&detach, "detach", false, "do not wait for the trial")
+	return cmd
+}

@@ -1,0 +1,70 @@
+package releasebuild
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// checkNeedsSyntax rejects malformed --needs values without contacting the agent.
+func (o *Flags) checkNeedsSyntax() error {
+	for _, text := range o.Needs {
+		if strings.HasSuffix(text, ".star") {
+			continue
+		}
+		comp, version, ok := strings.Cut(text, "/")
+		if !ok || !manifest.ValidName(comp) || !manifest.ValidVersion(version) {
+			return problem.New(api.Usage, "starling release ls", "invalid --needs %q: expected COMPONENT/VERSION or a .star file", text)
+		}
+	}
+	return nil
+}
+
+// lookUpNeeds resolves the --needs flags. It calls the function find to look up each signed
+// release.
+func (o *Flags) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
+	var out []manifest.Need
+	for _, text := range o.Needs {
+		var n manifest.Need
+		if strings.HasSuffix(text, ".star") {
+			rel, err := releaseIn(text)
+			if err != nil {
+				return nil, fmt.Errorf("--needs %s: %w", text, err)
+			}
+			n = manifest.Need{Component: rel.Component, Counter: rel.Counter}
+		} else {
+			l, err := find(cli.SplitRelease(text, ""))
+			if err != nil {
+				return nil, fmt.Errorf("--needs %s: %w", text, err)
+			}
+			n = manifest.Need{Component: l.Component, Counter: l.Ref.Counter}
+		}
+		switch {
+		case n.Component == o.Component:
+			return nil, problem.New(api.Usage, "to restrict the versions that can update to this release, use --from", "invalid --needs %q: component %s cannot depend on itself", text, o.Component)
+		case slices.ContainsFunc(out, func(m manifest.Need) bool { return m.Component == n.Component }):
+			return nil, problem.Usage(fmt.Sprintf("invalid --needs %q: %s is listed twice; keep only the newer release", text, n.Component))
+		}
+		out = append(out, n)
+	}
+	if len(out) > manifest.MaxNeeds {
+		return nil, problem.Usage(fmt.Sprintf("--needs: %d components, the limit is %d", len(out), manifest.MaxNeeds))
+	}
+	return out, nil
+}
+
+// releaseIn returns the release in a .star file.
+func releaseIn(file string) (*manifest.Release, error) {
+	b, err := bundle.Open(file)
+	if err != nil {
+		return nil, err
+	}
+	return b.Release(), b.Close()
+}

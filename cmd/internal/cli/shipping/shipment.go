@@ -1,0 +1,157 @@
+package shipping
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// A Shipment is a release that has been built, and is ready to be signed and rolled out.
+type Shipment struct {
+	Release *manifest.Release
+	File    Output
+	Plan    *planflags.Flags
+	Detach  bool
+	// Started is called when the rollout has started. It may be nil.
+	Started func(*node.RolloutView)
+
+	prebuilt bool // the user has supplied the file, which may be signed already
+	noPacks  bool // the node lacks the active release
+	// follow replaces everything after the start of the rollout. It may be nil.
+	follow func(*node.RolloutView) error
+}
+
+// Send shows the plan and asks for confirmation. It then signs the release, rolls it out, and
+// follows the rollout unless Detach is set.
+func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) error {
+	rel, file, k := s.Release, s.File, s.Plan
+	built, err := buildverify.Verify(ctx, c, v, rel, file.Path, v.Swarm().Active(rel.Component), &k.Demand)
+	if err != nil {
+		return err
+	}
+	planning.NoteFrozen(c, v)
+	if v.Status.Order == nil {
+		if w, err := v.DeliveryWarning(ctx); err != nil {
+			return err
+		} else if w != "" {
+			c.Note("warning: %s", w)
+		}
+		return shipFirst(ctx, c, rel, file)
+	}
+	now, err := cli.PlanTime(v, c)
+	if err != nil {
+		return err
+	}
+	k.Suit(v.Status)
+	plan, err := k.Plan(now)
+	if err != nil {
+		return err
+	}
+	p, err := planning.Draft(ctx, k, v, operator.PlanRequest{Plan: plan, File: file.Path})
+	if err != nil {
+		return err
+	}
+	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
+		return problem.New(api.Refused, "run the command again with a different --out file", "%s was overwritten while it was being shipped", file.Path)
+	}
+	if p.Built = built; !c.JSON {
+		planning.Print(c, v, p)
+	} else if p.Undeliverable != "" {
+		c.Note("warning: %s", p.Undeliverable)
+	}
+	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
+		Confirm: func() error {
+			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
+		},
+		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, now) },
+		NoPacks: s.noPacks,
+	})
+	if err != nil {
+		return err
+	}
+	if s.Started != nil {
+		s.Started(r)
+	}
+	if s.follow != nil {
+		return s.follow(r)
+	}
+	file.removeObsolete(ctx, v.Client)
+	if s.Detach {
+		follow.NoteIfNeeded(ctx, c, v.Client)
+		return c.Result(follow.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
+	}
+	r, err = follow.Rollout(ctx, c, v.Client, r.ID, []string{order.Held.String()})
+	if err != nil {
+		return err
+	}
+	file.quiet = !c.Verbose            // the rollout's result stays the last line
+	file.removeObsolete(ctx, v.Client) // the rollback target has changed
+	follow.HintNext(c, r)
+	return follow.OutcomeOf(r)
+}
+
+// shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
+func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Output) error {
+	if err := c.Confirm(fmt.Sprintf("Sign %s %s as the swarm's initial release?", rel.Component, rel.Version)); err != nil {
+		return err
+	}
+	out, err := file.sign(ctx)
+	if err != nil {
+		return err
+	}
+	if err := importFile(ctx, c, file.Path); err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		c.Print("%s %s is signed and ready. When the swarm is bootstrapped, all robots install it at once, without canaries.", rel.Component, rel.Version)
+		c.Hint("the swarm bootstraps by itself once four robots have joined (starling invite); with fewer, run: starling bootstrap")
+	})
+}
+
+func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, now time.Time) error {
+	rel, file := s.Release, s.File
+	if s.prebuilt {
+		if published, err := IsPublished(ctx, v, rel, now); err != nil {
+			return err
+		} else if published {
+			return importFile(ctx, c, file.Path)
+		}
+	}
+	out, err := file.sign(ctx)
+	if err != nil {
+		return err
+	}
+	if !out.Published {
+		return problem.New(api.NoQuorum, "when the swarm has quorum (to get one now: starling voters set laptop), run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
+			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
+	}
+	c.Note("Signed and published %s %s", rel.Component, rel.Version)
+	return importFile(ctx, c, file.Path)
+}
+
+func importFile(ctx context.Context, c *cli.Env, file string) error {
+	cl, err := c.Client()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	out, err := c.Import(ctx, cl, file)
+	if err != nil {
+		return err
+	}
+	c.Note("%s", out.Text)
+	return nil
+}
