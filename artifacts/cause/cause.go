@@ -21,6 +21,16 @@ type Cause struct {
 	Robots   []string      `json:"robots,omitempty"`
 	Release  string        `json:"release,omitempty"`
 	Duration time.Duration `json:"duration_ns,omitempty"`
+	// Count is a number of things, out of Total.
+	Count      int      `json:"count,omitempty"`
+	Total      int      `json:"total,omitempty"`
+	Components []string `json:"components,omitempty"`
+	// Command is the shell command that removes the cause.
+	Command string `json:"command,omitempty"`
+	// Retry is the state of a robot's automatic retries, such as "retry in 4m". It is only displayed.
+	Retry string `json:"retry,omitempty"`
+	// Shortened reports that a part of Detail is missing.
+	Shortened bool `json:"shortened,omitempty"`
 	// Detail is free text from a robot, a program or a person. It is only ever displayed.
 	Detail string `json:"detail,omitempty"`
 }

@@ -112,7 +112,7 @@ type Health struct {
 	Leaving    bool     `cbor:"15,keyasint,omitempty"` // the robot is shutting down
 	Held       bool     `cbor:"16,keyasint,omitempty"` // its update gate is closed
 	Level      uint     `cbor:"17,keyasint"`           // highest feature level that it supports
-	Reason     string   `cbor:"18,keyasint,omitempty"` // free text, at most MaxReason bytes
+	Reason     string   `cbor:"18,keyasint,omitempty"` // at most MaxReason bytes; see Cause
 	Metrics    []Metric `cbor:"19,keyasint,omitempty"`
 }
 

@@ -1,6 +1,6 @@
 package member
 
-import "strings"
+import "github.com/starling-swarm/starling/artifacts/cause"
 
 // A ProgramState is the state of a component's program. It describes the release in Health.Running,
 // which is installed but may not be running.
@@ -61,24 +61,24 @@ func (h *Health) Program() ProgramState {
 	return h.inferProgram()
 }
 
-// inferProgram interprets a report without a state. The texts are those that older builds send.
+// inferProgram interprets a report without a state.
 func (h *Health) inferProgram() ProgramState {
 	const stableSeconds = 120 // healthy time that rules out a crash loop
-	failed := h.Result == Failed
+	failed, code := h.Result == Failed, h.Cause().Code
 	switch {
 	case h.Running.IsZero() && failed:
 		return ProgramDown
 	case h.Running.IsZero() && h.Phase != Committed:
 		return ProgramNone
-	case strings.HasPrefix(h.Reason, "stopped by hand"):
+	case code == cause.StoppedLocally:
 		return ProgramStopped
 	case h.Phase == Reverting:
 		return ProgramUnknown
 	case h.Healthy >= stableSeconds:
 		return ProgramRunning
-	case strings.HasPrefix(h.Reason, "its program keeps ending: "):
+	case code == cause.KeepsExiting:
 		return ProgramCrashLooping
-	case failed && h.Release == h.Running && strings.HasPrefix(h.Reason, "crash loop"):
+	case failed && h.Release == h.Running && code == cause.CrashLoop:
 		return ProgramCrashLooping
 	case failed && h.Release == h.Running:
 		return ProgramUnhealthy

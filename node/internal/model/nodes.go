@@ -2,13 +2,13 @@ package model
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/update"
 )
 
 const (
@@ -88,6 +88,11 @@ type ReportView struct {
 	Held           bool         `json:"held"`
 	Leaving        bool         `json:"leaving"`
 
+	// ReasonCause is Reason as a code with fields. StopCause is the same for a manual stop of the program.
+	// Older agents send neither.
+	ReasonCause *cause.Cause `json:"cause,omitempty"`
+	StopCause   *cause.Cause `json:"stop_cause,omitempty"`
+
 	// Program is the state of the program of the release Running, which is installed but may not be
 	// running. ProgramCause explains a failing or stopped program, if the cause is known. After a
 	// rollback it differs from Reason, which is about the release that was rolled back.
@@ -98,6 +103,28 @@ type ReportView struct {
 	Shortened bool `json:"shortened,omitempty"`
 	// Stale reports that the robot is offline, so the report shows its last known state.
 	Stale bool `json:"stale,omitempty"`
+}
+
+// Cause returns the reason for the report's phase and result. It is zero if there is none.
+func (r *ReportView) Cause() cause.Cause { return causeOrLegacy(r.ReasonCause, r.Reason) }
+
+// Why returns the sentence for Cause.
+func (r *ReportView) Why() string { return cause.DescribeRobot(r.Cause()) }
+
+// causeOrLegacy returns c, or converts the text that an older agent has sent in its place.
+func causeOrLegacy(c *cause.Cause, text string) cause.Cause {
+	if c != nil {
+		return *c
+	}
+	return legacy.ParseReport(text)
+}
+
+// OptionalCause returns c as the value of an optional JSON field.
+func OptionalCause(c cause.Cause) *cause.Cause {
+	if c.Code == "" {
+		return nil
+	}
+	return &c
 }
 
 // ReportOf returns a member's report for a component, or nil.
@@ -113,7 +140,7 @@ func ReportOf(w *NodeView, component string) *ReportView {
 // TrialWaits reports whether the release on trial is not running, either because it cannot be
 // started or because it was stopped manually.
 func (r *ReportView) TrialWaits() bool {
-	return r.PhaseValue() == member.Trial && r.ResultValue() == member.Deferred && r.Reason != update.TrialAgain
+	return r.PhaseValue() == member.Trial && r.ResultValue() == member.Deferred && r.Cause().Code != cause.TrialResumed
 }
 
 // Runs reports whether the member has reported that it runs a release of a component.
@@ -126,5 +153,6 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 // LacksNeed reports whether the robot defers its update because a required component is missing or
 // too old.
 func (r *ReportView) LacksNeed() bool {
-	return r.ResultValue() == member.Deferred && (strings.HasPrefix(r.Reason, NeedWaits) || strings.HasPrefix(r.Reason, NeedNever))
+	code := r.Cause().Code
+	return r.ResultValue() == member.Deferred && (code == cause.AwaitsComponent || code == cause.MissingComponent)
 }
