@@ -11,7 +11,7 @@ import (
 // wireGuardGuide returns the configuration from the guide that begins with the given comment.
 func (l *Lab) wireGuardGuide(title string) string {
 	l.t.Helper()
-	text, err := os.ReadFile("../../docs/guides/wireguard.md")
+	text, err := os.ReadFile("../../docs/guides/sites.md")
 	_, rest, found := strings.Cut(string(text), "```ini\n# "+title+"\n")
 	if !found {
 		l.t.Fatalf("the WireGuard guide has no configuration %q: %v", title, err)
