@@ -16,7 +16,7 @@ import (
 // pages returns the Markdown pages of the manual, keyed by their path in the repository.
 func pages(t *testing.T) map[string]string {
 	out := map[string]string{}
-	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "*/*/*/*.md"} {
+	for _, pattern := range []string{"*.md", "*/*.md", "*/*/*.md", "*/*/*/*.md", "node/internal/*/*/*.md"} {
 		paths, err := filepath.Glob("../../" + pattern)
 		require.NoError(t, err)
 		for _, p := range paths {
