@@ -3,6 +3,8 @@ package model
 import (
 	"fmt"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/cause"
 )
 
 // OrderEvent is the Kind of events about the swarm's decisions.
@@ -33,6 +35,8 @@ type Event struct {
 	Status    string `json:"status,omitempty"`
 	Stage     string `json:"stage,omitempty"`
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status
+	// Cause is the reason as a code with fields; see RolloutView.
+	Cause *cause.Cause `json:"cause,omitempty"`
 }
 
 // DescribeBootstrap describes the start of a generation for users.

@@ -3,6 +3,8 @@ package model
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -20,6 +22,8 @@ type RolloutView struct {
 	Wave      uint8        `json:"wave,omitempty"`
 	Batch     uint16       `json:"batch,omitempty"`
 	Reason    string       `json:"reason,omitempty"`
+	// Cause is the reason as a code with fields. It names at most four robots. Older agents omit it.
+	Cause *cause.Cause `json:"cause,omitempty"`
 	// Text describes the state and its reason in one sentence.
 	Text   string   `json:"text"`
 	Open   []string `json:"open"`   // names of the robots that may switch now
@@ -29,6 +33,15 @@ type RolloutView struct {
 	// before the rollout ends, and on nodes that do not receive all robots' reports.
 	Missing []string       `json:"missing,omitzero"`
 	Counts  *RolloutCounts `json:"counts,omitempty"`
+}
+
+// Code returns the code of the rollout's reason, or "" if it has no reason. Unlike Cause, it also
+// works with an older agent and with older entries of the history.
+func (r *RolloutView) Code() cause.Code {
+	if r.Cause != nil {
+		return r.Cause.Code
+	}
+	return legacy.ShownRolloutCode(r.Reason)
 }
 
 // RolloutCounts counts the robots of a rollout by state, as SeenBy sees them. Heard is the number

@@ -23,10 +23,12 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 	if r == nil {
 		return nil
 	}
+	why := r.Why(v.Roster)
 	view := &model.RolloutView{
 		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
-		Reason: sn.completeReason(v, r.Component, model.WithMemberNames(v, r.Reason)), Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
+		Reason: sn.completeReason(v, r.Component, why.String()), Cause: why.Cause(),
+		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
 	}
 	if missing, known := sn.pendingRobots(v, r); known {
 		view.Missing = model.MemberNames(v, missing)

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -109,7 +110,8 @@ func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 		is(order.Reverted, "rolled back")
 	case later:
 		is(order.Superseded, "replaced")
-		e.Reason = "replaced by a newer rollout"
+		why := cause.Reason{{Code: cause.RolloutReplaced}}
+		e.Reason, e.Cause = why.String(), why.Cause()
 	case o.Rollout != nil:
 		e.Text += fmt.Sprintf("; concurrent with rollout %d", o.Rollout.ID)
 	}
@@ -133,7 +135,7 @@ func pastRollout(e model.Event) model.RolloutView {
 	}
 	return model.RolloutView{
 		ID: e.Rollout, Component: e.Component, Release: model.ReleaseName{Component: e.Component, Version: e.Release, Digest: d},
-		Status: e.Status, Final: finalStatuses[e.Status], Stage: e.Stage, Reason: e.Reason, Text: e.Text,
+		Status: e.Status, Final: finalStatuses[e.Status], Stage: e.Stage, Reason: e.Reason, Cause: e.Cause, Text: e.Text,
 		Open: []string{}, Opened: []string{},
 	}
 }

@@ -136,9 +136,10 @@ func rolloutEvents(old *order.Order, v *verified.View) []model.Event {
 	if before != nil && before.ID == r.ID && before.Status == r.Status && before.Stage == r.Stage && before.Wave == r.Wave && before.Batch == r.Batch && before.Reason == r.Reason {
 		return nil
 	}
+	why := r.Why(v.Roster)
 	return []model.Event{{
 		Kind: model.OrderEvent, Component: r.Component, Release: r.Release.Version, Digest: r.Release.Digest.String(), Rollout: r.ID,
-		Status: r.Status.String(), Stage: r.Stage.String(), Reason: model.WithMemberNames(v, r.Reason),
+		Status: r.Status.String(), Stage: r.Stage.String(), Reason: why.String(), Cause: why.Cause(),
 		Text: model.WithMemberNames(v, rollout.Explain(v.Order)),
 	}}
 }
