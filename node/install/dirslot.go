@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -87,7 +88,8 @@ type DirSlot struct {
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
 
-	logLimit atomic.Int64 // the log limit from the payload's settings, in bytes; 0 if unset
+	logTimes *logtimes.Recorder // used only by trim
+	logLimit atomic.Int64       // the log limit from the payload's settings, in bytes; 0 if unset
 
 	mu      sync.Mutex
 	current *process // guarded by mu: the payload, or nil
@@ -112,6 +114,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	d := &DirSlot{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
 		exited: make(chan Exit), turns: make(chan Turn), toWatch: make(chan *process, 1),
+		logTimes: logtimes.NewRecorder(cfg.Log),
 	}
 	d.config = openConfigStore(s.component, s.dir, cfg.Settings.Env, cfg.Launcher, d.log)
 	name := "starling-" + command.InstanceName(s.component, s.dir)

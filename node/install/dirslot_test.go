@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -380,6 +381,19 @@ func TestTheLogIsTrimmedWhileThePayloadRuns(t *testing.T) {
 	first := ""
 	require.Eventually(t, func() bool { first = old(); return len(first) == 1<<20 }, testTimeout, time.Millisecond)
 	require.Eventually(t, func() bool { return old() != first }, testTimeout, time.Millisecond, "and again")
+}
+
+func TestTheTimeOfOutputIsRecorded(t *testing.T) {
+	r := robot{t: t, root: t.TempDir()}
+	d := r.driver()
+	defer r.run(d)()
+	require.NoError(t, d.Start(bounded(t), r.write(update.A, `echo ready; while :; do sleep 1; done`)))
+	var at time.Time
+	require.Eventually(t, func() bool {
+		at = logtimes.Load(d.cfg.Log, 0).At(int64(len("ready\n")), time.Time{})
+		return !at.IsZero()
+	}, testTimeout, time.Millisecond)
+	require.WithinDuration(t, time.Now(), at, testTimeout)
 }
 
 func TestCapabilities(t *testing.T) {

@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -24,7 +25,8 @@ const (
 	logFallbackInterval = time.Minute
 )
 
-// trim rotates the payload's log whenever it reaches its limit, until ctx is cancelled.
+// trim records when the payload writes to its log, and rotates the log whenever it reaches its
+// limit, until ctx is cancelled.
 func (d *DirSlot) trim(ctx context.Context) error {
 	watch, err := newLogWatch()
 	if err != nil {
@@ -34,8 +36,12 @@ func (d *DirSlot) trim(ctx context.Context) error {
 	}
 	for {
 		told := watch != nil && watch.arm(d.cfg.Log) == nil // fails until the log exists
+		before := d.logTimes.Record()
 		if err := trimLog(d.cfg.Log, d.logBytes()); err != nil {
 			d.log.Warn("cannot rotate the program's log", "err", err)
+		}
+		if err := cmp.Or(before, d.logTimes.Record()); err != nil {
+			d.log.Warn("cannot record the times of the program's output", "err", err)
 		}
 		pause := logPollInterval
 		if told {

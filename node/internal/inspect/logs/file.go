@@ -9,6 +9,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
 )
 
 const (
@@ -155,7 +157,7 @@ func (f file) read(_ context.Context, p *page, cursor string, last int) (string,
 		if err != nil {
 			return "", err
 		}
-		next, err := h.read(p, cursor, last)
+		next, err := h.read(p, logtimes.Load(string(f), h.rotatedAt()), cursor, last)
 		h.close()
 		if err != nil || !f.rotated(h) {
 			return next, err
@@ -168,19 +170,20 @@ func (f file) read(_ context.Context, p *page, cursor string, last int) (string,
 	}
 }
 
-func (h filePair) read(p *page, cursor string, last int) (string, error) {
+func (h filePair) read(p *page, times logtimes.Index, cursor string, last int) (string, error) {
 	pos, line, err := h.start(p, cursor, last)
 	if err != nil {
 		return "", err
 	}
 	s := &splitter{max: rawLineBytes}
+	written := func() time.Time { return times.At(pos+s.size-h.old.size, h.current.modTime) }
 	torn := cursor == "" || pos == 0 || line != lineNotShown // the first line may lack its beginning
 	s.each = func() bool {
 		text := s.text()
 		if torn {
 			text, torn = p.secrets.Fragment(text), false
 		}
-		if shown := line == lineTruncated || line == linePartlyShown && len(s.head) == 0; !shown && !p.add(time.Time{}, text) {
+		if shown := line == lineTruncated || line == linePartlyShown && len(s.head) == 0; !shown && !p.add(written(), text) {
 			return false
 		}
 		pos, line = pos+s.size, lineNotShown
@@ -190,7 +193,7 @@ func (h filePair) read(p *page, cursor string, last int) (string, error) {
 		return "", err
 	}
 	if long := s.size-s.nuls > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
-		if line == lineTruncated || p.add(time.Time{}, p.secrets.Fragment(s.text())) {
+		if line == lineTruncated || p.add(written(), p.secrets.Fragment(s.text())) {
 			pos, line = pos+s.size, max(line, linePartlyShown)
 			if long {
 				line = lineTruncated

@@ -110,7 +110,7 @@ type Log struct {
 type Line struct {
 	_          struct{} `cbor:",toarray"`
 	Text       string   `json:"text"`
-	UnixMillis int64    `json:"unix_ms,omitempty"` // by the machine's clock; 0 if the source has no timestamps
+	UnixMillis int64    `json:"unix_ms,omitempty"` // by the machine's clock; 0 if unknown
 	Gap        bool     `json:"gap,omitempty"`
 }
 
