@@ -147,7 +147,8 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 		return err
 	}
 	key, _ := p.fault.Action()
-	w.truth.note("netsim", "fault", "%s %v", key, p.names)
+	about := &NoteSubject{Action: key, Machines: p.names}
+	w.truth.noteAbout(about, "netsim", "fault", "%s %v", key, p.names)
 	w.noteHarm(&p.fault, p.names)
 	lift, err := injectors[key](w, ctx, &p.fault, p.names)
 	if err != nil && ctx.Err() == nil {
@@ -160,7 +161,7 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 		return err
 	}
 	lift()
-	w.truth.note("netsim", "fault-over", "%s %v", key, p.names)
+	w.truth.noteAbout(about, "netsim", "fault-over", "%s %v", key, p.names)
 	return nil
 }
 

@@ -119,7 +119,7 @@ func (w *World) partition(_ context.Context, f *scenario.Fault, _ []string) (fun
 	if len(groups) == 0 {
 		return w.apply()
 	}
-	w.truth.note("netsim", "groups", "%v", groups)
+	w.truth.noteAbout(&NoteSubject{Groups: groups}, "netsim", "groups", "%v", groups)
 	if !f.Partition.OneWay {
 		return w.apply(fabric.Partition{Groups: groups})
 	}

@@ -29,7 +29,7 @@ func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func()
 			if err := w.doStep(ctx, s, &attempt{}); err != nil {
 				w.truth.note(s.By, "step-failed", "%s %s: %s", word.Verb, word.Release, all[i].failure(err))
 			} else {
-				w.truth.note(s.By, "step", "%s %s", word.Verb, word.Release)
+				w.truth.noteAbout(subjectOf(s), s.By, "step", "%s %s", word.Verb, word.Release)
 			}
 		})
 	}

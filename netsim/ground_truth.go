@@ -57,9 +57,14 @@ func (t *groundTruth) stateOf(p *payload) invariant.PayloadState {
 
 // note adds an entry to the event log.
 func (t *groundTruth) note(machine, kind, format string, args ...any) {
+	t.noteAbout(nil, machine, kind, format, args...)
+}
+
+// noteAbout is like note, for the kinds that have a subject.
+func (t *groundTruth) noteAbout(about *NoteSubject, machine, kind, format string, args ...any) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.noteLocked(machine, kind, format, args...)
+	t.add(Note{At: time.Since(Start), Machine: machine, Kind: kind, Text: fmt.Sprintf(format, args...), About: about})
 }
 
 func (t *groundTruth) noteLocked(machine, kind, format string, args ...any) {
@@ -76,9 +81,13 @@ func (t *groundTruth) add(n Note) {
 
 // onEvent adds a node's event to the event log, with the time at which it happened.
 func (t *groundTruth) onEvent(at time.Duration, machine string, e node.Event) {
+	n := Note{At: at, Machine: machine, Kind: e.Kind, Text: e.Text}
+	if e.Kind == "phase" || e.Kind == "halt" {
+		n.About = &NoteSubject{Phase: e.Phase, Release: e.Release, Frozen: e.Frozen, Reason: e.Reason}
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.add(Note{At: at, Machine: machine, Kind: e.Kind, Text: e.Text})
+	t.add(n)
 }
 
 // since returns the entries of the event log, starting at index n.

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -228,11 +229,15 @@ func (w *World) onOrder(o *order.Order) {
 	opened := []string(nil)
 	if r := o.Rollout; r != nil {
 		opened = w.memberNames(r.Opened)
-		stands := format.Progress(r.Status.String(), format.Stage(r))
-		if open := w.memberNames(r.Open); len(open) > 0 {
-			stands += fmt.Sprintf(", open %v", open)
+		a := &NoteSubject{
+			Rollout: r.ID, Release: string(w.refOf(r.Component, r.Release.Version)),
+			Progress: format.Progress(r.Status.String(), format.Stage(r)), Machines: w.memberNames(r.Open), Reason: w.nameRobots(r.Reason),
 		}
-		w.truth.note("swarm", "order", "%s: rollout %d of %s: %s%s", o.Pointer(), r.ID, w.refOf(r.Component, r.Release.Version), stands, format.Reason(w.nameRobots(r.Reason)))
+		stands := a.Progress
+		if len(a.Machines) > 0 {
+			stands += fmt.Sprintf(", open %v", a.Machines)
+		}
+		w.truth.noteAbout(a, "swarm", "order", "%s: rollout %d of %s: %s", o.Pointer(), r.ID, a.Release, human.WithCause(stands, a.Reason))
 	}
 	w.observer.setOrder(o, opened)
 	w.record(was, o)

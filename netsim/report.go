@@ -13,6 +13,8 @@ type (
 	Report = report.Report
 	// Note is an entry in the event log of a run.
 	Note = report.Note
+	// NoteSubject holds the facts of a Note.
+	NoteSubject = report.Subject
 	// Moment is a Note in a Report.
 	Moment = report.Moment
 	// Breach is a violation of an invariant in a Report.

@@ -90,7 +90,7 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	for a := new(attempt); ; {
 		err := w.doStep(ctx, s, a)
 		if err == nil {
-			w.truth.note(o.name, "step", "%s", key)
+			w.truth.noteAbout(subjectOf(s), o.name, "step", "%s", key)
 			w.noteStep(i, stepProgress{state: stepDone})
 			return nil
 		}

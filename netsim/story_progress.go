@@ -1,11 +1,13 @@
 package netsim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 type stepState uint8
@@ -39,6 +41,23 @@ func (w *World) stepProgress(i int) stepProgress {
 	return w.steps[i]
 }
 
+// subjectOf returns the facts for a note about a step.
+func subjectOf(s *scenario.Step) *NoteSubject {
+	about := &NoteSubject{}
+	about.Action, _ = s.Action()
+	switch reason := cmp.Or(s.Pause, s.Resume, s.Renew, s.Halt, s.Clear, s.Rotate); {
+	case s.Ship != nil:
+		about.Release = string(s.Ship.Version)
+	case s.Publish != nil:
+		about.Release = string(*s.Publish)
+	case s.Rollback != nil:
+		about.Reason = s.Rollback.Reason
+	case reason != nil:
+		about.Reason = *reason
+	}
+	return about
+}
+
 // giveUp marks a failing step as abandoned, because its operator has to leave. The argument failed
 // is the index of that step, and leave is the index of the step in which the operator leaves. That
 // operator's steps between the two are abandoned too.
@@ -48,7 +67,7 @@ func (w *World) giveUp(failed, leave int, failure string) {
 	for i := failed; i < leave; i++ {
 		if s := &w.scenario.Story[i]; w.actor(s) == o {
 			key, _ := s.Action()
-			w.truth.note(o.name, "gave-up", "%s", key)
+			w.truth.noteAbout(subjectOf(s), o.name, "gave-up", "%s", key)
 			w.noteStep(i, stepProgress{stepGivenUp, why})
 			why = fmt.Sprintf("the step comes after story[%d], which was abandoned", failed)
 		}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -158,14 +157,12 @@ func readDemo(path string) (*demo, error) {
 	return &d, nil
 }
 
-// phaseOf parses a phase note such as "staging 1.1 (1f90cc6141ff) …". It reports false for other
-// notes and other versions.
+// phaseOf returns the phase change in a note. It reports false for other notes and other versions.
 func phaseOf(n netsim.Note, version string) (phase, bool) {
-	words := strings.Fields(n.Text)
-	if n.Kind != "phase" || len(words) < 2 || words[1] != version {
+	if n.Kind != "phase" || n.About.Release != version {
 		return phase{}, false
 	}
-	return phase{n.At.Seconds(), n.Machine, words[0]}, true
+	return phase{n.At.Seconds(), n.Machine, n.About.Phase}, true
 }
 
 // times holds the milestones of a rollout, in seconds since the first robot began to download. Zero

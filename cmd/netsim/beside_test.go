@@ -25,10 +25,10 @@ func TestMeasure(t *testing.T) {
 }
 
 func TestPhaseOf(t *testing.T) {
-	p, ok := phaseOf(netsim.Note{At: 3 * time.Second, Machine: "a", Kind: "phase", Text: "staging 1.1 (1f90cc6141ff) result=unknown"}, "1.1")
+	p, ok := phaseOf(netsim.Note{At: 3 * time.Second, Machine: "a", Kind: "phase", About: &netsim.NoteSubject{Phase: "staging", Release: "1.1"}}, "1.1")
 	require.True(t, ok)
 	require.Equal(t, phase{3, "a", "staging"}, p)
-	_, ok = phaseOf(netsim.Note{Kind: "phase", Text: "staging 1.0 (1f90cc6141ff)"}, "1.1")
+	_, ok = phaseOf(netsim.Note{Kind: "phase", About: &netsim.NoteSubject{Phase: "staging", Release: "1.0"}}, "1.1")
 	require.False(t, ok)
 }
 

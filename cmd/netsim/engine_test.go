@@ -109,15 +109,24 @@ func TestTracesComeAlong(t *testing.T) {
 }
 
 func TestProgressNamesAFewOfMany(t *testing.T) {
-	for _, c := range []struct{ kind, text, short string }{
-		{"fault", "partition []", "partition"},
-		{"groups", "[[a b c d e f g] [h i]]", "[[a b c d and 3 more] [h i]]"},
-		{"fault-over", "bandwidth [a b c d e f]", "bandwidth [a b c d and 2 more]"},
-		{"fault", "crash [a b c d e]", "crash [a b c d e]"},
+	names := strings.Fields("a b c d e f g h i")
+	for _, c := range []struct {
+		kind  string
+		about netsim.NoteSubject
+		short string
+	}{
+		{"fault", netsim.NoteSubject{Action: "partition"}, "partition"},
+		{"groups", netsim.NoteSubject{Groups: [][]string{names[:7], names[7:]}}, "[[a b c d and 3 more] [h i]]"},
+		{"fault-over", netsim.NoteSubject{Action: "bandwidth", Machines: names[:6]}, "bandwidth [a b c d and 2 more]"},
+		{"fault", netsim.NoteSubject{Action: "crash", Machines: names[:5]}, "crash [a b c d e]"},
+		{
+			"order", netsim.NoteSubject{Rollout: 2, Release: "1.1", Progress: "paused", Machines: names, Reason: "[1 2 3 4 5 6]"},
+			"rollout 2 of 1.1: paused, updating [a b c d and 5 more]: [1 2 3 4 5 6]",
+		},
 	} {
-		for verbose, want := range map[bool]string{false: c.short, true: c.text} {
+		for verbose, want := range map[bool]string{false: c.short, true: "the full text"} {
 			out := &printer{}
-			newProgress(out, 1, verbose, false).note(netsim.Note{Kind: c.kind, Text: c.text})
+			newProgress(out, 1, verbose, false).note(netsim.Note{Kind: c.kind, Text: "the full text", About: &c.about})
 			require.Regexp(t, " "+regexp.QuoteMeta(want)+"\n$", out.String())
 		}
 	}
@@ -127,7 +136,7 @@ func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
 	out := &printer{}
 	p := newProgress(out, 1, false, false)
 	for range 2 {
-		p.note(netsim.Note{Machine: "netsim", Kind: "fault", Text: "power_cut"})
+		p.note(netsim.Note{Machine: "netsim", Kind: "fault", About: &netsim.NoteSubject{Action: "power_cut"}})
 		for range 100 {
 			p.note(netsim.Note{Machine: "cart", Kind: "boot", Text: "restarts"})
 		}

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"regexp"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,12 +61,9 @@ func (p *progress) note(n netsim.Note) {
 	when := fmt.Sprintf("%9.3fs", n.At.Seconds())
 	if !p.all {
 		when = fmt.Sprintf("%10s", n.At.Round(time.Second))
-		switch n.Kind {
+		switch n.Text = brief(n); n.Kind {
 		case "fault", "fault-hits", "fault-over", "groups":
-			p.boots, n.Text = 0, nameList.ReplaceAllStringFunc(strings.TrimSuffix(n.Text, " []"), shortList)
-		case "order":
-			n.Text = strings.Replace(orderPointer.ReplaceAllString(n.Text, ""), ", open [", ", updating [", 1)
-			n.Text = nameList.ReplaceAllStringFunc(n.Text, shortList)
+			p.boots = 0
 		case "boot":
 			if p.boots++; p.boots > shownBoots+1 {
 				return
@@ -81,20 +76,37 @@ func (p *progress) note(n netsim.Note) {
 	fmt.Fprintf(p.out, "%s %-12s %-10s %s\n", when, n.Machine, n.Kind, n.Text)
 }
 
-// orderPointer matches the generation and index at the start of a note about an order.
-var orderPointer = regexp.MustCompile(`^g\d+/\d+: `)
-
-// nameList matches a bracketed list of machines in a note.
-var nameList = regexp.MustCompile(`\[[^][]+]`)
-
-// shortList abbreviates a bracketed list to its first few names.
-func shortList(list string) string {
-	const few = 4
-	names := strings.Fields(strings.Trim(list, "[]"))
-	if len(names) <= few+1 {
-		return list
+// brief returns the text of a note with shortened lists of machines.
+func brief(n netsim.Note) string {
+	switch a := n.About; n.Kind {
+	case "fault", "fault-over":
+		if len(a.Machines) == 0 {
+			return a.Action
+		}
+		return a.Action + " " + shortList(a.Machines)
+	case "groups":
+		var groups []string
+		for _, g := range a.Groups {
+			groups = append(groups, shortList(g))
+		}
+		return fmt.Sprint(groups)
+	case "order":
+		text := fmt.Sprintf("rollout %d of %s: %s", a.Rollout, a.Release, a.Progress)
+		if len(a.Machines) > 0 {
+			text += ", updating " + shortList(a.Machines)
+		}
+		return human.WithCause(text, a.Reason)
 	}
-	return "[" + human.JoinFirst(names, few, " ") + "]"
+	return n.Text
+}
+
+// shortList returns the first few names in brackets.
+func shortList(names []string) string {
+	const few = 4
+	if len(names) <= few+1 {
+		return fmt.Sprint(names)
+	}
+	return fmt.Sprint(human.Shorten(names, few))
 }
 
 // beat updates the status of a single run.

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
-	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -37,14 +36,13 @@ type recording struct {
 	started     map[uint64]time.Time
 }
 
-func newRecording(path string, s *scenario.Scenario) (*recording, error) {
+func newRecording(path string) (*recording, error) {
 	f, err := os.Create(path)
 	if err != nil {
 		return nil, usagef("cannot write %s: %w", path, err)
 	}
 	r := &recording{
-		file: f, converter: noteConverter{story: s.Story, firstOperator: s.Operators[0].Name},
-		own: map[string]*node.OwnView{}, queryErrors: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
+		file: f, own: map[string]*node.OwnView{}, queryErrors: map[string]string{}, courses: map[uint64]*node.Course{}, started: map[uint64]time.Time{},
 	}
 	if r.recorder, err = viewmodel.NewRecorder(f); err == nil {
 		err = r.recorder.Flush()

@@ -125,7 +125,7 @@ func TestARecordedRunIsTheSameRun(t *testing.T) {
 		plain, err := e.run(t.Context(), s, runOptions{seed: seed})
 		require.NoError(t, err)
 		require.NoError(t, os.RemoveAll(file))
-		rec, err := newRecording(file, s.Scenario)
+		rec, err := newRecording(file)
 		require.NoError(t, err)
 		recorded, err := e.run(t.Context(), s, runOptions{seed: seed, record: rec})
 		require.NoError(t, rec.end(&printer{}, err))
@@ -170,10 +170,8 @@ func TestWhatCannotBeRecordedIsSaidBefore(t *testing.T) {
 }
 
 func TestARecordingThatIsNotWholeIsAnError(t *testing.T) {
-	path, rec := morningFiles(t)
-	s, err := open(path)
-	require.NoError(t, err)
-	r, err := newRecording(rec, s.Scenario)
+	_, rec := morningFiles(t)
+	r, err := newRecording(rec)
 	require.NoError(t, err)
 	require.NoError(t, r.file.Close()) // makes further writes fail
 	err = r.end(&printer{}, errRunsFailed)

@@ -66,7 +66,7 @@ or by a voter while the laptop is offline.`,
 				return err
 			}
 			if record != "" {
-				if o.record, err = newRecording(record, s.Scenario); err != nil {
+				if o.record, err = newRecording(record); err != nil {
 					return err
 				}
 				defer func() { err = o.record.end(cmd.ErrOrStderr(), err) }()

@@ -2145,7 +2145,13 @@ components:
           description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         reason:
           type: string
-          description: why the rollout has this status
+          description: why the rollout has this status, or why updates are frozen
+        result:
+          type: string
+          description: 'for kind "phase": the update''s result so far, such as "failed"'
+        frozen:
+          type: boolean
+          description: 'for kind "halt": true for a freeze, and false for its end'
     EvidencePiece:
       type: object
       description: A EvidencePiece is a part of the stream that package evidence decodes.
@@ -2557,7 +2563,7 @@ components:
         unix_ms:
           type: integer
           format: int64
-          description: by the machine's clock; 0 if the source has no timestamps
+          description: by the machine's clock; 0 if unknown
         gap:
           type: boolean
     LogPage:

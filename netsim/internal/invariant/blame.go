@@ -1,8 +1,6 @@
 package invariant
 
 import (
-	"strings"
-
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
@@ -18,7 +16,7 @@ func (c *Checker) OnHarm(name string) {
 
 // checkBlame checks that a robot reports a release as failed only if the release or a fault caused it.
 func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
-	if e.Kind != "phase" || !strings.Contains(e.Text, "result="+member.Failed.String()) {
+	if e.Kind != "phase" || e.Result != member.Failed.String() {
 		return nil
 	}
 	c.mu.Lock()

@@ -53,7 +53,7 @@ func (unjoinedNode) View() *node.View { return nil }
 
 func TestCheckerReportsViolations(t *testing.T) {
 	trial := PayloadState{Running: fresh, Committed: old, Trial: true, Ran: []manifest.Digest{old.Digest, fresh.Digest}}
-	failed := node.Event{Kind: "phase", Component: "app", Release: "1.1", Text: "result=" + member.Failed.String()}
+	failed := node.Event{Kind: "phase", Component: "app", Release: "1.1", Result: member.Failed.String()}
 	rejected := node.Event{Kind: "chunk-rejected", Member: "peer"}
 	commitAfter := func(d time.Duration) func(*Checker, *Payload, *fakeRobot) {
 		return func(c *Checker, p *Payload, _ *fakeRobot) {

@@ -28,7 +28,7 @@ func TestAnalyzeDerivesTheReportFromObservations(t *testing.T) {
 	Analyze(r, Facts{
 		Scenario: &scenario.Scenario{Operators: []scenario.Operator{{Name: "laptop"}}}, Expect: &scenario.Expect{}, Timeline: timeline,
 		Targets: map[string]map[string]bool{"1.1": {"a": true}},
-		Notes:   []Note{{12 * time.Second, "a", "crash", ""}, {14 * time.Second, "a", "boot", ""}, {15 * time.Second, "laptop", "boot", ""}},
+		Notes:   []Note{{12 * time.Second, "a", "crash", "", nil}, {14 * time.Second, "a", "boot", "", nil}, {15 * time.Second, "laptop", "boot", "", nil}},
 	})
 	require.Equal(t, []Leadership{{5, "a"}}, r.Leaders)
 	require.Equal(t, []Outage{{"a", 12, 14}}, r.Outages)

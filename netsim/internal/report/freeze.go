@@ -32,7 +32,7 @@ func (r *Report) freezes(f Facts) (list []Freeze) {
 			case n.At < c.At:
 				joined[n.Machine] = true
 			case i+1 < len(f.Freezes) && n.At >= f.Freezes[i+1].At:
-			case n.Kind == "halt" && strings.HasSuffix(n.Text, c.Reason) && !has:
+			case n.Kind == "halt" && n.About.Frozen && n.About.Reason == c.Reason && !has:
 				received[n.Machine] = n.At
 			}
 		}

@@ -28,9 +28,9 @@ func measured() *Report {
 	r.Freezes = r.freezes(Facts{
 		Freezes: []FreezeCommand{{100 * time.Second, "fog"}, {300 * time.Second, "fog"}},
 		Notes: []Note{
-			{time.Second, "a", "start", ""}, {time.Second, "b", "start", ""}, {time.Second, "off", "start", ""},
-			{101 * time.Second, "a", "halt", "frozen: fog"}, {200 * time.Second, "b", "halt", "cleared"},
-			{302 * time.Second, "a", "halt", "frozen: fog"}, {307 * time.Second, "b", "halt", "frozen: fog"},
+			{time.Second, "a", "start", "", nil}, {time.Second, "b", "start", "", nil}, {time.Second, "off", "start", "", nil},
+			{101 * time.Second, "a", "halt", "", &Subject{Frozen: true, Reason: "fog"}}, {200 * time.Second, "b", "halt", "", &Subject{}},
+			{302 * time.Second, "a", "halt", "", &Subject{Frozen: true, Reason: "fog"}}, {307 * time.Second, "b", "halt", "", &Subject{Frozen: true, Reason: "fog"}},
 		},
 	})
 	return r

@@ -222,6 +222,28 @@ type Note struct {
 	Machine string        `json:"machine"`
 	Kind    string        `json:"kind"` // "activate", "commit", "order", "fault", …
 	Text    string        `json:"text"`
+	// About is set for the kinds that Subject lists. Programs read it instead of Text.
+	About *Subject `json:"about,omitempty"`
+}
+
+// A Subject holds the facts of a Note. The note's kind decides which fields are set:
+//
+//	fault, fault-over  Action, Machines
+//	groups             Groups
+//	step, gave-up      Action, Release, Reason
+//	order              Rollout, Release, Progress, Machines (the open batch), Reason
+//	phase              Phase, Release (only the version)
+//	halt               Frozen, Reason
+type Subject struct {
+	Action   string     `json:"action,omitempty"` // the key in the scenario, such as "power_cut" or "ship"
+	Machines []string   `json:"machines,omitempty"`
+	Groups   [][]string `json:"groups,omitempty"`
+	Rollout  uint64     `json:"rollout,omitempty"`
+	Release  string     `json:"release,omitempty"`
+	Progress string     `json:"progress,omitempty"` // the status and the stage, for display
+	Phase    string     `json:"phase,omitempty"`
+	Frozen   bool       `json:"frozen,omitempty"`
+	Reason   string     `json:"reason,omitempty"`
 }
 
 // A Left describes a robot that does not run the expected release at the end of the run.

@@ -131,8 +131,8 @@ func TestUpperBound(t *testing.T) {
 func TestFaultsAreOneSpanEach(t *testing.T) {
 	s := time.Second
 	require.Equal(t, []Trouble{{1, 3, "partition [a]"}, {2, 9, "crash [b]"}, {4, 6, "partition [a]"}}, faultSpans([]Note{
-		{1 * s, "netsim", "fault", "partition [a]"}, {2 * s, "netsim", "fault", "crash [b]"}, {3 * s, "netsim", "fault-over", "partition [a]"},
-		{4 * s, "netsim", "fault", "partition [a]"}, {6 * s, "netsim", "fault-over", "partition [a]"}, {9 * s, "a", "order", "x"},
+		{1 * s, "netsim", "fault", "partition [a]", nil}, {2 * s, "netsim", "fault", "crash [b]", nil}, {3 * s, "netsim", "fault-over", "partition [a]", nil},
+		{4 * s, "netsim", "fault", "partition [a]", nil}, {6 * s, "netsim", "fault-over", "partition [a]", nil}, {9 * s, "a", "order", "x", nil},
 	}))
 }
 
@@ -166,7 +166,7 @@ func TestHints(t *testing.T) {
 
 func TestStuckStory(t *testing.T) {
 	n := func(at int, who, kind, text string) Note {
-		return Note{time.Duration(at) * time.Second, who, kind, text}
+		return Note{time.Duration(at) * time.Second, who, kind, text, nil}
 	}
 	require.Equal(t, []string{"ana retried a story step until 9.0 s without success: ship: refused"}, hintStuckStep([]Note{
 		n(1, "ana", "step", "publish"), n(2, "bo", "step-failed", "ship: off"), n(4, "bo", "step", "ship"), n(7, "ana", "step-failed", "ship: off"), n(9, "ana", "step-failed", "ship: refused"),

@@ -34,7 +34,9 @@ type Event struct {
 	Rollout   uint64 `json:"rollout,omitempty"`
 	Status    string `json:"status,omitempty"`
 	Stage     string `json:"stage,omitempty"`
-	Reason    string `json:"reason,omitempty"` // why the rollout has this status
+	Reason    string `json:"reason,omitempty"` // why the rollout has this status, or why updates are frozen
+	Result    string `json:"result,omitempty"` // for kind "phase": the update's result so far, such as "failed"
+	Frozen    bool   `json:"frozen,omitempty"` // for kind "halt": true for a freeze, and false for its end
 	// Cause is the reason as a code with fields; see RolloutView.
 	Cause *cause.Cause `json:"cause,omitempty"`
 }

@@ -266,7 +266,7 @@ func (hl *Log) Changed() <-chan struct{} { return hl.changes.Next() }
 func (hl *Log) RecordPhase(self member.ID, component string, s update.Status) {
 	ev := model.Event{
 		Kind: "phase", Member: string(self), Component: component, Release: s.Release.Version, Digest: s.Release.Digest.String(),
-		Phase: s.Phase.String(), Rollout: s.Rollout, Text: s.String(),
+		Phase: s.Phase.String(), Result: s.Result.String(), Rollout: s.Rollout, Text: s.String(),
 	}
 	if last := hl.lastPhase.Swap(&ev); last != nil && last.Phase == ev.Phase && last.Release == ev.Release && last.Component == ev.Component {
 		hl.NotifyChange()

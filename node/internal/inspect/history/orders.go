@@ -61,7 +61,7 @@ func Changes(was, v *verified.View) []model.Event {
 	}
 	if v.Halted != was.Halted || (v.Halted && v.HaltCounter != was.HaltCounter) {
 		if v.Halted {
-			say("halt", component.FrozenPrefix+"%s", v.HaltReason)
+			out = append(out, model.Event{Kind: "halt", Text: component.FrozenPrefix + v.HaltReason, Frozen: true, Reason: v.HaltReason})
 		} else {
 			say("halt", "the freeze was cleared and updates resume")
 		}
