@@ -1,8 +1,6 @@
 package scenario
 
 import (
-	"bytes"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
@@ -13,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
-	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/sheet"
 )
 
 const (
@@ -83,7 +81,7 @@ func (s *traceSet) read(name string, r io.Reader) (Trace, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrScenario, err)
 	}
-	trace, line, err := s.parse(human.Text(data))
+	trace, line, err := s.parse(data)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s:%d: %w", ErrScenario, name, line, err)
 	}
@@ -91,31 +89,31 @@ func (s *traceSet) read(name string, r io.Reader) (Trace, error) {
 }
 
 // parse returns the trace, or an error and its line number.
-func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
-	for l := range bytes.Lines(text) {
+func (s *traceSet) parse(data []byte) (_ Trace, line int, _ error) {
+	f, err := sheet.Decode(data)
+	if err != nil {
+		return nil, 1, err
+	}
+	for l := range strings.Lines(f.Text) {
 		if line++; len(l) > maxTraceLineBytes {
 			return nil, line, fmt.Errorf("the line exceeds %d KiB: check that this is a CSV file",
 				maxTraceLineBytes>>10)
 		}
-		if cell := spreadsheetError.FindSubmatch(l); cell != nil { // it would be mistaken for a comment
+		if cell := spreadsheetError.FindStringSubmatch(l); cell != nil { // it would be mistaken for a comment
 			return nil, line, fmt.Errorf("column 1 contains the spreadsheet error %s: correct the formula, or widen the column", cell[1])
 		}
 	}
-	layout, body, skipped, err := findTraceLayout(text)
+	layout, body, skipped, err := findTraceLayout(f)
 	if err != nil {
 		return nil, skipped + 1, err
 	}
-	rows, cells, trace := newTraceCSV(body, layout.delimiter), traceCells{layout: layout}, Trace{}
-	for n := 0; ; {
-		row, err := rows.Read()
-		if syntax, ok := errors.AsType[*csv.ParseError](err); ok {
-			return nil, skipped + syntax.StartLine, syntax.Err
-		} else if err != nil { // io.EOF: the text is in memory
-			break
+	cells, trace, n := traceCells{layout: layout}, Trace{}, 0
+	for r, err := range sheet.Rows(body, layout.delimiter, '#') {
+		if line = skipped + r.Line; err != nil {
+			return nil, line, err
 		}
-		line, _ = rows.FieldPos(0)
-		line += skipped
-		if row = trimCells(row); len(row) == 0 || slices.Equal(row, layout.header) {
+		row := trimCells(r.Cells)
+		if len(row) == 0 || slices.Equal(row, layout.header) {
 			continue
 		}
 		if n++; n > maxTraceLines {
@@ -147,13 +145,6 @@ func (s *traceSet) parse(text []byte) (_ Trace, line int, _ error) {
 		}
 	}
 	return trace, 0, nil
-}
-
-func newTraceCSV(text []byte, delimiter rune) *csv.Reader {
-	rows := csv.NewReader(bytes.NewReader(text))
-	rows.Comma, rows.Comment, rows.FieldsPerRecord = delimiter, '#', -1
-	rows.TrimLeadingSpace = delimiter != '\t' // it would drop empty cells
-	return rows
 }
 
 // trimCells removes the spaces around cells, and the empty cells at the end of the row.

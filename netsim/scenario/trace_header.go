@@ -1,13 +1,14 @@
 package scenario
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"math"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/sheet"
 )
 
 // maxTraceTitles limits how many rows, such as titles, may precede the header row of a trace file.
@@ -49,13 +50,13 @@ var (
 
 // findTraceLayout returns the layout of a trace file, the text of its data rows, and the number of
 // lines above those rows. On an error, skipped is the number of lines above the faulty line.
-func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err error) {
+func findTraceLayout(f sheet.File) (l *traceLayout, body string, skipped int, err error) {
 	l = &traceLayout{delimiter: ','}
 	l.t.number, l.id.number, l.x.number, l.y.number, l.z.number = 1, 2, 3, 4, 5
 	var first []string // the first row of data, unless a header follows
-	rest, lines, titles := text, 0, 0
-	for line := range bytes.Lines(text) {
-		row, delimiter := splitTraceLine(bytes.TrimLeft(line, "#%"))
+	rest, lines, titles := f.Text, 0, 0
+	for line := range strings.Lines(f.Text) {
+		row, delimiter := splitTraceLine(strings.TrimLeft(line, "#%"), f.Separators)
 		header, err := parseTraceHeader(row, delimiter)
 		switch {
 		case len(row) == 0:
@@ -66,7 +67,7 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 		case err == nil:
 			return header.withUnitsRow(rest[len(line):], lines+1)
 		case !errors.Is(err, errTraceHeader):
-			return nil, nil, lines, err
+			return nil, "", lines, err
 		default:
 			titles++
 			if first == nil && (len(row) > 2 || startsAsValue.MatchString(row[0])) {
@@ -80,7 +81,7 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 		rest, lines = rest[len(line):], lines+1
 	}
 	if titles > 0 && !startsAsValue.MatchString(l.t.in(first)) {
-		return nil, nil, skipped, errTraceHeader
+		return nil, "", skipped, errTraceHeader
 	}
 	return l, body, skipped, nil
 }
@@ -88,10 +89,12 @@ func findTraceLayout(text []byte) (l *traceLayout, body []byte, skipped int, err
 // withUnitsRow checks whether body, the text below the header, starts with a row of units. If so,
 // it adds the units to the layout and removes that row from body. Its results have the same meaning
 // as those of findTraceLayout.
-func (l *traceLayout) withUnitsRow(body []byte, skipped int) (*traceLayout, []byte, int, error) {
-	line, rest, _ := bytes.Cut(body, []byte("\n"))
-	units, err := newTraceCSV(line, l.delimiter).Read()
-	if err != nil || strings.ContainsAny(l.t.in(units)+l.x.in(units), "0123456789") {
+func (l *traceLayout) withUnitsRow(body string, skipped int) (*traceLayout, string, int, error) {
+	line, rest, _ := strings.Cut(body, "\n")
+	units, _ := sheet.Split(line, string(l.delimiter), func(cells []string) bool {
+		return line[0] != '#' && !strings.ContainsAny(l.t.in(cells)+l.x.in(cells), "0123456789")
+	})
+	if units == nil {
 		return l, body, skipped, nil // errors are reported with the data rows
 	}
 	header := slices.Clone(l.header)
@@ -100,26 +103,26 @@ func (l *traceLayout) withUnitsRow(body []byte, skipped int) (*traceLayout, []by
 			header[i] += " (" + unit + ")"
 		}
 	}
-	if l, err = parseTraceHeader(header, l.delimiter); err != nil {
-		return nil, nil, skipped, err
+	l, err := parseTraceHeader(header, l.delimiter)
+	if err != nil {
+		return nil, "", skipped, err
 	}
 	return l, rest, skipped + 1, nil
 }
 
-// splitTraceLine splits a line into cells. It tries each supported delimiter in turn, and uses the
-// first that yields at least three cells. Commas and spaces are tried last, because they also occur
-// inside cells.
-func splitTraceLine(line []byte) (row []string, delimiter rune) {
-	if len(bytes.Trim(line, "\t;|, \r\n")) == 0 {
+// splitTraceLine splits a line at the first separator that yields at least three cells. It tries
+// spaces last.
+func splitTraceLine(line, separators string) (row []string, delimiter rune) {
+	if strings.Trim(line, "\t;|, \r\n") == "" {
 		return nil, ','
 	}
-	for _, delimiter := range "\t;|, " {
-		row, err := newTraceCSV(line, delimiter).Read()
-		if row = trimCells(row); err == nil && len(row) > 2 && !strings.HasSuffix(row[0], ",") {
-			return row, delimiter
-		}
+	row, delimiter = sheet.Split(line, separators+" ", func(cells []string) bool {
+		return len(trimCells(cells)) > 2 && !strings.HasSuffix(cells[0], ",")
+	})
+	if row == nil {
+		return []string{line}, ','
 	}
-	return []string{string(line)}, ','
+	return trimCells(row), delimiter
 }
 
 // parseTraceHeader returns the layout that a trace file's header row describes. It returns

@@ -2,19 +2,14 @@ package configfile
 
 import (
 	"cmp"
-	"encoding/csv"
-	"errors"
 	"fmt"
-	"io"
 	"regexp"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	"golang.org/x/text/encoding/charmap"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/sheet"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -65,31 +60,23 @@ func (t *table) bad(line int, format string, args ...any) {
 }
 
 func (t *table) read(data []byte) {
-	text, ok := t.decode(data)
-	if !ok {
+	f, err := sheet.Decode(data)
+	if err != nil {
+		t.bad(1, "%v", err)
 		return
 	}
-	text, separator := findSeparator(text)
-	r, lines := newReader(text, separator), strings.Split(text, "\n")
-	for {
-		cells, err := r.Read()
-		if bad, ok := errors.AsType[*csv.ParseError](err); ok {
-			t.bad(bad.StartLine, `a quote is misplaced or not closed: put the whole cell in quotes, and write "" for a quote inside it`)
+	if f.Windows1252 {
+		t.warnings = append(t.warnings, t.path+" is not UTF-8, and was read as Windows-1252; check the values with special characters")
+	}
+	for row, err := range sheet.Rows(f.Text, headerSeparator(f), 0) {
+		switch {
+		case err != nil:
+			t.bad(row.Line, "%v", err)
 			return
-		} else if err != nil {
-			break // the end of the text
-		}
-		for i := range cells {
-			if line, column := r.FieldPos(i); !strings.HasPrefix(lines[line-1][min(column-1, len(lines[line-1])):], `"`) {
-				cells[i] = strings.TrimSpace(cells[i])
-			}
-		}
-		switch line, _ := r.FieldPos(0); {
-		case strings.Join(cells, "") == "":
 		case t.headers == nil:
-			t.header(line, cells)
-		case !strings.HasPrefix(cells[0], "#") || t.robotColumn > 0:
-			t.row(line, cells)
+			t.header(row.Line, row.Cells)
+		case !strings.HasPrefix(row.Cells[0], "#") || t.robotColumn > 0:
+			t.row(row.Line, row.Cells)
 		}
 	}
 	switch {
@@ -100,51 +87,14 @@ func (t *table) read(data []byte) {
 	}
 }
 
-// decode returns the file's text in UTF-8.
-func (t *table) decode(data []byte) (text string, ok bool) {
-	if head := string(data[:min(len(data), 4)]); head == "PK\x03\x04" || head == "\xd0\xcf\x11\xe0" {
-		t.bad(1, "this is a workbook or an archive: save the sheet as CSV")
-		return "", false
-	}
-	if text = string(human.Text(data)); utf8.ValidString(text) {
-		return text, true
-	}
-	var out strings.Builder
-	for _, b := range []byte(text) {
-		out.WriteRune(charmap.Windows1252.DecodeByte(b))
-	}
-	t.warnings = append(t.warnings, t.path+" is not UTF-8, and was read as Windows-1252; check the values with special characters")
-	return out.String(), true
-}
-
-var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\r?\n`)
-
-// findSeparator returns the separator that Excel's line "sep=;" names, or else the one that yields
-// the earliest header row. It empties that line in the text.
-func findSeparator(text string) (string, rune) {
-	if m := separatorLine.FindStringSubmatch(text); m != nil {
-		return text[len(m[0])-1:], rune(m[1][0])
-	}
-	best, earliest := ',', int64(len(text))+1
-	for _, separator := range ",;\t|" {
-		for r := newReader(text, separator); r.InputOffset() < earliest; {
-			start := r.InputOffset()
-			cells, err := r.Read()
-			if errors.Is(err, io.EOF) {
-				break
-			}
-			if err == nil && robotColumn(cells) >= 0 {
-				best, earliest = separator, start
-			}
+// headerSeparator returns the separator of the first header row.
+func headerSeparator(f sheet.File) rune {
+	for line := range strings.Lines(f.Text) {
+		if cells, separator := sheet.Split(line, f.Separators, func(cells []string) bool { return robotColumn(cells) >= 0 }); cells != nil {
+			return separator
 		}
 	}
-	return text, best
-}
-
-func newReader(text string, separator rune) *csv.Reader {
-	r := csv.NewReader(strings.NewReader(text))
-	r.Comma, r.FieldsPerRecord, r.TrimLeadingSpace = separator, -1, separator != '\t'
-	return r
+	return ','
 }
 
 // robotColumn returns the column of the robots' names, or -1 if cells is not a header row.
