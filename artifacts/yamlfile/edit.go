@@ -4,52 +4,72 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 )
 
-// Set edits the YAML file in data: it sets the key at path to value, and returns the result. value
-// must be YAML on one line. Comments and layout are preserved. If the edit would change anything
-// other than that key, Set fails.
+// An Edit sets or removes the key at Path.
+type Edit struct {
+	Path []string
+	// Value is YAML on one line. If it is empty, the key is removed, and so are the mappings
+	// without comments that become empty.
+	Value string
+}
+
+// Apply edits the YAML file in data, and returns the result. It keeps comments and the lines of
+// other keys, and fails if any other value would change, for example through an anchor. An edited
+// mapping that is an alias or in braces is rewritten with one key per line. New keys are appended,
+// but the top-level key last stays at the end.
+func Apply(data []byte, edits []Edit, last string) ([]byte, error) {
+	return (&editor{last: last}).apply(data, edits)
+}
+
+// Set is like Apply for one value. It keeps braces, and also finds keys in the alternative
+// spellings that human.Key accepts.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
-	if len(path) == 0 {
-		return nil, errors.New("no key was specified")
+	if strings.TrimSpace(value) == "" {
+		value = " " // null
 	}
-	doc, err := parse("", data, Lenient)
-	if err != nil {
+	return (&editor{keepBraces: true, anySpelling: true}).apply(data, []Edit{{path, value}})
+}
+
+// An editor applies edits to a copy of a document's tree. It then changes the lines of the entries
+// that differ, and verifies that the result has the edited tree.
+type editor struct {
+	keepBraces, anySpelling bool
+	last                    string
+
+	doc *Document
+	out []string // by line number: the text that replaces the line, including line breaks
+}
+
+func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
+	if ed.doc, err = parse("", data, Lenient); err != nil {
 		return nil, err
 	}
-	// Find the deepest mapping that exists.
-	parent, i := entry{value: doc.root}, doc.root.spelled(path[0])
-	for len(path) > 1 && i >= 0 && parent.value.entries[i].value.kind != null {
-		parent, path = parent.value.entries[i], path[1:]
-		i = parent.value.spelled(path[0])
+	want := ed.doc.root.clone()
+	for _, e := range edits {
+		if err := ed.change(want, e); err != nil {
+			return nil, err
+		}
 	}
-	m := parent.value
-	if m.kind != mapping {
-		return nil, fmt.Errorf("line %d has %s instead of keys and values", m.line, m.describe())
+	if n := len(ed.doc.lines); ed.doc.lines[n-1] == "" {
+		ed.doc.lines = ed.doc.lines[:n-1]
 	}
-	for _, key := range slices.Backward(path[1:]) {
-		value = "{" + Quote(key) + ": " + value + "}"
+	ed.out = []string{""}
+	for _, line := range ed.doc.lines {
+		ed.out = append(ed.out, line+"\n")
 	}
-	text := Quote(path[0]) + ": " + value
-	added, err := parse("", []byte(text), Strict)
-	if err != nil {
-		return nil, err
-	}
-	if i >= 0 {
-		doc.replaceValue(m.entries[i], value)
-		m.entries[i].value = added.root.entries[0].value
+	if ed.doc.root.flow {
+		ed.patchBraces(ed.doc.root, want)
 	} else {
-		doc.insert(parent, text)
-		m.entries = append(m.entries, added.root.entries[0])
+		ed.patchBlock(ed.doc.root, want)
 	}
-	out := []byte(strings.Join(doc.lines, "\n"))
-	if after, err := parse("", out, Lenient); err != nil || !equal(doc.root, after.root) {
-		return nil, errors.New("the file's YAML layout cannot be edited safely")
+	out := []byte(strings.Join(ed.out, ""))
+	if after, err := parse("", out, Lenient); err != nil || !equal(want, after.root) {
+		return nil, errors.New("the edit would change other values, for example because of a YAML anchor")
 	}
 	if bytes.Contains(data, []byte("\r\n")) {
 		out = bytes.ReplaceAll(out, []byte("\n"), []byte("\r\n"))
@@ -66,62 +86,69 @@ func (n *node) spelled(key string) int {
 	return slices.IndexFunc(n.entries, func(e entry) bool { return human.Key(e.key.text, []string{key}) != "" })
 }
 
-// split returns the source line on which n starts, in two parts: the text before n, and the text
-// from n on.
-func (doc *Document) split(n *node) (before, rest string) {
-	line := []rune(doc.lines[n.line-1])
-	at := min(n.col-1, len(line))
-	return string(line[:at]), string(line[at:])
-}
-
-var quotedScalar = regexp.MustCompile(`^("([^"\\]|\\.)*"|'([^']|'')*')`)
-
-// replaceValue replaces a scalar that fits on one line.
-func (doc *Document) replaceValue(e entry, value string) {
-	before, rest := doc.split(e.value)
-	switch {
-	case e.value.kind == quoted:
-		rest = value + rest[len(quotedScalar.FindString(rest)):]
-	case e.value.kind == null && e.value.text == "": // positioned at its key
-		rest = strings.Replace(rest, ":", ": "+value, 1)
-	default:
-		rest = value + strings.TrimPrefix(rest, e.value.text)
+// clone copies n and the mappings in it.
+func (n *node) clone() *node {
+	c := *n
+	c.entries = slices.Clone(n.entries)
+	for i := range c.entries {
+		c.entries[i].value = c.entries[i].value.clone()
 	}
-	doc.lines[e.value.line-1] = before + rest
+	return &c
 }
 
-// insert adds text as a new entry to the mapping parent.value. It chooses a position that does not
-// separate a comment from the line that the comment describes.
-func (doc *Document) insert(parent entry, text string) {
-	m := parent.value
-	if m.flow {
-		if len(m.entries) > 0 {
-			text += ", "
+// change applies an edit to the mapping m. New nodes have no line.
+func (ed *editor) change(m *node, e Edit) error {
+	if len(e.Path) == 0 {
+		return errors.New("no key was specified")
+	}
+	if m.kind != mapping && m.kind != null {
+		return fmt.Errorf("line %d has %s instead of keys and values", m.line, m.describe())
+	}
+	key, rest := e.Path[0], Edit{e.Path[1:], e.Value}
+	i := m.index(key)
+	if ed.anySpelling {
+		i = m.spelled(key)
+	}
+	if i < 0 && e.Value == "" {
+		return nil
+	} else if i < 0 {
+		if i = len(m.entries); i > 1 && m.col == 1 && m.entries[i-1].key.text == ed.last {
+			i--
 		}
-		before, rest := doc.split(m)
-		doc.lines[m.line-1] = before + strings.Replace(rest, "{", "{"+text, 1)
-		return
+		m.kind, m.text, m.entries = mapping, "", slices.Insert(m.entries, i, newEntry(key, &node{}))
 	}
-	if len(m.entries) > 0 {
-		text = strings.Repeat(" ", m.entries[0].key.col-1) + text
+	switch child := &m.entries[i]; {
+	case len(rest.Path) > 0:
+		if err := ed.change(child.value, rest); err != nil || len(child.value.entries) > 0 || ed.hasComment(child.key) {
+			return err
+		}
+	case e.Value != "":
+		doc, err := parse("", []byte("key: "+e.Value), Strict)
+		if err == nil {
+			child.value = doc.root.entries[0].value
+			child.value.source = e.Value
+		}
+		return err
 	}
-	if parent.key != nil {
-		doc.lines = slices.Insert(doc.lines, parent.key.line, text)
-		return
+	if m.entries = slices.Delete(m.entries, i, i+1); len(m.entries) == 0 && m.col != 1 {
+		m.kind = null
 	}
-	if doc.lines[len(doc.lines)-1] != "" {
-		doc.lines = append(doc.lines, "")
-	}
-	end := len(doc.lines) - 1
-	if end > 0 && isDocumentEnd(doc.lines[end-1]) {
-		end--
-	}
-	doc.lines = slices.Insert(doc.lines, end, text)
+	return nil
 }
 
 // equal compares values, ignoring layout and the order of keys.
 func equal(a, b *node) bool {
-	return b != nil && a.kind == b.kind && a.text == b.text &&
-		slices.EqualFunc(a.items, b.items, equal) && len(a.entries) == len(b.entries) &&
-		!slices.ContainsFunc(a.entries, func(e entry) bool { return !equal(e.value, b.get(e.key.text)) })
+	if b == nil || a.kind != b.kind || a.text != b.text || len(a.entries) != len(b.entries) {
+		return false
+	}
+	for i, e := range a.entries {
+		other := b.entries[i].value
+		if b.entries[i].key.text != e.key.text {
+			other = b.get(e.key.text)
+		}
+		if !equal(e.value, other) {
+			return false
+		}
+	}
+	return slices.EqualFunc(a.items, b.items, equal)
 }

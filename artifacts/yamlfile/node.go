@@ -30,6 +30,7 @@ type node struct {
 	flow      bool // written in brackets or braces
 	block     bool // a block scalar
 	text      string
+	source    string // only for editing: a new value as the caller wrote it
 	items     []*node
 	entries   []entry
 }

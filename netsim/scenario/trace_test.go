@@ -33,6 +33,8 @@ var traceForms = map[string]string{
 	"dates":             "t,id,x,y\n2026-06-03T14:32:00+02:00,a,1,2\n2026-06-03 12:32:01.5,a,10.5,-4\n",
 	"date column":       "Date,Time,id,x,y\n2026-06-03,23:59:59,a,1,2\n2026-06-04,00:00:00.5,a,10.5,-4\n",
 	"banner":            "########\n#####,,,\n" + plainTrace,
+	"Excel's separator": "sep=;\r\nt;id;x;y\r\n0;a;1;2\r\n1,5;a;10,5;-4\r\n",
+	"Windows-1252":      "t (\xb5s),id,x,y\n0,a,1,2\n1500000,a,10.5,-4\n",
 	"time of day":       "t,id,x,y\n14:32:00,a,1,2\n14:32:01.5,a,10.5,-4\n",
 }
 
@@ -51,7 +53,7 @@ func TestTraceErrors(t *testing.T) {
 		"title\n\nt,id,x,y\n1,a,2,up\n":       `4: column 4: "up" is not a number`,
 		"-1,a,2,2\n":                          "1: column 1: the time -1 s is before the start of the run",
 		"1,a,2,2\n1,a,2,2\n":                  `2: the time of robot "a" does not increase`,
-		"1,\"a,2,2\n1,a,2,2,\n":               "1: extraneous or missing",
+		"1,\"a,2,2\n1,a,2,2,\n":               "1: a quote is misplaced or not closed",
 		"t,id,range,bearing\n0,a,1,2\n":       "1: expected a header",
 		"t,id,x,y,X\n":                        "1: columns 3 and 5 both mean x",
 		"t,id,x (px),y\n":                     `1: column 3: unknown unit "px"`,

@@ -1,6 +1,7 @@
 package configfile
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -75,9 +76,9 @@ func (f *File) secrets() map[id]bool {
 	return all
 }
 
-// rewrite edits the text. It parses the result, and fails unless exactly the intended values changed.
+// rewrite returns the file with the changes in its text.
 func (f *File) rewrite(changes []Change, basedOn uint64) (*File, error) {
-	o := parseOutline(f.Data)
+	var edits []yamlfile.Edit
 	old, sections := map[id][]Entry{}, map[string][]string{}
 	for _, e := range f.Entries {
 		old[idOf(&e.Entry)], sections[sectionOf(&e.Entry)] = append(old[idOf(&e.Entry)], e), e.keys[:len(e.keys)-1]
@@ -93,55 +94,26 @@ func (f *File) rewrite(changes []Change, basedOn uint64) (*File, error) {
 			keys = child(section, e.Name)
 		}
 		if !c.Remove {
-			f.expand(o, keys)
-			o.set(keys, yamlfile.Quote(text(e)))
+			edits = append(edits, yamlfile.Edit{Path: keys, Value: yamlfile.Quote(text(e))})
 		}
 		for _, w := range was {
 			if c.Remove || !slices.Equal(w.keys, keys) {
-				f.expand(o, w.keys)
-				o.remove(w.keys)
+				edits = append(edits, yamlfile.Edit{Path: w.keys})
 			}
 		}
 	}
 	if basedOn != f.BasedOn {
-		o.set([]string{basedOnKey}, strconv.FormatUint(basedOn, 10))
+		edits = append(edits, yamlfile.Edit{Path: []string{basedOnKey}, Value: strconv.FormatUint(basedOn, 10)})
 	}
-	data := o.bytes()
-	if lines := o.lines(); len(data) > yamlfile.MaxBytes || lines > yamlfile.MaxLines {
+	data, err := yamlfile.Apply(f.Data, edits, secretsKey) // the long lines of the secrets stay last
+	if err != nil {
+		return nil, fmt.Errorf("cannot edit %s: %w; edit the file by hand", f.Path, err)
+	}
+	if lines := bytes.Count(data, []byte("\n")); len(data) > yamlfile.MaxBytes || lines > yamlfile.MaxLines {
 		return nil, fmt.Errorf("%s would have %d bytes in %d lines, and the limits are %d bytes and %d lines; ship large data as a release", f.Path, len(data), lines, yamlfile.MaxBytes, yamlfile.MaxLines)
 	}
-	next, err := Parse(f.Path, data)
-	if want, _ := f.merge(changes); err != nil || next.BasedOn != basedOn || !sameEntries(next.Entries, want) {
-		return nil, fmt.Errorf("cannot edit %s without changing other values, for example because of a YAML anchor; edit the file by hand", f.Path)
-	}
-	return next, nil
+	return Parse(f.Path, data)
 }
 
 // sectionOf identifies the mapping that holds an entry.
 func sectionOf(e *fleetconfig.Entry) string { return fmt.Sprint(e.Secret != nil, e.Scope) }
-
-// expand rewrites the mappings on a path that are aliases or in braces, with one key per line.
-func (f *File) expand(o *outline, keys []string) {
-	for n := 1; n < len(keys); n++ {
-		if !o.clearInline(keys[:n]) {
-			continue
-		}
-		for _, e := range f.Entries {
-			if len(e.keys) > n && slices.Equal(e.keys[:n], keys[:n]) {
-				o.set(e.keys, yamlfile.Quote(text(&e.Entry)))
-			}
-		}
-	}
-}
-
-// sameEntries compares two lists, ignoring their order.
-func sameEntries(a, b []Entry) bool {
-	sorted := func(entries []Entry) (all []string) {
-		for _, e := range entries {
-			all = append(all, fmt.Sprintf("%q %q %q", sectionOf(&e.Entry), e.Name, text(&e.Entry)))
-		}
-		slices.Sort(all)
-		return all
-	}
-	return slices.Equal(sorted(a), sorted(b))
-}

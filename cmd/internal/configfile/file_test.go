@@ -101,7 +101,7 @@ func TestEditChangesOnlyItsOwnLines(t *testing.T) {
 		"other case":    {set("id", "x", fleet), "a: b\n", "a: b\n    id: x\n"},
 		"block scalar":  {set("BANNER", "a\nb", fleet), "|\n        # hello\n        a: b", `"a\nb"`},
 		"label":         {set("MAP", "yard", both), "'hall #2'", "yard"},
-		"braces":        {set("C", "y", r01), " {A: 1, B: x}  # the old one", "  # the old one\n      A: \"1\"\n      B: x\n      C: y"},
+		"braces":        {set("C", "y", r01), " {A: 1, B: x}  # the old one", "  # the old one\n      A: 1\n      B: x\n      C: y"},
 		"new robot":     {set("A", "b", r02), "A: \"\"\n", "A: \"\"\n    r02:\n      A: b\n"},
 		"remove":        {unset("MAX_SPEED", fleet), "    MAX_SPEED: 1.10   # keep it low\n", ""},
 		"remove parent": {unset("A", fleetconfig.Scope{Robot: "r02", Component: "nav"}), sample[strings.Index(sample, "\ncomponents"):], ""},
@@ -121,6 +121,20 @@ func TestEditDoesNotChangeValuesThroughAnAnchor(t *testing.T) {
 	f, err = f.Edit([]Change{set("A", "2", r02)}, robots)
 	require.NoError(t, err)
 	require.Equal(t, []string{"A=1 for robot r01", "A=2 for robot r02"}, describe(f))
+}
+
+func TestRemovingAValueKeepsCommentsAndMergedKeys(t *testing.T) {
+	for before, after := range map[string]string{
+		"robots:\n  r01: # tractor\n    A: 1\n":                      "robots:\n  r01: # tractor\n",
+		"robots:\n  r01:\n    # old\n    A: 1\n":                     "robots:\n  r01:\n    # old\n",
+		"robots: {r01: {A: 1, B: 'x'}} # all\n":                      "robots: # all\n  r01:\n    B: \"x\"\n",
+		"fleet: &f\n  B: 1\nrobots:\n  r01:\n    <<: *f\n    A: 1\n": "fleet: &f\n  B: 1\nrobots:\n  r01:\n    <<: *f\n",
+		"robots:\n  r01:\n    A: 1\n":                                "",
+	} {
+		f, err := parse(t, before).Edit([]Change{unset("A", r01)}, robots)
+		require.NoError(t, err, before)
+		require.Equal(t, after, string(f.Data))
+	}
 }
 
 func TestParseRefusesWhatWouldWidenAScope(t *testing.T) {
