@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
@@ -43,7 +44,7 @@ func (w *World) unmet() []string {
 	}
 	w.truth.mu.Unlock()
 	if most := e.MaxOutOfService; most != nil && worst > most.Of(len(w.allRobots())) {
-		list = append(list, fmt.Sprintf("max_out_of_service: %s out of service at once, but the limit is %d", format.Count(worst, "robot"), most.Of(len(w.allRobots()))))
+		list = append(list, fmt.Sprintf("max_out_of_service: %s out of service at once, but the limit is %d", human.Count(worst, "robot"), most.Of(len(w.allRobots()))))
 	}
 	return append(list, w.outcomes.unmet(e, w.scenario.Duration, w.observer.seedSent())...)
 }
@@ -192,7 +193,7 @@ func (w *World) describeRollout(o *order.Order) string {
 	if o == nil || o.Rollout == nil {
 		return "there was no rollout"
 	}
-	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, terms.Status(o.Rollout.Status.String()), format.Reason(w.nameRobots(o.Rollout.Reason)))
+	return fmt.Sprintf("rollout %d is %s%s", o.Rollout.ID, terms.Status(o.Rollout.Status.String()), human.WithCause("", w.nameRobots(o.Rollout.Reason)))
 }
 
 // outcomes records the facts that expectations need and that are visible only during the run. The

@@ -329,50 +329,49 @@ func (s *source) available(piece int) bool { return s.have.Has(piece) && !s.aban
 // prefers the pieces that this node is responsible for downloading from the other side; see
 // formPartition. It returns -1 if no piece may be requested.
 func (f *Fetch) rarest(pieces manifest.Bitmap) int {
-	best, ties := -1, 0
+	c := choice[int]{best: -1, rand: f.rand}
 	for _, i := range pieces.All() {
-		order := -1
-		if best >= 0 {
-			order = cmp.Or(cmp.Compare(f.copies[i], f.copies[best]), f.compareRank(i, best))
-		}
-		switch {
-		case f.bytes > 0 && f.bytes+f.sizes[i] > MaxInFlightBytes:
-		case order < 0:
-			best, ties = i, 1
-		case order == 0:
-			if ties++; f.rand.IntN(ties) == 0 {
-				best = i
-			}
+		if f.bytes <= 0 || f.bytes+f.sizes[i] <= MaxInFlightBytes {
+			c.consider(i, func(best int) int { return cmp.Or(cmp.Compare(f.copies[i], f.copies[best]), f.compareRank(i, best)) })
 		}
 	}
-	return best
+	return c.best
 }
 
 // source returns the best peer to request the piece from. It applies these preferences in order: a
 // peer that is not a seed, fewer timeouts, no earlier request for this piece canceled in the peer's
 // queue, fewer pending requests, and a higher rate.
 func (f *Fetch) source(piece int, fallback bool) Peer {
-	var best Peer
-	ties := 0
+	c := choice[Peer]{rand: f.rand}
 	for _, p := range f.order {
-		s := f.peers[p]
-		if !f.canRequest(s) || !f.allowed(s, piece, fallback) {
-			continue
-		}
-		order := -1
-		if best != "" {
-			order = s.compare(f.peers[best], piece)
-		}
-		switch {
-		case order < 0:
-			best, ties = p, 1
-		case order == 0:
-			if ties++; f.rand.IntN(ties) == 0 {
-				best = p
-			}
+		if s := f.peers[p]; f.canRequest(s) && f.allowed(s, piece, fallback) {
+			c.consider(p, func(best Peer) int { return s.compare(f.peers[best], piece) })
 		}
 	}
-	return best
+	return c.best
+}
+
+// A choice selects the best of several candidates, and breaks ties at random.
+type choice[T any] struct {
+	best T
+	ties int // the candidates that are as good as best, including best
+	rand *rand.Rand
+}
+
+// consider adds a candidate. compare returns a negative number if it is better than best.
+func (c *choice[T]) consider(candidate T, compare func(best T) int) {
+	order := -1
+	if c.ties > 0 {
+		order = compare(c.best)
+	}
+	switch {
+	case order < 0:
+		c.best, c.ties = candidate, 1
+	case order == 0:
+		if c.ties++; c.rand.IntN(c.ties) == 0 {
+			c.best = candidate
+		}
+	}
 }
 
 // compare returns a negative number if s is a better source for the piece than t, and zero if they

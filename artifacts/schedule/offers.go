@@ -323,22 +323,13 @@ func (o *Offers) lacking() manifest.Bitmap {
 // rarest returns the piece that was offered least often, preferring pieces with fewer copies. It
 // breaks ties at random and returns -1 for an empty set.
 func (o *Offers) rarest(pieces manifest.Bitmap) int {
-	best, ties := -1, 0
+	c := choice[int]{best: -1, rand: o.rand}
 	for _, i := range pieces.All() {
-		order := -1
-		if best >= 0 {
-			order = cmp.Or(cmp.Compare(o.timesOffered[i], o.timesOffered[best]), cmp.Compare(o.copies[i], o.copies[best]))
-		}
-		switch {
-		case order < 0:
-			best, ties = i, 1
-		case order == 0:
-			if ties++; o.rand.IntN(ties) == 0 {
-				best = i
-			}
-		}
+		c.consider(i, func(best int) int {
+			return cmp.Or(cmp.Compare(o.timesOffered[i], o.timesOffered[best]), cmp.Compare(o.copies[i], o.copies[best]))
+		})
 	}
-	return best
+	return c.best
 }
 
 // Copies returns how many members other than the seed hold the piece.

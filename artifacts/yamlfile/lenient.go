@@ -29,7 +29,7 @@ const (
 // repairLeniently repairs invalid syntax that earlier releases accepted.
 func (p *parser) repairLeniently(e *yaml.LoadError) bool {
 	line, col := e.Mark.Line, e.Mark.Column
-	has := func(s string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, s) }
+	has := func(s string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, s) } // external text: the YAML library
 	whole, rest := p.rest(line, 1), p.rest(line, col)
 	if len(whole) > 0 && whole[0] == '%' && strings.HasPrefix(string(p.rest(line+1, 1)), "---") {
 		p.replace(line, 1, 0, "# ")

@@ -234,7 +234,7 @@ func (p *parser) repair(root *yaml.Node, err error) bool {
 		p.replace(line, 1, 0, "# ")
 	case pair != nil: // JSON writes characters above U+FFFF in this way
 		p.replace(line, col-2, len(pair[0]), string(utf16.DecodeRune(hexRune(pair[1]), hexRune(pair[2]))))
-	case len(rest) > 0 && (rest[0] == '-' || rest[0] == '%') && strings.Contains(e.Message, "cannot start any token"):
+	case len(rest) > 0 && (rest[0] == '-' || rest[0] == '%') && strings.Contains(e.Message, "cannot start any token"): // external text: the YAML library
 		rest[0] = p.mask(rest[0])
 	default:
 		return strings.Contains(e.ContextMsg, "flow mapping") && p.spaceBeforeBracket(line, col) ||
@@ -296,7 +296,7 @@ func (p *parser) explain(err error) error {
 		return p.doc.problem(1, 1, "%v", err)
 	}
 	at, message, hint := e.Mark, p.unmask(e.Message), ""
-	has := func(s string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, s) }
+	has := func(s string) bool { return strings.Contains(e.ContextMsg+" "+e.Message, s) } // external text: the YAML library
 	switch {
 	case has("max depth"):
 		message = tooDeep

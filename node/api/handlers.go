@@ -296,25 +296,18 @@ func (s *Server) postBegin(r *http.Request, q beginRequest) (any, error) {
 			return nil, err
 		}
 		o := s.n.View().Order
-		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with the same " + countVoters(len(o.Electorate.Voters))}, nil
+		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with the same " + human.Count(len(o.Electorate.Voters), "voter")}, nil
 	}
 	if q.After > 0 {
 		if err := s.n.BeginAnew(r.Context(), q.After, q.Voters); err != nil {
 			return nil, err
 		}
-		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with " + countVoters(q.Voters)}, nil
+		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with " + human.Count(q.Voters, "voter")}, nil
 	}
 	if err := s.n.Begin(r.Context(), q.Voters); err != nil {
 		return nil, err
 	}
-	return &Outcome{Schema: DoneSchema, Text: "bootstrapping the swarm with " + countVoters(q.Voters)}, nil
-}
-
-func countVoters(n int) string {
-	if n == 1 {
-		return "1 voter"
-	}
-	return fmt.Sprintf("%d voters", n)
+	return &Outcome{Schema: DoneSchema, Text: "bootstrapping the swarm with " + human.Count(q.Voters, "voter")}, nil
 }
 
 func (s *Server) postReach(r *http.Request, q reachRequest) (any, error) {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -22,7 +23,7 @@ import (
 func checkFitsSwarm(v *Operator, p *Draft) error {
 	var bad []string
 	if n := int(p.Plan.CanaryMin); n > p.Preview.Robots {
-		bad = append(bad, fmt.Sprintf("--canary-min %d: the rollout has only %s", n, plural(p.Preview.Robots, "robot")))
+		bad = append(bad, fmt.Sprintf("--canary-min %d: the rollout has only %s", n, human.Count(p.Preview.Robots, "robot")))
 	}
 	if n, may := p.Preview.Canaries.Count(), int(p.Plan.CanaryGate.MaxFailures); n > 0 && may >= n {
 		bad = append(bad, fmt.Sprintf("--canary-max-failures %d: must be lower than the number of canaries (%d), or no failure could stop the rollout", may, n))

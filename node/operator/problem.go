@@ -13,14 +13,6 @@ func problem(code api.Code, hint, format string, args ...any) error {
 	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: hint}
 }
 
-// plural formats a number and a noun, such as "1 robot" or "2 robots".
-func plural(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprint(n, " ", noun)
-}
-
 // listRobots formats a set of robots for an error.
 func listRobots(r *member.Roster, set member.Set) string {
 	return human.JoinFirst(r.Names(set), 8, " ")

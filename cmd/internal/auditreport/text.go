@@ -62,7 +62,7 @@ func (s *Sheet) Text() string {
 		p.row("contact", "NO RECORDER was in contact with the robot at that time")
 	}
 	if f := s.Frozen; f != nil {
-		p.row("updates", "frozen since %s by %s%s", stamp(f.Since, s.At), names(f.By), because(f.Reason))
+		p.row("updates", "frozen since %s by %s%s", stamp(f.Since, s.At), names(f.By), human.WithCause("", f.Reason))
 	} else {
 		p.row("updates", "not frozen, according to %s", s.Recorders[0].Name)
 	}
@@ -116,7 +116,7 @@ func (p *page) component(c *Component) {
 		}
 	}
 	if b := c.Built; b != nil {
-		p.row("built", "by %s with %s%s", b.By.Name, b.Tool, because(b.Source))
+		p.row("built", "by %s with %s%s", b.By.Name, b.Tool, human.WithCause("", b.Source))
 	}
 	if int(c.OwnersNeeded) < len(c.Owners) {
 		p.row("signed", "by at least %d of the owners: %s", c.OwnersNeeded, names(c.Owners))
@@ -127,7 +127,7 @@ func (p *page) component(c *Component) {
 		p.row("notes", "%s", c.Notes)
 	}
 	if l := c.Plan; l != nil {
-		p.row("deployed", "by %s, with a plan created at %s%s%s", names(l.By), stamp(l.Created, p.At), because(l.Reason), because(l.Waived))
+		p.row("deployed", "by %s, with a plan created at %s%s%s", names(l.By), stamp(l.Created, p.At), human.WithCause("", l.Reason), human.WithCause("", l.Waived))
 	}
 	for _, why := range c.Why {
 		p.row("context", "%s", why)

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -366,11 +367,7 @@ func Stop(dir string, out io.Writer) error {
 	if err := errors.Join(stopPrograms(dir), removeAll(dir)); err != nil {
 		return err
 	}
-	nodes := "nodes"
-	if len(pids) == 1 {
-		nodes = "node"
-	}
-	fmt.Fprintf(out, "Stopped %d %s and removed %s\n", len(pids), nodes, dir)
+	fmt.Fprintf(out, "Stopped %s and removed %s\n", human.Count(len(pids), "node"), dir)
 	return nil
 }
 

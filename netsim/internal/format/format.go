@@ -23,14 +23,6 @@ func Seconds(seconds float64) string {
 	return fmt.Sprintf("%dh%02dm", int(d.Hours()), int(d.Minutes())%60)
 }
 
-// Count formats a number with a noun that has a regular plural, as in "1 robot" or "2 robots".
-func Count(n int, noun string) string {
-	if n != 1 {
-		noun += "s"
-	}
-	return fmt.Sprintf("%d %s", n, noun)
-}
-
 // Progress combines a status and a stage, as in "running in wave 1" or "completed".
 func Progress(status, stage string) string {
 	if stage == status {
@@ -45,14 +37,6 @@ func Stage(r *order.Rollout) string {
 		return fmt.Sprintf("wave %d", r.Wave)
 	}
 	return r.Stage.String()
-}
-
-// Reason returns reason as a suffix for a message, or "" if it is empty.
-func Reason(reason string) string {
-	if reason == "" {
-		return ""
-	}
-	return ": " + reason
 }
 
 // Names joins names with commas. It abbreviates a long list with "and N more".

@@ -17,7 +17,3 @@ func TestProgressUsesTheTermsOfMessages(t *testing.T) {
 	require.Equal(t, "rolled back in canary", Progress("reverted", "canary"))
 	require.Equal(t, "running in wave 1", Progress("running", "wave 1"))
 }
-
-func TestCount(t *testing.T) {
-	require.Equal(t, []string{"0 robots", "1 robot", "2 robots"}, []string{Count(0, "robot"), Count(1, "robot"), Count(2, "robot")})
-}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -54,7 +55,7 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 	}
 	stands := c.canAdvance(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
 	if limit := stallLimit(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
-		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s made no progress for %s: it is waiting for robots that are revoked or were offline when the plan was created%s", c.live.stage, limit, format.Reason(c.cfg.World.NameRobots(r.Reason)))}
+		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s made no progress for %s: it is waiting for robots that are revoked or were offline when the plan was created%s", c.live.stage, limit, human.WithCause("", c.cfg.World.NameRobots(r.Reason)))}
 	}
 	return nil
 }

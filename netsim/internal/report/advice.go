@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -170,7 +171,7 @@ func (a Alternative) Compare(r, tried *Report) Tried {
 	}
 	was, now := r.completionOf(x.Release), tried.completionOf(x.Release)
 	if x.rolledBack() || y.rolledBack() && failedIn(x) != "" {
-		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "the release runs on %s instead of %d before the rollout stops", format.Count(len(y.Touched), "robot"), len(x.Touched))
+		say(len(y.Touched) < len(x.Touched), len(y.Touched) > len(x.Touched), "the release runs on %s instead of %d before the rollout stops", human.Count(len(y.Touched), "robot"), len(x.Touched))
 		return t
 	}
 	say(now.Robots > was.Robots, now.Robots < was.Robots, "the run ends with %d of %d robots updated instead of %d", now.Robots, now.For, was.Robots)

@@ -35,12 +35,7 @@ func faultPlot(r *Report) template.HTML {
 // splitPlot compares the size of the largest connected group with the number of members that each
 // voter considered alive.
 func splitPlot(r *Report) template.HTML {
-	top := max(r.Nodes, 1)
-	d := newDrawing(230, r.Virtual)
-	const low, high = 190.0, 12.0
-	y := func(v float64) float64 { return low - (low-high)*v/float64(top) }
-	d.countAxis(top, low, y)
-	d.timeAxis(low)
+	d, y, low := newCountChart(r.Nodes, r.Virtual)
 	var together []dataPoint
 	seen := map[string][]dataPoint{}
 	for _, s := range r.Samples {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
@@ -16,12 +17,7 @@ const ganttRows = 40
 
 // curvePlot draws the number of robots that have committed each release over time.
 func curvePlot(r *Report) template.HTML {
-	top := max(r.Robots, 1)
-	d := newDrawing(230, r.Virtual)
-	const low, high = 190.0, 12.0
-	y := func(v float64) float64 { return low - (low-high)*v/float64(top) }
-	d.countAxis(top, low, y)
-	d.timeAxis(low)
+	d, y, low := newCountChart(r.Robots, r.Virtual)
 	for i, c := range r.Completion {
 		spots := []dataPoint{{0, 0}}
 		for _, p := range r.Curve {
@@ -93,7 +89,7 @@ func stages(d *drawing, x *RolloutResult, from float64) {
 			title = terms.Status(s.Status)
 		}
 		x0, x1 := d.x(s.At-from), d.x(end)
-		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, terms.Status(s.Status), format.Seconds(s.At), format.Reason(s.Reason)))
+		d.rect(x0, 2, x1-x0-1, rowHeight-5, class, fmt.Sprintf("%s, %s from %s%s", s.Stage, terms.Status(s.Status), format.Seconds(s.At), human.WithCause("", s.Reason)))
 		if x1-x0 > 7*float64(len(title)) {
 			d.text(x0+4, rowHeight-6, "start", "on", title)
 		}

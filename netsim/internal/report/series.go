@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -48,7 +49,7 @@ func (s *Series) text(b *strings.Builder) {
 	for _, r := range s.Runs {
 		worst = max(worst, r.OutOfService)
 	}
-	fmt.Fprintf(b, "  at most %s out of service at once in any run\n", format.Count(worst, "robot"))
+	fmt.Fprintf(b, "  at most %s out of service at once in any run\n", human.Count(worst, "robot"))
 }
 
 // textRanges writes, for each release, how long it took until the operator could safely leave. Each

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
@@ -128,7 +129,7 @@ func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	if first.Status != statusHeld {
 		first.Status, first.Reason = "stopped", ""
 	}
-	return []string{fmt.Sprintf("%s: all robots rolled back after %s; the rollout was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), format.Reason(first.Reason))}
+	return []string{fmt.Sprintf("%s: all robots rolled back after %s; the rollout was %s after %s%s", x.Release, format.Seconds(back-x.began()), first.Status, format.Seconds(max(first.At-x.began(), 0)), human.WithCause("", first.Reason))}
 }
 
 // completionOf returns the Completion of a release, or the zero value.
@@ -165,7 +166,7 @@ func (r *Report) outcome(x *RolloutResult) string {
 	c := r.completionOf(x.Release)
 	after := func(at float64) string { return format.Seconds(max(at-x.began(), 0)) }
 	if x.rolledBack() {
-		return fmt.Sprintf("is %s after %s, in %s; it ran on %d of %d robots%s", terms.Status(x.Status), after(x.ended()), x.Stage, len(x.Touched), c.For, format.Reason(x.Reason))
+		return fmt.Sprintf("is %s after %s, in %s; it ran on %d of %d robots%s", terms.Status(x.Status), after(x.ended()), x.Stage, len(x.Touched), c.For, human.WithCause("", x.Reason))
 	}
 	var text string
 	switch {
@@ -178,9 +179,9 @@ func (r *Report) outcome(x *RolloutResult) string {
 	}
 	switch x.Status {
 	case statusRunning:
-		return fmt.Sprintf("%s; the run ended after %s with the rollout still in %s%s", text, after(r.Virtual), x.Stage, format.Reason(x.Reason))
+		return fmt.Sprintf("%s; the run ended after %s with the rollout still in %s%s", text, after(r.Virtual), x.Stage, human.WithCause("", x.Reason))
 	case statusHeld:
-		return fmt.Sprintf("%s; after %s the rollout is held for an operator in %s%s", text, after(x.ended()), x.Stage, format.Reason(x.Reason))
+		return fmt.Sprintf("%s; after %s the rollout is held for an operator in %s%s", text, after(x.ended()), x.Stage, human.WithCause("", x.Reason))
 	}
 	text += "; the rollout ended after " + after(x.ended())
 	var late []string
@@ -192,7 +193,7 @@ func (r *Report) outcome(x *RolloutResult) string {
 	if len(late) > 0 {
 		text += ", without " + format.Names(late) + ", which caught up later"
 	}
-	return text + format.Reason(x.Reason)
+	return text + human.WithCause("", x.Reason)
 }
 
 // shownReasons is the maximum number of reasons that are listed for missing robots.
@@ -217,7 +218,7 @@ func (x *RolloutResult) missing() (list []string) {
 	}
 	for i, why := range reasons {
 		if i == shownReasons {
-			return append(list, fmt.Sprintf("%s is missing on further robots for %s; use --json to see all", x.Release, format.Count(len(reasons)-i, "other reason")))
+			return append(list, fmt.Sprintf("%s is missing on further robots for %s; use --json to see all", x.Release, human.Count(len(reasons)-i, "other reason")))
 		}
 		list = append(list, fmt.Sprintf("%s is not on %s: %s", x.Release, format.Names(robots[why]), why))
 	}

@@ -101,14 +101,19 @@ func (d *drawing) timeAxis(y float64) {
 	}
 }
 
-// countAxis draws a vertical axis for the values from 0 to top. The argument low is the y
-// coordinate of the value 0.
-func (d *drawing) countAxis(top int, low float64, y func(float64) float64) {
+// newCountChart returns a drawing with axes for the time and for counts from 0 to top. It also
+// returns the y coordinate of a count, and that of the time axis.
+func newCountChart(top int, seconds float64) (d *drawing, y func(float64) float64, low float64) {
+	const high = 12.0
+	d, top, low = newDrawing(230, seconds), max(top, 1), 190
+	y = func(v float64) float64 { return low - (low-high)*v/float64(top) }
 	for n := 0; n <= top; n += max((top+3)/4, 1) {
 		d.line(plotLeft, y(float64(n)), plotWidth-plotRight, y(float64(n)), "grid")
 		d.text(plotLeft-8, y(float64(n))+4, "end", "tick", fmt.Sprint(n))
 	}
 	d.line(plotLeft, low, plotWidth-plotRight, low, "axis")
+	d.timeAxis(low)
+	return d, y, low
 }
 
 // svg returns the finished image. The argument about is the image's label for screen readers.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -149,7 +150,7 @@ func (r *Report) textUnmet(b *strings.Builder) {
 // textRollouts writes a line for each rollout and a table of completion times.
 func (r *Report) textRollouts(b *strings.Builder) {
 	for _, x := range r.Rollouts {
-		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, format.Progress(x.Status, x.Stage), len(x.Touched), r.Robots, format.Reason(x.Reason))
+		fmt.Fprintf(b, "  rollout %d of %s: %s, ran on %d of %d robots%s\n", x.ID, x.Release, format.Progress(x.Status, x.Stage), len(x.Touched), r.Robots, human.WithCause("", x.Reason))
 		if x.Flags != "" {
 			fmt.Fprintf(b, "    differences from the default plan: %s\n", x.Flags)
 		}
@@ -196,7 +197,7 @@ func (r *Report) textVerdicts(b *strings.Builder) {
 		case Unchecked:
 			unchecked = append(unchecked, v.Invariant)
 		default:
-			fmt.Fprintf(b, "  %s VIOLATED %s; the invariant: %s\n", v.Invariant, format.Count(v.Times, "time"), v.Means)
+			fmt.Fprintf(b, "  %s VIOLATED %s; the invariant: %s\n", v.Invariant, human.Count(v.Times, "time"), v.Means)
 		}
 	}
 	fmt.Fprintf(b, "  %d of %d invariants held (see: netsim help invariants)", held, len(r.Verdicts))
@@ -209,7 +210,7 @@ func (r *Report) textVerdicts(b *strings.Builder) {
 func (r *Report) textBehind(b *strings.Builder) {
 	for i, l := range r.Behind {
 		if i == shownBehind {
-			fmt.Fprintf(b, "  and %s left behind\n", format.Count(len(r.Behind)-i, "more robot"))
+			fmt.Fprintf(b, "  and %s left behind\n", human.Count(len(r.Behind)-i, "more robot"))
 			break
 		}
 		says := ""

@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -84,7 +83,7 @@ func (s *session) unsealed(entries []fleetconfig.Entry) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("the owners' keys have changed since the encryption of %s (%s); run: %s",
-		cli.Plural(len(names), "secret"), human.JoinFirst(names, maxNames, ", "), s.command("secret seal"))}
+		human.Count(len(names), "secret"), human.JoinFirst(names, maxNames, ", "), s.command("secret seal"))}
 }
 
 // exposed warns about the secrets of next that robots outside the swarm have received.

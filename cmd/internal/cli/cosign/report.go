@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -24,7 +25,7 @@ func SubmitReport(ctx context.Context, c *cli.Env, v *operator.Operator, data []
 		return fmt.Errorf("%s: %w", path, err)
 	}
 	c.Note("%s", strings.TrimSuffix(fmt.Sprintf("Result of the %s of %s, reported by %s: %d of %s failed; %s",
-		terms.Stage(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, cli.Plural(int(r.Runs), "run"), r.Summary), "; "))
+		terms.Stage(r.Stage.String(), 0), releaseName(v, r.Release), r.By, r.Failed, human.Count(int(r.Runs), "run"), r.Summary), "; "))
 	if err := checkAwaited(ctx, v, r, path); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/doctor"
 	"github.com/starling-swarm/starling/node"
@@ -30,7 +31,7 @@ func printPaths(c *cli.Env, checkup *node.Checkup) {
 	}
 	c.Table(rows)
 	if left := checkup.Others - len(checkup.Paths); left > 0 && len(checkup.Paths) > 1 {
-		c.Print("not checked: %s; to check one, run: starling doctor ROBOT", cli.Plural(left, "other member"))
+		c.Print("not checked: %s; to check one, run: starling doctor ROBOT", human.Count(left, "other member"))
 	}
 	c.Print("")
 }
@@ -74,6 +75,6 @@ func printFindings(c *cli.Env, r *Result) {
 	if r.Errors+r.Warnings == 0 {
 		c.Print("\nNo problems found.")
 	} else {
-		c.Print("\n%s, %s", cli.Plural(r.Errors, "error"), cli.Plural(r.Warnings, "warning"))
+		c.Print("\n%s, %s", human.Count(r.Errors, "error"), human.Count(r.Warnings, "warning"))
 	}
 }

@@ -116,7 +116,7 @@ func (p *downloadProgress) add(id member.ID, e eta.Estimate, size int64) {
 // The most useful figures come first, because a narrow terminal cuts off the end.
 func (p *downloadProgress) String() string {
 	if len(p.robots) == 0 {
-		return fmt.Sprintf("download waiting for %s (unreachable)", cli.Plural(p.unreachable, "robot"))
+		return fmt.Sprintf("download waiting for %s (unreachable)", human.Count(p.unreachable, "robot"))
 	}
 	text := fmt.Sprintf("downloading %d%%, ", p.permille/10)
 	if p.rate >= 1 {
@@ -145,5 +145,5 @@ func nameOrCount(robots []member.ID) string {
 	if len(robots) == 1 {
 		return string(robots[0])
 	}
-	return cli.Plural(len(robots), "robot")
+	return human.Count(len(robots), "robot")
 }

@@ -67,7 +67,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 		c.Hint("%s", n)
 	}
 	if a.LeftOut > 0 {
-		c.Print("%s %s not shown, because the node's alert table is full", c.Color(cli.Yellow, "!"), cli.Plural(a.LeftOut, "more alert"))
+		c.Print("%s %s not shown, because the node's alert table is full", c.Color(cli.Yellow, "!"), human.Count(a.LeftOut, "more alert"))
 	}
 	scope := "the swarm"
 	if a.Watches == "self" {

@@ -142,7 +142,7 @@ func listInvites(c *cli.Env, all bool) error {
 			c.Print("invite %s is damaged and cannot be used; to remove it, run: starling invite rm %[1]s", id)
 		}
 		if n := len(entries) - len(out.Invites); n > 0 {
-			c.Hint("to include %s, run: starling invite ls --all", cli.Plural(n, "invalid invite"))
+			c.Hint("to include %s, run: starling invite ls --all", human.Count(n, "invalid invite"))
 		}
 	})
 }

@@ -198,7 +198,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:
-			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, but the threshold is for %d keys (key holders: %s)", role, cli.Plural(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
+			return problem.New(api.Refused, "to add people to the role, see: starling help key add", "role %s has %s, but the threshold is for %d keys (key holders: %s)", role, human.Count(int(has), "key"), n, strings.Join(p.Names(keys.Keys), ", "))
 		case keys.Threshold == k:
 			return problem.New(api.Refused, "starling key ls", "the threshold of role %s is already %s", role, share)
 		case k > 1 && role == trust.RoleOwner && len(p.Release) > 0:

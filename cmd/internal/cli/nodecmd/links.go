@@ -27,7 +27,7 @@ func printLinks(c *cli.Env, links *node.Links) {
 	}
 	c.Table(rows)
 	if links.Omitted > 0 {
-		c.Print("not shown: %s with less traffic", cli.Plural(links.Omitted, "peer"))
+		c.Print("not shown: %s with less traffic", human.Count(links.Omitted, "peer"))
 	}
 	if links.Unavailable != "" {
 		c.Print("no measurements by %s: %s", links.Node, links.Unavailable)

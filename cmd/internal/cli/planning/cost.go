@@ -14,7 +14,7 @@ func formatDownload(x *operator.Cost) string {
 	if x.Robots == 0 {
 		return "none, the robots already have the release"
 	}
-	text := fmt.Sprintf("%s before compression (%s, up to %s each)", human.FormatBytes(x.Total), cli.Plural(x.Robots, "robot"), human.FormatBytes(x.Most))
+	text := fmt.Sprintf("%s before compression (%s, up to %s each)", human.FormatBytes(x.Total), human.Count(x.Robots, "robot"), human.FormatBytes(x.Most))
 	if x.Whole {
 		text += "; assumes full images, because this node does not have the previous release"
 	}
@@ -25,7 +25,7 @@ func formatDownload(x *operator.Cost) string {
 func suggestUSBDrive(c *cli.Env, x *operator.Cost, star string) {
 	byHand := time.Duration(x.StickSeconds) * time.Second
 	if d, _ := x.Duration(); byHand < d {
-		printWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, cli.Plural(x.Robots, "robot")))
+		printWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, human.Count(x.Robots, "robot")))
 		c.Hint("to use a USB drive, run on each robot: starling release import %s", human.ShellQuote(star))
 	}
 }
@@ -43,7 +43,7 @@ func formatTransferTime(x *operator.Cost) string {
 	if x.Shared {
 		how = "of airtime on one shared radio"
 	}
-	text := fmt.Sprintf("%s %s %s, at %s/s (measured earlier on %s)", qualifier, cli.FormatEstimate(d), how, human.FormatBytes(x.Rate), cli.Plural(x.Links, "link"))
+	text := fmt.Sprintf("%s %s %s, at %s/s (measured earlier on %s)", qualifier, cli.FormatEstimate(d), how, human.FormatBytes(x.Rate), human.Count(x.Links, "link"))
 	if x.Limit > 0 && x.Limit < x.Rate {
 		text += fmt.Sprintf(", limited to %s/s per node", human.FormatBytes(x.Limit))
 	}

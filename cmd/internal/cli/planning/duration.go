@@ -26,14 +26,14 @@ func formatEarliest(d time.Duration, inUse bool, now time.Time) string {
 	case inUse && d <= workingDay:
 		return "at least " + human.FormatDuration(d) + " of working time"
 	case inUse:
-		return fmt.Sprintf("at least %s of working time (%s of 8 hours)", human.FormatDuration(d), cli.Plural(workingDays(d), "working day"))
+		return fmt.Sprintf("at least %s of working time (%s of 8 hours)", human.FormatDuration(d), human.Count(workingDays(d), "working day"))
 	case d < 24*time.Hour:
 		return "at least " + human.FormatDuration(d)
 	}
 	hours := int((d + time.Hour - 1) / time.Hour)
-	words := cli.Plural(hours/24, "day")
+	words := human.Count(hours/24, "day")
 	if hours%24 > 0 {
-		words += " " + cli.Plural(hours%24, "hour")
+		words += " " + human.Count(hours%24, "hour")
 	}
 	return fmt.Sprintf("at least %s (until %s)", words, now.Add(d).Format("Monday, 2006-01-02 15:04"))
 }
@@ -67,7 +67,7 @@ func expiryWarning(plan *rollout.Plan, p *rollout.Preview) string {
 		return ""
 	}
 	return fmt.Sprintf("the plan may expire too early: the last robots update after at least %s of 8 hours, but the plan expires after %s; use --expires %dd",
-		cli.Plural(days, "working day"), cli.Plural(int(life/(24*time.Hour)), "day"), 2*days)
+		human.Count(days, "working day"), human.Count(int(life/(24*time.Hour)), "day"), 2*days)
 }
 
 // formatWindow describes a plan's update window, and whether it is open.

@@ -112,11 +112,7 @@ func countFiles(files []swarmdir.ReleaseFile) string {
 	for _, f := range files {
 		sum += f.Bytes
 	}
-	noun := "release files"
-	if len(files) == 1 {
-		noun = "release file"
-	}
-	return fmt.Sprintf("%d %s (%s)", len(files), noun, human.FormatBytes(sum))
+	return fmt.Sprintf("%s (%s)", human.Count(len(files), "release file"), human.FormatBytes(sum))
 }
 
 func nameFiles(files []swarmdir.ReleaseFile) string {

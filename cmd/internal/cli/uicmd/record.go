@@ -64,7 +64,7 @@ the last two seconds may be missing. A recording contains no logs and no keys.`,
 			}
 			done.Seconds = int64(time.Since(began) / time.Second)
 			return c.Result(done, func() {
-				c.Print("Recorded %s in %s", cli.Plural(done.Events, "event"), human.FormatAge(done.Seconds))
+				c.Print("Recorded %s in %s", human.Count(done.Events, "event"), human.FormatAge(done.Seconds))
 				c.Hint("to play the recording, run: starling ui %s", human.ShellQuote(args[0]))
 			})
 		},

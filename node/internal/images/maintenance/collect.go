@@ -80,10 +80,7 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 
 // describeImages formats a number of images and their total size, as in "2 images (1.5 MiB)".
 func describeImages(n int, bytes int64) string {
-	if n == 1 {
-		return fmt.Sprintf("1 image (%s)", human.FormatBytes(bytes))
-	}
-	return fmt.Sprintf("%d images (%s)", n, human.FormatBytes(bytes))
+	return fmt.Sprintf("%s (%s)", human.Count(n, "image"), human.FormatBytes(bytes))
 }
 
 // collect removes the images that the function pick selects, oldest first. The last argument of
