@@ -114,7 +114,7 @@ func (c Clause) Format(template string) string {
 	return placeholderPattern.ReplaceAllStringFunc(template, func(placeholder string) string {
 		m := placeholderPattern.FindStringSubmatch(placeholder)
 		value := c.field(m[1])
-		n, err := strconv.ParseUint(value, 10, 32)
+		n, err := strconv.ParseInt(value, 10, 64)
 		switch kind := m[2]; {
 		case m[1] == "robots" && value == "":
 			return "no robot"

@@ -10,7 +10,6 @@ import (
 
 // The beginnings of reasons that package rollout exports as constants.
 const (
-	RolloutWindowWait      = "waiting for the update window"
 	RolloutInterruptedWait = "waiting for an interrupted update"
 	RolloutOfflineWait     = "waiting for an offline robot"
 )
@@ -49,8 +48,8 @@ var rolloutTexts = []clauseText{
 	{cause.RolloutMetricsSilent, "{0 gate}: no metrics came from {robots}"},
 	{cause.RolloutStalled, "{0 gate}: "},
 
-	{cause.RolloutAwaitsWindow, RolloutWindowWait + ", opens at {0 time}"},
-	{cause.RolloutAwaitsRobotWindows, RolloutWindowWait + " of {robots}"},
+	{cause.RolloutAwaitsWindow, ReportWindowClosed + ", opens at {0 time}"},
+	{cause.RolloutAwaitsRobotWindows, ReportWindowClosed + " of {robots}"},
 	{cause.RolloutAwaitsInterrupted, RolloutInterruptedWait + ": {robots} must be online until the trial ends" + skipOrResume},
 	{cause.RolloutAwaitsOffline, RolloutOfflineWait + "[ until {0 time}| for up to {1 duration}]: switch on {robots}[, or a robot of a later wave{2 flag}]" + skipOrResume},
 	{cause.RolloutAwaitsSoak, RolloutOfflineWait + ": switch on {robots} to complete the soak time"},

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -29,7 +31,7 @@ func (s *State) advanceOne() error {
 	for why := ""; ; moved = true {
 		if why = s.step(); why != "" {
 			if !moved {
-				return fmt.Errorf("%w: %s", ErrNotYet, why)
+				return notYet(why)
 			}
 			return nil
 		}
@@ -49,9 +51,9 @@ func (s *State) step() (wait string) {
 		s.expire()
 		return ""
 	case r.Status == order.Held:
-		return r.Reason
+		return r.inOrder().Why(nil).String()
 	case s.Time > r.LeaseUntil && r.LeaseUntil > 0 && r.Plan.OnOperatorLost == Hold:
-		s.holdByLease("no word of the operator for the length of the lease; resume to go on")
+		s.holdByLease("")
 		return ""
 	}
 	if r.Stage == order.Verify {
@@ -67,7 +69,7 @@ func (s *State) step() (wait string) {
 	if open := s.unsettled(); len(open) > 0 {
 		return fmt.Sprintf("%s: waiting for %s to finish updating", stageDisplayName(r.Stage, r.Wave), robots(open))
 	}
-	if why := s.stalled(); why != "" {
+	if why := s.stalled(); why != nil {
 		r.Open = nil // the batch has timed out; a resume excuses its robots
 		s.hold(ByStall, why)
 		return ""
@@ -173,8 +175,8 @@ func (s *State) openBatch(batch member.Set) {
 // hold.
 func (s *State) passStage() (wait string) {
 	r := s.Rollout
-	if wait := s.windowWait(); wait != "" {
-		return wait
+	if why := s.windowWait(); why != nil {
+		return why.String()
 	}
 	onPass := Advance
 	switch r.Stage {
@@ -184,8 +186,8 @@ func (s *State) passStage() (wait string) {
 		}
 	default:
 		g := r.gateOf(r.Stage, r.Wave)
-		if wait := s.passBlocker(g); wait != "" {
-			return wait
+		if why := s.passBlocker(g); why != nil {
+			return stageDisplayName(r.Stage, r.Wave) + ": " + why.String()
 		}
 		if wait, passed := s.compare(g); !passed {
 			return wait
@@ -194,9 +196,9 @@ func (s *State) passStage() (wait string) {
 	}
 	switch {
 	case onPass == Hold:
-		s.hold(ByPass, stageName(r.Stage, r.Wave)+" passed, and the plan holds here; resume to go on")
+		s.hold(ByPass, because(cause.RolloutAwaitsApproval, nil, stageName(r.Stage, r.Wave)))
 	case s.Time > r.LeaseUntil && r.LeaseUntil > 0 && r.Plan.OnOperatorLost == FinishHold && r.Stage < order.Soak:
-		s.holdByLease(stageName(r.Stage, r.Wave) + " passed, but there is no word of the operator; resume to go on")
+		s.holdByLease(stageName(r.Stage, r.Wave))
 	default:
 		s.enterStage(r.nextStage(r.Stage, r.Wave))
 	}
@@ -223,25 +225,27 @@ func (s *State) enterStage(stage order.Stage, wave uint8) {
 		s.keep(r)
 		s.recordSelection(r)
 	}
-	s.end(order.Finished, "")
+	s.end(order.Finished, nil)
 }
 
 // hold prevents further robots from switching. Robots that are already switching finish.
-func (s *State) hold(by HeldBy, why string) { s.Rollout.hold(by, why) }
-
-func (r *Rollout) hold(by HeldBy, why string) {
-	r.Status, r.Held, r.Reason = order.Held, by, truncate(why)
+func (s *State) hold(by HeldBy, why cause.Reason) {
+	s.Rollout.Status, s.Rollout.Held = order.Held, by
+	s.setReason(why)
 }
+
+// proceed ends a hold.
+func (r *Rollout) proceed() { r.Status, r.Held, r.Reason, r.Code = order.Running, Nobody, "", "" }
 
 // startRollback starts rolling back every robot that has the release. It also blocks the release if
 // any robot may have installed it.
-func (s *State) startRollback(why string) {
+func (s *State) startRollback(why cause.Reason) {
 	r := s.Rollout
 	if len(r.Opened) > 0 || (s.Level >= ChoiceLevel && r.Batch > 0) { // a robot of a recalled batch may have it
 		s.quarantine(r.Plan.Component, r.Plan.Release)
 	}
-	r.Status, r.Held, r.Reason = order.RollingOff, Nobody, truncate(why)
-	r.Open, r.StageAt = nil, s.Clock
+	r.Status, r.Held, r.Open, r.StageAt = order.RollingOff, Nobody, nil, s.Clock
+	s.setReason(why)
 }
 
 // hasRollbackTarget reports whether robots that have committed the rollout's release can leave it. From
@@ -275,14 +279,14 @@ func (s *State) finishRollback(moved bool) error {
 		if moved {
 			return nil
 		}
-		return fmt.Errorf("%w: waiting for %s to roll back", ErrNotYet, robots(left))
+		return notYet("waiting for " + robots(left) + " to roll back")
 	}
-	why := r.Reason
+	why := legacy.ParseRolloutReason(r.Reason)
 	if len(left) > 0 {
-		why += fmt.Sprintf("; not heard of: %s", robots(left))
+		why = append(why, because(cause.NoteUnconfirmed, left)...)
 	}
 	if len(stays) > 0 {
-		why += fmt.Sprintf("; nothing to go back to: %s", robots(stays))
+		why = append(why, because(cause.NoteNoPrevious, stays)...)
 	}
 	s.end(order.Reverted, why)
 	return nil
@@ -290,20 +294,21 @@ func (s *State) finishRollback(moved bool) error {
 
 // revert starts an automatic rollback. From RecoveryLevel on, a rollout that replaced others also
 // blocks their releases. The operator has abandoned those, and its canaries would return to them.
-func (s *State) revert(why string) {
+func (s *State) revert(why cause.Reason) {
 	r, kept := s.Rollout, len(s.Kept)
 	if r.Plan.Choice.Replaces != 0 {
 		if s.blockAbandoned(r.Plan.Component); len(s.Kept) < kept {
-			why += "; the release that it replaced is rolled back too"
+			why = append(why, because(cause.NoteReplacedToo, nil)...)
 		}
 	}
 	s.startRollback(why)
 }
 
 // end sets a final status. Only the records of failed robots are kept, for display.
-func (s *State) end(status order.Status, why string) {
+func (s *State) end(status order.Status, why cause.Reason) {
 	r := s.Rollout
-	r.Status, r.Held, r.Reason, r.Open = status, Nobody, truncate(why), nil
+	r.Status, r.Held, r.Open = status, Nobody, nil
+	s.setReason(why)
 	if s.Level >= ChoiceLevel {
 		r.BatchAt = s.Clock // see showSeconds
 	}

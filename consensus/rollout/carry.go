@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -128,7 +129,7 @@ func (s *State) Follow(o *order.Order) *State {
 			s.followShown(o.Rollout)
 		case r.draining():
 		case o.Quarantined(r.Plan.Release.Digest):
-			s.startRollback(r.Reason)
+			s.startRollback(legacy.ParseRolloutReason(r.Reason))
 		case c != nil && c.Active == r.Plan.Release:
 			s.enterStage(order.Done, r.Wave)
 		}
@@ -164,19 +165,19 @@ func (s *State) followShown(to *order.Rollout) {
 			r.Cohorts[r.Wave], r.Cohorts[w] = union(r.Cohorts[r.Wave], intersect(r.Cohorts[w], r.Opened)), minus(r.Cohorts[w], r.Opened)
 		}
 	}
-	switch to.Status {
+	switch why := legacy.ParseRolloutReason(to.Reason); to.Status {
 	case order.Running:
-		r.Status, r.Held, r.Reason = order.Running, Nobody, ""
+		r.proceed()
 	case order.Held:
 		if r.Status != order.Held {
-			r.hold(ByOperator, to.Reason) // the cause is unknown, and any hold ends with a resume
+			s.hold(ByOperator, why) // orders do not show Held, and any hold ends with a resume
 		}
 	case order.Finished:
 		r.Status = order.Running
 		s.enterStage(order.Done, r.Wave)
 	case order.RollingOff, order.Reverted:
-		s.startRollback(to.Reason)
+		s.startRollback(why)
 	default:
-		s.end(to.Status, to.Reason)
+		s.end(to.Status, why)
 	}
 }

@@ -96,8 +96,8 @@ func (r *Rollout) checkForm() error {
 			return fmt.Errorf("the record of robot %d belongs to no batch or has an invalid reason", rec.Robot)
 		}
 	}
-	if !utf8.ValidString(r.Reason) {
-		return errors.New("the reason is not valid UTF-8")
+	if !utf8.ValidString(r.Reason) || r.Code != "" && r.Reason == "" {
+		return errors.New("the reason is not valid UTF-8, or has only a code")
 	}
 	if !r.Deferrals.valid() {
 		return errors.New("malformed sets of deferred robots")

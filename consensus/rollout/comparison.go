@@ -107,17 +107,17 @@ func (s *State) compare(g gate) (wait string, passed bool) {
 			return "", true
 		}
 		if subset(c.Trial, s.switchedOff(c.Trial)) {
-			return fmt.Sprintf("%s: waiting for the metrics of %s (offline)", g.name, robots(c.Trial)), false
+			return fmt.Sprintf("%s: waiting for the metrics of %s (offline)", stageDisplayName(r.Stage, r.Wave), robots(c.Trial)), false
 		}
 		r.Comparison = c
 	case c.Judged: // it passed, or the operator has resumed
 		return "", true
 	case len(r.unanswered()) > 0 && s.Clock < c.Until:
-		return fmt.Sprintf("%s: waiting for the metrics of %s", g.name, robots(r.unanswered())), false
+		return fmt.Sprintf("%s: waiting for the metrics of %s", stageDisplayName(r.Stage, r.Wave), robots(r.unanswered())), false
 	default:
 		r.Comparison = r.evaluateComparison()
-		if why := r.Comparison.holdReason(&r.Plan); why != "" {
-			s.hold(ByMetrics, g.name+": "+why)
+		if why := r.Comparison.holdReason(&r.Plan); why != nil {
+			s.hold(ByMetrics, why)
 		}
 	}
 	return "", false

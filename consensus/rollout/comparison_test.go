@@ -86,8 +86,8 @@ func TestAWorseMetricHoldsAndNeverReverts(t *testing.T) {
 	who := robots(c.Trial)
 	require.Equal(t, "canary: "+who+": path_error_m 0.21, before the release 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %", r.Reason)
 	require.Equal(t, []string{
-		r.Reason + " (too few robots to prove it)",
-		"canary: " + who + ": speed_mps 1.5, before the release 1.5; 9 robots on 1.4: 1.5 to 1.5; not worse (too few robots to show less than the limit)",
+		r.inOrder().Why(nil).String() + " (too few robots for a significance test)",
+		"canary: " + who + ": speed_mps 1.5 (1.5 before the release); 9 robots on 1.4: 1.5 to 1.5; not worse (too few robots to detect a change below the limit)",
 	}, r.Comparison.Explain(&r.Plan))
 	require.Empty(t, g.state.Polls())
 	require.Empty(t, r.Comparison.Answers)

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -78,7 +79,7 @@ func (r *Rollout) courseMetrics() (out []CourseMetric) {
 			v := c.Findings[i].Verdict
 			m.Finding, m.Holds = said[i], held && (v == Worse || v == Lacking || len(c.Silent) > 0)
 			if len(c.Silent) > 0 {
-				m.Finding += "; " + c.silence()
+				m.Finding += "; " + because(cause.RolloutMetricsSilent, c.Silent).String()
 			}
 		}
 		out = append(out, m)

@@ -49,7 +49,7 @@ func TestCourseSaysWhichMetricHolds(t *testing.T) {
 	g.answer(c.Control, usual)
 	require.NoError(t, g.advance())
 	m := metrics()
-	require.Contains(t, m[0].Finding, "worse by 75 %")
+	require.Contains(t, m[0].Finding, "worse by 75%")
 	require.Contains(t, m[1].Finding, "not worse")
 	require.Equal(t, []bool{true, false}, []bool{m[0].Holds, m[1].Holds})
 	g.command(VerbResume)

@@ -1,11 +1,9 @@
 package rollout
 
 import (
-	"cmp"
-	"fmt"
 	"slices"
-	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -263,23 +261,21 @@ func (s *State) awaitsDeferred() bool {
 }
 
 // deferralReason describes which deferred robots the stage waits for, and how the wait ends. It
-// returns "" if the stage waits for none.
-func (s *State) deferralReason() string {
+// returns nil if the stage waits for none.
+func (s *State) deferralReason() cause.Reason {
 	r := s.Rollout
 	all, busy := s.awaited()
-	if why := s.offlineReason(); len(all) == 0 || len(busy) == 0 && why != "" {
-		return why
-	}
-	until := "until the plan expires at " + time.Unix(r.Plan.Expires, 0).UTC().Format("2006-01-02 15:04 UTC")
-	switch {
+	switch offline := s.offlineReason(); {
+	case len(all) == 0 || len(busy) == 0 && offline != nil:
+		return offline
 	case len(busy) == 0 && r.Stage == order.Canary:
-		until = "to come back online"
+		return because(cause.RolloutAwaitsDeferred, all)
 	case len(busy) == 0:
-		until = fmt.Sprintf("to come back online, for up to %s", time.Duration(r.Plan.InstallDeadlineSeconds)*time.Second)
+		return because(cause.RolloutAwaitsDeferred, all, "", "", r.Plan.InstallDeadlineSeconds)
 	case r.Stage == order.Canary:
-		until = fmt.Sprintf("until the stage times out after %s", time.Duration(r.Plan.StallSeconds())*time.Second)
+		return because(cause.RolloutAwaitsDeferred, all, "", r.Plan.StallSeconds())
 	}
-	return fmt.Sprintf("no robot of this stage has updated yet; waiting for %s (deferred) %s; skip or resume to continue without waiting", robots(all), until)
+	return because(cause.RolloutAwaitsDeferred, all, formatTime(r.Plan.Expires))
 }
 
 // publishWaits copies the reason for waiting into the Reason of each running rollout that has
@@ -292,9 +288,20 @@ func (s *State) publishWaits() {
 		if r.Status != order.Running {
 			continue
 		}
-		if r.Reason = ""; len(r.Open) == 0 {
-			w := s.withRollout(r)
-			r.Reason = truncate(cmp.Or(w.windowWait(), w.interruptionReason(), w.deferralReason(), w.soakReason()))
+		w := s.withRollout(r)
+		w.setReason(w.waitReason())
+	}
+}
+
+// waitReason returns the reason why s.Rollout waits between two batches, or nil.
+func (s *State) waitReason() cause.Reason {
+	if len(s.Rollout.Open) > 0 {
+		return nil
+	}
+	for _, wait := range []func() cause.Reason{s.windowWait, s.interruptionReason, s.deferralReason} {
+		if why := wait(); why != nil {
+			return why
 		}
 	}
+	return s.soakReason()
 }

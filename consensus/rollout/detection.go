@@ -37,7 +37,7 @@ func (p *Preview) detectionNotes() []string {
 // the share of affected robots, here "95%". If the stage has a soak time, it may be empty.
 func (st *StagePreview) detectionNote(share string) string {
 	n := st.Robots.Count()
-	robots := countRobots(n)
+	robots := human.Count(n, "robot")
 	var faults []string
 	if share != "" {
 		faults = append(faults, "that affect "+share+" of robots")

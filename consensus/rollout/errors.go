@@ -1,6 +1,9 @@
 package rollout
 
-import "errors"
+import (
+	"errors"
+	"fmt"
+)
 
 // Reasons why Apply rejects a decision. Every error from Apply wraps one of these, ErrPlan, or an
 // error of package canonical, envelope or manifest. A rejected decision changes nothing that robots
@@ -48,3 +51,9 @@ type busyRobot string
 
 func (e busyRobot) Error() string { return "rollout: " + string(e) }
 func (busyRobot) Unwrap() error   { return ErrBusy }
+
+// notYet is an ErrNotYet that describes what a rollout waits for.
+type notYet string
+
+func (e notYet) Error() string { return fmt.Sprintf("%v: %s", ErrNotYet, string(e)) }
+func (notYet) Unwrap() error   { return ErrNotYet }

@@ -1,61 +1,75 @@
 package rollout
 
 import (
+	"errors"
 	"fmt"
-	"strings"
+	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // FinishedWords is the phrase that Explain uses for a rollout that has passed all its stages.
 // Robots that were offline may still be pending.
 const FinishedWords = "all stages completed"
 
-// The beginnings of the reasons for an operator's pause and rollback. They are part of the state.
-const (
-	pausedByOperator     = "paused by the operator"
-	rolledBackByOperator = "rolled back by the operator"
-)
+// Explain is ExplainNamed without a roster, so robots are named by index.
+func Explain(o *order.Order) string { return ExplainNamed(o, nil) }
 
-// Explain describes the status of an order's rollout, and the reason for it, in one line:
+// ExplainNamed describes the status of an order's rollout, and the reason for it, in one line:
 //
 //	Rollout 3 (app 1.5.0): held in canary: canary failed: 1 of 2 robots …
-//
-// Robots are named by index; see Named.
-func Explain(o *order.Order) string {
+func ExplainNamed(o *order.Order, roster *member.Roster) string {
 	r := o.Rollout
 	if r == nil {
 		return "no rollout has been started"
 	}
-	stage, reason := stageDisplayName(r.Stage, r.Wave), rewordAll(benchReasons, displayReason(r.Reason))
-	reason = strings.TrimPrefix(reason, stage+": ")
+	stage, why := stageDisplayName(r.Stage, r.Wave), r.Why(roster)
+	code := why.Code()
+	if slices.Contains(startsWithStage, code) && why[0].Values[0] == stageName(r.Stage, r.Wave) {
+		why[0].Values[0] = ""
+	}
+	reason, byOperator := why.String(), ""
+	if template, ok := commandTexts[code]; ok {
+		byOperator = "by the operator" + why[0].Format(template) + why[1:].String()
+	}
 	var text string
-	switch r.Status {
-	case order.Running:
-		text = withReason(describeRunning(r, stage), reason)
-	case order.Held:
-		text = withReason("held in "+stage, reason)
-		if rest, ok := strings.CutPrefix(reason, pausedByOperator); ok {
-			text = "paused in " + stage + " by the operator" + rest
-		}
-	case order.RollingOff:
-		if rest, ok := strings.CutPrefix(reason, rolledBackByOperator); ok {
-			reason = "requested by the operator" + rest
-		}
-		text = withReason("rolling back from "+stage, reason)
-	case order.Finished:
-		text = withReason(FinishedWords, reason)
-	case order.Reverted:
-		if text = reason; !strings.HasPrefix(reason, rolledBackByOperator) {
-			text = withReason("rolled back", reason)
-		}
-		text += "; " + describeActive(o, r.Component)
+	switch {
+	case r.Status == order.Running:
+		text = human.WithCause(order.NameRobots(describeRunning(r, stage), roster), reason)
+	case r.Status == order.Held && code.IsPause():
+		text = "paused in " + stage + " " + byOperator
+	case r.Status == order.RollingOff && byOperator != "":
+		text = "rolling back from " + stage + ": requested " + byOperator
+	case r.Status == order.RollingOff:
+		text = human.WithCause("rolling back from "+stage, reason)
+	case r.Status == order.Finished:
+		text = human.WithCause(FinishedWords, reason)
+	case r.Status == order.Reverted && byOperator != "":
+		text = "rolled back " + byOperator + "; " + describeActive(o, r.Component)
+	case r.Status == order.Reverted:
+		text = human.WithCause("rolled back", reason) + "; " + describeActive(o, r.Component)
 	default:
-		text = withReason(terms.Status(r.Status.String())+" in "+stage, reason)
+		text = human.WithCause(terms.StatusIn(r.Status.String(), stage), reason)
 	}
 	return fmt.Sprintf("Rollout %d (%s %s): %s", r.ID, r.Component, r.Release.Version, text)
+}
+
+// startsWithStage lists the causes whose sentence starts with a stage, which ExplainNamed names itself.
+var startsWithStage = []cause.Code{cause.RolloutStalled, cause.RolloutMetricWorse, cause.RolloutMetricMissing, cause.RolloutMetricsSilent}
+
+// commandTexts has the text that follows "by the operator" for each command; see cause.Clause.Format.
+var commandTexts = map[cause.Code]string{
+	cause.RolloutPaused:             "[: {detail}]",
+	cause.RolloutRolledBack:         "[: {detail}]",
+	cause.RolloutRollbackUnrecorded: " (not recorded by the voters yet)[: {detail}]",
+	cause.RolloutBenchRollback:      ": the bench test is checking the rollback[; {detail}]",
+	cause.RolloutBenchRestart:       ": the bench test is restarting[; {detail}]",
+	cause.RolloutBenchOver:          ": the bench test has ended; resume to continue",
 }
 
 // describeRunning returns the stage of a running rollout and its current activity.
@@ -63,7 +77,7 @@ func describeRunning(r *order.Rollout, stage string) string {
 	switch {
 	case r.Stage == order.Verify:
 		return "started"
-	case strings.HasPrefix(r.Reason, ReasonWindowClosed):
+	case r.Code().IsWindowWait():
 		return stage
 	case r.Stage == order.Sim || r.Stage == order.HIL:
 		return stage + ", waiting for a signed result"
@@ -100,7 +114,7 @@ func (s *State) ExplainState() []string {
 	}
 	if cohort := intersect(r.cohort(), r.Opened); len(cohort) > 0 && r.Stage >= order.Canary {
 		good, bad := s.robotsWith(cohort, committed, silent).Count(), s.robotsWith(cohort, failed, lost).Count()
-		line := fmt.Sprintf("%s: %d of %s updated, %d failed", stageDisplayName(r.Stage, r.Wave), good, countRobots(r.cohort().Count()), bad)
+		line := fmt.Sprintf("%s: %d of %s updated, %d failed", stageDisplayName(r.Stage, r.Wave), good, human.Count(r.cohort().Count(), "robot"), bad)
 		if good+bad > 0 {
 			line += fmt.Sprintf("; the failure rate is at most %s%% (95%% confidence)", percent(Bound(bad, good+bad)))
 		}
@@ -118,8 +132,8 @@ func (s *State) ExplainState() []string {
 			out = append(out, fmt.Sprintf("%s: passed (signed result received)", stageDisplayName(rep.stage, 0)))
 		}
 	}
-	if err := s.Clone().advanceOne(); err != nil && r.Status != order.Held && (r.Status != order.Running || r.Reason == "") {
-		out = append(out, displayReason(strings.TrimPrefix(err.Error(), ErrNotYet.Error()+": ")))
+	if wait, ok := errors.AsType[notYet](s.Clone().advanceOne()); ok && r.Status != order.Held && (r.Status != order.Running || r.Reason == "") {
+		out = append(out, string(wait))
 	}
 	for _, o := range s.Beside {
 		out = append(out, "concurrent: "+Explain(s.withRollout(o).Order()))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
@@ -41,25 +42,25 @@ func TestFind(t *testing.T) {
 		want           Verdict
 		words          string
 	}{
-		"beyond the limit":              {200, "125", ten, Worse, "worse by 25 % (too few robots to prove it)"},
-		"within the limit":              {200, "115", ten, NotWorse, "worse by 15 % (too few robots to show less than the limit)"},
-		"as some others are":            {200, "125", "60 100 140", NotWorse, "60 to 140; worse by 25 %"},
-		"a part of the limit, proven":   {200, "106 107 108", ten, Worse, "worse by 7 % (by chance once in 286)"},
-		"proven, and too little":        {400, "106 107 108", ten, NotWorse, "worse by 7 % (by chance once in 286)"},
-		"not proven":                    {200, "90 107 108", ten, NotWorse, "(that may well be chance)"},
+		"beyond the limit":              {200, "125", ten, Worse, "worse by 25% (too few robots for a significance test)"},
+		"within the limit":              {200, "115", ten, NotWorse, "worse by 15% (too few robots to detect a change below the limit)"},
+		"as some others are":            {200, "125", "60 100 140", NotWorse, "60 to 140; worse by 25%"},
+		"a part of the limit, proven":   {200, "106 107 108", ten, Worse, "worse by 7% (probability of a chance result: 1 in 286)"},
+		"proven, and too little":        {400, "106 107 108", ten, NotWorse, "worse by 7% (probability of a chance result: 1 in 286)"},
+		"not proven":                    {200, "90 107 108", ten, NotWorse, "(not statistically significant)"},
 		"better":                        {200, "50 51 52", ten, NotWorse, "not worse"},
-		"it must not fall":              {-200, "50 51 52", ten, Worse, "worse by 49 %"},
+		"it must not fall":              {-200, "50 51 52", ten, Worse, "worse by 49%"},
 		"it must not fall, and rises":   {-200, "150 151 152", ten, NotWorse, "not worse"},
 		"this robot was always so":      {200, "150/150", "100/100 101/100 99/100", NotWorse, "not worse"},
 		"it rains on all":               {200, "150/100", "150/100 151/100 149/100", NotWorse, "not worse"},
-		"a good robot that got worse":   {200, "100/50", "100/100 101/100 99/100", Worse, "worse by 100 %"},
-		"errors where there were none":  {200, "1/0", "0/0 0/0", Worse, "worse, from next to nothing"},
+		"a good robot that got worse":   {200, "100/50", "100/100 101/100 99/100", Worse, "worse by 100%"},
+		"errors where there were none":  {200, "1/0", "0/0 0/0", Worse, "worse, from a baseline close to zero"},
 		"all are zero":                  {200, "0/0", "0/0 0/0", NotWorse, "not worse"},
-		"below zero":                    {200, "-5/-10", "-10/-10 -10/-10", Worse, "-5, before the release -10"},
-		"history alone":                 {200, "130/100 125/100 122/100 99/100", "", Worse, "other work or weather would look the same"},
-		"history alone, a little":       {200, "110/100 110/100 110/100 110/100 110/100 110/100 110/100", "", NotWorse, "only a change beyond the limit counts"},
+		"below zero":                    {200, "-5/-10", "-10/-10 -10/-10", Worse, "-5 (-10 before the release)"},
+		"history alone":                 {200, "130/100 125/100 122/100 99/100", "", Worse, "the cause may also be workload or weather"},
+		"history alone, a little":       {200, "110/100 110/100 110/100 110/100 110/100 110/100 110/100", "", NotWorse, "only a change beyond the limit holds the rollout"},
 		"history alone, up and down":    {200, "200/100 200/100 50/100", "", NotWorse, ""},
-		"nothing to compare with":       {200, "1", "- -", Alone, "nothing to compare it with"},
+		"nothing to compare with":       {200, "1", "- -", Alone, "no baseline or control group to compare with"},
 		"worse, though one has nothing": {200, "150 -", ten, Worse, "robot 0: m 150"},
 		"the release has ended it":      {200, "-/100", "", Lacking, "no value of m from robot 0"},
 		"this model has no such thing":  {200, "-", "- -", NotMeasured, ""},
@@ -146,10 +147,8 @@ func (f fleet) held(t *testing.T, p Plan, rollouts int, shift int64, canariesOnl
 			}
 			r.Comparison = &c
 			judged := r.evaluateComparison()
-			// The expected digest was recorded under the stage's former display name.
-			text := strings.ReplaceAll(fmt.Sprint(judged.Explain(&r.Plan)), "final soak", "final watch")
-			found = manifest.Sum(append(found[:], text...))
-			if judged.holdReason(&r.Plan) != "" {
+			found = manifest.Sum(append(found[:], canonical.Encode(judged.Findings)...))
+			if judged.holdReason(&r.Plan) != nil {
 				n++
 				break
 			}
@@ -197,5 +196,5 @@ func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
 // Every processor must produce identical findings. .ci/long runs this test on other architectures.
 func TestFindingsAreTheSameEverywhere(t *testing.T) {
 	n, found := fleet{robots: 100, metrics: 3, spread: 10, noise: 10, history: true}.held(t, DefaultPlan(), 200, 8, false)
-	require.Equal(t, "110 3063e34fb54b7a39a3de07a1a10a70ee5c0c6b3fdc99d18a7322174b6f765e2c", fmt.Sprint(n, " ", found))
+	require.Equal(t, "110 c9722702081d93e5518fe147e4bda31c936313211c77397aadce6d1e6cc2f212", fmt.Sprint(n, " ", found))
 }

@@ -3,71 +3,66 @@ package rollout
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 )
 
-// holdReason returns the most severe reason why an evaluated comparison holds the rollout, or "".
-func (c *Comparison) holdReason(p *Plan) string {
-	why, more := "", 0
-	add := func(words string) {
-		if why == "" {
-			why = words
-		} else {
-			more++
-		}
-	}
+// holdReason returns the most severe reason why an evaluated comparison holds the rollout, or nil.
+func (c *Comparison) holdReason(p *Plan) cause.Reason {
+	var all []cause.Reason
+	stage := stageName(c.Stage, c.Wave)
 	for _, v := range []Verdict{Worse, Lacking} {
 		for m := range c.Findings {
 			if f := &c.Findings[m]; f.Verdict == v {
-				add(f.describe(p.Metrics[m], p))
+				all = append(all, f.describe(stage, p.Metrics[m], p))
 			}
 		}
 	}
 	if len(c.Silent) > 0 {
-		add(c.silence())
+		all = append(all, because(cause.RolloutMetricsSilent, c.Silent, stage))
 	}
-	if more > 0 {
-		why += fmt.Sprintf("; and %d more", more)
+	switch len(all) {
+	case 0:
+		return nil
+	case 1:
+		return all[0]
 	}
-	return why
+	return append(all[0], because(cause.NoteMoreFindings, nil, len(all)-1)...)
 }
 
-func (c *Comparison) silence() string { return "no metrics came from " + robots(c.Silent) }
-
-// describe returns the finding as text, without its significance:
+// describe returns the finding without its significance:
 //
-//	robot 3: path_error_m 0.21, before the release 0.12; 9 robots on 1.4: 0.11 to 0.14; worse by 75 %
-func (f *Finding) describe(w Watch, p *Plan) string {
-	who := robots(setOf(f.Robots...))
+//	canary: robot 3: path_error_m 0.21 (0.12 before the release); 9 robots on 1.4: 0.11 to 0.14; worse by 75%
+func (f *Finding) describe(stage string, w Watch, p *Plan) cause.Reason {
 	switch f.Verdict {
 	case NotMeasured:
-		return "no value of " + w.Name
+		return because(cause.RolloutMetricMissing, nil, stage, w.Name)
 	case Lacking:
-		return fmt.Sprintf("no value of %s from %s", w.Name, who)
+		return because(cause.RolloutMetricMissing, setOf(f.Robots...), stage, w.Name)
 	}
-	text := fmt.Sprintf("%s: %s %s", who, w.Name, f.Now)
+	var before, previous string
 	if f.Before != nil {
-		text += fmt.Sprintf(", before the release %s", f.Before)
+		before = f.Before.String()
 	}
-	on := "without it"
 	if !p.From.IsZero() {
-		on = "on " + p.From.Version
+		previous = p.From.Version
 	}
+	why := because(cause.RolloutMetricWorse, setOf(f.Robots...), stage, w.Name, f.Now, before)
 	switch {
 	case f.Controls == 1:
-		text += fmt.Sprintf("; 1 robot %s: %s", on, f.Low)
+		why = append(why, because(cause.NoteControl, nil, previous, f.Low)...)
 	case f.Controls > 1:
-		text += fmt.Sprintf("; %d robots %s: %s to %s", f.Controls, on, f.Low, f.High)
+		why = append(why, because(cause.NoteControls, nil, previous, f.Low, f.High, f.Controls)...)
 	}
 	switch percent := (f.WorsePermille + 5) / 10; {
-	case f.Verdict == Alone:
-		return text + "; nothing to compare it with"
+	case f.Verdict == Alone: // it holds no rollout, so the state never stores it
+		return append(why, cause.Clause{Code: cause.Other, Detail: "; no baseline or control group to compare with"})
 	case f.WorsePermille == stats.MaxPermille:
-		return text + "; worse, from next to nothing"
+		return append(why, because(cause.NoteWorseFromZero, nil)...)
 	case percent > 0:
-		return text + fmt.Sprintf("; worse by %d %%", percent)
+		return append(why, because(cause.NoteWorse, nil, percent)...)
 	}
-	return text + "; not worse"
+	return append(why, because(cause.NoteWorse, nil)...)
 }
 
 // significance describes the statistical strength of f.
@@ -76,40 +71,40 @@ func (f *Finding) significance() string {
 	case f.Verdict != Worse && f.Verdict != NotWorse:
 		return ""
 	case f.Controls == 0 && f.Verdict == Worse:
-		return "no robot like them runs the release before, so other work or weather would look the same"
+		return "no similar robot runs the previous release, so the cause may also be workload or weather"
 	case f.Controls == 0:
-		return "no robot like them runs the release before, so only a change beyond the limit counts"
+		return "no similar robot runs the previous release, so only a change beyond the limit holds the rollout"
 	case !f.Provable && f.Verdict == Worse:
-		return "too few robots to prove it"
+		return "too few robots for a significance test"
 	case !f.Provable:
-		return "too few robots to show less than the limit"
+		return "too few robots to detect a change below the limit"
 	case f.Verdict == NotWorse && f.WorsePermille >= 5 && f.OneIn < 20:
-		return "that may well be chance"
+		return "not statistically significant"
 	case f.Verdict == NotWorse && f.WorsePermille < 5:
 		return ""
 	case f.OneIn >= 1_000_000:
-		return "by chance less than once in a million"
+		return "probability of a chance result: below 1 in a million"
 	}
-	return fmt.Sprintf("by chance once in %d", f.OneIn)
+	return fmt.Sprintf("probability of a chance result: 1 in %d", f.OneIn)
 }
 
 // Explain describes a comparison of plan p: its progress, or one sentence per metric once it is
 // evaluated. Robots are named by index; see Named. It is safe to call on unvalidated input.
 func (c *Comparison) Explain(p *Plan) (out []string) {
-	at := stageDisplayName(c.Stage, c.Wave) + ": "
+	stage := stageDisplayName(c.Stage, c.Wave)
 	if !c.Judged {
-		return []string{fmt.Sprintf("%s%d of %d robots have sent their metrics", at, len(c.Answers), c.Trial.Count()+c.Control.Count())}
+		return []string{fmt.Sprintf("%s: %d of %d robots have sent their metrics", stage, len(c.Answers), c.Trial.Count()+c.Control.Count())}
 	}
 	for m := range min(len(c.Findings), len(p.Metrics)) {
 		f := &c.Findings[m]
-		text := at + f.describe(p.Metrics[m], p)
+		text := f.describe(stage, p.Metrics[m], p).String()
 		if proof := f.significance(); proof != "" {
 			text += " (" + proof + ")"
 		}
 		out = append(out, text)
 	}
 	if len(c.Silent) > 0 {
-		out = append(out, at+c.silence())
+		out = append(out, because(cause.RolloutMetricsSilent, c.Silent, stage).String())
 	}
 	return out
 }

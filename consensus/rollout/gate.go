@@ -3,8 +3,10 @@ package rollout
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -47,6 +49,9 @@ func stageName(stage order.Stage, wave uint8) string {
 	return stage.String()
 }
 
+// stageDisplayName returns a stage's name for users.
+func stageDisplayName(stage order.Stage, wave uint8) string { return terms.Stage(stage.String(), wave) }
+
 // gates returns the gates of the current stage and all earlier stages, since a robot can fail late.
 func (r *Rollout) gates() []gate {
 	var out []gate
@@ -72,9 +77,9 @@ func (s *State) enforceGates() bool {
 		why := s.failure(g, bad)
 		if g.OnFail == Revert {
 			if !s.mayRevert(bad) {
-				why += "; the whole swarm goes back when a second robot says it failed, or the operator says so"
-			} else if blocker := s.revertBlocker(); blocker != "" {
-				why = "not rolled back: " + blocker + "; " + why
+				why = append(why, because(cause.NoteSecondFailure, nil)...)
+			} else if blocker := s.revertBlocker(); blocker != nil {
+				why = append(blocker, why...)
 			} else {
 				s.revert(why)
 				return true
@@ -86,6 +91,24 @@ func (s *State) enforceGates() bool {
 		}
 	}
 	return false
+}
+
+// failure returns the reason why gate g has failed on the robots in bad.
+func (s *State) failure(g gate, bad member.Set) cause.Reason {
+	why := because(cause.RolloutGateFailed, nil, g.name, bad.Count(), g.cohort.Count(), g.Limit(g.cohort.Count()))
+	for _, i := range members(bad) {
+		at, found := s.Rollout.record(i)
+		if !found {
+			continue
+		}
+		if rec := &s.Rollout.Records[at]; rec.Result == member.Failed && rec.Reason != "" {
+			return append(why, withDetail(because(cause.NoteRobotFailed, setOf(i)), rec.Reason)...)
+		}
+	}
+	if silent := s.robotsWith(bad, lost); len(silent) > 0 {
+		return append(why, because(cause.NoteRobotsLost, silent)...)
+	}
+	return why
 }
 
 // mayRevert reports whether there is enough evidence to roll back automatically. If only the robots
@@ -102,8 +125,7 @@ func (s *State) mayRevert(bad member.Set) bool {
 	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
 }
 
-// passBlocker returns the reason why gate g cannot pass yet, or "" if it can. A stalled stage stores
-// the reason in the state, so its wording is frozen; see frozenReasons.
+// passBlocker returns the reason why gate g cannot pass yet, or nil if it can.
 //
 // Failures up to the gate's limit are tolerated. A robot that committed the release and then
 // stopped reporting also counts against that limit. Such a robot can keep the gate from passing,
@@ -114,7 +136,7 @@ func (s *State) mayRevert(bad member.Set) bool {
 // the gate waits for robots that shut down during their trial, because a release that shuts robots
 // down cleanly cannot be distinguished from the end of a work shift. If the
 // plan holds on silence, a robot that is offline after its commit is treated as shut down.
-func (s *State) passBlocker(g gate) string {
+func (s *State) passBlocker(g gate) cause.Reason {
 	r := s.Rollout
 	bad := minus(s.robotsWith(g.cohort, failed, lost), r.Excused)
 	good := s.robotsWith(intersect(g.cohort, r.Opened), committed, silent)
@@ -137,25 +159,25 @@ func (s *State) passBlocker(g gate) string {
 	switch {
 	case planted.Is("skip-gate") && g.canary:
 	case len(s.interruptedRobots()) > 0:
-		return g.name + ": " + s.interruptionReason()
+		return s.interruptionReason()
 	case g.canary && len(s.awaitedOffline()) > 0:
-		return g.name + ": " + s.offlineReason()
+		return s.offlineReason()
 	case bad.Count()+quiet.Count() > g.Limit(g.cohort.Count()):
-		return fmt.Sprintf("%s: waiting to hear from %s", g.name, robots(quiet))
+		return because(cause.NoteUnreported, quiet)
 	case short.Count() > 0:
-		return fmt.Sprintf("%s: %s not healthy for %d s yet", g.name, robots(short), g.SoakSeconds)
+		return because(cause.NoteSoaking, short, g.SoakSeconds)
 	case g.canary && missing != "":
-		return fmt.Sprintf("%s: no robot of variant %s has run it for %d s", g.name, missing, g.SoakSeconds)
+		return because(cause.NoteUnproven, nil, missing, g.SoakSeconds)
 	case good.Count() > 0 && soaked.Count() == 0 && !subset(good, r.Excused):
-		return fmt.Sprintf("%s: all %d that committed have left before %d s", g.name, good.Count(), g.SoakSeconds)
+		return because(cause.NoteAllLeft, nil, good.Count(), g.SoakSeconds)
 	case good.Count() == 0 && len(s.leftOnTrial(g)) > 0:
-		return fmt.Sprintf("%s: nobody has kept it yet, and %s left on trial", g.name, robots(s.leftOnTrial(g)))
+		return because(cause.NoteLeftOnTrial, s.leftOnTrial(g))
 	case sum < g.ExposureSeconds && !subset(g.cohort, r.Excused):
-		return fmt.Sprintf("%s: %d of %d robot-seconds", g.name, sum, g.ExposureSeconds)
+		return because(cause.NoteExposure, nil, sum, g.ExposureSeconds)
 	case s.awaitsDeferred():
-		return g.name + ": " + s.deferralReason()
+		return s.deferralReason()
 	}
-	return ""
+	return nil
 }
 
 // exposure returns the total seconds that the robots have been healthy on the release. Each robot

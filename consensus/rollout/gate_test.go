@@ -28,7 +28,7 @@ func TestACanaryStageWaitsForItsRobotSeconds(t *testing.T) {
 	canaries := members(g.state.Rollout.Open)
 	require.NoError(t, g.observe(g.commits(900, canaries...)...))
 	require.NoError(t, g.advance(), "its batch is over")
-	require.ErrorContains(t, g.advance(), "canary: 1800 of 2000 robot-seconds")
+	require.ErrorContains(t, g.advance(), "canary: the robots have soaked for 30m in total, and 33m20s is required")
 	require.NoError(t, g.observe(g.commits(1000, canaries...)...))
 	require.NoError(t, g.advance())
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
@@ -49,5 +49,5 @@ func TestAWaveThatLeftProvesNothing(t *testing.T) {
 		}
 		err = g.advance()
 	}
-	require.ErrorContains(t, err, "wave 1: all 3 that committed have left before 60 s")
+	require.ErrorContains(t, err, "wave 1: every updated robot shut down before the end of the soak time of 1m")
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 )
@@ -147,7 +149,7 @@ func (s *State) pause(in *Intent) error {
 	}
 	known := r.Held == ByGate || r.Held == ByReport || r.Held == ByStall || r.Held == ByMetrics || (r.Held == ByOperator && in.Reason == "")
 	if !known {
-		s.hold(ByOperator, withReason(pausedByOperator, in.Reason))
+		s.hold(ByOperator, legacy.CommandReason(cause.RolloutPaused, in.Reason))
 	}
 	return nil
 }
@@ -170,7 +172,7 @@ func (s *State) resume() error {
 	s.excuseOffline(excused)
 	passed := r.Held == ByPass
 	r.BatchAt, r.StageAt = s.Clock, s.Clock // restart the batch and stage deadlines
-	r.Status, r.Held, r.Reason = order.Running, Nobody, ""
+	r.proceed()
 	if passed {
 		s.enterStage(r.nextStage(r.Stage, r.Wave))
 	}

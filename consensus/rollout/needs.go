@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -105,24 +106,24 @@ func (s *State) blockStranded(earlier *State) {
 }
 
 // stranded describes an active release or an open rollout that has lost a dependency since the
-// earlier state, and the remedy. It returns "" if there is none.
-func (s *State) stranded(earlier *State) string {
+// earlier state, and the remedy. It returns nil if there is none. The clause has the given code.
+func (s *State) stranded(earlier *State, code cause.Code) cause.Reason {
 	for _, c := range s.Components {
 		if r := s.unfinishedOf(c.Name); r != nil && r.Status != order.RollingOff {
 			if need := s.lostNeed(earlier, r.Plan.Release.Digest); need != "" {
-				return fmt.Sprintf("%s %s needs this release of %s; first run: starling rollback %d", c.Name, r.Plan.Release.Version, need, r.ID)
+				return because(code, nil, c.Name, r.Plan.Release.Version, need, r.ID)
 			}
 		}
 		need := s.lostNeed(earlier, c.Active.Digest)
 		switch {
 		case need == "":
 		case c.Previous.IsZero() || s.lostNeed(earlier, c.Previous.Digest) != "":
-			return fmt.Sprintf("%s %s needs this release of %s; ship a fixed %[3]s, or a release of %[1]s without this dependency", c.Name, c.Active.Version, need)
+			return because(code, nil, c.Name, c.Active.Version, need)
 		default:
-			return fmt.Sprintf("%s %s needs this release of %s; first run: starling rollback --to %[1]s/%[4]s", c.Name, c.Active.Version, need, c.Previous.Version)
+			return because(code, nil, c.Name, c.Active.Version, need, "", c.Previous.Version)
 		}
 	}
-	return ""
+	return nil
 }
 
 // rollbackWithNeeds executes an operator's rollback unless it would leave an active release or an
@@ -136,7 +137,7 @@ func (s *State) rollbackWithNeeds(in *Intent) error {
 		return err
 	}
 	s.blockStranded(earlier)
-	if why := s.stranded(earlier); why != "" {
+	if why := s.stranded(earlier, cause.NoteNeeded); why != nil {
 		return fmt.Errorf("%w: %s", ErrForbidden, why)
 	}
 	for _, c := range s.Components {
@@ -153,20 +154,20 @@ func (s *State) rollbackWithNeeds(in *Intent) error {
 }
 
 // revertBlocker returns the reason why a failed gate must hold s.Rollout instead of rolling it
-// back, or "". A gate never rolls back the releases of other components, because they are healthy.
-func (s *State) revertBlocker() string {
+// back, or nil. A gate never rolls back the releases of other components, because they are healthy.
+func (s *State) revertBlocker() cause.Reason {
 	if len(s.Needs) == 0 {
-		return ""
+		return nil
 	}
 	after := s.Clone()
-	after.revert("")
-	if why := after.stranded(s); why != "" {
+	after.revert(nil)
+	if why := after.stranded(s, cause.RolloutRollbackBlocked); why != nil {
 		return why
 	}
 	if i := after.strandedKept(s); i >= 0 {
-		return fmt.Sprintf("some robots run a release of %s that needs it; to roll back, run: starling rollback %d", after.Kept[i].Component, s.Rollout.ID)
+		return because(cause.RolloutRollbackBlocked, nil, after.Kept[i].Component, "", "", s.Rollout.ID)
 	}
-	return ""
+	return nil
 }
 
 // checkDowngradeNeeds returns an error if another component needs the release that the downgrade p
@@ -177,7 +178,7 @@ func (s *State) checkDowngradeNeeds(p *Plan) error {
 	}
 	after := s.Clone()
 	after.component(p.Component).Active = p.Release
-	if why := after.stranded(s); why != "" {
+	if why := after.stranded(s, cause.NoteNeeded); why != nil {
 		return fmt.Errorf("%w: %s", ErrForbidden, why)
 	}
 	return nil

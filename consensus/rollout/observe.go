@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -194,11 +195,11 @@ func (s *State) mergeResult(rec, was *Record, h *member.Health, about bool) {
 	case was.Result == member.Failed:
 		return
 	case about && h.Result == member.Failed:
-		why = "failed"
+		why = legacy.RecordFailed
 	case unasked && about && (h.Phase == member.Reverting || h.Phase == member.Reverted):
-		why = "went back"
+		why = legacy.RecordRolledBack
 	case unasked && had && !rec.Running:
-		why = "does not run the release any more"
+		why = legacy.RecordLeft
 	case about:
 		rec.Result = h.Result
 		return

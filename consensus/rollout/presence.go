@@ -3,10 +3,10 @@ package rollout
 import (
 	"bytes"
 	"cmp"
-	"fmt"
 	"slices"
-	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -19,7 +19,7 @@ import (
 
 // ReasonOffline starts the reason of a rollout that waits because the robots of its stage are
 // offline.
-const ReasonOffline = "waiting for an offline robot"
+const ReasonOffline = legacy.RolloutOfflineWait
 
 // setOffline stores the list of offline robots, and reports whether it has changed.
 func (s *State) setOffline(offline member.Set) bool {
@@ -175,22 +175,21 @@ func (s *State) awaitedOffline() member.Set {
 // halfLife returns the time halfway between the plan's creation and its expiry.
 func (p *Plan) halfLife() int64 { return p.Created + (p.Expires-p.Created)/2 }
 
-// offlineReason describes the wait for the robots of awaitedOffline, or returns "".
-func (s *State) offlineReason() string {
-	r, robotsOff := s.Rollout, s.awaitedOffline()
-	if len(robotsOff) == 0 {
-		return ""
+// offlineReason describes the wait for the robots of awaitedOffline, or returns nil.
+func (s *State) offlineReason() cause.Reason {
+	r, off := s.Rollout, s.awaitedOffline()
+	if len(off) == 0 {
+		return nil
 	}
-	who, until := robots(robotsOff), ""
+	substitutes := ""
 	if len(r.substitutes()) > 0 {
-		who += ", or a robot of a later wave"
+		substitutes = "true"
 	}
 	switch {
 	case r.Stage == order.Canary:
+		return because(cause.RolloutAwaitsOffline, off, "", "", substitutes)
 	case r.Plan.HoldsOnSilence() && s.Time < r.Plan.halfLife():
-		until = " until " + time.Unix(r.Plan.halfLife(), 0).UTC().Format("2006-01-02 15:04 UTC")
-	default:
-		until = fmt.Sprintf(" for up to %s", time.Duration(r.Plan.InstallDeadlineSeconds)*time.Second)
+		return because(cause.RolloutAwaitsOffline, off, formatTime(r.Plan.halfLife()), "", substitutes)
 	}
-	return fmt.Sprintf("%s%s: switch on %s; skip or resume to continue without waiting", ReasonOffline, until, who)
+	return because(cause.RolloutAwaitsOffline, off, "", r.Plan.InstallDeadlineSeconds, substitutes)
 }

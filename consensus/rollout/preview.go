@@ -155,7 +155,7 @@ func (p *Preview) warn(r *Rollout) {
 		}
 		n, name := st.Robots.Count(), stageDisplayName(st.Stage, st.Wave)
 		if st.Limit >= n {
-			warnf("%s can never fail: it has %s, and the failure limit is %d", name, countRobots(n), st.Limit)
+			warnf("%s can never fail: it has %s, and the failure limit is %d", name, human.Count(n, "robot"), st.Limit)
 		}
 	}
 	if len(r.Cohorts[0]) == 0 {
@@ -170,10 +170,10 @@ func (p *Preview) warn(r *Rollout) {
 		warnf("canaries: %d instead of %d, because only one voter can be a canary; the other voters update in the waves", n, min(asked, drawn))
 	}
 	if len(p.NotApplicable) > 0 {
-		warnf("%s will not be updated: no variant of %s matches", countRobots(p.NotApplicable.Count()), r.Plan.Release.Version)
+		warnf("%s will not be updated: no variant of %s matches", human.Count(p.NotApplicable.Count(), "robot"), r.Plan.Release.Version)
 	}
 	if n := p.Apart.Count(); n > 0 {
-		warnf("this rollout excludes %s; excluded robots keep their release until a later rollout includes them", countRobots(n))
+		warnf("this rollout excludes %s; excluded robots keep their release until a later rollout includes them", human.Count(n, "robot"))
 	}
 	if r.Plan.HIL && len(r.Bench) == 0 {
 		warnf("bench test: no robot is labelled role=hil, so the result must come from another bench")

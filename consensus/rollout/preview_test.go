@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/stretchr/testify/require"
 )
 
@@ -90,20 +89,4 @@ func TestBound(t *testing.T) {
 	} {
 		require.Equal(t, c.want, Bound(c.failed, c.n), "%d of %d", c.failed, c.n)
 	}
-}
-
-func TestNamed(t *testing.T) {
-	r := &member.Roster{Members: []member.Member{{ID: "anna"}, {ID: "bert"}}}
-	require.Equal(t, "anna, bert and robot 7: robots", Named("robot 0, robot 1 and robot 7: robots", r))
-}
-
-func TestWords(t *testing.T) {
-	require.Equal(t, "a b  c", singleLine("a\nb\x1b\xffc"))
-	long := ""
-	for range 100 {
-		long += "äöü"
-	}
-	require.LessOrEqual(t, len(truncate(long)), order.MaxReasonBytes)
-	require.Equal(t, truncate(long), singleLine(truncate(long)))
-	require.Equal(t, "robot 1, robot 2 and 3 more", robots(setOf(1, 2, 3, 4, 5)))
 }

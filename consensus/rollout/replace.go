@@ -3,6 +3,7 @@ package rollout
 import (
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -54,6 +55,7 @@ func (s *State) supersede(p *Plan) {
 	switching := s.withRollout(r).switching()
 	s.withRollout(r).recallBatch()
 	if last := union(switching, r.Recalled); len(last) > 0 {
+		s.withRollout(r).hold(ByNext, because(cause.RolloutReplaced, nil))
 		r.drainTo(last)
 		beside = append(beside, r)
 	}
@@ -66,7 +68,6 @@ func (s *State) supersede(p *Plan) {
 // drainTo shrinks a replaced rollout to the robots that may still be switching, to keep the state
 // small.
 func (r *Rollout) drainTo(last member.Set) {
-	r.hold(ByNext, "another rollout has taken its place")
 	r.Extract = r.Extract.only(last)
 	r.Cohorts = slices.Clone(r.Cohorts)
 	for i := range r.Cohorts {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -47,9 +48,9 @@ func (s *State) report(data []byte) error {
 		return fmt.Errorf("%w: no rollout of release %s is waiting for a test result", ErrNoRollout, rep.Release.Short())
 	}
 	r := s.unfinishedRollouts()[of]
-	accepted, wanted := &r.SimReport, r.Plan.Sim
+	accepted, wanted, failure := &r.SimReport, r.Plan.Sim, cause.RolloutSimulationFailed
 	if rep.Stage == order.HIL {
-		accepted, wanted = &r.HILReport, r.Plan.HIL
+		accepted, wanted, failure = &r.HILReport, r.Plan.HIL, cause.RolloutBenchFailed
 	}
 	digest := e.Digest()
 	switch {
@@ -60,11 +61,11 @@ func (s *State) report(data []byte) error {
 	case rep.Passed:
 		*accepted = digest
 		if r.Held == ByReport {
-			r.Status, r.Held, r.Reason = order.Running, Nobody, ""
+			r.proceed()
 		}
 	default:
 		r.FailedReport = digest
-		r.hold(ByReport, withReason(fmt.Sprintf("%s report by %s: failed", rep.Stage, singleLine(rep.By)), singleLine(rep.Summary)))
+		s.withRollout(r).hold(ByReport, withDetail(because(failure, nil, rep.By), rep.Summary))
 	}
 	return nil
 }

@@ -75,7 +75,7 @@ func TestSilentCanary(t *testing.T) {
 	g.pass(200)
 	err := g.advance()
 	require.ErrorIs(t, err, ErrNotYet)
-	require.ErrorContains(t, err, "waiting to hear from "+robots(setOf(open[1])))
+	require.ErrorContains(t, err, "waiting for a report from "+robots(setOf(open[1])))
 	require.Equal(t, order.Running, g.state.Rollout.Status)
 
 	require.NoError(t, g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: VerbResume, Rollout: 2})}))

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -13,7 +15,7 @@ import (
 // handled by rollbackActive. The release is blocked if any robot may have installed it.
 func (s *State) rollback(in *Intent) error {
 	r := s.Rollout
-	why := withReason(rolledBackByOperator, in.Reason)
+	why := legacy.CommandReason(cause.RolloutRolledBack, in.Reason)
 	c := s.componentListing(in.To)
 	switch {
 	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= ChoiceLevel: // targets an ended concurrent rollout
@@ -37,12 +39,13 @@ func (s *State) rollback(in *Intent) error {
 // fallback that the active release lists. If the intent names no target release, the component is
 // that of the last rollout. If the intent names a target, the component is the one to which the
 // target belongs, because the last rollout may have failed or may be for another component.
-func (s *State) rollbackActive(in *Intent, why string) error {
+func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 	r, to := s.Rollout, in.To
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {
 		s.quarantine(r.Plan.Component, r.Plan.Release) // the other robots still run the active release
 		s.blockAbandoned(r.Plan.Component)
-		r.Status, r.Reason = order.Reverted, truncate(why)
+		r.Status = order.Reverted
+		s.setReason(why)
 		return nil
 	}
 	c := s.componentListing(to)
@@ -78,10 +81,13 @@ func (s *State) rollbackActive(in *Intent, why string) error {
 	switch {
 	case r == nil:
 	case last:
-		r.Status, r.Reason = order.Reverted, why
+		r.Status = order.Reverted
+		if s.setReason(why); s.Level < IntermittentLevel {
+			r.Reason = legacy.FormatRolloutReason(why) // released builds keep control characters here
+		}
 	case !r.ended(): // keep its own reason
 	default:
-		r.Reason = truncate(fmt.Sprintf("%s %s was %s", c.Name, was.Version, why))
+		s.setReason(withDetail(because(cause.RolloutOtherRolledBack, nil, c.Name, was.Version), in.Reason))
 	}
 	return nil
 }

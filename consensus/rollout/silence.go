@@ -1,8 +1,8 @@
 package rollout
 
 import (
-	"fmt"
-
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -12,7 +12,7 @@ import (
 
 // ReasonInterrupted starts the reason of a rollout that waits for a robot that stopped reporting
 // during its update.
-const ReasonInterrupted = "waiting for an interrupted update"
+const ReasonInterrupted = legacy.RolloutInterruptedWait
 
 // HoldOnSilence sets the plan's OnSilence to Hold, and updates its Format to match.
 func (p *Plan) HoldOnSilence() {
@@ -51,13 +51,13 @@ func (s *State) interruptedRobots() member.Set {
 	return s.robotsWith(minus(r.Opened, union(r.Excused, r.Bench)), interrupted)
 }
 
-// interruptionReason describes the wait for interruptedRobots, or returns "".
-func (s *State) interruptionReason() string {
+// interruptionReason describes the wait for interruptedRobots, or returns nil.
+func (s *State) interruptionReason() cause.Reason {
 	set := s.interruptedRobots()
 	if len(set) == 0 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("%s: %s must be online until the trial ends; skip or resume to continue without waiting", ReasonInterrupted, robots(set))
+	return because(cause.RolloutAwaitsInterrupted, set)
 }
 
 // switchedOff returns the robots of set that are offline or silent, if the plan holds on silence.
@@ -77,19 +77,19 @@ func (s *State) awaitedSoak() member.Set {
 		return nil
 	}
 	good := minus(s.robotsWith(intersect(g.cohort, r.Opened), committed, silent), r.Excused)
-	if len(good) == 0 || !subset(good, s.switchedOff(good)) || s.passBlocker(g) == "" {
+	if len(good) == 0 || !subset(good, s.switchedOff(good)) || s.passBlocker(g) == nil {
 		return nil
 	}
 	return good
 }
 
-// soakReason describes the wait for awaitedSoak, or returns "".
-func (s *State) soakReason() string {
+// soakReason describes the wait for awaitedSoak, or returns nil.
+func (s *State) soakReason() cause.Reason {
 	set := s.awaitedSoak()
 	if len(set) == 0 {
-		return ""
+		return nil
 	}
-	return fmt.Sprintf("%s: switch on %s to complete the soak time", ReasonOffline, robots(set))
+	return because(cause.RolloutAwaitsSoak, set)
 }
 
 // excuseOffline completes a resume. The robots in the set excused were excused before it. Resuming

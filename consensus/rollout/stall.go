@@ -1,8 +1,9 @@
 package rollout
 
 import (
-	"fmt"
+	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -15,35 +16,33 @@ func (p *Plan) StallSeconds() int64 {
 	return stallTries * (int64(p.InstallDeadlineSeconds) + int64(p.SilenceDeadlineSeconds))
 }
 
-// stalled returns the reason to hold a stage that has stalled, or "". A stage has stalled if its
+// stalled returns the reason to hold a stage that has stalled, or nil. A stage has stalled if its
 // gate cannot pass and no robot has made progress towards the gate for StallSeconds. A stage has
 // not stalled while it waits only for time to pass, for a batch, or for a robot that announced a
 // shutdown and can be expected to return.
 //
 // Without this check, a stage whose only canary is unreachable or sends false reports would stay
 // open until the plan expires, and nobody would be alerted.
-func (s *State) stalled() string {
+func (s *State) stalled() cause.Reason {
 	r := s.Rollout
 	if r.Stage < order.Canary || r.Stage > order.Soak || r.WindowWaitAt != 0 || len(minus(minus(r.cohort(), r.Opened), s.bypassed()))+len(r.Recalled) > 0 {
-		return ""
+		return nil
 	}
 	if len(minus(s.switchedOff(r.cohort()), r.Excused))+len(s.interruptedRobots()) > 0 {
-		return ""
+		return nil
 	}
 	g := r.gateOf(r.Stage, r.Wave)
 	lacks := s.passBlocker(g)
-	if lacks == "" || r.Stage == order.Wave && s.awaitsDeferred() { // that wait ends when the plan expires
-		return ""
+	if lacks == nil || r.Stage == order.Wave && s.awaitsDeferred() { // that wait ends when the plan expires
+		return nil
 	}
 	since, idle := s.quietSince(g)
 	if !idle || s.Clock-since < r.Plan.StallSeconds() {
-		return ""
+		return nil
 	}
-	who := "nobody is left who could bring it"
-	if away := minus(s.robotsWith(g.cohort, deferred, silent), r.Excused); len(away) > 0 {
-		who = robots(away) + " could not switch or fell silent"
-	}
-	return fmt.Sprintf("%s; nothing has moved for %d s: %s; resume to go on without, or take it back", lacks, s.Clock-since, who)
+	away := minus(s.robotsWith(g.cohort, deferred, silent), r.Excused)
+	return slices.Concat(because(cause.RolloutStalled, nil, g.name), lacks,
+		because(cause.NoteNoProgress, nil, s.Clock-since), because(cause.NoteUnavailable, away), because(cause.NoteResumeAnyway, nil))
 }
 
 // quietSince returns the value of State.Clock at which the last robot of g's cohort stopped making

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -80,7 +82,7 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 		return fmt.Errorf("%w: a release that depends on other components requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
 	}
 	if s.Time > p.Expires {
-		return fmt.Errorf("%w %s ago; create a new plan", ErrExpired, formatSeconds(uint64(s.Time-p.Expires)))
+		return fmt.Errorf("%w %s ago; create a new plan", ErrExpired, human.FormatDuration(time.Duration(s.Time-p.Expires)*time.Second))
 	}
 	active := s.from(p)
 	if s.component(p.Component) == nil && len(s.Components) == order.MaxComponents {
@@ -163,7 +165,7 @@ func (r *Rollout) checkFloors() error {
 	var errs []error
 	for i, f := range r.Plan.Floors {
 		if n := r.Extract.Floors[i].Count(); n > 0 && n <= int(f.MinAvailable) && len(intersect(r.Extract.Floors[i], r.all())) > 0 {
-			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %s with %s=%s in service, but the swarm has only %d, so none could update", ErrImpossible, countRobots(int(f.MinAvailable)), f.Label, f.Value, n))
+			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %s with %s=%s in service, but the swarm has only %d, so none could update", ErrImpossible, human.Count(int(f.MinAvailable), "robot"), f.Label, f.Value, n))
 		} else if t := intersect(intersect(r.Extract.Floors[i], r.all()), r.Plan.Choice.Together).Count(); t > 1 && n-t < int(f.MinAvailable) {
 			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %d of %d robots with %s=%s in service, but %d of them must update together", ErrImpossible, f.MinAvailable, n, f.Label, f.Value, t))
 		}

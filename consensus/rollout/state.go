@@ -17,6 +17,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -161,6 +162,8 @@ type Rollout struct {
 	Generation uint32 `cbor:"34,keyasint,omitempty"`
 	// Confirmed are the robots of State.Offline whose absence the last advance proved; see Witness.
 	Confirmed member.Set `cbor:"35,keyasint,omitempty"`
+	// Code is the code of Reason. It is empty if the reason was stored below IntermittentLevel.
+	Code cause.Code `cbor:"36,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.

@@ -3,6 +3,7 @@ package rollout
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -145,7 +146,7 @@ func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Targ
 	case r.Status == order.Running && (r.Open.Has(int(me)) || (planted.Is("any-batch") && r.Fetch.Has(int(me)))):
 		t.May, t.Reason = MayArm, "its batch has started"
 	case r.Status == order.Held && r.Open.Has(int(me)):
-		t.May, t.Reason = MayFetch, withReason("the rollout is held", displayReason(r.Reason))
+		t.May, t.Reason = MayFetch, human.WithCause("the rollout is held", r.Why(nil).String())
 	case (r.Status == order.Running || r.Status == order.Held) && r.Fetch.Has(int(me)) && running == r.From.Digest:
 		t.May, t.Reason = MayFetch, "its batch has not started yet"
 	default:

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -14,6 +15,7 @@ type Lapsed struct {
 	Held   HeldBy       `cbor:"2,keyasint"`
 	Reason string       `cbor:"3,keyasint"`
 	Open   member.Set   `cbor:"4,keyasint"`
+	Code   cause.Code   `cbor:"5,keyasint,omitempty"` // see Rollout.Code
 }
 
 // applyTimeouts applies the transitions that depend only on Time. It closes the open batch of an
@@ -49,7 +51,7 @@ func (s *State) undoTimeouts() {
 	if r.Status != order.Expired && r.Held != ByLease {
 		return // an operator has acted since
 	}
-	r.Status, r.Held, r.Reason, r.Open = was.Status, was.Held, was.Reason, was.Open
+	r.Status, r.Held, r.Reason, r.Code, r.Open = was.Status, was.Held, was.Reason, was.Code, was.Open
 	if r.violatesVoterRule(r.Open, &s.Electorate) {
 		r.Open = nil // a robot became a voter meanwhile and needs its own batch
 	}
@@ -59,26 +61,27 @@ func (s *State) undoTimeouts() {
 // final soak stage does not expire. A stage that waits for deferred robots or a window does.
 func (s *State) expired() bool {
 	r := s.Rollout
-	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), union(r.Opened, intersect(r.cohort(), s.bypassed()))) || s.awaitsDeferred() || s.windowWait() != "")
+	return s.Time > r.Plan.Expires && r.Stage < order.Soak && (!subset(r.all(), union(r.Opened, intersect(r.cohort(), s.bypassed()))) || s.awaitsDeferred() || s.windowWait() != nil)
 }
 
 // expire ends a rollout whose plan has expired.
 func (s *State) expire() {
 	s.recordTimeout()
-	s.end(order.Expired, "the plan expired before every robot had its turn; sign a new one to go on")
+	s.end(order.Expired, because(cause.RolloutPlanExpired, nil))
 }
 
-// holdByLease holds a rollout whose operator lease has expired.
-func (s *State) holdByLease(why string) {
+// holdByLease holds a rollout whose operator lease has expired. The argument passed names the
+// stage that was allowed to complete first, if any.
+func (s *State) holdByLease(passed string) {
 	s.recordTimeout()
-	s.hold(ByLease, why)
+	s.hold(ByLease, because(cause.RolloutLeaseExpired, nil, passed))
 }
 
 // recordTimeout saves the rollout's status in Lapsed before a timeout changes it. If the rollout is
 // already held because its lease expired, Lapsed keeps the status from before that hold.
 func (s *State) recordTimeout() {
 	r := s.Rollout
-	was := Lapsed{At: s.Time, Status: r.Status, Held: r.Held, Reason: r.Reason, Open: r.Open}
+	was := Lapsed{At: s.Time, Status: r.Status, Held: r.Held, Reason: r.Reason, Code: r.Code, Open: r.Open}
 	if r.Held == ByLease && r.Lapsed != nil {
 		was = *r.Lapsed
 		was.At = s.Time

@@ -1,9 +1,10 @@
 package rollout
 
 import (
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -17,15 +18,16 @@ const WindowLevel = 6
 // switching. Apply matches them, so they never change.
 const (
 	// ReasonWindowClosed also starts the reason of a rollout that waits for a window.
-	ReasonWindowClosed = "waiting for the update window"
+	ReasonWindowClosed = legacy.ReportWindowClosed
 	// ReasonWindowUnusable means that waiting does not help, for example because of a wrong clock.
-	ReasonWindowUnusable = "update window unusable: "
+	ReasonWindowUnusable = legacy.ReportWindowUnusable
 )
 
 // BlockedByWindow reports whether the reason of a health report starts with ReasonWindowClosed or
 // ReasonWindowUnusable.
 func BlockedByWindow(reason string) bool {
-	return strings.HasPrefix(reason, ReasonWindowClosed) || strings.HasPrefix(reason, ReasonWindowUnusable)
+	blocked, _ := legacy.ReportedWindow(reason)
+	return blocked
 }
 
 // Restrict sets the plan's Window and updates its Format to match.
@@ -36,8 +38,10 @@ func (p *Plan) Restrict(w window.Window) {
 
 // WindowReason returns the reason for waiting for a window that opens at the given time. It is
 // stored in the state, so its wording is frozen.
-func WindowReason(opens time.Time) string {
-	return ReasonWindowClosed + ", opens at " + opens.Format("Mon 2006-01-02 15:04 MST")
+func WindowReason(opens time.Time) string { return storedText(awaitsWindow(opens)) }
+
+func awaitsWindow(opens time.Time) cause.Reason {
+	return because(cause.RolloutAwaitsWindow, nil, opens.Format("Mon 2006-01-02 15:04 MST"))
 }
 
 // windowClosed reports whether the plan's window is closed at the swarm's time.
@@ -49,7 +53,7 @@ func (s *State) windowState(h *member.Health) (blocked, opensLater bool) {
 	if s.Level < WindowLevel || h.Phase != member.Staged || h.Release != s.Rollout.Plan.Release.Digest {
 		return false, false
 	}
-	return BlockedByWindow(h.Reason), strings.HasPrefix(h.Reason, ReasonWindowClosed)
+	return legacy.ReportedWindow(h.Reason)
 }
 
 // noteWindow updates the sets OutsideWindow and UnusableWindow from a report.
@@ -90,20 +94,20 @@ func (s *State) outsideWindow() (out member.Set) {
 	return normalize(out)
 }
 
-// windowWait returns the reason why the current stage waits for a window, or "". A stage that only
+// windowWait returns the reason why the current stage waits for a window, or nil. A stage that only
 // has to soak does not wait.
-func (s *State) windowWait() string {
+func (s *State) windowWait() cause.Reason {
 	r, outside := s.Rollout, s.outsideWindow()
 	if r.Stage < order.Soak && s.windowClosed() {
 		toUpdate := union(minus(r.cohort(), r.Opened), intersect(r.cohort(), s.dueForExtraTurn()))
 		if len(toUpdate)+len(outside) > 0 || s.awaitsDeferred() {
-			return WindowReason(r.Plan.Window.Next(time.Unix(s.Time, 0)))
+			return awaitsWindow(r.Plan.Window.Next(time.Unix(s.Time, 0)))
 		}
 	}
 	if len(outside) > 0 {
-		return ReasonWindowClosed + " of " + robots(outside)
+		return because(cause.RolloutAwaitsRobotWindows, outside)
 	}
-	return ""
+	return nil
 }
 
 // followWindows performs one transition that the opening or closing of a window requires, and
@@ -115,8 +119,8 @@ func (s *State) followWindows() bool {
 		r.WindowWaitAt = s.Clock
 	case !waits && r.WindowWaitAt != 0: // the wait does not count towards a stall
 		r.StageAt, r.WindowWaitAt = r.StageAt+s.Clock-max(r.WindowWaitAt, r.StageAt), 0
-	case strings.HasPrefix(r.Reason, ReasonWindowClosed) && r.Reason != s.windowWait():
-		r.Reason = s.windowWait() // for example, the swarm was off for a whole window
+	case r.code().IsWindowWait() && r.Reason != storedText(s.windowWait()):
+		s.setReason(s.windowWait()) // for example, the swarm was off for a whole window
 	default:
 		return false
 	}

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -106,7 +108,7 @@ func (w *Withdrawal) Amend(o *order.Order, active []byte) *order.Order {
 	}
 	if r := o.Rollout; r != nil && w.Lists(r.Release.Digest) && r.Status != order.Reverted {
 		back := *r
-		back.Status, back.Open, back.Reason = order.Reverted, nil, truncate(withReason(rolledBackByOperator+" (not recorded by the voters yet)", w.Reason))
+		back.Status, back.Open, back.Reason = order.Reverted, nil, storedText(withDetail(because(cause.RolloutRollbackUnrecorded, nil), w.Reason))
 		out.Rollout = &back
 	}
 	return &out
@@ -147,7 +149,7 @@ func (s *State) withdraw(data, active []byte) error {
 	case s.quarantined(release.Digest):
 		return fmt.Errorf("%w: %s is blocked: %w", ErrReplay, release, ErrSeen)
 	}
-	earlier, why := s.Clone(), withReason(rolledBackByOperator, w.Reason)
+	earlier, why := s.Clone(), legacy.CommandReason(cause.RolloutRolledBack, w.Reason)
 	for _, r := range w.Releases {
 		s.quarantine(c.Name, r)
 	}
@@ -158,7 +160,8 @@ func (s *State) withdraw(data, active []byte) error {
 		s.display(r)
 		s.startRollback(why)
 	} else if r := s.Rollout; r != nil && r.ended() && w.Lists(r.Plan.Release.Digest) {
-		r.Status, r.Reason = order.Reverted, truncate(why)
+		r.Status = order.Reverted
+		s.setReason(why)
 	}
 	s.blockAbandoned(c.Name)
 	s.blockStranded(earlier)
