@@ -190,7 +190,7 @@ func exemptStrings(t *testing.T) map[string]bool {
 // notForUsers lists the paths whose strings users never read.
 var notForUsers = []string{
 	".ci", ".git", "artifacts/bench", "artifacts/planted", "artifacts/canonical/vector", "netsim/exact", // tools for developers
-	"consensus/rollout/display.go", // patterns that find the frozen texts
+	"artifacts/legacy", // the frozen texts of released builds
 }
 
 // productFiles returns the repository's source files with one of the extensions, except for tests.

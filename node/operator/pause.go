@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -17,7 +17,7 @@ import (
 // Pause holds a rollout, so that no further robot starts to update. An id of 0 selects the only
 // open rollout.
 func (v *Operator) Pause(ctx context.Context, id uint64, reason string) (*node.RolloutView, error) {
-	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: id, Reason: reason}, false)
+	return v.changeStatus(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: id, Reason: legacy.OperatorText(reason)}, false)
 }
 
 // ResumeOptions customize [Operator.Resume].
@@ -113,7 +113,7 @@ func (v *Operator) AwaitIntent(ctx context.Context, in rollout.Intent) (*node.Ro
 			continue
 		}
 		last = r
-		tookBack := r.Final && !in.To.IsZero() && strings.Contains(r.Reason, "rolled back") // the rollback was of another rollout's release
+		tookBack := r.Final && !in.To.IsZero() && r.Code().IsManualRollback() // the rollback was of another rollout's release
 		if tookBack || (r.Final && in.Verb != rollout.VerbRollback) || slices.Contains(statusAfter[in.Verb], r.Status) {
 			return r, nil
 		}

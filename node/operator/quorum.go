@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -71,7 +72,7 @@ func (v *Operator) Propose(ctx context.Context, d *rollout.Decision) (*api.Outco
 	var p *api.Problem
 	if !errors.As(err, &p) || (p.Code != api.TimedOut && p.Code != api.NoQuorum) {
 		if p != nil {
-			p.Reason = rollout.Named(p.Reason, v.Roster) // the swarm identifies robots by index
+			p.Reason = order.NameRobots(p.Reason, v.Roster) // the swarm identifies robots by index
 		}
 		return out, err
 	}

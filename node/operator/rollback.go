@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -95,7 +96,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 		return nil, problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
 	}
-	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: q.Reason}
+	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: legacy.OperatorText(q.Reason)}
 	comp, what, goal := r.Component, r.Release.Version, r.From.String()
 	if to != "" {
 		comp = cmp.Or(q.Component, r.Component)

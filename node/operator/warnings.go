@@ -26,7 +26,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.Status.Order.Level))
 	}
 	for _, w := range p.Preview.Warnings {
-		out = append(out, rollout.Named(w, v.Roster))
+		out = append(out, order.NameRobots(w, v.Roster))
 	}
 	for i := range p.unmet {
 		out = append(out, p.unmet[i].warnings(v, p.Release)...)

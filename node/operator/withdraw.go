@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -160,7 +161,7 @@ func (v *Operator) recordPending(ctx context.Context, p node.PendingRollback) (*
 	if err != nil {
 		return nil, err
 	}
-	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: all.Started, To: p.To.Ref(), Reason: p.Reason}
+	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: all.Started, To: p.To.Ref(), Reason: legacy.OperatorText(p.Reason)}
 	if i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == p.Release.Digest }); i >= 0 && v.Status.Rollout != nil {
 		in.Rollout = all.Rollouts[i].ID
 	}

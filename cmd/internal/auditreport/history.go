@@ -86,7 +86,7 @@ func describeRollout(r *order.Rollout, roster *member.Roster) string {
 	}
 	text := fmt.Sprintf("rollout %d of %s: %s", r.ID, release, state)
 	if r.Status != order.Running && r.Reason != "" && roster != nil {
-		text += ": " + rollout.Named(r.Reason, roster)
+		text += ": " + r.Why(roster).String()
 	}
 	return text
 }

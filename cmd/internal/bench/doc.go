@@ -1,3 +1,3 @@
-// Package bench encodes the progress of a bench run in the reasons of plans and intents, so that
-// any machine can resume or follow the run.
+// Package bench reads the progress of a bench run from its plan and its rollout, so that any machine
+// can resume or follow the run.
 package bench

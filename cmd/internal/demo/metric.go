@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
@@ -57,6 +58,6 @@ func (d *demo) checkWorse(all map[string]records, fact func(held bool, what, see
 		}
 	}
 	r := d.held
-	fact(r.StatusValue() == order.Held && r.StageValue() == order.Canary && strings.Contains(r.Text, "path_error_m "+demoWorse), "the worse metric held 1.2.1 in the canary stage", "%s in %s", terms.Status(r.Status), terms.Stage(r.Stage, r.Wave))
+	fact(r.StatusValue() == order.Held && r.StageValue() == order.Canary && r.Code() == cause.RolloutMetricWorse, "the worse metric held 1.2.1 in the canary stage", "%s in %s", terms.Status(r.Status), terms.Stage(r.Stage, r.Wave))
 	fact(len(touched) > 0 && subset(touched, r.Opened), "only canaries ran 1.2.1", "ran on %s", strings.Join(touched, ", "))
 }

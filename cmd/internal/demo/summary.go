@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -179,7 +180,7 @@ func (d *demo) check(all map[string]records) {
 	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "only canaries ran 1.2",
 		"ran on %s; canaries: %s", strings.Join(d.summary.TouchedByBad, ", "), strings.Join(canaries, ", "))
 	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "1.2 is blocked from further rollouts", "blocked releases: %d", len(s.Quarantine))
-	fact(strings.Contains(d.summary.Explain, "navigation lost its heartbeat") || strings.Contains(d.summary.Explain, "failed"), `"starling rollout explain" gives the cause of the rollback`, "see step 3")
+	fact(d.summary.Explain != "" && s.Rollout != nil && s.Rollout.Code() == cause.RolloutGateFailed, `"starling rollout explain" gives the cause of the rollback`, "see step 3")
 	d.checkWorse(all, fact)
 	for i, model := range demoModels {
 		if ratio, ok := d.summary.SeedSent[model]; ok {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -15,9 +16,9 @@ import (
 const MaxNamed = 8
 
 // WithMemberNames takes a message from package rollout and replaces the member indexes in it with
-// member names. It also rewords the message like DisplayReason.
+// member names.
 func WithMemberNames(v *verified.View, sentence string) string {
-	return rollout.Named(sentence, v.Roster)
+	return order.NameRobots(sentence, v.Roster)
 }
 
 // DisplayReason rewords the reason in a health report for users. Some reasons are frozen, because

@@ -10,7 +10,9 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -163,7 +165,7 @@ func (b *benchRun) runSteps(ctx context.Context) error {
 		if err := b.observeInstall(ctx, ""); err != nil || !b.record.Passed {
 			return err
 		}
-		if err := b.rollBack(ctx, bench.ReasonRollback); err != nil {
+		if err := b.rollBack(ctx, legacy.BenchRollback); err != nil {
 			return err
 		}
 	}
@@ -186,7 +188,7 @@ func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 		return err
 	}
 	if b.blocking = bench.RolledBack(b.r); b.blocking {
-		if strings.Contains(b.r.Reason, bench.ReasonRollback) && b.allOpened() {
+		if b.r.Code() == cause.RolloutBenchRollback && b.allOpened() {
 			return nil
 		}
 		return b.restart(ctx, false)
@@ -196,7 +198,7 @@ func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 		return err
 	}
 	b.c.Note("Restarting rollout %d first: %s", b.r.ID, why)
-	if err := b.rollBack(ctx, bench.ReasonRestart); err != nil {
+	if err := b.rollBack(ctx, legacy.BenchRestart); err != nil {
 		return err
 	}
 	return b.restart(ctx, false)
@@ -205,7 +207,7 @@ func (b *benchRun) ensureRollout(ctx context.Context) (err error) {
 // submit signs the observations as a test result and sends it to the swarm.
 func (b *benchRun) submit(ctx context.Context) error {
 	if b.record.Passed && bench.MarkOf(b.plan).Holds { // pause first, because the result would let the rollout continue
-		if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID, Reason: bench.ReasonOver}); err != nil {
+		if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID, Reason: legacy.BenchOver}); err != nil {
 			return err
 		}
 	}
@@ -222,7 +224,7 @@ func (b *benchRun) submit(ctx context.Context) error {
 	// The swarm rejects a duplicate result, so the summary ends with a timestamp. Whole seconds are
 	// enough for a failed result, which users read and which cannot recur within ReportLag.
 	at := map[bool]string{true: time.RFC3339Nano, false: time.RFC3339}[r.Passed]
-	r.Summary = bench.Truncate(strings.Join(said, "; "), maxSummary) + "; " + time.Now().UTC().Format(at)
+	r.Summary = human.Clip(strings.Join(said, "; "), maxSummary) + "; " + time.Now().UTC().Format(at)
 	if _, err := cosign.SignAndSubmitReport(ctx, b.c, b.v, b.key, r); err != nil || !b.result().Held {
 		return err
 	}

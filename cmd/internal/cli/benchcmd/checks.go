@@ -5,10 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
@@ -160,7 +161,7 @@ func (b *benchRun) draftRollout(ctx context.Context) (err error) {
 	if k.AllowBlocked && k.Reason == "" {
 		return problem.Usage("--allow-blocked requires --reason")
 	}
-	k.Reason = bench.Mark{Holds: true, Reason: k.Reason}.String()
+	k.BenchReason = bench.PlanReason(legacy.BenchMark{Holds: true, Reason: k.Reason})
 	if b.draft, err = planning.DraftVersion(ctx, b.c, b.v, b.component+"/"+b.release.Version, k); err != nil {
 		return err
 	}
@@ -246,7 +247,7 @@ func (b *benchRun) checkOthersUnaffected(all []node.NodeView, history []node.Rol
 // restartReason returns why an existing rollout can no longer deliver the release to every bench
 // robot. It returns "" if the rollout still can, or already has.
 func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
-	if b.r.StatusValue() == order.Held && !strings.Contains(b.r.Reason, bench.ReasonOver) {
+	if b.r.StatusValue() == order.Held && b.r.Code() != cause.RolloutBenchOver {
 		return "its bench test failed, and robots try a release only once per rollout", nil
 	}
 	_, err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
@@ -33,7 +34,7 @@ func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	b.blocking = true
 	// The reason is stored in the replicated log, so its wording must not change.
 	reason := why + "; if it stays so, type again: starling bench run " + b.name()
-	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: bench.Truncate(reason, bench.MaxReason)}); err != nil {
+	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: human.Clip(reason, bench.MaxReason)}); err != nil {
 		return err
 	}
 	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.StatusValue() == order.RollingOff })
@@ -93,7 +94,7 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, 
 	plan, mark := *b.plan, bench.MarkOf(b.plan)
 	mark.Second = second
 	plan.From, plan.Created, plan.Expires = v.Swarm().Active(b.component), now.Unix(), now.Unix()+b.plan.Expires-b.plan.Created
-	plan.DespiteQuarantine, plan.Reason, plan.Choice.Replaces = true, mark.String(), 0
+	plan.DespiteQuarantine, plan.Reason, plan.Choice.Replaces = true, bench.PlanReason(mark), 0
 	if plan.From != b.plan.From {
 		return nil, problem.New(api.Refused, "starling rollout start "+b.name()+" --bench-result --allow-blocked --reason TEXT", "the active release has changed from %s to %s since the plan was created", b.plan.From, plan.From)
 	}

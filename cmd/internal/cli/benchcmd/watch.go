@@ -34,7 +34,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 		} else if d, err := b.v.Client.Rollout(ctx, b.r.ID); err != nil {
 			stop = err
 		} else { // the rollout has ended, and the status shows another component's
-			b.r.Status, b.r.Reason, b.r.Text, b.r.Final = d.Status, d.Reason, d.Text, true
+			b.r.Status, b.r.Reason, b.r.Cause, b.r.Text, b.r.Final = d.Status, d.Reason, d.Cause, d.Text, true
 		}
 		if stop == nil {
 			stop = b.watcher.Show(ctx, s, b.r)

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -214,7 +215,7 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 		if n.NotRunning > 0 {
 			line += fmt.Sprintf("; program not running on %s", cli.Plural(n.NotRunning, "robot"))
 		}
-		if n.Failed > 0 && (w.c.JSON || !strings.Contains(r.Reason, " failed (limit ")) { // that reason has the count
+		if n.Failed > 0 && (w.c.JSON || r.Code() != cause.RolloutGateFailed && r.Code() != cause.RolloutRollbackBlocked) { // those reasons have the count
 			line += fmt.Sprintf("; %s failed", cli.Plural(n.Failed, "robot"))
 		}
 	}

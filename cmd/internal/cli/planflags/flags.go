@@ -1,12 +1,14 @@
 package planflags
 
 import (
+	"cmp"
 	"crypto/rand"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
@@ -18,8 +20,10 @@ import (
 
 // Flags holds the flags of a plan as the user has typed them.
 type Flags struct {
-	Cmd          *cobra.Command // the command that defines the flags
-	File         string         // a YAML file with further flags; empty is none
+	Cmd *cobra.Command // the command that defines the flags
+	// BenchReason is the plan's reason in a bench test. It includes Reason.
+	BenchReason  string
+	File         string // a YAML file with further flags; empty is none
 	Component    string
 	Metrics      string
 	Reason       string
@@ -153,7 +157,8 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.Limit(r.transfer(k.maxRate, k.onlyWhen))
 	p.Restrict(r.updateWindow(k.window, k.Cmd.Flags().Changed("window"), now))
 	p.Watch(r.metrics(k.Metrics))
-	p.Sim, p.HIL, p.Waived, p.DespiteQuarantine, p.Reason = k.sim, k.benchResult, k.waived, k.AllowBlocked, k.Reason
+	p.Sim, p.HIL, p.Waived, p.DespiteQuarantine = k.sim, k.benchResult, k.waived, k.AllowBlocked
+	p.Reason = cmp.Or(k.BenchReason, legacy.OperatorText(k.Reason))
 	p.Created = now.Unix()
 	p.Expires = p.Created + int64(r.seconds("--expires", k.expires))
 	if _, err := rand.Read(p.Seed[:]); err != nil {

@@ -51,7 +51,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 
 // statusName returns the status of a rollout. The API reports a paused rollout as held.
 func statusName(r *node.RolloutView) string {
-	if r.StatusValue() == order.Held && strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
+	if r.StatusValue() == order.Held && r.Code().IsPause() {
 		return "paused"
 	}
 	return terms.Status(r.Status)

@@ -2,11 +2,10 @@ package status
 
 import (
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -39,7 +38,12 @@ func mayLackQuorum(v *verified.View, s *model.Status) bool {
 
 // awaitsPower reports whether a rollout only waits until robots are switched on, as expected.
 func awaitsPower(v *verified.View, r *order.Rollout) bool {
-	return expectsPowerCuts(v) && strings.HasPrefix(r.Reason, rollout.ReasonOffline) // frozen text of the replicated state
+	return expectsPowerCuts(v) && awaitsOffline(r)
+}
+
+// awaitsOffline reports whether a rollout waits because the robots of its stage are offline.
+func awaitsOffline(r *order.Rollout) bool {
+	return r.Code() == cause.RolloutAwaitsOffline || r.Code() == cause.RolloutAwaitsSoak
 }
 
 // suspects returns those of the robots whose lack of progress in the rollout r may be a fault. With

@@ -42,9 +42,9 @@ func TestRobotsOnAShelfNeedNoAttention(t *testing.T) {
 	f := shelf(policy.Policy{FixedVoters: true}, laptop)
 	require.Empty(t, f.warningsAlone())
 
-	f.View.Order.Rollout.Reason = rollout.ReasonOffline + ": switch on r01"
+	f.View.Order.Rollout.Reason = rollout.ReasonOffline + ": switch on robot 1 to complete the soak time"
 	require.Empty(t, f.warningsAlone())
-	f.View.Order.Rollout.Reason = rollout.ReasonInterrupted + ": r01 must be online"
+	f.View.Order.Rollout.Reason = rollout.ReasonInterrupted + ": robot 1 must be online until the trial ends; skip or resume to continue without waiting"
 	require.Contains(t, f.warningsAlone()["rollout_waits"].Text, "r01 must be online")
 
 	f.report(1, member.ProgramRunning, member.Health{Running: release11, Release: release11, Phase: member.Trial})

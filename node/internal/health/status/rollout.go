@@ -140,7 +140,7 @@ func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only membe
 // rolloutText describes the state of the last rollout in one line. It adds the progress of a running
 // rollout and the pending robots of an ended one, if this node receives the reports of all robots.
 func (sn *Snapshot) rolloutText(v *verified.View) string {
-	r, text := v.Order.Rollout, model.WithMemberNames(v, rollout.Explain(v.Order))
+	r, text := v.Order.Rollout, rollout.ExplainNamed(v.Order, v.Roster)
 	if r == nil {
 		return text
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -64,7 +65,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 		return model.Wait{Reason: fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed", q.Alive, len(q.Voters), q.Need), Until: untilQuorum}
 	case r.Status == order.Held:
 		state := "held"
-		if strings.HasPrefix(r.Reason, "paused by the operator") { // frozen text of the replicated state
+		if r.Code().IsPause() {
 			state = "paused"
 		}
 		return model.Wait{Reason: "the rollout is " + state, Until: "an operator resumes it or rolls it back"}
@@ -80,9 +81,9 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 		return model.Wait{}
 	case r.Open.Count() > 0:
 		return batchWait(v, r, p)
-	case strings.HasPrefix(r.Reason, rollout.ReasonInterrupted):
+	case r.Code() == cause.RolloutAwaitsInterrupted:
 		return model.Wait{Reason: "a robot's trial was interrupted", Until: "it is online and passes its trial, or an operator runs: starling rollout skip ROBOT"}
-	case strings.HasPrefix(r.Reason, rollout.ReasonOffline):
+	case awaitsOffline(r):
 		return model.Wait{Reason: "the robots of this stage are offline", Until: "a robot is switched on, or an operator runs: starling rollout skip ROBOT"}
 	case r.Reason != "": // the order names the robots and the end of the wait
 		return model.Wait{Reason: "no robot of this stage has updated yet", Until: "a deferred robot is ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}

@@ -122,6 +122,8 @@ func TestEachWaitOfARolloutHasAReasonAndAnEnd(t *testing.T) {
 
 		r.Status = order.Held
 		waits("the rollout is held; waiting until an operator resumes it or rolls it back")
+		r.Reason = "paused by the operator: wind"
+		waits("the rollout is paused; waiting until an operator resumes it or rolls it back")
 		delete(f.Members, 2)
 		waits("no quorum: 1 of 2 voters reachable, 2 needed; waiting until enough voters are online, or an operator runs: starling voters set laptop")
 	})

@@ -14,14 +14,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-const (
-	// rollbackShownFor is how long the automatic rollback of a rollout is reported, unless the
-	// component's next rollout starts earlier.
-	rollbackShownFor = 24 * time.Hour
-	// manualRollback is part of the reason of every rollback that an operator has requested. Reasons in
-	// the replicated log never change their wording.
-	manualRollback = "rolled back by the operator"
-)
+// rollbackShownFor is how long the automatic rollback of a rollout is reported, unless the
+// component's next rollout starts earlier.
+const rollbackShownFor = 24 * time.Hour
 
 // lastRolloutEvent returns the newest event about a rollout that satisfies the predicate, or nil.
 func (c *check) lastRolloutEvent(such func(*model.Event) bool) *model.Event {
@@ -57,7 +52,7 @@ func findRolloutRollback(c *check) {
 	for _, component := range c.Order.Components {
 		r, at := c.lastRollout(component.Name)
 		if r == nil || r.StatusValue() != order.RollingOff && r.StatusValue() != order.Reverted ||
-			strings.Contains(r.Reason, manualRollback) || c.Now.Sub(at) > rollbackShownFor {
+			r.Code().IsManualRollback() || c.Now.Sub(at) > rollbackShownFor {
 			continue
 		}
 		var failed []string

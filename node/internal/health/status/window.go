@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -22,13 +23,13 @@ const (
 
 // waitsForWindow reports whether a rollout waits for the window of its plan or of its robots.
 func waitsForWindow(r *order.Rollout) bool {
-	return r.Status == order.Running && strings.HasPrefix(r.Reason, rollout.ReasonWindowClosed)
+	return r.Status == order.Running && r.Code().IsWindowWait()
 }
 
 // describeOpening returns a text such as " (r03: opens at Mon 2027-03-29 22:00 CEST)" if a rollout
 // waits for the windows of its robots, and otherwise "". Only the robots know these times.
 func (sn *Snapshot) describeOpening(v *verified.View, r *order.Rollout) string {
-	if !waitsForWindow(r) || strings.Contains(r.Reason, opensAt) {
+	if r.Code() != cause.RolloutAwaitsRobotWindows {
 		return ""
 	}
 	for _, i := range r.Opened.All() {
@@ -42,7 +43,7 @@ func (sn *Snapshot) describeOpening(v *verified.View, r *order.Rollout) string {
 
 // windowWait describes the wait of a rollout for which waitsForWindow is true.
 func windowWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
-	if !strings.Contains(r.Reason, opensAt) {
+	if r.Code() == cause.RolloutAwaitsRobotWindows {
 		return model.Wait{Reason: "robots of this stage are outside their update window", Until: "their windows open, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	}
 	opens := p.Window.Next(v.Now())

@@ -140,6 +140,6 @@ func rolloutEvents(old *order.Order, v *verified.View) []model.Event {
 	return []model.Event{{
 		Kind: model.OrderEvent, Component: r.Component, Release: r.Release.Version, Digest: r.Release.Digest.String(), Rollout: r.ID,
 		Status: r.Status.String(), Stage: r.Stage.String(), Reason: why.String(), Cause: why.Cause(),
-		Text: model.WithMemberNames(v, rollout.Explain(v.Order)),
+		Text: rollout.ExplainNamed(v.Order, v.Roster),
 	}}
 }
