@@ -12,30 +12,25 @@ import (
 // workPollInterval is the interval at which the agent is polled for progress.
 const workPollInterval = 200 * time.Millisecond
 
-// AwaitWork calls the given function, which starts a long operation in the local node, and shows
-// the operation's progress until the function returns. kind and name identify the operation, as in
-// node.Work. A node with an older version reports no progress.
-func (c *Env) AwaitWork(ctx context.Context, cl *api.Client, kind, name string, ask func() error) error {
+// AwaitWork calls request, which starts a long operation in the local node, and shows the operation's
+// progress until request returns. kind and name identify the operation, as in node.Work. A node with
+// an older version reports no progress.
+func AwaitWork[T any](ctx context.Context, c *Env, cl *api.Client, kind, name string, request func(context.Context) (T, error)) (T, error) {
 	during, cancel := context.WithCancel(ctx)
 	var g sync.WaitGroup
 	g.Go(func() { c.showWork(during, cl, kind, name) })
-	err := ask()
-	cancel()
-	g.Wait()
-	return err
+	defer g.Wait()
+	defer cancel()
+	return request(ctx)
 }
 
 // Import makes the local node import a .star file, and shows the progress.
-func (c *Env) Import(ctx context.Context, cl *api.Client, file string) (out *api.Imported, err error) {
+func (c *Env) Import(ctx context.Context, cl *api.Client, file string) (*api.Imported, error) {
 	path, err := filepath.Abs(file)
 	if err != nil {
 		return nil, err
 	}
-	err = c.AwaitWork(ctx, cl, "import", path, func() (err error) {
-		out, err = cl.Import(ctx, path)
-		return err
-	})
-	return out, err
+	return AwaitWork(ctx, c, cl, "import", path, func(ctx context.Context) (*api.Imported, error) { return cl.Import(ctx, path) })
 }
 
 func (c *Env) showWork(ctx context.Context, cl *api.Client, kind, name string) {

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"crypto"
+	"crypto/ed25519"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,7 +36,6 @@ func MemberNames(ctx context.Context, cl *api.Client) (out []string, err error) 
 }
 
 // Connect connects to the local node and returns an Operator with a verified snapshot of the swarm.
-// The caller must close the Operator's Client.
 func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
 	cl, err := c.Client()
 	if err != nil {
@@ -43,7 +43,6 @@ func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
 	}
 	v := c.NewOperator(cl)
 	if err := v.Refresh(ctx); err != nil {
-		cl.Close()
 		return nil, err
 	}
 	return v, nil
@@ -55,16 +54,21 @@ func (c *Env) NewOperator(cl *api.Client) *operator.Operator {
 	return &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
 }
 
-// operatorKeys implements operator.Keystore with the files in the swarm directory.
-type operatorKeys struct{ c *Env }
-
-// Signer opens the operator's key, and prompts for its passphrase if necessary.
-func (k operatorKeys) Signer() (crypto.Signer, error) {
-	h, err := k.c.Home()
+// OperatorKey opens the operator's key, and prompts for its passphrase if necessary.
+func OperatorKey(c *Env) (ed25519.PrivateKey, error) {
+	h, err := c.Home()
 	if err != nil {
 		return nil, err
 	}
-	return k.c.Keys().Open(h, trust.RoleOperator)
+	return c.Keys().Open(h, trust.RoleOperator)
+}
+
+// operatorKeys implements operator.Keystore with the files in the swarm directory.
+type operatorKeys struct{ c *Env }
+
+// Signer returns the operator's key.
+func (k operatorKeys) Signer() (crypto.Signer, error) {
+	return OperatorKey(k.c)
 }
 
 // NextCounter returns a counter that is higher than known, and saves it. If saving fails, it prints
@@ -92,7 +96,6 @@ func (c *Env) SendFreeze(ctx context.Context, token []byte) (*node.Halting, erro
 	if err != nil {
 		return nil, err
 	}
-	defer cl.Close()
 	return cl.Halt(ctx, token)
 }
 
@@ -116,8 +119,8 @@ func (c *Env) Socket() (string, error) {
 	return filepath.Join(config.StateDir(string(h)), "api.sock"), nil
 }
 
-// Client returns an API client for the local node. The client does not connect until its first
-// request.
+// Client returns the command's API client for the local node. The client does not connect until its
+// first request, and the caller does not close it.
 func (c *Env) Client() (*api.Client, error) {
 	path, err := c.Socket()
 	if err != nil {
@@ -126,43 +129,42 @@ func (c *Env) Client() (*api.Client, error) {
 	if strings.Contains(path, "://") && !strings.HasPrefix(path, "unix:") {
 		return nil, problem.Usage("invalid --addr " + path + ": expected unix:PATH")
 	}
-	c.LastClient = api.Dial(path)
-	return c.LastClient, nil
+	if c.client == nil || c.socket != path {
+		Disconnect(c)
+		c.client, c.socket = api.Dial(path), path
+	}
+	return c.client, nil
 }
 
-// WithClient returns a cobra RunE function that creates an API client for the node, passes the
-// client to the given function, and closes the client afterwards.
-func (c *Env) WithClient(run func(cmd *cobra.Command, cl *api.Client, args []string) error) func(*cobra.Command, []string) error {
+// Disconnect closes the command's client. Execute calls it when the command has ended.
+func Disconnect(c *Env) {
+	if c.client != nil {
+		c.client.Close()
+		c.client = nil
+	}
+}
+
+// Connected reports whether the command has a client.
+func Connected(c *Env) bool { return c.client != nil }
+
+// WithClient returns a cobra RunE function that calls run with the client for the local node.
+func (c *Env) WithClient(run func(ctx context.Context, cl *api.Client, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		cl, err := c.Client()
 		if err != nil {
 			return err
 		}
-		defer cl.Close()
-		return run(cmd, cl, args)
+		return run(cmd.Context(), cl, args)
 	}
 }
 
-// CurrentTrust returns the local node's trust metadata and a client for that node. If the node is
-// unreachable, it returns the newest copy of the metadata on disk and a nil client.
-func (c *Env) CurrentTrust(ctx context.Context, h swarmdir.Dir) (*trust.Bundle, *api.Client, error) {
-	cl, err := c.Client()
-	if err != nil {
-		return nil, nil, err
-	}
-	data, err := cl.Trust(ctx)
-	if err == nil {
-		b, err := trust.DecodeBundle(data)
+// WithOperator returns a cobra RunE function that calls run with the result of Connect.
+func WithOperator(c *Env, run func(ctx context.Context, v *operator.Operator, args []string) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		v, err := c.Connect(cmd.Context())
 		if err != nil {
-			cl.Close()
-			return nil, nil, err
+			return err
 		}
-		return b, cl, nil
+		return run(cmd.Context(), v, args)
 	}
-	cl.Close()
-	if !problem.HasCode(err, api.Unreachable) {
-		return nil, nil, err
-	}
-	b, err := h.TrustBundle()
-	return b, nil, err
 }

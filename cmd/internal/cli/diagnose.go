@@ -30,13 +30,12 @@ var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
 // printExpiryWarnings warns about expiring trust metadata or a revoked operator. It runs after a
 // command has changed something through an operator's node.
 func (c *Env) printExpiryWarnings(ctx context.Context) {
-	if c.LastClient == nil || !c.LastClient.Changed() || c.Quiet || c.JSON {
+	if c.client == nil || !c.client.Changed() || c.Quiet || c.JSON {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
-	defer c.LastClient.Close()
-	s, err := c.LastClient.Status(ctx)
+	s, err := c.client.Status(ctx)
 	if err != nil || !s.Self.Operator { // the command has succeeded, and "starling status" shows the warnings too
 		return
 	}
@@ -55,7 +54,7 @@ func isRevoked(w node.Warning) bool { return w.Code == "revoked" || w.Code == "t
 // ExplainRevoked adds the cause to a command's error if this operator has been removed from the
 // swarm.
 func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
-	if err == nil || c.LastClient == nil {
+	if err == nil || c.client == nil {
 		return err
 	}
 	p := problem.Of(err)
@@ -81,7 +80,6 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	if err != nil {
 		return nil
 	}
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, warningsTimeout)
 	defer cancel()
 	v := &operator.Operator{Client: cl}

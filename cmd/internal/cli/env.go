@@ -48,9 +48,10 @@ type Env struct {
 
 	Signer string // see SignerFlag
 
-	FlagWarnings []string    // warnings about repeated flags
-	LastClient   *api.Client // the last connection to the agent; nil if there was none
+	FlagWarnings []string // warnings about repeated flags
 
+	client      *api.Client      // the connection to the agent; nil if there is none
+	socket      string           // the path that client connects to
 	began       bool             // the arguments are valid, and the command has started
 	time        *pausableTimeout // nil if the command has no time limit
 	keys        *keystore.Store  // nil until it is needed
@@ -62,6 +63,7 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	args := c.Args
 	c.CommandLine = quoteCommandLine(args)
 	defer func() { c.time.stop() }()
+	defer Disconnect(c)
 	root.SetArgs(args)
 	root.SetIn(c.In)
 	root.SetOut(c.Out)

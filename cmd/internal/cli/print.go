@@ -13,7 +13,9 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -39,18 +41,14 @@ func DidYouMean(name string, names []string) string {
 }
 
 // PrintJSON writes v as one JSON document.
-func (c *Env) PrintJSON(v any) {
-	e := json.NewEncoder(c.Out)
-	e.SetIndent("", "  ")
-	e.SetEscapeHTML(false)
-	if err := e.Encode(v); err != nil {
-		plain.Fprintf(c.Err, "error: print JSON: %v\n", err)
-	}
-}
+func (c *Env) PrintJSON(v any) { printJSON(c, v, "  ") }
 
 // PrintJSONLine writes v as one line of JSON, for streams.
-func (c *Env) PrintJSONLine(v any) {
+func (c *Env) PrintJSONLine(v any) { printJSON(c, v, "") }
+
+func printJSON(c *Env, v any, indent string) {
 	e := json.NewEncoder(c.Out)
+	e.SetIndent("", indent)
 	e.SetEscapeHTML(false)
 	if err := e.Encode(v); err != nil {
 		plain.Fprintf(c.Err, "error: print JSON: %v\n", err)
@@ -66,6 +64,14 @@ func (c *Env) Result(v any, text func()) error {
 		text()
 	}
 	return nil
+}
+
+// Verdict is like Result, and makes the command exit with the given code unless ok is set.
+func Verdict(c *Env, v any, ok bool, otherwise api.Code, text func()) error {
+	if err := c.Result(v, text); err != nil || ok {
+		return err
+	}
+	return problem.Outcome{Code: otherwise}
 }
 
 // Print writes a line to standard output. Like Hint, Note and Table, it escapes control characters
@@ -135,6 +141,11 @@ func FormatPermille(permille int) string {
 	return fmt.Sprintf("%d.%d%%", permille/10, permille%10)
 }
 
+// NameOf returns the name of a release for JSON output.
+func NameOf(r *manifest.Release) node.ReleaseName {
+	return node.ReleaseName{Component: r.Component, Version: r.Version, Counter: r.Counter, Digest: r.Digest()}
+}
+
 // OrDash returns s, or "-" if s is empty.
 func OrDash(s string) string { return cmp.Or(s, "-") }
 
@@ -145,7 +156,6 @@ func Query[T any](ctx context.Context, c *Env, question func(*api.Client, contex
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	out, err := question(cl, ctx)
 	if err != nil {
 		return err

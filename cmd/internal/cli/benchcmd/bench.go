@@ -76,15 +76,10 @@ If the command is interrupted, run it again to continue the test.`,
   starling bench run models/2026-05 --yes --json`,
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := c.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.Client.Close()
+		RunE: cli.WithOperator(c, func(ctx context.Context, v *operator.Operator, args []string) error {
 			b := &benchRun{c: c, v: v, record: drill.Record{Passed: true, Seen: []string{}}, flags: k}
-			return b.run(cmd.Context(), args[0])
-		},
+			return b.run(ctx, args[0])
+		}),
 	}
 	k.Define(run)
 	run.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`")
@@ -133,10 +128,7 @@ func (b *benchRun) run(ctx context.Context, name string) error {
 	if err != nil {
 		return b.abort(ctx, err)
 	}
-	if err := b.c.Result(b.result(), b.printResult); err != nil || b.record.Passed {
-		return err
-	}
-	return problem.Outcome{Code: api.Failed}
+	return cli.Verdict(b.c, b.result(), b.record.Passed, api.Failed, b.printResult)
 }
 
 func (b *benchRun) confirm() error {
@@ -254,7 +246,7 @@ func (b *benchRun) abort(ctx context.Context, cause error) error {
 }
 
 func (b *benchRun) result() Result {
-	name := node.ReleaseName{Component: b.release.Component, Version: b.release.Version, Counter: b.release.Counter, Digest: b.release.Digest()}
+	name := cli.NameOf(b.release)
 	held := len(b.record.Seen) > 0 && (!b.record.Passed || bench.MarkOf(b.plan).Holds)
 	return Result{Schema, name, append([]string{}, b.robots...), b.record.Seen, b.record.Passed, b.r.ID, held}
 }

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
@@ -69,11 +68,7 @@ func (b *benchRun) prepare(ctx context.Context, name string) error {
 	if b.v.Status.Halted {
 		return problem.New(api.Refused, "to clear the freeze, run: starling freeze --clear", "updates are frozen: %s", b.v.Status.Halt)
 	}
-	h, err := b.c.Home()
-	if err != nil {
-		return err
-	}
-	if b.key, err = b.c.Keys().Open(h, trust.RoleOperator); err != nil {
+	if b.key, err = cli.OperatorKey(b.c); err != nil {
 		return err
 	}
 	if may := b.v.Trust.Roles().Report; !slices.Contains(may.Keys, envelope.KeyOf(b.key)) {

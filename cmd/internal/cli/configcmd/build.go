@@ -91,7 +91,7 @@ func (s *session) seal(p *proposal, h *history) error {
 		return err
 	}
 	for _, d := range p.differences {
-		if !d.Resealed() {
+		if !configfile.Resealed(d) {
 			continue
 		}
 		// The difference shows such a secret as unchanged. Anyone who can edit the file can encrypt

@@ -33,8 +33,8 @@ const (
 	Sealed  Action = "sealed"
 )
 
-// A Change is a variable of one scope that differs between two versions. Old and New are missing if
-// there is no such value, or if it is a secret.
+// A Change is the form of a fleetconfig.Change in the output. Old and New are missing if there is no
+// such value, or if it is a secret.
 type Change struct {
 	Action    Action            `json:"action"`
 	Name      string            `json:"name"`
@@ -46,7 +46,7 @@ type Change struct {
 	New       *string           `json:"new,omitempty"`
 }
 
-func changesOf(differences []configfile.Difference) []Change {
+func changesOf(differences []fleetconfig.Change) []Change {
 	value := func(e *fleetconfig.Entry) *string {
 		if e == nil || e.Secret != nil {
 			return nil
@@ -55,7 +55,7 @@ func changesOf(differences []configfile.Difference) []Change {
 	}
 	all := []Change{}
 	for _, d := range differences {
-		e := d.Entry()
+		e := cmp.Or(d.New, d.Old)
 		c := Change{Action: Changed, Name: e.Name, Robot: e.Robot, Labels: e.Labels, Component: e.Component, Secret: e.Secret != nil, New: value(d.New)}
 		if !c.Secret { // the setting that a secret replaces may have the same value
 			c.Old = value(d.Old)
@@ -65,7 +65,7 @@ func changesOf(differences []configfile.Difference) []Change {
 			c.Action = Added
 		case d.New == nil:
 			c.Action = Removed
-		case d.Resealed():
+		case configfile.Resealed(d):
 			c.Action = Sealed
 		}
 		all = append(all, c)

@@ -80,7 +80,7 @@ type proposal struct {
 	DiffResult
 	file         *configfile.File
 	active, next *fleetconfig.Document
-	differences  []configfile.Difference
+	differences  []fleetconfig.Change
 	components   robotComponents
 	// robotChanges are the values that change on the robots in Joined and Modified.
 	robotChanges []Change
@@ -172,7 +172,7 @@ func (p *proposal) compareRobots(robots []member.Member) {
 // changesFor returns the values that change on one robot, with that robot as their scope.
 func changesFor(from, to *fleetconfig.Document, m member.Member) (all []Change) {
 	for _, d := range fleetconfig.Changes(from, to, []member.Member{m}) {
-		c := changesOf([]configfile.Difference{{Old: d.Old, New: d.New}})[0]
+		c := changesOf([]fleetconfig.Change{d})[0]
 		c.Robot, c.Labels, c.Component = string(m.ID), nil, d.Component
 		all = append(all, c)
 	}

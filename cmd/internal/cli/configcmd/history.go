@@ -1,6 +1,7 @@
 package configcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -74,12 +75,14 @@ func (s *session) readHistory(ctx context.Context, current, next *fleetconfig.Do
 
 // keepsChanges reports whether next has all the changes that lead from active to failed.
 func keepsChanges(active, failed, next []fleetconfig.Entry) bool {
-	variable := func(d configfile.Difference) [2]string { return [2]string{d.Entry().Name, d.Entry().Scope.String()} }
+	variable := func(d fleetconfig.Change) [2]string { return [2]string{d.Name, cmp.Or(d.New, d.Old).Scope.String()} }
 	changed := map[[2]string]bool{}
 	for _, d := range configfile.Compare(active, failed) {
 		changed[variable(d)] = true
 	}
-	corrects := func(d configfile.Difference) bool { return len(changed) == 0 || changed[variable(d)] && !d.Resealed() }
+	corrects := func(d fleetconfig.Change) bool {
+		return len(changed) == 0 || changed[variable(d)] && !configfile.Resealed(d)
+	}
 	return !slices.ContainsFunc(configfile.Compare(failed, next), corrects)
 }
 

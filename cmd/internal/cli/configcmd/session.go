@@ -55,7 +55,6 @@ func withSession(c *cli.Env, cmd *cobra.Command, run func(ctx context.Context, s
 		if s.v, err = c.Connect(cmd.Context()); err != nil {
 			return err
 		}
-		defer s.v.Client.Close()
 		return run(cmd.Context(), s, args)
 	}
 	return cmd

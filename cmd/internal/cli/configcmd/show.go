@@ -11,7 +11,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -143,10 +142,7 @@ func (s *session) addPending(ctx context.Context, out *ShowResult, active *fleet
 	if len(problems) > 0 {
 		return problems
 	}
-	var differences []configfile.Difference
-	for _, c := range fleetconfig.Changes(active, next, []member.Member{*m}) {
-		differences = append(differences, configfile.Difference{Old: c.Old, New: c.New})
-	}
+	differences := fleetconfig.Changes(active, next, []member.Member{*m})
 	if out.Pending = changesOf(differences); len(differences) == 0 {
 		return nil
 	}

@@ -88,7 +88,6 @@ func measure(ctx context.Context, c *cli.Env, m *doctor.Measurements, id member.
 	}
 	cl, err := c.Client()
 	if err == nil {
-		defer cl.Close()
 		m.Status, err = cl.Status(ctx)
 	}
 	switch {

@@ -171,7 +171,6 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 		if r.v, err = c.Connect(ctx); err != nil {
 			return err
 		}
-		defer r.v.Client.Close()
 		if err := r.v.CheckBootstrapped(); err != nil {
 			return err
 		}
@@ -186,11 +185,7 @@ func (r *drillRun) run(ctx context.Context, name string) (err error) {
 	if err != nil {
 		return err
 	}
-	err = c.Result(r.record, func() { c.Print("Drill %s: %s\nSigned record: %s", name, r.record.Result(), file) })
-	if err == nil && !r.record.Passed {
-		return problem.Outcome{Code: api.Failed}
-	}
-	return err
+	return cli.Verdict(c, r.record, r.record.Passed, api.Failed, func() { c.Print("Drill %s: %s\nSigned record: %s", name, r.record.Result(), file) })
 }
 
 // observe records and prints an observation. The drill passes if all observations are good.
@@ -247,10 +242,7 @@ func drillList(c *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := c.Result(out, func() { printDrills(c, out) }); err != nil || len(out.Unsigned) == 0 {
-				return err
-			}
-			return problem.Outcome{Code: api.BadSignature}
+			return cli.Verdict(c, out, len(out.Unsigned) == 0, api.BadSignature, func() { printDrills(c, out) })
 		},
 	}
 }

@@ -46,7 +46,7 @@ func (o *InviteOptions) DeliveryFlags(cmd *cobra.Command) {
 	f.StringVarP(&o.Out, "out", "o", "", "write the invite to this `file` (default invite.json, or invite-ID.json if that exists)")
 }
 
-// Request validates the options and returns the request for the agent.
+// Request validates the options, including the output file, and returns the request for the agent.
 func (o *InviteOptions) Request() (node.InviteRequest, error) {
 	q := node.InviteRequest{Labels: map[string]string{}, Uses: o.Uses, NoVote: o.NoVote, Addresses: o.Addrs}
 	life, err := cli.ParseDuration("--expires", o.Expires)
@@ -77,12 +77,12 @@ func (o *InviteOptions) Request() (node.InviteRequest, error) {
 			return q, problem.Usage(fmt.Sprintf("invalid --label %q: expected KEY=VALUE", key+"="))
 		}
 	}
-	return q, nil
+	return q, o.checkOutput()
 }
 
-// CheckOutput returns an error if the output file cannot be written. Call it first, so that no
-// invite is created that cannot be saved.
-func (o *InviteOptions) CheckOutput() error {
+// checkOutput returns an error if the output file cannot be written, so that no invite is created
+// that cannot be saved.
+func (o *InviteOptions) checkOutput() error {
 	if o.Out == "" {
 		return nil
 	}

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -56,11 +55,7 @@ func prepareFreezes(c *cli.Env, path, reason string) error {
 	if err != nil {
 		return err
 	}
-	h, err := c.Home()
-	if err != nil {
-		return err
-	}
-	key, err := c.Keys().Open(h, trust.RoleOperator)
+	key, err := cli.OperatorKey(c)
 	if err != nil {
 		return err
 	}

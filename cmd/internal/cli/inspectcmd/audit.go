@@ -121,7 +121,6 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	f := &auditreport.File{Swarm: v.Status.Swarm, Robot: robot, At: at.UnixMilli(), Trust: v.Trust.Bundle().Encode()}
 	if f.Roster, err = v.Client.Roster(ctx); err != nil {
 		return err

@@ -58,7 +58,6 @@ To download complete logs, use "starling preserve".`,
 			if r.client, err = c.Client(); err != nil {
 				return err
 			}
-			defer r.client.Close()
 			return r.run(cmd.Context(), follow)
 		},
 	}

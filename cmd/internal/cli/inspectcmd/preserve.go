@@ -99,7 +99,6 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	if p.v, err = p.c.Connect(ctx); err != nil {
 		return err
 	}
-	defer p.v.Client.Close()
 	self := p.v.Status.Self
 	if p.name == "" && self.Operator {
 		return problem.New(api.Usage, "starling node ls", "missing robot name: use \"starling preserve NODE\"")

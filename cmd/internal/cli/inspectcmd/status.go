@@ -30,22 +30,22 @@ limits, peer faults, TCP congestion control and the swarm state's version.`,
   starling status --json
   starling status --watch`,
 		Args: cobra.NoArgs,
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
 			if watch {
-				return watchStatus(cmd.Context(), c, cl.Watch(cmd.Context()))
+				return watchStatus(ctx, c, cl.Watch(ctx))
 			}
-			s, err := cl.Status(cmd.Context())
+			s, err := cl.Status(ctx)
 			if err != nil {
 				return err
 			}
-			s.Warnings = append(s.Warnings, keyWarnings(cmd.Context(), c, &operator.Operator{Client: cl, Status: s})...)
+			s.Warnings = append(s.Warnings, keyWarnings(ctx, c, &operator.Operator{Client: cl, Status: s})...)
 			members := &node.Nodes{}
 			if s.Joined && !c.JSON {
-				if members, err = cl.Nodes(cmd.Context()); err != nil {
+				if members, err = cl.Nodes(ctx); err != nil {
 					return err
 				}
 			}
-			return c.Result(s, func() { printStatus(c, s, members.Nodes, departureOf(cmd.Context(), cl, s)) })
+			return c.Result(s, func() { printStatus(c, s, members.Nodes, departureOf(ctx, cl, s)) })
 		}),
 	}
 	cmd.Flags().BoolVarP(&watch, "watch", "w", false, "print one line for each change until Ctrl-C or --timeout")

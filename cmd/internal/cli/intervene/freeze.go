@@ -34,8 +34,6 @@ func Freeze(ctx context.Context, c *cli.Env, reason string) error {
 		q.Swarm, q.Send = swarm, c.SendFreeze
 	} else if v, err = c.Connect(ctx); err != nil {
 		return err
-	} else {
-		defer v.Client.Close()
 	}
 	if h, err := c.Home(); err == nil && safefile.Missing(h.KeyFile(trust.RoleOperator)) {
 		c.Note("hint: to freeze without a key, use a prepared freeze file: sudo starling freeze --from FILE")
@@ -54,7 +52,6 @@ func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	if err := c.Confirm("Clear the freeze and resume updates?"); err != nil {
 		return err
 	}
@@ -72,9 +69,9 @@ func Unfreeze(ctx context.Context, c *cli.Env, reason string) error {
 // reportFreeze prints the result of a freeze or an unfreeze, or why no robot has received it.
 func reportFreeze(ctx context.Context, c *cli.Env, out *node.Halting, err error) error {
 	alone := err == nil && len(out.Told) <= 1 // only the local node has received it
-	if alone || err != nil && c.LastClient == nil {
+	if alone || err != nil && !cli.Connected(c) {
 		w := c.Revocation(ctx)
-		if c.LastClient = nil; w != nil { // keep Execute from checking for revocation again
+		if cli.Disconnect(c); w != nil { // keep Execute from checking for revocation again
 			return problem.New(api.Refused, w.Next, "NO ROBOT RECEIVED THE COMMAND: %s", w.Text)
 		}
 	}

@@ -26,7 +26,6 @@ func control(ctx context.Context, c *cli.Env, operation func(*operator.Operator)
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	r, err := operation(v)
 	if err != nil {
 		return err

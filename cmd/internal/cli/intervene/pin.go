@@ -18,7 +18,6 @@ func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p memb
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	w, err := cl.Node(ctx, id)
 	if err != nil {
 		return err

@@ -66,11 +66,7 @@ func Retry(ctx context.Context, c *cli.Env, cl *api.Client, robots []string, com
 			code = r.Code
 		}
 	}
-	err := c.Result(RetryResults{Schema: "starling.retry-results/v1", Results: results}, func() { printRetries(c, results) })
-	if err != nil || code == api.Done {
-		return err
-	}
-	return problem.Outcome{Code: code}
+	return cli.Verdict(c, RetryResults{Schema: "starling.retry-results/v1", Results: results}, code == api.Done, code, func() { printRetries(c, results) })
 }
 
 // StartRetry requests a retry from one robot and does not wait for the trial. If the robot refuses
@@ -80,7 +76,6 @@ func StartRetry(ctx context.Context, c *cli.Env, robot, component string) error 
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	results := startRetry(ctx, cl, robot, component)
 	if len(results) == 0 {
 		return problem.New(api.Refused, "starling node show "+robot, "nothing to retry: %s has reported no component", robot)

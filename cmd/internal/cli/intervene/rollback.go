@@ -22,7 +22,6 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	if q.Component != "" && q.Version == "" { // it must not be ignored in favour of another component
 		r, err := v.FindRollout(ctx, q.ID)
 		if err != nil {

@@ -23,21 +23,21 @@ func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.Rollout
 	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
 }
 
-// SkipRevoked removes a revoked member from the rollouts that wait for it.
-func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) error {
+// SkipRevoked removes a revoked member from the rollouts that wait for it. A failure is only a
+// warning, because the revocation has succeeded.
+func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 	v, err := c.Connect(ctx)
 	if err != nil {
-		return err
+		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
+		return
 	}
-	defer v.Client.Close()
 	i := slices.IndexFunc(v.Roster.Members, func(m member.Member) bool { return m.ID == id })
 	if i < 0 || v.Roster.Members[i].Role != member.Robot {
-		return nil
+		return
 	}
 	for _, r := range v.Status.Open() {
 		if err := Skip(ctx, c, v, r, member.Set(nil).With(i), "revoked"); err != nil {
 			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
 		}
 	}
-	return nil
 }

@@ -45,14 +45,10 @@ func runInvite(ctx context.Context, c *cli.Env, o enroll.InviteOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := o.CheckOutput(); err != nil {
-		return err
-	}
 	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	i, err := cl.Invite(ctx, q)
 	if err != nil {
 		return err

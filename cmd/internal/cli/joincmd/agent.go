@@ -107,12 +107,3 @@ func refuseLostState(h swarmdir.Dir, name string) error {
 	return problem.New(api.Refused, "to restore from a file written by starling key backup, run: starling restore FILE\nto restore with these keys through a robot's agent, run: starling restore --addr unix:SOCKET",
 		"the node's state in %s is missing or damaged, including its identity in the swarm", cfg.Dir)
 }
-
-// runNode runs a node and its API until ctx is done, with the configured logging.
-func runNode(ctx context.Context, c *cli.Env, cfg *config.Config, o daemon.Options) error {
-	log, err := daemon.Logger(cfg.Log, c.Err)
-	if err != nil {
-		return err
-	}
-	return daemon.Run(ctx, cfg, log, o)
-}

@@ -156,7 +156,11 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		if err := enroll.LeaveSwarm(c, cfg.Dir, o.asNew); err != nil {
 			return err
 		}
-		return runNode(ctx, c, cfg, daemon.Options{Invite: i, Env: os.Environ()})
+		log, err := daemon.Logger(cfg.Log, c.Err)
+		if err != nil {
+			return err
+		}
+		return daemon.Run(ctx, cfg, log, daemon.Options{Invite: i, Env: os.Environ()})
 	}
 	out, err := enroll.Join(ctx, c, cfg, i, o.asNew)
 	if err != nil {

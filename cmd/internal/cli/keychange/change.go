@@ -57,7 +57,7 @@ func StolenFlag(cmd *cobra.Command, stolen *bool) {
 	cmd.Flags().BoolVar(stolen, "stolen", false, "treat the old key as stolen: do not wait for quorum or for rollouts, and revoke its holder's other laptops and spare nodes")
 }
 
-// Begin connects to the agent and prepares a change of keys. The caller closes the client.
+// Begin connects to the agent and prepares a change of keys.
 func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) {
 	a = &Change{c: c, stolen: stolen}
 	if a.Home, err = c.Home(); err != nil {
@@ -67,7 +67,6 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 		return nil, err
 	}
 	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // the directory may hold only keys
-		a.Operator.Client.Close()
 		return nil, problem.New(api.Refused, "use --addr to connect to an agent of the swarm that the keys belong to", "the agent belongs to swarm %s, but %s holds the keys of a different swarm", a.Operator.Status.Swarm, a.Home)
 	}
 	dated := *a.Operator.Status
@@ -75,7 +74,6 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 		dated.Order = nil
 	}
 	if a.now, err = c.SigningTime(time.Now(), a.Operator.Trust, &dated); err != nil {
-		a.Operator.Client.Close()
 		return nil, err
 	}
 	a.people = keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
@@ -88,7 +86,6 @@ func Edit(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.Peop
 	if err != nil {
 		return err
 	}
-	defer a.Operator.Client.Close()
 	return a.Edit(ctx, edit)
 }
 

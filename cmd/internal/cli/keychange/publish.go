@@ -26,7 +26,6 @@ func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
 	if err != nil {
 		return err
 	}
-	defer a.Operator.Client.Close()
 	if _, err := d.VerifyBase(a.Operator.Trust); err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -44,25 +43,11 @@ func Renew(ctx context.Context, c *cli.Env, today string) error {
 	if today != "" && today != cli.FormatDay(now) {
 		return problem.New(api.Usage, "set the clock first: sudo timedatectl set-ntp true", "--today %s does not match this machine's clock, which shows %s", today, cli.FormatDay(now))
 	}
-	h, err := c.Home()
+	t, err := LoadCurrent(ctx, c)
 	if err != nil {
 		return err
 	}
-	base, cl, err := c.CurrentTrust(ctx, h)
-	if err != nil {
-		return err
-	}
-	var s *node.Status
-	if cl != nil {
-		defer cl.Close()
-		if s, err = cl.Status(ctx); err != nil {
-			return err
-		}
-	}
-	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
-	if err != nil {
-		return err
-	}
+	h, base, set, cl, s := t.Home, t.Bundle, t.Set, t.Client, t.Status
 	if today == "" {
 		if now, err = c.SigningTime(now, set, s); err != nil {
 			return err

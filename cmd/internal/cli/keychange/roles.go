@@ -71,7 +71,6 @@ func Rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 	if err != nil {
 		return err
 	}
-	defer a.Operator.Client.Close()
 	for _, name := range slices.Compact(roles) {
 		if next, err := keystore.PublicKey(a.Home.NextKeyFile(name)); err != nil {
 			return err

@@ -130,7 +130,6 @@ func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, 
 	if err != nil {
 		return nil, err
 	}
-	defer v.Client.Close()
 	if !v.Status.Self.Operator {
 		return nil, problem.New(api.Refused, "start \"starling agent\" on this laptop, then run the command again without --addr", "a backup requires this laptop's own agent, but the command is connected to %s", v.Status.Self.ID)
 	}

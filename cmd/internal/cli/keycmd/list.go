@@ -68,7 +68,6 @@ func keyLs(c *cli.Env) *cobra.Command {
 func knownKeys(ctx context.Context, c *cli.Env, h swarmdir.Dir) (*trust.Set, *member.Roster, error) {
 	v, err := c.Connect(ctx)
 	if err == nil {
-		v.Client.Close()
 		return v.Trust, v.Roster, nil
 	}
 	if !problem.HasCode(err, api.Unreachable) || c.Addr != "" {

@@ -144,16 +144,16 @@ sends no test traffic, so a value is unknown until the link has carried enough d
   starling node show r07 --json
   starling node show operator`,
 		Args: cobra.ExactArgs(1),
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
-			w, err := cl.Node(cmd.Context(), member.ID(args[0]))
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
+			w, err := cl.Node(ctx, member.ID(args[0]))
 			if err != nil {
 				return err
 			}
-			x, err := cl.Explain(cmd.Context(), w.ID)
+			x, err := cl.Explain(ctx, w.ID)
 			if err != nil {
 				return err
 			}
-			links, err := cl.Links(cmd.Context(), w.ID)
+			links, err := cl.Links(ctx, w.ID)
 			if err != nil { // for example, an older agent
 				c.Note("link measurements are not available: %v", err)
 			}
@@ -264,20 +264,18 @@ a new invite: starling join INVITE --service --rejoin`,
   starling node revoke r07 --yes
   starling node revoke r07 --yes --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
-			if _, err := cl.Node(cmd.Context(), member.ID(args[0])); err != nil {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
+			if _, err := cl.Node(ctx, member.ID(args[0])); err != nil {
 				return err
 			}
 			if err := c.Confirm("Permanently revoke " + args[0] + "?"); err != nil {
 				return err
 			}
-			out, err := cl.Revoke(cmd.Context(), member.ID(args[0]))
+			out, err := cl.Revoke(ctx, member.ID(args[0]))
 			if err != nil {
 				return err
 			}
-			if err := intervene.SkipRevoked(cmd.Context(), c, member.ID(args[0])); err != nil {
-				c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", args[0], err)
-			}
+			intervene.SkipRevoked(ctx, c, member.ID(args[0]))
 			return c.Result(out, func() {
 				c.Print("%s", out.Text)
 				for _, r := range out.Held {

@@ -65,14 +65,10 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o enroll.InviteOp
 	if err != nil {
 		return err
 	}
-	if err := o.CheckOutput(); err != nil {
-		return err
-	}
 	cl, err := c.Client()
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	old, err := cl.Node(ctx, id)
 	if err != nil {
 		return err
@@ -106,9 +102,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o enroll.InviteOp
 	}
 	var unwritten error
 	out.Invite, unwritten = o.Write(r.Invite)
-	if err := intervene.SkipRevoked(ctx, c, id); err != nil {
-		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
-	}
+	intervene.SkipRevoked(ctx, c, id)
 	if unwritten != nil {
 		return problem.New(api.Failed, "starling node replace "+string(id)+" -o FILE (or --text to print the invite)", "%s is revoked, but the invite for its replacement could not be written: %v", id, unwritten)
 	}

@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -32,12 +33,12 @@ Run it on an operator's laptop, or without ROBOT on the robot itself.`,
   starling node retry r07 r11 --component maps
   sudo starling node retry`,
 		Annotations: cli.Endless,
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, robots []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, robots []string) error {
 			if slices.Contains(robots, "") {
 				return problem.Usage("the name of a robot is empty")
 			}
 			if len(robots) == 0 {
-				s, err := cl.Status(cmd.Context())
+				s, err := cl.Status(ctx)
 				if err != nil {
 					return err
 				}
@@ -49,7 +50,7 @@ Run it on an operator's laptop, or without ROBOT on the robot itself.`,
 				}
 				robots = []string{string(s.Self.ID)}
 			}
-			return intervene.Retry(cmd.Context(), c, cl, robots, component, detach)
+			return intervene.Retry(ctx, c, cl, robots, component, detach)
 		}),
 	}
 	cmd.Flags().StringVar(&component, "component", "", "retry only this component (default all that have failed)")

@@ -80,7 +80,6 @@ func createCredential(ctx context.Context, c *cli.Env, name string, o credential
 		return err
 	}
 	v, file := a.Operator, cmp.Or(o.out, name+".credential")
-	defer v.Client.Close()
 	if err := v.CheckBootstrapped(); err != nil {
 		return err
 	}

@@ -69,9 +69,6 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o enroll.Invit
 	if o.Out == "" && !o.Text {
 		o.Out = name + ".invite"
 	}
-	if err := o.CheckOutput(); err != nil {
-		return err
-	}
 	o.Labels = []string{operator.PersonLabel + "=" + name}
 	q, err := o.Request()
 	if err != nil {
@@ -81,7 +78,6 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o enroll.Invit
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	p := keystore.PeopleOf(v.Trust, v.Roster)
 	if _, is := p.Find(p.Operator, name); is {
 		return problem.New(api.Refused, `to replace a lost laptop, use "starling restore". To invite this person again, first run: starling operator rm `+name, "%s is already an operator", name)
@@ -271,12 +267,7 @@ func operatorLs(c *cli.Env) *cobra.Command {
   starling operator ls --json
   starling operator ls --dir ./orchard`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			v, err := c.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.Client.Close()
+		RunE: cli.WithOperator(c, func(ctx context.Context, v *operator.Operator, _ []string) error {
 			out := OperatorList{"starling.operators/v1", operatorsOf(keystore.PeopleOf(v.Trust, v.Roster), v.Roster)}
 			return c.Result(out, func() {
 				rows := [][]string{{"NAME", "ROLES", "LAPTOPS"}}
@@ -286,7 +277,7 @@ func operatorLs(c *cli.Env) *cobra.Command {
 				}
 				c.Table(rows)
 			})
-		},
+		}),
 	}
 }
 

@@ -43,7 +43,7 @@ type Flags struct {
 	waived                                                string
 	soakValue                                             soakFlag
 
-	swarm *node.Status      // see Suit; nil if unknown
+	swarm *node.Status      // see PlanFor; nil if unknown
 	lines map[string]string // the position of each flag in File, such as field.yaml:3
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // quickDefaults are the flag defaults with --quick. The plan has the same stages as in production,
@@ -32,8 +32,15 @@ var intermittentDefaults = map[string]string{
 	"soak": "15m", "robot-hours": "0", "wave-soak": "3m", "final-soak": "15m", "expires": "30d",
 }
 
-// Suit makes Plan use the defaults that suit the swarm.
-func (k *Flags) Suit(swarm *node.Status) { k.swarm = swarm }
+// PlanFor returns the plan that the flags request, with the defaults and the time that suit the swarm.
+func (k *Flags) PlanFor(c *cli.Env, v *operator.Operator) (*rollout.Plan, error) {
+	now, err := cli.PlanTime(v, c)
+	if err != nil {
+		return nil, err
+	}
+	k.swarm = v.Status
+	return k.Plan(now)
+}
 
 func (k *Flags) isIntermittent() bool {
 	return k.swarm != nil && k.swarm.Order != nil && k.swarm.IntermittentPower

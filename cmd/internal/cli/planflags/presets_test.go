@@ -14,7 +14,7 @@ func TestDefaultsSuitIntermittentPower(t *testing.T) {
 	plan := func(level uint, intermittent bool, args ...string) *rollout.Plan {
 		k := Preset("")
 		require.NoError(t, k.Cmd.ParseFlags(args))
-		k.Suit(&node.Status{IntermittentPower: intermittent, Order: &node.OrderView{Level: level}})
+		k.swarm = &node.Status{IntermittentPower: intermittent, Order: &node.OrderView{Level: level}}
 		p, err := k.Plan(time.Now())
 		require.NoError(t, err)
 		return p

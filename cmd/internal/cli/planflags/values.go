@@ -178,23 +178,18 @@ func cutLast(s, sep string) (before, after string, found bool) {
 // checkWaves returns an error unless the waves increase strictly up to 100 % and their number is
 // within the limit. flag is the value of --waves, for errors.
 func checkWaves(flag string, waves []uint16) error {
-	for i, w := range waves {
-		if w == 0 || (i > 0 && w <= waves[i-1]) {
-			return problem.Usage(fmt.Sprintf("invalid --waves %q: percentages are cumulative and must increase: %s cannot follow %s", flag, cli.FormatPermille(int(w)), previousWave(waves, i)))
+	var last uint16
+	for _, w := range waves {
+		if w <= last {
+			return problem.Usage(fmt.Sprintf("invalid --waves %q: percentages are cumulative and must increase: %s cannot follow %s", flag, cli.FormatPermille(int(w)), cli.FormatPermille(int(last))))
 		}
+		last = w
 	}
-	if last := waves[len(waves)-1]; last != 1000 {
+	if last != 1000 {
 		return problem.Usage(fmt.Sprintf("invalid --waves %q: the last wave must reach 100%%, or %s of the robots would never get the release", flag, cli.FormatPermille(1000-int(last))))
 	}
 	if len(waves) > rollout.MaxWaves {
 		return problem.Usage(fmt.Sprintf("invalid --waves %q: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
 	}
 	return nil
-}
-
-func previousWave(waves []uint16, i int) string {
-	if i == 0 {
-		return "0%"
-	}
-	return cli.FormatPermille(int(waves[i-1]))
 }

@@ -48,7 +48,6 @@ func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, s
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	p, err := DraftVersion(ctx, c, v, release, k)
 	if err != nil {
 		return err
@@ -67,12 +66,7 @@ func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, s
 
 // DraftVersion plans the rollout of a published release, and verifies its build.
 func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags) (*Plan, error) {
-	now, err := cli.PlanTime(v, c)
-	if err != nil {
-		return nil, err
-	}
-	k.Suit(v.Status)
-	plan, err := k.Plan(now)
+	plan, err := k.PlanFor(c, v)
 	if err != nil {
 		return nil, err
 	}

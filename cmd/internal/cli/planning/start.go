@@ -24,7 +24,6 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	p, err := draft(ctx, v)
 	if err != nil {
 		return err

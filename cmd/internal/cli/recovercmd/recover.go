@@ -83,7 +83,6 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 		return err
 	}
 	v := a.Operator
-	defer v.Client.Close()
 	if err := v.CheckBootstrapped(); err != nil {
 		return err
 	}

@@ -243,7 +243,6 @@ func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptio
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	operator, err := c.Keys().Open(keys, trust.RoleOperator)
 	if err != nil {
 		return err

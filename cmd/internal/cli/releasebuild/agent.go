@@ -65,7 +65,7 @@ func (o *Flags) stageAgents(paths []string, dir string) error {
 			return problem.New(api.Usage, "specify one file per CPU architecture", "%s and %s are both for %s", seen[platform], path, platform)
 		}
 		seen[platform] = path
-		v := o.variant(strings.ReplaceAll(platform, "/", "-"), image, manifest.AgentDriver, map[string]string{member.PlatformLabel: platform})
+		v := bundle.VariantSpec{Name: strings.ReplaceAll(platform, "/", "-"), Path: image, Driver: manifest.AgentDriver, Match: map[string]string{member.PlatformLabel: platform}}
 		v.Requires = append(o.requires.all(), manifest.AgentDriver)
 		o.agents = append(o.agents, v)
 	}

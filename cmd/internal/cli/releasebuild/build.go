@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/spf13/cobra"
 
@@ -189,7 +190,7 @@ func (o *Flags) variantSpecs(args []string) (out []bundle.VariantSpec, err error
 		return nil, err
 	}
 	for _, path := range args {
-		out = append(out, o.variant("all", path, o.driver, nil))
+		out = append(out, bundle.VariantSpec{Name: "all", Path: path, Driver: o.driver})
 	}
 	for _, text := range o.variants {
 		v, err := o.parseVariant(text)
@@ -242,50 +243,29 @@ func (o *Flags) parseVariant(text string) (bundle.VariantSpec, error) {
 	}
 	driver := cmp.Or(match["driver"], o.driver)
 	delete(match, "driver")
-	return o.variant(name, path, driver, match), nil
-}
-
-func (o *Flags) variant(name, path, driver string, match map[string]string) bundle.VariantSpec {
-	return bundle.VariantSpec{Name: name, Match: match, Path: path, Driver: driver}
+	return bundle.VariantSpec{Name: name, Match: match, Path: path, Driver: driver}, nil
 }
 
 // lookUpHistory fills in the fields of spec that depend on earlier releases: the release counter,
 // the fallback releases and the dependencies on other components. It connects to the agent only if
 // a value must be looked up there.
 func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec) error {
-	var v *operator.Operator
-	ask := func() error {
-		if v != nil {
-			return nil
-		}
-		var err error
-		v, err = c.Connect(ctx)
-		return err
-	}
-	defer func() {
-		if v != nil {
-			v.Client.Close()
-		}
-	}()
-	for _, f := range o.fallbacks {
-		r, err := fallbackFile(f)
-		if errors.Is(err, errNoFile) {
-			if err = ask(); err == nil {
-				l, findErr := v.FindRelease(o.Component, f)
-				r, err = l.Ref, findErr
-			}
-		}
+	connect := sync.OnceValues(func() (*operator.Operator, error) { return c.Connect(ctx) })
+	find := func(component, version string) (trust.Listed, error) {
+		v, err := connect()
 		if err != nil {
-			return fmt.Errorf("--fallback %s: %w", f, err)
-		}
-		spec.Fallbacks = append(spec.Fallbacks, r)
-	}
-	needs, err := o.lookUpNeeds(func(component, version string) (trust.Listed, error) {
-		if err := ask(); err != nil {
 			return trust.Listed{}, err
 		}
 		return v.FindRelease(component, version)
-	})
+	}
+	for _, f := range o.fallbacks {
+		l, err := lookUp(f, func() (trust.Listed, error) { return find(o.Component, f) })
+		if err != nil {
+			return fmt.Errorf("--fallback %s: %w", f, err)
+		}
+		spec.Fallbacks = append(spec.Fallbacks, l.Ref)
+	}
+	needs, err := o.lookUpNeeds(find)
 	if err != nil {
 		return err
 	}
@@ -293,7 +273,8 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 	if spec.Counter > 0 {
 		return nil
 	}
-	if err := ask(); err != nil {
+	v, err := connect()
+	if err != nil {
 		return problem.New(api.Usage, "add --counter N (1 for the first release, then one higher for each release)", "cannot get the next release counter from the local node: %s", problem.Of(err).Reason)
 	}
 	spec.Counter = 1
@@ -306,20 +287,6 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 		}
 	}
 	return nil
-}
-
-// errNoFile reports that a fallback names a version instead of a file.
-var errNoFile = errors.New("not a .star file")
-
-func fallbackFile(name string) (manifest.Ref, error) {
-	if !strings.HasSuffix(name, ".star") {
-		return manifest.Ref{}, errNoFile
-	}
-	rel, err := releaseIn(name)
-	if err != nil {
-		return manifest.Ref{}, err
-	}
-	return rel.Ref(), nil
 }
 
 // BuildOrResume builds the release. The parameter before is zero, or identifies a release that an

@@ -58,7 +58,6 @@ func CheckComponentName(ctx context.Context, c *cli.Env, component string) error
 		c.Note("warning: the component name %s is reserved for starling config apply, unless robot.yaml defines such a component", component)
 		return nil
 	}
-	defer v.Client.Close()
 	if own, err := RobotsHaveConfigName(ctx, v); own || err != nil {
 		return err
 	}

@@ -32,20 +32,11 @@ func (o *Flags) checkNeedsSyntax() error {
 func (o *Flags) lookUpNeeds(find func(component, version string) (trust.Listed, error)) ([]manifest.Need, error) {
 	var out []manifest.Need
 	for _, text := range o.Needs {
-		var n manifest.Need
-		if strings.HasSuffix(text, ".star") {
-			rel, err := releaseIn(text)
-			if err != nil {
-				return nil, fmt.Errorf("--needs %s: %w", text, err)
-			}
-			n = manifest.Need{Component: rel.Component, Counter: rel.Counter}
-		} else {
-			l, err := find(cli.SplitRelease(text, ""))
-			if err != nil {
-				return nil, fmt.Errorf("--needs %s: %w", text, err)
-			}
-			n = manifest.Need{Component: l.Component, Counter: l.Ref.Counter}
+		l, err := lookUp(text, func() (trust.Listed, error) { return find(cli.SplitRelease(text, "")) })
+		if err != nil {
+			return nil, fmt.Errorf("--needs %s: %w", text, err)
 		}
+		n := manifest.Need{Component: l.Component, Counter: l.Ref.Counter}
 		switch {
 		case n.Component == o.Component:
 			return nil, problem.New(api.Usage, "to restrict the versions that can update to this release, use --from", "invalid --needs %q: component %s cannot depend on itself", text, o.Component)
@@ -58,6 +49,19 @@ func (o *Flags) lookUpNeeds(find func(component, version string) (trust.Listed, 
 		return nil, problem.Usage(fmt.Sprintf("--needs: %d components, the limit is %d", len(out), manifest.MaxNeeds))
 	}
 	return out, nil
+}
+
+// lookUp returns the release in the .star file that name refers to. For any other name, it returns
+// the result of signed.
+func lookUp(name string, signed func() (trust.Listed, error)) (trust.Listed, error) {
+	if !strings.HasSuffix(name, ".star") {
+		return signed()
+	}
+	rel, err := releaseIn(name)
+	if err != nil {
+		return trust.Listed{}, err
+	}
+	return trust.Listed{Component: rel.Component, Ref: rel.Ref()}, nil
 }
 
 // releaseIn returns the release in a .star file.

@@ -88,10 +88,7 @@ func resolvePath(path string) string {
 	if abs, err := filepath.Abs(path); err == nil {
 		path = abs
 	}
-	if real, err := filepath.EvalSymlinks(path); err == nil {
-		return real
-	}
-	return path
+	return safefile.Resolve(path)
 }
 
 // repositoryOf returns the root of the git repository that contains path, or "" if there is none.

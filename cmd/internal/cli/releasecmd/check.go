@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -47,7 +46,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Fl
 	if err != nil {
 		return err
 	}
-	if err := c.Result(out, func() {
+	return cli.Verdict(c, out, out.Good, api.Failed, func() {
 		printFindings(c, out.Findings)
 		if out.Good {
 			c.Print("ready to build: %s, %s", cli.Plural(out.Paths, "path"), human.FormatBytes(out.Bytes))
@@ -55,10 +54,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Fl
 				c.Hint("starling release build %s%s --version V", human.ShellQuote(args[0]), o.ImageArguments())
 			}
 		}
-	}); err != nil || out.Good {
-		return err
-	}
-	return problem.Outcome{Code: api.Failed}
+	})
 }
 
 // printFindings prints the findings, followed by a separate list of requirements for robots.

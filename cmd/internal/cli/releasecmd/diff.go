@@ -77,9 +77,6 @@ func (s *comparedRelease) close() {
 	if s.file != nil {
 		s.file.Close() // open for reading only
 	}
-	if s.agent != nil {
-		s.agent.Client.Close()
-	}
 }
 
 // openCompared opens a .star file, or fetches a release from the agent.
@@ -101,11 +98,7 @@ func openCompared(ctx context.Context, c *cli.Env, name, component string) (*com
 	if err == nil {
 		s.rel, _, err = v.FetchRelease(ctx, l.Ref)
 	}
-	if err != nil {
-		s.close()
-		return nil, err
-	}
-	return s, nil
+	return s, err
 }
 
 // manifest returns the manifest of a variant's image.

@@ -62,7 +62,6 @@ other robots can download these packs instead of the larger chunks.`,
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			x := &ExportResult{Schema: "starling.exported/v1", File: out}
 			p := c.StartProgress("export " + comp + " " + version)
 			err = safefile.ReplaceChecked(out, func(f *os.File) error {
@@ -118,7 +117,7 @@ func (x *ExportResult) check(ctx context.Context) func(path string) error {
 			return err
 		}
 		x.Bytes, x.Root, x.Packs = info.Size(), root.String(), len(b.Packs())
-		x.Release = node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()}
+		x.Release = cli.NameOf(rel)
 		x.Text = fmt.Sprintf("exported %s %s to %s (%s, signed under trust root %s)", rel.Component, rel.Version, x.File, human.FormatBytes(x.Bytes), root.Short())
 		if x.Packs > 0 {
 			x.Text += " with " + cli.Plural(x.Packs, "delta pack")

@@ -1,12 +1,15 @@
 package releasecmd
 
 import (
+	"context"
+
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 func releasePack(c *cli.Env) *cobra.Command {
@@ -26,12 +29,7 @@ Robots whose Starling version does not support packs download chunks.`,
   starling release pack 1.4.2 1.5.0 --json`,
 		Args:        cobra.ExactArgs(2),
 		Annotations: cli.Endless,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := c.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.Client.Close()
+		RunE: cli.WithOperator(c, func(ctx context.Context, v *operator.Operator, args []string) error {
 			var refs [2]manifest.Digest
 			var versions [2]string
 			for i, name := range args {
@@ -42,10 +40,8 @@ Robots whose Starling version does not support packs download chunks.`,
 				}
 				refs[i], versions[i] = l.Ref.Digest, version
 			}
-			var packs *node.Packs
-			err = c.AwaitWork(cmd.Context(), v.Client, "pack", versions[0]+" to "+versions[1], func() (err error) {
-				packs, err = v.Client.Pack(cmd.Context(), refs[0], refs[1])
-				return err
+			packs, err := cli.AwaitWork(ctx, c, v.Client, "pack", versions[0]+" to "+versions[1], func(ctx context.Context) (*node.Packs, error) {
+				return v.Client.Pack(ctx, refs[0], refs[1])
 			})
 			if err != nil {
 				return err
@@ -57,7 +53,7 @@ Robots whose Starling version does not support packs download chunks.`,
 				}
 				c.Table(rows)
 			})
-		},
+		}),
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")
 	return cmd

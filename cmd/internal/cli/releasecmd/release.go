@@ -154,12 +154,12 @@ rollback target.`,
   starling release rm models/2026-04
   starling release rm 1.4.2 --json`,
 		Args: cobra.ExactArgs(1),
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
 			comp, version, err := cli.ParseRelease(args[0], component)
 			if err != nil {
 				return err
 			}
-			out, err := cl.RemoveRelease(cmd.Context(), comp, version)
+			out, err := cl.RemoveRelease(ctx, comp, version)
 			if err != nil {
 				return err
 			}

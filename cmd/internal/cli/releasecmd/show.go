@@ -72,7 +72,7 @@ type variantView struct {
 func viewBuilt(file string, r *manifest.Release, warnings []string) *ReleaseResult {
 	v := &ReleaseResult{
 		Schema: "starling.release/v1", File: file, From: append([]string{}, r.From...), Fallbacks: []string{}, Needs: []needView{}, Floor: r.SecurityFloor, Notes: r.Notes,
-		Release:  node.ReleaseName{Component: r.Component, Version: r.Version, Counter: r.Counter, Digest: r.Digest()},
+		Release:  cli.NameOf(r),
 		Warnings: append([]string{}, warnings...),
 	}
 	for _, f := range r.Fallbacks {
@@ -139,7 +139,6 @@ func releaseShow(c *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			defer v.Client.Close()
 			comp, version, err := cli.ParseRelease(args[0], component)
 			if err != nil {
 				return err

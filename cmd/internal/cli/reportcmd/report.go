@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -44,7 +43,6 @@ func submitReport(ctx context.Context, c *cli.Env, path string) error {
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	if err := cosign.CheckReport(v, data, cosign.UnusedName(path)); err != nil {
 		return err
 	}
@@ -101,16 +99,11 @@ func runReport(ctx context.Context, c *cli.Env, name string, o *reportOptions) e
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	l, err := v.FindRelease(cli.SplitRelease(name, o.component))
 	if err != nil {
 		return err
 	}
-	h, err := c.Home()
-	if err != nil {
-		return err
-	}
-	key, err := c.Keys().Open(h, trust.RoleOperator)
+	key, err := cli.OperatorKey(c)
 	if err != nil {
 		return err
 	}

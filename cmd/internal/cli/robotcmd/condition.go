@@ -79,7 +79,6 @@ func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) er
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	var all *node.Conditions
 	if q != nil {
 		all, err = cl.SetConditions(ctx, *q)

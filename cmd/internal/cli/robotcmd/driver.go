@@ -99,16 +99,13 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	if err != nil {
 		return err
 	}
-	if err := c.Result(out, func() {
+	return cli.Verdict(c, out, out.Good, api.Failed, func() {
 		if out.Good {
 			c.Print("The script passed. To use it, set \"driver: exec\" and \"script: %s\" in robot.yaml", script)
 		} else if untried > 0 {
 			c.Print("skipped %s after an earlier failure", cli.Plural(untried, "check"))
 		}
-	}); err != nil || out.Good {
-		return err
-	}
-	return problem.Outcome{Code: api.Failed}
+	})
 }
 
 // printClause prints the test result for one requirement of the driver protocol.

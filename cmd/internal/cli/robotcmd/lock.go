@@ -86,7 +86,6 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	g, err := lockOf(ctx, c, cl, component)
 	if err != nil {
 		return err

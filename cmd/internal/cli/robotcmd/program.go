@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -53,8 +54,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 		Long:    long + programArguments,
 		Example: fmt.Sprintf("  starling program %[1]s r07\n  starling program %[1]s r07 --component arm\n  sudo starling program %[1]s", action),
 		Args:    cobra.MaximumNArgs(1),
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
-			ctx := cmd.Context()
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
 			// A local stop must work even if the status fails. It reports an unreachable node itself.
 			s, err := cl.Status(ctx)
 			if err != nil {
@@ -65,7 +65,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 				return err
 			}
 			if robot != "" {
-				return controlRemotely(ctx, c, cl, operator.ProgramRequest{Robot: robot, Component: component, Action: action})
+				return intervene.ControlProgram(ctx, c, operator.ProgramRequest{Robot: robot, Component: component, Action: action})
 			}
 			out, err := cl.SetProgram(ctx, node.ProgramRequest{Action: string(action), Component: component})
 			if p := api.ProblemOf(err); p != nil && p.Next == "" && strings.Contains(p.Reason, "no component") {
@@ -108,23 +108,6 @@ func programTarget(s *node.Status, args []string, component string) (member.ID, 
 }
 
 const otherRobotHint = "to control another robot, run the command on an operator's laptop"
-
-func controlRemotely(ctx context.Context, c *cli.Env, cl *api.Client, q operator.ProgramRequest) error {
-	v := c.NewOperator(cl)
-	if err := v.Refresh(ctx); err != nil {
-		return err
-	}
-	result, err := v.ControlProgram(ctx, q)
-	if err != nil {
-		return problem.OlderAgent(err, "/v1/nodes/"+string(q.Robot)+"/program/ticket")
-	}
-	return c.Result(result, func() {
-		c.Print("%s", result.Text)
-		if result.Next != "" {
-			c.Hint("%s", result.Next)
-		}
-	})
-}
 
 func printProgram(c *cli.Env, action control.Action, out *node.ComponentView) {
 	switch {

@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -67,25 +66,13 @@ file again. The exit code is 8 if any image is damaged.`,
   starling store verify --addr unix:/var/lib/starling/api.sock`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			cl, err := c.Client()
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
+			s, err := cli.AwaitWork(ctx, c, cl, "verify", "", cl.VerifyStore)
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
-			var s *node.StoreCheck
-			err = c.AwaitWork(cmd.Context(), cl, "verify", "", func() (err error) {
-				s, err = cl.VerifyStore(cmd.Context())
-				return err
-			})
-			if err != nil {
-				return err
-			}
-			if err := c.Result(s, func() { printStoreCheck(c, s) }); err != nil || s.OK {
-				return err
-			}
-			return problem.Outcome{Code: api.BadSignature}
-		},
+			return cli.Verdict(c, s, s.OK, api.BadSignature, func() { printStoreCheck(c, s) })
+		}),
 	}
 }
 

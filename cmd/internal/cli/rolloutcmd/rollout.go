@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// NewRollout returns "starling rollout". The command given as watch becomes one of its subcommands.
+// NewRollout returns "starling rollout". The commands watch and wait become subcommands of it.
 func NewRollout(c *cli.Env, watch, wait *cobra.Command) *cobra.Command {
 	return cli.Group("rollout", "Plan, start, watch and control rollouts",
 		rolloutPlan(c), rolloutStart(c), rolloutLs(c), rolloutShow(c), watch, wait,
@@ -138,7 +138,6 @@ func fetchDetail(ctx context.Context, c *cli.Env, args []string) (*node.RolloutD
 	if err != nil {
 		return nil, err
 	}
-	defer cl.Close()
 	if id == 0 {
 		s, err := cl.Status(ctx)
 		if err != nil {
@@ -162,12 +161,12 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
   starling rollout explain r07
   starling rollout explain r07 --json`,
 		Args: cobra.MaximumNArgs(1),
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, args []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
 			robot := member.ID("")
 			if len(args) == 1 {
 				robot = member.ID(args[0])
 			}
-			x, err := cl.Explain(cmd.Context(), robot)
+			x, err := cl.Explain(ctx, robot)
 			if err != nil {
 				return err
 			}

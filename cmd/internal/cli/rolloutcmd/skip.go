@@ -1,6 +1,7 @@
 package rolloutcmd
 
 import (
+	"context"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -29,13 +30,8 @@ If a canary is skipped, another robot becomes a canary.`,
   starling rollout skip r09 r12 --id 3 --reason "in repair"
   starling rollout skip r09 --json`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			v, err := c.Connect(cmd.Context())
-			if err != nil {
-				return err
-			}
-			defer v.Client.Close()
-			r, err := v.FindRollout(cmd.Context(), id)
+		RunE: cli.WithOperator(c, func(ctx context.Context, v *operator.Operator, args []string) error {
+			r, err := v.FindRollout(ctx, id)
 			if err != nil {
 				return err
 			}
@@ -46,17 +42,17 @@ If a canary is skipped, another robot becomes a canary.`,
 			if err != nil {
 				return err
 			}
-			if err := v.AwaitQuorum(cmd.Context()); err != nil {
+			if err := v.AwaitQuorum(ctx); err != nil {
 				return err
 			}
-			if err := intervene.Skip(cmd.Context(), c, v, r, set, reason); err != nil {
+			if err := intervene.Skip(ctx, c, v, r, set, reason); err != nil {
 				return err
 			}
 			return c.Result(follow.NewRolloutResult(r), func() {
 				c.Print("Rollout %d (%s %s): continuing without %s", r.ID, r.Component, &r.Release, strings.Join(args, ", "))
 				c.Hint("starling rollout watch %d", r.ID)
 			})
-		},
+		}),
 	}
 	cmd.Flags().Uint64Var(&id, "id", 0, "ID of the rollout, if several are in progress")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason, recorded in the rollout's history")

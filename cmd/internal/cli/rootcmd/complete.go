@@ -62,7 +62,6 @@ func complete(c *cli.Env, source nameSource) cobra.CompletionFunc {
 		if source == nil || err != nil {
 			return nil, cobra.ShellCompDirectiveDefault
 		}
-		defer cl.Close()
 		ctx, cancel := context.WithTimeout(cmd.Context(), completionTimeout)
 		defer cancel()
 		all, err := source(ctx, cl)

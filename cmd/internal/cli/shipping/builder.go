@@ -33,7 +33,6 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	s, err := b.build(ctx, v)
 	if err != nil {
 		return err

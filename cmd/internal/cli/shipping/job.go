@@ -61,6 +61,7 @@ func RunJob(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flag
 	j := &job{JobOptions: f, builder: b, node: &tempNode{c: c, dir: swarmdir.Dir(dir), cred: cred, peers: peers}}
 
 	err = j.run(ctx)
+	cli.Disconnect(c) // before the node stops
 	if err != nil && ctx.Err() != nil && problem.HasCode(problem.Of(err), api.Interrupted, api.TimedOut) {
 		err = stopped(ctx, err)
 	}
@@ -97,7 +98,6 @@ func (j *job) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	signed, isSigned := v.Trust.Release(o.Component, o.Version)
 	open := v.Swarm().OpenRollout(o.Component)
 	if isSigned && open != nil && open.Release.Ref() == signed.Ref {

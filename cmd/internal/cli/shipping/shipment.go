@@ -51,12 +51,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 		}
 		return shipFirst(ctx, c, rel, file)
 	}
-	now, err := cli.PlanTime(v, c)
-	if err != nil {
-		return err
-	}
-	k.Suit(v.Status)
-	plan, err := k.Plan(now)
+	plan, err := k.PlanFor(c, v)
 	if err != nil {
 		return err
 	}
@@ -76,7 +71,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 		Confirm: func() error {
 			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
 		},
-		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, now) },
+		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0)) },
 		NoPacks: s.noPacks,
 	})
 	if err != nil {
@@ -147,7 +142,6 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	out, err := c.Import(ctx, cl, file)
 	if err != nil {
 		return err

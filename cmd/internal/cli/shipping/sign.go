@@ -12,11 +12,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -39,29 +38,22 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 	if err := b.Close(); err != nil {
 		return nil, err
 	}
-	h, err := c.Home()
+	t, err := keychange.LoadCurrent(ctx, c)
 	if err != nil {
 		return nil, err
 	}
-	base, cl, err := c.CurrentTrust(ctx, h)
-	if err != nil {
-		return nil, err
-	}
-	if cl != nil {
-		defer cl.Close()
-	}
-	next, err := publish(ctx, c, cl, h, base, file, rel)
+	next, err := publish(ctx, c, t, file, rel)
 	if err != nil {
 		return nil, err
 	}
 	out := &SignResult{
 		Schema: "starling.signed/v1", File: file, Text: "the local node is not running and gets the signature when the file is imported",
-		Release: node.ReleaseName{Component: rel.Component, Version: rel.Version, Counter: rel.Counter, Digest: rel.Digest()},
+		Release: cli.NameOf(rel),
 	}
 	// Publish before the file is marked as signed, so that the swarm resolves a conflict between
 	// two laptops first.
-	if cl != nil {
-		done, err := c.NewOperator(cl).Publish(ctx, next)
+	if t.Client != nil {
+		done, err := c.NewOperator(t.Client).Publish(ctx, next)
 		if err != nil {
 			return nil, problem.OlderAgent(err, "/v1/publish")
 		}
@@ -70,7 +62,7 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 	if err := safefile.Replacing(safefile.Resolve(file), safefile.HiddenPrefix, func() error { return bundle.SetMetadata(file, next.Encode()) }); err != nil {
 		return nil, err
 	}
-	return out, safefile.Write(h.Path("trust"), next.Encode(), 0o600)
+	return out, safefile.Write(t.Home.Path("trust"), next.Encode(), 0o600)
 }
 
 // renewWithin is how long before its expiry the trust metadata is renewed even if it is unchanged.
@@ -80,17 +72,10 @@ const renewWithin = 15 * 24 * time.Hour
 // publish returns trust metadata that lists the release, signed with the owner's and the operator's
 // key. If the release is already listed, publish returns the metadata unchanged. The exception is
 // metadata that is about to expire, which publish renews with the operator's key.
-func publish(ctx context.Context, c *cli.Env, cl *api.Client, h swarmdir.Dir, base *trust.Bundle, file string, rel *manifest.Release) (*trust.Bundle, error) {
-	set, err := trust.Open(manifest.Sum(base.Roots[0]), base, nil, time.Time{})
-	if err != nil {
-		return nil, err
-	}
-	var s *node.Status
-	if cl != nil {
-		if s, err = cl.Status(ctx); err != nil {
-			return nil, err
-		}
-		if err := (&operator.Operator{Client: cl, Status: s}).CheckNeeds(ctx, len(rel.Needs)); err != nil {
+func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string, rel *manifest.Release) (*trust.Bundle, error) {
+	h, base, set, s := t.Home, t.Bundle, t.Set, t.Status
+	if t.Client != nil {
+		if err := (&operator.Operator{Client: t.Client, Status: s}).CheckNeeds(ctx, len(rel.Needs)); err != nil {
 			return nil, err
 		}
 	}

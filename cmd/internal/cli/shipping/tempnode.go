@@ -73,7 +73,6 @@ func (t *tempNode) connect(ctx context.Context) (*operator.Operator, error) {
 		return nil, err
 	}
 	if err := t.checkTrust(v); err != nil {
-		v.Client.Close()
 		return nil, err
 	}
 	t.c.Note("Connected: %s", v.Status.Quorum.Text)

@@ -41,18 +41,18 @@ stay in the member list until the next generation. Nothing else changes.`,
   starling bootstrap --voters 4 --after 1
   starling bootstrap --renew`,
 		Args: cobra.NoArgs,
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
 			var out *api.Outcome
 			var err error
 			if renew {
-				out, err = cl.Renew(cmd.Context())
+				out, err = cl.Renew(ctx)
 			} else if after > 0 {
-				if err := confirmNeedlessRebootstrap(cmd.Context(), c, cl); err != nil {
+				if err := confirmNeedlessRebootstrap(ctx, c, cl); err != nil {
 					return err
 				}
-				out, err = cl.BeginAnew(cmd.Context(), after, voters)
+				out, err = cl.BeginAnew(ctx, after, voters)
 			} else {
-				out, err = cl.Begin(cmd.Context(), voters)
+				out, err = cl.Begin(ctx, voters)
 			}
 			if err != nil {
 				return err

@@ -3,7 +3,6 @@ package swarmcmd
 import (
 	"crypto/ed25519"
 	"crypto/rand"
-	"encoding/base32"
 	"fmt"
 	"strings"
 	"time"
@@ -116,10 +115,7 @@ func printInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 
 // createSwarm creates the keys, trust metadata, node state and configuration of a new swarm.
 func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links string) (*InitResult, error) {
-	suffix, err := randomName(idSuffixLen)
-	if err != nil {
-		return nil, err
-	}
+	suffix := strings.ToLower(rand.Text()[:idSuffixLen])
 	out := &InitResult{Schema: "starling.init/v1", Swarm: name + "." + suffix, Operator: operator}
 	owner, err := keystore.Generate(h.KeyFile(trust.RoleOwner), trust.RoleOwner, passphrase)
 	if err != nil {
@@ -139,13 +135,4 @@ func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links
 		return nil, err
 	}
 	return out, h.WriteOperatorConfig(out.Swarm, operator, links)
-}
-
-// randomName returns n random characters that are valid in a name.
-func randomName(n int) (string, error) {
-	b := make([]byte, n)
-	if _, err := rand.Read(b); err != nil {
-		return "", fmt.Errorf("generate the swarm ID: %w", err)
-	}
-	return strings.ToLower(base32.StdEncoding.EncodeToString(b))[:n], nil
 }

@@ -57,7 +57,6 @@ func upgrade(ctx context.Context, c *cli.Env) error {
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	v := &operator.Operator{Client: cl}
 	for raised := false; ; raised = true {
 		if v.Status, err = cl.Status(ctx); err != nil {

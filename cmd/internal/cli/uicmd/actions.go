@@ -28,6 +28,7 @@ func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (
 		In: strings.NewReader(""), Out: &out, Err: &out, Signal: ctx, Machine: c.Machine, CommandLine: q.String(),
 		Dir: c.Dir, Addr: c.Addr, Yes: true, NoColor: true,
 	}
+	defer cli.Disconnect(sub)
 	if len(passphrase) > 0 {
 		sub.Keys().Passphrase = passphrase
 		h, err := sub.Home()
@@ -48,6 +49,14 @@ func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (
 		return result, sub.ExplainUnreachable(problem.Of(sub.ExplainRevoked(ctx, err)))
 	}
 	return result, nil
+}
+
+// Actions returns the function that performs actions requested from the web page or from the tree
+// view in the terminal.
+func Actions(c *cli.Env) action.Func {
+	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+		return act(ctx, c, passphrase, q)
+	}
 }
 
 // perform runs the operation that q requests. For action.Plan, it returns the signed plan.
@@ -73,7 +82,7 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 	case action.Rollback:
 		return nil, intervene.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
 	case action.Restart:
-		return nil, restart(ctx, c, q)
+		return nil, intervene.ControlProgram(ctx, c, operator.ProgramRequest{Robot: member.ID(q.Robot), Component: q.Component, Action: control.Restart})
 	case action.Retry:
 		return nil, intervene.StartRetry(ctx, c, q.Robot, q.Component)
 	case action.Pin, action.Unpin:
@@ -90,30 +99,4 @@ func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, er
 		})
 	}
 	return nil, problem.Usage(fmt.Sprintf("unknown action %q", q.Kind))
-}
-
-// restart restarts a program on one robot, and waits until it passes its probes.
-func restart(ctx context.Context, c *cli.Env, q action.Request) error {
-	v, err := c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	defer v.Client.Close()
-	result, err := v.ControlProgram(ctx, operator.ProgramRequest{Robot: member.ID(q.Robot), Component: q.Component, Action: control.Restart})
-	if err != nil {
-		return problem.OlderAgent(err, "/v1/nodes/"+q.Robot+"/program/ticket")
-	}
-	c.Print("%s", result.Text)
-	if result.Next != "" {
-		c.Hint("%s", result.Next)
-	}
-	return nil
-}
-
-// Actions returns the function that performs actions requested from the web page or from the tree
-// view in the terminal.
-func Actions(c *cli.Env) action.Func {
-	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
-		return act(ctx, c, passphrase, q)
-	}
 }

@@ -121,7 +121,6 @@ func newWatcher(ctx context.Context, c *cli.Env, forecast string) (*viewmodel.Wa
 	if err != nil {
 		return nil, nil, err
 	}
-	defer cl.Close()
 	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
 	defer cancel()
 	status, err := cl.Status(ctx)

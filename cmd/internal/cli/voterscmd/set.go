@@ -62,7 +62,6 @@ func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
 	if err != nil {
 		return err
 	}
-	defer v.Client.Close()
 	out, err := v.Client.SetVoters(ctx, node.VotersRequest{Names: names, DryRun: true})
 	if err != nil {
 		return problem.OlderAgent(err, "/v1/voters")

@@ -3,6 +3,7 @@ package voterscmd
 
 import (
 	"cmp"
+	"context"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -29,12 +30,12 @@ starts and advances only while there is a quorum.`,
 		Example: `  starling voters
   starling voters set laptop`,
 		Args: cobra.NoArgs,
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
-			s, err := cl.Status(cmd.Context())
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
+			s, err := cl.Status(ctx)
 			if err != nil {
 				return err
 			}
-			all, err := cl.Nodes(cmd.Context())
+			all, err := cl.Nodes(ctx)
 			if err != nil {
 				return err
 			}

@@ -47,7 +47,6 @@ Quitting does not affect the rollout. The exit codes are those of "rollout wait"
 			if err != nil {
 				return err
 			}
-			defer cl.Close()
 			var r *node.RolloutView
 			if view := treeView(c, act); view != nil && !lines {
 				r, err = followInTree(cmd.Context(), c, cl, id, view)
@@ -106,7 +105,6 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 	if err != nil {
 		return err
 	}
-	defer cl.Close()
 	last, reached := "no status received", false
 	r, err := follow.With(ctx, cl, id, states, func(_ *node.Status, r *node.RolloutView) error {
 		last, reached = r.Text, r.Final || slices.Contains(states, r.Status)
