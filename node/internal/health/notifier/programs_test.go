@@ -142,9 +142,9 @@ func TestGateRollsBackARollout(t *testing.T) {
 		s.rollout(3, 3, order.Running, "")
 		s.within(hour, "over: the rollback of rollout 2 (app 1.2)"+over)
 
-		s.rollout(3, 3, order.Reverted, "wave 1 failed")
+		s.rollout(3, 3, order.Reverted, "wave 1 failed: 1 of 3 robots failed (limit 0): r01: rolled back by the operator")
 		s.change(func() { s.status.Rollout = &node.RolloutView{ID: 4, Component: "maps"} })
-		s.within(23*hour, "begun: rollout 3 (app 1.3) was rolled back automatically: wave 1 failed")
+		s.within(23*hour, "begun: rollout 3 (app 1.3) was rolled back automatically: wave 1 failed: 1 of 3 robots failed (limit 0): r01: rolled back by the operator")
 		s.within(2*hour, "over: the rollback of rollout 3 (app 1.3)"+over)
 	})
 }
