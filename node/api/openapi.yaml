@@ -1686,6 +1686,44 @@ components:
         renew:
           type: boolean
           description: start the next generation with the current voters
+    Cause:
+      type: object
+      description: A Cause is a code and its fields. Each code documents the fields that it uses. The zero value means that there is no cause.
+      required: [code]
+      properties:
+        code:
+          type: string
+        robots:
+          type: array
+          items:
+            type: string
+        release:
+          type: string
+        duration_ns:
+          type: integer
+          format: int64
+        count:
+          type: integer
+          description: '`count` is a number of things, out of `total`.'
+        total:
+          type: integer
+          description: '`count` is a number of things, out of `total`.'
+        components:
+          type: array
+          items:
+            type: string
+        command:
+          type: string
+          description: '`command` is the shell command that removes the cause.'
+        retry:
+          type: string
+          description: '`retry` is the state of a robot''s automatic retries, such as "retry in 4m". It is only displayed.'
+        shortened:
+          type: boolean
+          description: '`shortened` reports that a part of `detail` is missing.'
+        detail:
+          type: string
+          description: '`detail` is free text from a robot, a program or a person. It is only ever displayed.'
     CheckedImage:
       type: object
       description: A CheckedImage is the result of verifying one image.
@@ -2152,6 +2190,9 @@ components:
         frozen:
           type: boolean
           description: 'for kind "halt": true for a freeze, and false for its end'
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` is the reason as a code with fields; see RolloutView.'
     EvidencePiece:
       type: object
       description: A EvidencePiece is a part of the stream that package evidence decodes.
@@ -3471,6 +3512,12 @@ components:
           type: boolean
         leaving:
           type: boolean
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` is `reason` as a code with fields. `stop_cause` is the same for a manual stop of the program. Older agents send neither.'
+        stop_cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` is `reason` as a code with fields. `stop_cause` is the same for a manual stop of the program. Older agents send neither.'
         program:
           type: string
           description: '`program` is the state of the program of the release `running`, which is installed but may not be running. `program_cause` explains a failing or stopped program, if the cause is known. After a rollback it differs from `reason`, which is about the release that was rolled back.'
@@ -3678,6 +3725,9 @@ components:
           type: integer
         reason:
           type: string
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` is the reason as a code with fields. It names at most four robots. Older agents omit it.'
         text:
           type: string
           description: '`text` describes the state and its reason in one sentence.'
@@ -3736,6 +3786,9 @@ components:
           type: integer
         reason:
           type: string
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` is the reason as a code with fields. It names at most four robots. Older agents omit it.'
         text:
           type: string
           description: '`text` describes the state and its reason in one sentence.'
