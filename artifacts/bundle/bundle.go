@@ -59,7 +59,7 @@ type DamagedError struct {
 
 // Error returns the file, the damaged part and the remedy.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("bundle %s is damaged: %s: %v; copy the file again from where it was built", e.Path, e.Part, e.Err)
+	return fmt.Sprintf("bundle %s is damaged: %s: %v", e.Path, e.Part, e.Err)
 }
 
 // Unwrap returns the cause.

@@ -31,6 +31,8 @@ type Cause struct {
 	Retry string `json:"retry,omitempty"`
 	// Shortened reports that a part of Detail is missing.
 	Shortened bool `json:"shortened,omitempty"`
+	// Counter is the number with which a signed message is protected against replay.
+	Counter uint64 `json:"counter,omitempty"`
 	// Detail is free text from a robot, a program or a person. It is only ever displayed.
 	Detail string `json:"detail,omitempty"`
 }

@@ -16,6 +16,8 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -88,9 +90,8 @@ var (
 	// authentic, but is not valid in this context.
 	ErrKind = errors.New("envelope: unexpected document type or scope")
 	// ErrUnsigned is returned when fewer keys than the threshold have signed, or a signature is
-	// invalid. The body must not be trusted. Released commands match its text in an agent's
-	// responses, so the text must not change.
-	ErrUnsigned = errors.New("envelope: not signed by enough of the right keys")
+	// invalid. The body must not be trusted.
+	ErrUnsigned = cause.New(cause.Unsigned, legacy.UnsignedText)
 )
 
 // A Key is an ed25519 public key. A robot's key is also its libp2p identity.

@@ -3,6 +3,9 @@ package rollout
 import (
 	"errors"
 	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 )
 
 // Reasons why Apply rejects a decision. Every error from Apply wraps one of these, ErrPlan, or an
@@ -17,11 +20,9 @@ var (
 	// its state until Starling is updated.
 	ErrTooNew = errors.New("rollout: this version of Starling is too old for the replicated log")
 	// ErrStale means that the document refers to outdated state. Rebuild it and sign again.
-	// Released commands match its text.
-	ErrStale = errors.New("rollout: made against what is not current")
+	ErrStale = cause.New(cause.RequestOutdated, legacy.RequestOutdatedText)
 	// ErrReplay means that the key has already used the intent's counter. Sign with a higher one.
-	// Released commands match its text, and the words "has used N" after it.
-	ErrReplay = errors.New("rollout: intent was seen before")
+	ErrReplay = cause.New(cause.CounterUsed, legacy.CounterUsedText)
 	// ErrSeen is wrapped together with ErrReplay if the counter is the key's latest. A client that
 	// retries an intent can conclude that the first attempt succeeded.
 	ErrSeen = errors.New("rollout: already applied")

@@ -38,7 +38,7 @@ func (s *State) openIntent(data []byte) (*Intent, []envelope.Key, error) {
 		if at, found := s.counter(sig.Key); found && in.Counter == s.Counters[at].Value {
 			return nil, nil, fmt.Errorf("%w: counter %d of key %s: %w", ErrReplay, in.Counter, sig.Key.Short(), ErrSeen)
 		} else if found && in.Counter < s.Counters[at].Value {
-			return nil, nil, fmt.Errorf("%w: counter %d, key %s has used %d", ErrReplay, in.Counter, sig.Key.Short(), s.Counters[at].Value)
+			return nil, nil, legacy.CounterUsedError(ErrReplay, in.Counter, sig.Key.Short(), s.Counters[at].Value)
 		}
 		keys = append(keys, sig.Key)
 	}

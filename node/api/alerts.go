@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"time"
 )
@@ -109,22 +108,10 @@ func noAlerts() error {
 
 // Alerts returns the node's active alerts.
 func (c *Client) Alerts(ctx context.Context) (*Alerts, error) {
-	a, err := get[Alerts](ctx, c, "/v1/alerts")
-	return a, explainAlertsUnsupported(err)
+	return get[Alerts](ctx, c, "/v1/alerts")
 }
 
 // TestAlerts makes the node send a test message through each alert channel.
 func (c *Client) TestAlerts(ctx context.Context) (*AlertTest, error) {
-	t, err := post[AlertTest](ctx, c, "/v1/alerts/test", struct{}{})
-	return t, explainAlertsUnsupported(err)
-}
-
-// explainAlertsUnsupported replaces the "not found" error of an older node, which lacks the alert
-// routes, with an explanation.
-func explainAlertsUnsupported(err error) error {
-	var p *Problem
-	if errors.As(err, &p) && p.status == http.StatusNotFound {
-		return &Problem{Schema: ProblemSchema, Code: Refused, Reason: "the node runs an older Starling version that does not support alerts", Next: "update Starling and restart the node"}
-	}
-	return err
+	return post[AlertTest](ctx, c, "/v1/alerts/test", struct{}{})
 }

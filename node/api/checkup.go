@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 
@@ -17,15 +16,14 @@ func (s *Server) getCheckup(r *http.Request) (any, error) {
 // Checkup returns the measurements of "starling doctor" for the path to a member. An empty id selects
 // a sample of members.
 func (c *Client) Checkup(ctx context.Context, id member.ID) (*node.Checkup, error) {
-	v, err := get[node.Checkup](ctx, c, "/v1/checkup?node="+url.QueryEscape(string(id)))
-	return v, explainUnsupported(err)
+	return get[node.Checkup](ctx, c, "/v1/checkup?node="+url.QueryEscape(string(id)))
 }
 
 // Delivery checks whether any online member can download images from the node. If the node is too old
 // to check that, the result has no problem.
 func (c *Client) Delivery(ctx context.Context) (*node.Delivery, error) {
 	d, err := get[node.Delivery](ctx, c, "/v1/delivery")
-	if p, ok := errors.AsType[*Problem](err); ok && p.status == http.StatusNotFound {
+	if isOlderAgent(err) {
 		return &node.Delivery{Schema: node.DeliverySchema}, nil
 	}
 	return d, err

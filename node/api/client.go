@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -62,7 +63,11 @@ func (c *Client) Changed() bool { return c.changed.Load() }
 
 // Status returns the state of the swarm as the node sees it.
 func (c *Client) Status(ctx context.Context) (*node.Status, error) {
-	return get[node.Status](ctx, c, "/v1/status")
+	s, err := get[node.Status](ctx, c, "/v1/status")
+	if err == nil && !s.Joined && s.NotJoined == nil {
+		s.NotJoined = new(legacy.NotJoined(s.Text))
+	}
+	return s, err
 }
 
 // Nodes returns the members of the roster.
@@ -339,20 +344,6 @@ func (c *Client) open(ctx context.Context, method, path, kind string, in []byte)
 	return nil, readProblem(resp)
 }
 
-// readProblem decodes the Problem in an error response.
-func readProblem(resp *http.Response) error {
-	data, err := io.ReadAll(io.LimitReader(resp.Body, maxJSON))
-	p := &Problem{}
-	if err == nil {
-		err = json.Unmarshal(data, p)
-	}
-	if err != nil || p.Schema != ProblemSchema {
-		return &Problem{Schema: ProblemSchema, Code: Failed, Reason: "the agent responded with " + resp.Status}
-	}
-	p.status = resp.StatusCode
-	return p
-}
-
 // connectionProblem converts a connection error into a Problem.
 func (c *Client) connectionProblem(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
@@ -364,7 +355,7 @@ func (c *Client) connectionProblem(ctx context.Context, err error) error {
 		reason = "cannot connect to the agent at " + c.path + ": " + op.Err.Error()
 	}
 	return &Problem{
-		Schema: ProblemSchema, Code: Unreachable, Reason: reason, cause: err,
+		Schema: ProblemSchema, Code: Unreachable, Reason: reason, err: err,
 		Next: "start the agent (starling agent, or on a robot: systemctl start starlingd), or pass its socket with --addr",
 	}
 }

@@ -9,6 +9,5 @@ import (
 // Departure reports whether the swarm can continue without the node; see node.Node.Departure. If the
 // node is too old to support the request, the problem's code is Refused.
 func (c *Client) Departure(ctx context.Context) (*node.Departure, error) {
-	v, err := get[node.Departure](ctx, c, "/v1/departure")
-	return v, explainUnsupported(err)
+	return get[node.Departure](ctx, c, "/v1/departure")
 }

@@ -2,12 +2,10 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
-	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -43,31 +41,18 @@ func (s *Server) getCourse(r *http.Request) (any, error) {
 	return s.n.Course(r.Context(), id)
 }
 
-// explainUnsupported converts the "unknown route" error of an older Starling daemon to
-// node.ErrNotSpoken, which means that the daemon does not support the request. Other errors are
-// returned unchanged.
-func explainUnsupported(err error) error {
-	if p := (*Problem)(nil); errors.As(err, &p) && strings.HasPrefix(p.Reason, "no GET /v1/") {
-		return ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
-	}
-	return err
-}
-
 // Own requests the details that only a member itself knows: its network links, downloaded image
 // pieces, probe results, update lock, disk usage and metrics.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
-	v, err := get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
-	return v, explainUnsupported(err)
+	return get[node.OwnView](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/own")
 }
 
 // Links returns the measured round trip, loss and throughput of a member's links.
 func (c *Client) Links(ctx context.Context, id member.ID) (*node.Links, error) {
-	v, err := get[node.Links](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/links")
-	return v, explainUnsupported(err)
+	return get[node.Links](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/links")
 }
 
 // Course requests the stages of a rollout from a voter.
 func (c *Client) Course(ctx context.Context, id uint64) (*node.Course, error) {
-	v, err := get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
-	return v, explainUnsupported(err)
+	return get[node.Course](ctx, c, "/v1/rollouts/"+strconv.FormatUint(id, 10)+"/course")
 }

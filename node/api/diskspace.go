@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net/http"
 
@@ -24,8 +23,7 @@ func (s *Server) postRoom(r *http.Request, data []byte) (any, error) {
 // daemon is too old to support the request, the result is empty.
 func (c *Client) Room(ctx context.Context, rel *manifest.Release) (*node.Room, error) {
 	data, err := c.roundTrip(ctx, http.MethodPost, "/v1/room", "application/octet-stream", rel.Encode())
-	var p *Problem
-	if errors.As(err, &p) && (p.status == http.StatusNotFound || p.status == http.StatusForbidden) { // an older agent returns 403 to the socket's group
+	if isOlderAgent(err) || err != nil && ProblemOf(err).status == http.StatusForbidden { // an older agent returns 403 to the socket's group
 		return &node.Room{Schema: node.RoomSchema, Component: rel.Component, Version: rel.Version}, nil
 	}
 	return parse[node.Room](data, err)

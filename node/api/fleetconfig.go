@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"net/http"
 	"net/url"
 )
@@ -16,9 +15,5 @@ func (s *Server) getFleetConfig(r *http.Request) (any, error) {
 // FleetConfig returns the encoded document of a signed version of the fleet configuration. The node
 // downloads it from other members if necessary.
 func (c *Client) FleetConfig(ctx context.Context, version string) ([]byte, error) {
-	data, err := c.do(ctx, http.MethodGet, "/v1/fleet-config/"+url.PathEscape(version), "", nil)
-	if p, ok := errors.AsType[*Problem](err); ok && p.Reason == "no GET /v1/fleet-config/"+version {
-		return nil, &Problem{Schema: ProblemSchema, Code: Refused, Reason: "the agent runs an older Starling version that cannot read the fleet configuration", Next: "update Starling and restart the agent"}
-	}
-	return data, err
+	return c.do(ctx, http.MethodGet, "/v1/fleet-config/"+url.PathEscape(version), "", nil)
 }

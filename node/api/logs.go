@@ -3,9 +3,7 @@ package api
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
-	"strings"
 
 	"github.com/starling-swarm/starling/node"
 )
@@ -38,10 +36,5 @@ func (c *Client) postReadOnly(ctx context.Context, path string, q any) ([]byte, 
 	if err != nil {
 		return nil, ProblemOf(err)
 	}
-	data, err = c.roundTrip(ctx, http.MethodPost, path, "application/json", data)
-	var p *Problem
-	if errors.As(err, &p) && p.status == http.StatusNotFound && strings.HasSuffix(p.Reason, path) {
-		p.Reason, p.Next = "the agent runs an older Starling version that does not support this command", "update Starling and restart the agent"
-	}
-	return data, err
+	return c.roundTrip(ctx, http.MethodPost, path, "application/json", data)
 }

@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -56,7 +55,7 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 // daemon runs on. If day is set, the result also covers the last 24 hours.
 func (c *Client) Metrics(ctx context.Context, id member.ID, day bool) (*node.MetricsView, error) {
 	v, err := get[node.MetricsView](ctx, c, "/v1/metrics?"+url.Values{"node": {string(id)}, "day": {strconv.FormatBool(day)}}.Encode())
-	if p := (*Problem)(nil); errors.As(err, &p) && p.Reason == "no GET /v1/metrics" {
+	if isOlderAgent(err) {
 		return nil, ProblemOf(fmt.Errorf("request metrics from the agent: %w", node.ErrNoMetrics))
 	}
 	return v, err
@@ -79,7 +78,7 @@ func (c *Client) Record(ctx context.Context, values map[string]float64) error {
 // support the request, the result is empty.
 func (c *Client) Facts(ctx context.Context) (*node.Facts, error) {
 	facts, err := get[node.Facts](ctx, c, "/v1/facts")
-	if p := (*Problem)(nil); errors.As(err, &p) && p.status == http.StatusNotFound {
+	if isOlderAgent(err) {
 		return &node.Facts{Schema: node.FactsSchema}, nil
 	}
 	return facts, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -92,8 +93,11 @@ type Problem struct {
 	Code   Code   `json:"code"`
 	Reason string `json:"reason"` // what happened and why
 	Next   string `json:"next"`   // suggested next step; may be empty
+	// Cause identifies the error for programs, more precisely than Code. Its code is "other" if there is
+	// no more precise one. Older agents omit it.
+	Cause  *cause.Cause `json:"cause,omitempty"`
 	status int
-	cause  error
+	err    error
 }
 
 // Error returns the reason and the suggested next step.
@@ -104,9 +108,14 @@ func (p *Problem) Error() string {
 	return p.Reason + "; next: " + p.Next
 }
 
-// Unwrap returns the underlying error. That error is not sent over the API, so Unwrap returns nil
-// for a Problem that was received from another process.
-func (p *Problem) Unwrap() error { return p.cause }
+// Unwrap returns the underlying error. Only the Cause of that error is sent over the API, so a Problem
+// from another process matches only errors that have a cause, such as node.ErrOvertaken or halt.ErrOld.
+func (p *Problem) Unwrap() error {
+	if p.err == nil && p.Cause != nil && p.Cause.Code != cause.Other {
+		return cause.Errorf(*p.Cause, "%s", p.Reason)
+	}
+	return p.err
+}
 
 // causes maps errors to a code and a suggested next step. The first match wins.
 var causes = []struct {
@@ -174,7 +183,10 @@ func ProblemOf(err error) *Problem {
 	if errors.As(err, &p) {
 		return p
 	}
-	p = &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), cause: err}
+	p = &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), err: err}
+	if c := cause.Of(err); c.Code != "" {
+		p.Cause = &c
+	}
 	var damaged *bundle.DamagedError // takes precedence over the wrapped error, because the user can replace the file
 	if errors.As(err, &damaged) {
 		p.Code, p.Next = BadSignature, "copy the file again from the machine that built it"

@@ -31,6 +31,5 @@ func (c *Client) Retry(ctx context.Context, id member.ID, component string) (*no
 
 // RetryStatus requests the state of a retry from a robot.
 func (c *Client) RetryStatus(ctx context.Context, id member.ID, component string) (*node.RetryStatus, error) {
-	v, err := get[node.RetryStatus](ctx, c, retryPath(id)+"?component="+url.QueryEscape(component))
-	return v, explainUnsupported(err)
+	return get[node.RetryStatus](ctx, c, retryPath(id)+"?component="+url.QueryEscape(component))
 }

@@ -32,9 +32,11 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"crypto/ed25519"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
 	"net/http"
@@ -42,7 +44,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -215,7 +219,10 @@ func (s *Server) routes() {
 	post("/v1/audit", withJSON(s.postAudit))
 	post("/v1/preserve", withJSON(s.postPreserve))
 	s.mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		s.fail(w, &Problem{Schema: ProblemSchema, Code: Usage, Reason: "no " + r.Method + " " + r.URL.Path, Next: "GET /v1/status", status: http.StatusNotFound})
+		s.fail(w, &Problem{
+			Schema: ProblemSchema, Code: Usage, Reason: fmt.Sprintf(legacy.UnknownRouteFormat, r.Method, r.URL.Path), Next: "GET /v1/status",
+			Cause: &cause.Cause{Code: cause.OlderAgent}, status: http.StatusNotFound,
+		})
 	})
 }
 
@@ -261,7 +268,8 @@ func (s *Server) handle(f handler) http.Handler {
 
 // fail sends err as a Problem.
 func (s *Server) fail(w http.ResponseWriter, err error) {
-	p := ProblemOf(err)
+	p := *ProblemOf(err)
+	p.Cause = cmp.Or(p.Cause, &cause.Cause{Code: cause.Other}) // so that the client never parses the reason
 	var tooBig *http.MaxBytesError
 	if errors.As(err, &tooBig) {
 		p.Code, p.status = Usage, http.StatusRequestEntityTooLarge

@@ -2,8 +2,6 @@ package api
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"net/http"
 
 	"github.com/starling-swarm/starling/gossip/member"
@@ -22,9 +20,5 @@ func (s *Server) postVariables(r *http.Request, q variablesRequest) (any, error)
 
 // Variables requests the variables of a robot's programs; see [node.Node.Variables].
 func (c *Client) Variables(ctx context.Context, id member.ID) (*node.Variables, error) {
-	v, err := post[node.Variables](ctx, c, "/v1/variables", variablesRequest{id})
-	if p, ok := errors.AsType[*Problem](err); ok && p.Reason == "no POST /v1/variables" {
-		return nil, ProblemOf(fmt.Errorf("the agent %w", node.ErrNotSpoken))
-	}
-	return v, err
+	return post[node.Variables](ctx, c, "/v1/variables", variablesRequest{id})
 }

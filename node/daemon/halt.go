@@ -2,9 +2,9 @@ package daemon
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -57,7 +57,7 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 	var asked sync.WaitGroup
 	asked.Go(func() {
 		byNode, err = cl.Halt(sending, token)
-		if outdated(err) {
+		if errors.Is(err, halt.ErrOld) {
 			enough()
 		} else if err == nil && all(byNode.Told) {
 			time.AfterFunc(haltGrace, enough)
@@ -70,14 +70,14 @@ func Halt(ctx context.Context, c *config.Config, token []byte) (*node.Halting, e
 		}
 	})
 	served := slices.Sorted(slices.Values(notified))
-	if len(notified) > 0 || outdated(unsent) {
+	if len(notified) > 0 || errors.Is(unsent, halt.ErrOld) {
 		cancel()
 	}
 	asked.Wait()
 	switch {
-	case outdated(unsent):
+	case errors.Is(unsent, halt.ErrOld):
 		return nil, api.ProblemOf(unsent)
-	case outdated(err) || len(notified) == 0:
+	case errors.Is(err, halt.ErrOld) || len(notified) == 0:
 		return byNode, err
 	case err == nil:
 		notified = append(notified, byNode.Told...)
@@ -109,10 +109,4 @@ func relayedInState(ctx context.Context, cl *api.Client, halted bool) (names []s
 		}
 	}
 	return names
-}
-
-// outdated reports whether a token was rejected because its counter is too old. It compares the
-// error's text, because an error that was received over the API has lost its type.
-func outdated(err error) bool {
-	return err != nil && strings.Contains(err.Error(), halt.ErrOld.Error())
 }

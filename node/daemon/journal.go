@@ -45,16 +45,16 @@ func newJournal(w io.Writer, level slog.Leveler) *journal {
 	to := &journalTo{w: w}
 	return &journal{to: to, text: slog.NewTextHandler(&to.line, &slog.HandlerOptions{Level: level, ReplaceAttr: func(groups []string, a slog.Attr) slog.Attr {
 		_, level := a.Value.Any().(slog.Level)
-		if len(groups) == 0 && (cause(a.Key) || a.Value.Kind() == slog.KindTime || level || a.Key == slog.MessageKey) {
+		if len(groups) == 0 && (holdsCause(a.Key) || a.Value.Kind() == slog.KindTime || level || a.Key == slog.MessageKey) {
 			return slog.Attr{}
 		}
 		return a
 	}})}
 }
 
-// cause reports whether the log attribute with this key holds the cause of the event as readable
+// holdsCause reports whether the log attribute with this key holds the cause of the event as readable
 // text.
-func cause(key string) bool { return key == "err" || key == "text" }
+func holdsCause(key string) bool { return key == "err" || key == "text" }
 
 // Enabled implements slog.Handler.
 func (j *journal) Enabled(ctx context.Context, l slog.Level) bool { return j.text.Enabled(ctx, l) }
@@ -71,7 +71,7 @@ func (j *journal) WithGroup(name string) slog.Handler { return &journal{j.text.W
 func (j *journal) Handle(ctx context.Context, r slog.Record) error {
 	why := ""
 	r.Attrs(func(a slog.Attr) bool {
-		if cause(a.Key) {
+		if holdsCause(a.Key) {
 			why += ": " + human.Printable(strings.ReplaceAll(strings.TrimSpace(a.Value.String()), "\n", "; "))
 		}
 		return true

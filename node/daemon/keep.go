@@ -12,7 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -140,10 +142,10 @@ func warnOfMistakes(c *config.Config, checked error, log *slog.Logger) []node.Wa
 	if checked = cmp.Or(checked, c.Tolerated()); checked == nil {
 		return nil
 	}
-	cause := reason(checked)
-	log.Warn("the node is running despite an error in its configuration", "err", cause)
+	fault := reason(checked)
+	log.Warn("the node is running despite an error in its configuration", "err", fault)
 	return []node.Warning{{
-		Code: "bad_config", Text: "the node is running, but its configuration has an error: " + cause,
+		Code: "bad_config", Text: "the node is running, but its configuration has an error: " + fault,
 		Next: "fix the file and restart the node; to validate the file, run: starlingd --config FILE --check",
 	}}
 }
@@ -180,9 +182,13 @@ func retryable(err error) bool {
 	return api.ProblemOf(err).Code != api.Failed || errors.Is(err, syscall.EADDRNOTAVAIL) || errors.Is(err, syscall.EROFS)
 }
 
-// advice returns one line with the fault, the state of the components and the next step.
+// advice returns one line with the fault, the state of the components and the next step. If the
+// fault has a cause, the line starts with its code in brackets, which "starling join" reads.
 func advice(err error, here []node.ComponentView) string {
 	text := reason(err)
+	if code := cause.Of(err).Code; code != "" {
+		text = "[" + string(code) + "] " + text
+	}
 	for i := range here {
 		text += "; " + componentStatus(&here[i])
 	}
@@ -196,7 +202,7 @@ func advice(err error, here []node.ComponentView) string {
 func reason(err error) string {
 	p := api.ProblemOf(err)
 	var words []string
-	for line := range strings.Lines(strings.TrimPrefix(p.Reason, "node: ")) {
+	for line := range strings.Lines(legacy.WithoutPackages(p.Reason)) {
 		if shown := strings.TrimLeft(line, " >0123456789"); !strings.HasPrefix(shown, "|") && !strings.HasPrefix(shown, "^") {
 			words = append(words, strings.Fields(line)...)
 		}

@@ -130,6 +130,7 @@ func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
 func TestAdviceIsOneLine(t *testing.T) {
 	_, err := config.Parse([]byte("dir: x\nnaem: 1\n"))
 	require.Equal(t, `config: 2:1: unknown field "naem"; did you mean name? → correct the configuration`, advice(err, nil))
+	require.Regexp(t, `^\[port_taken\] the port is in use by another process → `, advice(node.ErrPortTaken, nil))
 }
 
 // While the node cannot be opened, the installed program runs and is restarted after an exit, even

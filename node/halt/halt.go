@@ -20,8 +20,10 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -32,9 +34,8 @@ var (
 	// ErrUnreadable is returned when the file is missing or damaged. The robot is halted until it
 	// receives a newer token (starling freeze --clear).
 	ErrUnreadable = errors.New("updates are frozen on this robot because its freeze state file is missing or unreadable")
-	// ErrOld is returned for a token that is not newer than the current token. Released commands
-	// match its text and the words "known is" that follow it, so neither may change.
-	ErrOld = errors.New("halt: token is not newer than the one known")
+	// ErrOld is returned for a token that is not newer than the current token.
+	ErrOld = cause.New(cause.FreezeOutdated, legacy.FreezeOutdatedText)
 )
 
 // A Token is a signed command that freezes (halts) updates in the swarm, or unfreezes them.
@@ -173,7 +174,7 @@ func (f *File) Sealed() []byte { return f.current.Sealed }
 // than the stored token, Accept returns ErrOld.
 func (f *File) Accept(t *Token, sealed []byte) error {
 	if n := f.current.Token.Counter; f.loadErr == nil && (t.Counter < n || (t.Counter == n && !f.unsaved)) {
-		return fmt.Errorf("%w: %d, known is %d", ErrOld, t.Counter, f.current.Token.Counter)
+		return legacy.FreezeOutdatedError(ErrOld, t.Counter, f.current.Token.Counter)
 	}
 	next := stored{Format: Format, Token: *t, Sealed: sealed}
 	if err := durable.WriteVital(f.path, canonical.Encode(next), 0o600); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -55,23 +56,23 @@ func (r Refusal) Sent() Refusal {
 	return r
 }
 
-// Text explains the refusal and what to do about it.
+// Text explains the refusal, and what to do about it unless that is to get a new invite.
 func (r Refusal) Text() string {
 	switch r {
 	case None:
 		return "accepted"
 	case Unknown:
-		return "the operator's node does not recognize the invite; create a new invite with: starling invite"
+		return "the operator's node does not recognize the invite"
 	case ExpiredAt, Withdrawn:
-		return "the invite has expired or was withdrawn; create a new invite with: starling invite"
+		return "the invite has expired or was withdrawn"
 	case UsedUp:
-		return "the invite has been used up; create a new invite with: starling invite"
+		return "the invite has been used up"
 	case KeyInUse:
 		return "this robot's key is revoked or in use by another robot (a cloned SD card?); to join as a new member, run the command again with --rejoin"
 	case Full:
 		return "the member list is full; to remove revoked members from it, run on the operator's laptop: starling bootstrap --renew"
 	case Wait:
-		return "the operator's node has admitted this robot, but too few voters are reachable to confirm the new member"
+		return legacy.JoinAwaitsQuorumText
 	}
 	return fmt.Sprintf("refused with code %d; update Starling", uint8(r))
 }

@@ -6,7 +6,6 @@ import (
 	"crypto"
 	"crypto/ed25519"
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -105,7 +104,7 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 			}
 		}
 		_, err := v.Client.Publish(ctx, &p)
-		if !isStale(err) || try == publishTries {
+		if !errors.Is(err, rollout.ErrStale) || try == publishTries {
 			return err
 		}
 		// Members use a new roster before the voters have committed it, and the node that would get
@@ -137,12 +136,6 @@ func (v *Operator) decidedRoster() manifest.Digest {
 		return *o.RosterBefore
 	}
 	return v.RosterRef.Digest
-}
-
-// isStale reports whether the swarm rejected a message because it was based on outdated state.
-func isStale(err error) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && strings.Contains(p.Reason, rollout.ErrStale.Error())
 }
 
 // Enroll adds the node with this key to the roster as an operator's node, and returns its entry. If
@@ -180,7 +173,7 @@ func (v *Operator) Enroll(ctx context.Context, signer crypto.Signer, key envelop
 // until the snapshot shows that change, so that the caller can retry. It returns false if the
 // change does not arrive in time.
 func (v *Operator) Overtaken(ctx context.Context, err error) bool {
-	if !isStale(err) {
+	if !errors.Is(err, rollout.ErrStale) {
 		return false
 	}
 	short, cancel := context.WithTimeout(ctx, catchUpTimeout)

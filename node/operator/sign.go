@@ -6,12 +6,11 @@ import (
 	"crypto"
 	"errors"
 	"math"
-	"regexp"
-	"strconv"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -137,21 +136,15 @@ var ErrCounterExhausted = problem(api.Refused, "if the stolen key is yours, run:
 // for several laptops that send commands at the same time.
 const counterTries = 4
 
-// highestCounterPattern extracts the highest counter from a rejection. Rejections are plain text,
-// and may come from nodes of any version.
-var highestCounterPattern = regexp.MustCompile(`(?:has used|known is) ([0-9]+)`)
-
 // StaleCounter reports whether err rejects a message because its counter was not the highest, and
 // returns the highest counter that the swarm knows.
 func StaleCounter(err error, counter uint64) (uint64, bool) {
-	var p *api.Problem
-	if !errors.As(err, &p) || !(strings.Contains(p.Reason, rollout.ErrReplay.Error()) || strings.Contains(p.Reason, halt.ErrOld.Error())) {
+	c := cause.Of(err)
+	if p, ok := errors.AsType[*api.Problem](err); ok && p.Cause == nil { // the caller has made it from a released agent's text
+		c = legacy.Problem(string(p.Code), p.Reason)
+	}
+	if c.Code != cause.CounterUsed && c.Code != cause.FreezeOutdated {
 		return 0, false
 	}
-	if m := highestCounterPattern.FindStringSubmatch(p.Reason); m != nil {
-		if n, err := strconv.ParseUint(m[1], 10, 64); err == nil {
-			return n, true
-		}
-	}
-	return counter, true // another machine used the same counter concurrently
+	return cmp.Or(c.Counter, counter), true // without a Counter, another machine used the same one concurrently
 }

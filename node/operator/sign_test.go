@@ -18,8 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 )
 
-// StaleCounter parses the errors that nodes and voters return for a counter that is not the
-// highest.
+// StaleCounter reads the errors that nodes and voters return for a counter that is not the highest.
 func TestRefusalsNameTheHighestCounter(t *testing.T) {
 	f := filepath.Join(t.TempDir(), "halt")
 	require.NoError(t, halt.Create(f, "s"))
@@ -38,7 +37,7 @@ func TestRefusalsNameTheHighestCounter(t *testing.T) {
 		}, manifest.Digest{}, manifest.Digest{})
 		in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "s", Counter: counter, Verb: rollout.VerbRollback}
 		err := s.Apply(1, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(key).Encode()})
-		return api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, err)) // as received over the network
+		return api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, err)) // only the text
 	}
 	got, ok = StaleCounter(refused(7), 7)
 	require.True(t, ok, "%v", refused(7))

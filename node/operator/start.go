@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -178,7 +179,7 @@ func (v *Operator) makePacks(ctx context.Context, p *Draft) (say func()) {
 	return func() {
 		a := <-done
 		switch {
-		case a.err != nil && strings.Contains(api.ProblemOf(a.err).Reason, `unknown field "beside"`):
+		case cause.Of(a.err).Code == cause.OlderAgent:
 			v.notify("no delta pack from %s, so robots download changed chunks in full: the local node is older than this command; restart the node", p.Plan.From.Version)
 		case a.err != nil:
 			v.notify("no delta pack from %s, so robots download changed chunks in full: %s", p.Plan.From.Version, api.ProblemOf(a.err).Reason)

@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"os"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -58,8 +58,7 @@ func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
 		return err
 	}
 	p := problem.Of(err)
-	// The matched words come from the node, which may run another version.
-	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) && !strings.Contains(p.Reason, "key does not count") {
+	if !slices.Contains([]api.Code{api.NoQuorum, api.TimedOut, api.Refused, api.BadSignature}, p.Code) && cause.Of(err).Code != cause.OperatorKeyInvalid {
 		return err
 	}
 	if w := c.Revocation(ctx); w != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -219,7 +220,7 @@ func (c *Env) finish(err error) int {
 		c.PrintJSON(p)
 		return p.Code.Info().Exit
 	}
-	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(problem.WithoutPackages(p.Reason)))
+	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(legacy.WithoutPackages(p.Reason)))
 	if p.Next != "" {
 		fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(p.Next))
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -13,15 +12,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -50,6 +48,13 @@ func New(code api.Code, next, format string, args ...any) error {
 // Make is like New, but returns the concrete type.
 func Make(code api.Code, next, format string, args ...any) *api.Problem {
 	return &api.Problem{Schema: api.ProblemSchema, Code: code, Reason: fmt.Sprintf(format, args...), Next: next}
+}
+
+// Because is like New, and gives the error a cause, by which a calling command can recognize it.
+func Because(why cause.Code, code api.Code, next, format string, args ...any) *api.Problem {
+	p := Make(code, next, format, args...)
+	p.Cause = &cause.Cause{Code: why}
+	return p
 }
 
 // causes assigns a code and a hint to the errors that arise in the command itself, and that package
@@ -101,7 +106,7 @@ func Of(err error) *api.Problem {
 		}
 	}
 	p = api.ProblemOf(err)
-	if p.Reason == context.DeadlineExceeded.Error() {
+	if err == context.DeadlineExceeded { // nothing has added to its text
 		p.Reason = timedOut
 	}
 	return p
@@ -109,43 +114,17 @@ func Of(err error) *api.Problem {
 
 const timedOut = "the command timed out (see --timeout)"
 
-// fixedTexts rewords the errors whose text cannot change, because other versions match it.
-var fixedTexts = strings.NewReplacer(
-	rollout.ErrStale.Error(), "the request is out of date",
-	rollout.ErrReplay.Error(), "the command's sequence number was already used",
-	node.ErrOvertaken.Error(), "another operator published a change first",
-	node.ErrRefused.Error(), "cannot join the swarm",
-	halt.ErrOld.Error(), "a newer freeze or unfreeze command already exists",
-	envelope.ErrUnsigned.Error(), "not signed by enough authorized keys",
-	"key does not count in the swarm", "key is not valid in the swarm",
-)
-
 // Display returns a copy of p for printing. Code must not match the text of the copy.
 func Display(p *api.Problem) *api.Problem {
 	shown := *p
-	shown.Reason = fixedTexts.Replace(p.Reason)
-	switch p.Reason {
+	switch shown.Reason = legacy.RewordError(p.Reason); p.Reason { // external text: package context
 	case context.Canceled.Error():
 		shown.Reason = "the command was interrupted"
 	case context.DeadlineExceeded.Error():
 		shown.Reason = timedOut
 	}
-	if strings.HasSuffix(p.Next, "starling invite") { // the hint repeats the remedy in a refusal
-		shown.Reason = strings.TrimSuffix(shown.Reason, "; create a new invite with: starling invite")
-	}
-	if strings.HasPrefix(p.Next, "copy the file again") {
-		shown.Reason = strings.TrimSuffix(shown.Reason, "; copy the file again from where it was built")
-	}
 	return &shown
 }
-
-// packagePrefix matches the Go package names that start an error or a wrapped error. The list omits
-// packages whose errors are incomplete without the prefix ("manifest: invalid"), and likely names of
-// components or configuration keys ("api", "store").
-var packagePrefix = regexp.MustCompile(`(?m)(^|: )(?:(?:node|trust|bundle|rollout): )+`)
-
-// WithoutPackages removes Go package prefixes from a reason, for text output.
-func WithoutPackages(reason string) string { return packagePrefix.ReplaceAllString(reason, "$1") }
 
 // Ended returns the error for a wait that ended because ctx is done. The message should describe
 // the state in which the command leaves the operation.
@@ -176,16 +155,6 @@ func HasCode(err error, codes ...api.Code) bool {
 
 // Declined returns the error of a command whose prompt was interrupted or not confirmed.
 func Declined() error { return New(api.Interrupted, "", "canceled, nothing was changed") }
-
-// OlderAgent checks whether err means that the agent does not know the API route at path. If so, it
-// returns an error with a hint to upgrade the agent. Otherwise it returns err.
-func OlderAgent(err error, path string) error {
-	var p *api.Problem
-	if errors.As(err, &p) && p.Code == api.Usage && p.Reason == "no POST "+path {
-		return New(api.Refused, "update Starling and restart the agent, or use another member's agent with --addr", "the agent runs an older Starling version that does not support this command")
-	}
-	return err
-}
 
 // Recording adds a hint to an error about the file of a recording.
 func Recording(err error) error {

@@ -35,15 +35,3 @@ func TestDisplayRewordsFixedTexts(t *testing.T) {
 	require.Equal(t, "publish: the request is out of date", Display(p).Reason)
 	require.Contains(t, p.Reason, rollout.ErrStale.Error())
 }
-
-func TestWithoutPackages(t *testing.T) {
-	for reason, want := range map[string]string{
-		node.ErrNoRelease.Error():                "no such release",
-		"open key: trust: wrong passphrase":      "open key: wrong passphrase",
-		"node: bundle: not a .star file":         "not a .star file",
-		"not on this node: node: no such member": "not on this node: no such member",
-		"manifest: invalid":                      "manifest: invalid",
-	} {
-		require.Equal(t, want, WithoutPackages(reason))
-	}
-}

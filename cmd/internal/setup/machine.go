@@ -14,7 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -207,17 +209,26 @@ func (m Machine) WhyUnreachable(ctx context.Context) *api.Problem {
 		return problem.Make(api.Unreachable, "sudo systemctl "+start+NodeUnit, "the node is not running: %s is %s", NodeUnit, p["ActiveState"])
 	}
 	if why, next, ok := strings.Cut(p["StatusText"], " → "); ok {
-		if reportsError(why, node.ErrRefused) && !strings.Contains(why, "--rejoin") && !strings.Contains(why, "--anew") { // an older daemon names the former flag
+		code, why := startFailure(why)
+		if code == cause.JoinRefused {
 			next += "; then run on this robot: sudo starling join INVITE --service"
 		}
-		return problem.Make(api.Unreachable, next, "%s is running, but cannot start the node yet: %s", NodeUnit, why)
+		return problem.Because(code, api.Unreachable, next, "%s is running, but cannot start the node yet: %s", NodeUnit, why)
 	}
 	return nil
 }
 
-// reportsError reports whether the service's status line names the error target.
-func reportsError(status string, target error) bool {
-	return strings.Contains(status, strings.TrimPrefix(target.Error(), "node: "))
+// startFailure splits the service's status line into the code of its cause and its text.
+func startFailure(line string) (cause.Code, string) {
+	if code, text, ok := strings.Cut(line, "] "); ok && line[0] == '[' {
+		return cause.Code(code[1:]), text
+	}
+	return legacy.StartFailure(line).Code, line
+}
+
+// finalFailures holds the causes that only a person can resolve, and the result code of each.
+var finalFailures = map[cause.Code]api.Code{
+	cause.JoinRefused: api.Refused, cause.JoinKeyRejected: api.Refused, cause.PortTaken: api.Usage, cause.DirectoryLocked: api.Locked,
 }
 
 // joinPollInterval is how often AwaitJoined requests the status.
@@ -241,10 +252,10 @@ func (m Machine) AwaitJoined(ctx context.Context, socket string, waiting func(*n
 			waiting(s)
 		case ctx.Err() == nil || last == nil && lastErr == nil:
 			last, lastErr = nil, err
-			for _, fault := range []error{node.ErrRefused, node.ErrPortTaken, node.ErrLocked} {
-				if p := problem.Of(err); reportsError(p.Reason, fault) {
-					return nil, problem.New(api.ProblemOf(fault).Code, p.Next, "%s", p.Reason)
-				}
+			if code, final := finalFailures[cause.Of(err).Code]; final {
+				p := *problem.Of(err)
+				p.Code = code
+				return nil, &p
 			}
 		}
 		select {

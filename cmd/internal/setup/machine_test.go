@@ -20,6 +20,7 @@ func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
 		"stopped":     {"LoadState=loaded\nActiveState=failed\nStatusText=\n", "the node is not running: starlingd.service is failed", "sudo systemctl start starlingd.service"},
 		"off at boot": {"LoadState=loaded\nActiveState=inactive\nUnitFileState=disabled\nStatusText=\n", "the node is not running: starlingd.service is inactive", "sudo systemctl enable --now starlingd.service"},
 		"waits":       {"LoadState=loaded\nActiveState=active\nStatusText=the port is taken (:7946) → stop it\n", "starlingd.service is running, but cannot start the node yet: the port is taken (:7946)", "stop it"},
+		"refused":     {"LoadState=loaded\nActiveState=active\nStatusText=[join_refused] no → get an invite\n", "starlingd.service is running, but cannot start the node yet: no", "get an invite; then run on this robot: sudo starling join INVITE --service"},
 		"not there":   {"LoadState=not-found\nActiveState=inactive\nStatusText=\n", "the node is not running: starlingd.service is not installed", "sudo starling join INVITE --service"},
 		"masked":      {"LoadState=masked\nActiveState=inactive\nStatusText=\n", "", ""},
 	} {

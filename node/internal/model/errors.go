@@ -8,25 +8,27 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
-// Errors of the API. node/errors.go documents them.
 // ChooseVotersHint is the next step that restores a quorum without the offline voters.
 const ChooseVotersHint = "to continue without the offline voters, run on the operator's laptop: starling voters set laptop (or name members that are online)"
 
+// Errors of the API. node/errors.go documents them.
 var (
 	ErrConfig      = errors.New("node: invalid configuration")
-	ErrPortTaken   = errors.New("node: the port is in use by another process")
+	ErrPortTaken   = cause.New(cause.PortTaken, legacy.PortTakenText)
 	ErrLocked      = statedir.ErrLocked
 	ErrNotJoined   = statedir.ErrNotJoined
 	ErrDamaged     = statedir.ErrDamaged
 	ErrClock       = verified.ErrClock
 	ErrNobodyThere = errors.New("node: no member of this swarm responds at that address")
-	ErrRefused     = errors.New("node: not let into the swarm") // commands match this text in starlingd's status line
+	ErrRefused     = cause.New(cause.JoinRefused, legacy.JoinRefusedText)
 	ErrNotReady    = errors.New("node: this node has not joined its swarm yet; to see why, run: starling status")
 	ErrNotOperator = errors.New("node: this is not an operator's node; run the command on the operator's laptop")
 	ErrRequest     = errors.New("node: invalid request")
@@ -50,7 +52,7 @@ var ErrNoVoters = fmt.Errorf("node: the swarm has not been bootstrapped yet: %d 
 // Errors of queries to a member. Their texts are worded to be printed after the member's name.
 var (
 	ErrNoAnswer  = errors.New("does not respond")
-	ErrNotSpoken = errors.New("runs an older version of Starling, or is still starting")
+	ErrNotSpoken = cause.New(cause.OlderMember, legacy.OlderMemberText)
 )
 
 // Errors that request handlers send to the requesting member.

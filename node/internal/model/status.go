@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -22,6 +23,7 @@ type Status struct {
 	// node is waiting for, and the fields that describe the swarm are empty.
 	Joined    bool            `json:"joined"`
 	Text      string          `json:"text,omitempty"`
+	NotJoined *cause.Cause    `json:"not_joined,omitempty"` // the cause that Text describes
 	Swarm     string          `json:"swarm"`
 	TrustRoot manifest.Digest `json:"trust_root"`
 	Self      Self            `json:"self"`

@@ -3,6 +3,7 @@ package configcmd
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -81,7 +82,7 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 	own, err := s.v.Client.Variables(ctx, id)
 	if err == nil {
 		out.Version, out.Programs = own.Version, own.Programs
-	} else if p := problem.Of(err); p.Code == api.Partly || strings.HasSuffix(p.Reason, node.ErrNotSpoken.Error()) {
+	} else if p := problem.Of(err); p.Code == api.Partly || errors.Is(err, node.ErrNotSpoken) {
 		own, out.Unavailable = nil, p.Reason
 	} else {
 		return nil, err

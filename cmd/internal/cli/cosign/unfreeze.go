@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
@@ -40,7 +39,7 @@ func DraftUnfreeze(ctx context.Context, c *cli.Env, v *operator.Operator, h swar
 func haltCounter(ctx context.Context, v *operator.Operator) (uint64, error) {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
-		return 0, problem.OlderAgent(err, "/v1/handover")
+		return 0, err
 	}
 	docs, err := join.DecodeMetaReply(hand.Documents)
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -109,14 +110,19 @@ func NoteOtherName(c *cli.Env, cfg *config.Config, got string) {
 	c.Note("%s, so this robot is named %s; to rename it, set \"name\" in the configuration and restart the node", why, got)
 }
 
+// NotJoinedFor reports whether the node with status s has not joined for the given cause.
+func NotJoinedFor(s *node.Status, code cause.Code) bool {
+	return s.NotJoined != nil && s.NotJoined.Code == code
+}
+
 // notJoined returns the error for a join that timed out or was interrupted.
-func notJoined(ctx context.Context, s *node.Status, cause string, i *join.Invite, again string) error {
-	if wait := join.Wait.Text(); strings.Contains(s.Text, wait) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
+func notJoined(ctx context.Context, s *node.Status, why string, i *join.Invite, again string) error {
+	if NotJoinedFor(s, cause.JoinAwaitsQuorum) && errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return problem.New(api.NoQuorum, "start an offline voter (starling status on the operator's laptop lists them), or run on that laptop: starling voters set laptop; then "+again+"; the invite is still valid for this robot",
-			"this machine has not joined swarm %s yet: %s", i.Swarm, wait)
+			"this machine has not joined swarm %s yet: %s", i.Swarm, join.Wait.Text())
 	}
-	cause = cmp.Or(cause, "no response from "+strings.Join(i.Addrs, " or "))
+	why = cmp.Or(why, "no response from "+strings.Join(i.Addrs, " or "))
 	return problem.New(api.ProblemOf(ctx.Err()).Code,
 		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
-		"this machine has not joined swarm %s: %s", i.Swarm, cause)
+		"this machine has not joined swarm %s: %s", i.Swarm, why)
 }

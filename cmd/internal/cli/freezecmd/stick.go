@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -149,7 +150,7 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 			return c.Result(out, func() { intervene.PrintFreeze(c, out) })
 		case old:
 			known = higher
-		case strings.Contains(err.Error(), envelope.ErrUnsigned.Error()):
+		case errors.Is(err, envelope.ErrUnsigned):
 			why = "is not signed by a currently valid key"
 		default:
 			return err

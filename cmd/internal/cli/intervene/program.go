@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -16,7 +15,7 @@ func ControlProgram(ctx context.Context, c *cli.Env, q operator.ProgramRequest) 
 	}
 	result, err := v.ControlProgram(ctx, q)
 	if err != nil {
-		return problem.OlderAgent(err, "/v1/nodes/"+string(q.Robot)+"/program/ticket")
+		return err
 	}
 	return c.Result(result, func() {
 		c.Print("%s", result.Text)

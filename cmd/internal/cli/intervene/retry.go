@@ -104,7 +104,7 @@ func concurrently(n int, f func(int)) {
 func startRetry(ctx context.Context, cl *api.Client, robot, component string) []*retryResult {
 	s, err := cl.Retry(ctx, member.ID(robot), component)
 	if err != nil {
-		p := problem.Of(problem.OlderAgent(err, "/v1/nodes/"+robot+"/retry"))
+		p := problem.Of(err)
 		reason := strings.NewReplacer(node.ErrRequest.Error()+": ", "", node.ErrNotOperator.Error()+": ", "", "node: ", "").Replace(p.Reason)
 		return []*retryResult{{Node: robot, Component: component, Code: p.Code, Text: "cannot retry: " + reason, Next: p.Next}}
 	}

@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -80,9 +80,9 @@ func awaitJoin(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invi
 		wait, cancel = context.WithTimeout(ctx, joinWait)
 		defer cancel()
 	}
-	printed := "has not joined swarm " + i.Swarm + " yet" // this gives no reason, so it is not printed
+	printed := ""
 	s, err := c.Machine.AwaitJoined(wait, cfg.API, func(s *node.Status) {
-		if why := waitReason(s); s.Self.ID == "" && why != printed {
+		if why := waitReason(s); s.Self.ID == "" && why != printed && !enroll.NotJoinedFor(s, cause.JoinRequested) {
 			c.Note("  %s", why)
 			printed = why
 		}
@@ -94,7 +94,7 @@ func awaitJoin(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invi
 		enroll.NoteOtherName(c, cfg, string(s.Self.ID))
 	case ctx.Err() != nil:
 		code := api.ProblemOf(ctx.Err()).Code
-		if code == api.TimedOut && strings.Contains(s.Text, join.Wait.Text()) {
+		if code == api.TimedOut && enroll.NotJoinedFor(s, cause.JoinAwaitsQuorum) {
 			code = api.NoQuorum
 		}
 		return nil, problem.New(code, setup.NodeUnit+" is installed and keeps trying, also after a reboot; check it with: sudo starling status", "this robot %s", waitReason(s))

@@ -261,7 +261,7 @@ func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle,
 	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
 	a.updateMembers(r, next.Members)
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.Operator.Status.Swarm), &next).Sign(key)
-	return problem.OlderAgent(a.Operator.PublishChange(ctx, key, b, e, next.Epoch), "/v1/publish")
+	return a.Operator.PublishChange(ctx, key, b, e, next.Epoch)
 }
 
 // rebootstrapAttempts limits the attempts at a re-bootstrap that conflicts with concurrent changes.
@@ -272,7 +272,7 @@ func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors
 	was := v.Trust.Ref()
 	for try := 1; ; try++ {
 		err := rebootstrapOnce(ctx, v, next, confirm)
-		if err == nil || try == rebootstrapAttempts || !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+		if err == nil || try == rebootstrapAttempts || !errors.Is(err, node.ErrOvertaken) {
 			return err
 		}
 		// Changed trust metadata needs new signatures, and a new rollout needs confirmation. After
@@ -287,7 +287,7 @@ func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors
 func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
-		return problem.OlderAgent(err, "/v1/handover")
+		return err
 	}
 	s, err := node.NewSuccession(v.Status.Swarm, hand, next)
 	if err != nil {
@@ -295,14 +295,14 @@ func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Succes
 	}
 	s.Confirm = confirm
 	_, err = v.Client.Succeed(ctx, s)
-	return problem.OlderAgent(err, "/v1/succession")
+	return err
 }
 
 // ExplainConflict explains an error that was caused by a concurrent change, by naming the publisher
 // of that change. It returns other errors unchanged.
 func (a *Change) ExplainConflict(ctx context.Context, err error) error {
 	known := a.Operator.Trust.Ref()
-	if !a.Operator.Overtaken(ctx, err) && !strings.Contains(err.Error(), node.ErrOvertaken.Error()) {
+	if !a.Operator.Overtaken(ctx, err) && !errors.Is(err, node.ErrOvertaken) {
 		return err
 	}
 	who := "another operator"

@@ -64,7 +64,7 @@ func Renew(ctx context.Context, c *cli.Env, today string) error {
 	if cl != nil {
 		done, err := c.NewOperator(cl).Publish(ctx, next)
 		if err != nil {
-			return problem.OlderAgent(err, "/v1/publish")
+			return err
 		}
 		out.Published, out.Text = done.Published, done.Text
 		if today != "" {

@@ -141,11 +141,11 @@ func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, 
 	}
 	m, err := v.Enroll(ctx, operator, envelope.KeyOf(spare), true)
 	if err != nil {
-		return nil, problem.OlderAgent(err, "/v1/publish")
+		return nil, err
 	}
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
-		return nil, problem.OlderAgent(err, "/v1/handover")
+		return nil, err
 	}
 	b.Swarm, b.Root, b.Replaces, b.Spare, b.Documents = v.Status.Swarm, v.Trust.Root(), v.Status.Self.ID, spare.Seed(), hand.Documents
 	return m, nil

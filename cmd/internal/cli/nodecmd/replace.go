@@ -92,7 +92,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o enroll.InviteOp
 	}
 	r, err := cl.Replace(ctx, id, node.ReplaceRequest{Seconds: q.Seconds, Addresses: q.Addresses})
 	if err != nil {
-		return problem.OlderAgent(err, "/v1/nodes/"+string(id)+"/replace")
+		return err
 	}
 	out.WasRevoked, out.Withdrawn = r.Revoked == nil, r.Withdrawn
 	for _, k := range slices.Sorted(maps.Keys(old.Labels)) {

@@ -115,7 +115,7 @@ func newCredential(ctx context.Context, v *operator.Operator, name, file string,
 	}
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
-		return nil, problem.OlderAgent(err, "/v1/handover")
+		return nil, err
 	}
 	docs, err := join.DecodeMetaReply(hand.Documents)
 	if err != nil {

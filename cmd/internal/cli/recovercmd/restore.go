@@ -282,11 +282,11 @@ func restoreKeys(ctx context.Context, c *cli.Env, args []string, o *restoreOptio
 // documents.
 func enrollNode(ctx context.Context, v *operator.Operator, h swarmdir.Dir, operator, key ed25519.PrivateKey, o *restoreOptions, out *RestoreResult) error {
 	if _, err := v.Enroll(ctx, operator, envelope.KeyOf(key), false); err != nil {
-		return problem.OlderAgent(err, "/v1/publish")
+		return err
 	}
 	hand, err := v.Client.Handover(ctx)
 	if err != nil {
-		return problem.OlderAgent(err, "/v1/handover")
+		return err
 	}
 	config, err := config.ReadFile(h.Path(swarmdir.OperatorFile))
 	if err != nil && !errors.Is(err, os.ErrNotExist) {

@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -68,7 +68,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 				return intervene.ControlProgram(ctx, c, operator.ProgramRequest{Robot: robot, Component: component, Action: action})
 			}
 			out, err := cl.SetProgram(ctx, node.ProgramRequest{Action: string(action), Component: component})
-			if p := api.ProblemOf(err); p != nil && p.Next == "" && strings.Contains(p.Reason, "no component") {
+			if p := api.ProblemOf(err); cause.Of(err).Code == cause.UnknownComponent {
 				p.Next = otherRobotHint
 				return p
 			} else if err != nil {

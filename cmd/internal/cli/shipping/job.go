@@ -80,7 +80,7 @@ func RunJob(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flag
 // an interruption.
 func stopped(ctx context.Context, err error) error {
 	reason := problem.Of(err).Reason
-	if reason == context.Canceled.Error() {
+	if errors.Is(err, context.Canceled) {
 		reason = ctx.Err().Error()
 	}
 	return problem.New(api.ProblemOf(ctx.Err()).Code, "run the job again with the same version and files; it continues where it stopped", "%s", reason)

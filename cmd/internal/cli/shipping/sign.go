@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -55,7 +54,7 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 	if t.Client != nil {
 		done, err := c.NewOperator(t.Client).Publish(ctx, next)
 		if err != nil {
-			return nil, problem.OlderAgent(err, "/v1/publish")
+			return nil, err
 		}
 		out.Published, out.Text = done.Published, done.Text
 	}

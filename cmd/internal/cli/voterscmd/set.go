@@ -64,7 +64,7 @@ func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
 	}
 	out, err := v.Client.SetVoters(ctx, node.VotersRequest{Names: names, DryRun: true})
 	if err != nil {
-		return problem.OlderAgent(err, "/v1/voters")
+		return err
 	}
 	risks := describeRisks(out, v.Status)
 	for _, text := range risks {

@@ -157,7 +157,7 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 	case failed != nil:
 		err = problem.New(api.Failed, "starling watch --lines", "%v", failed)
 	case err == nil:
-	case gone && problem.Of(err).Reason == context.Canceled.Error(): // the user quit during a reconnect
+	case gone && errors.Is(err, context.Canceled): // the user quit during a reconnect
 		err = problem.Ended(following, "stopped watching; rollout %d continues", w.id.Load())
 	case gone && problem.Of(err).Code != api.Interrupted: // the user quit while the agent was unreachable
 		err = problem.Ended(following, "stopped watching rollout %d: %s", w.id.Load(), problem.Of(err).Reason)

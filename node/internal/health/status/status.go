@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -170,11 +171,12 @@ func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []mod
 }
 
 // describe fills in the status of a node that has not joined yet, including the reason. The texts
-// about a known swarm have no subject: "starling join" supplies it, and matches "has not joined swarm".
+// about a known swarm have no subject: "starling join" supplies it. Released commands match "has not joined swarm".
 func (j *Joining) describe(s *model.Status) {
 	warn := func(code, text, next string) {
 		s.Warnings = append(s.Warnings, model.Warning{Code: code, Text: text, Next: next})
 	}
+	s.NotJoined = &cause.Cause{Code: cause.Other}
 	switch m := j.Membership; {
 	case j.Err == nil:
 		s.Swarm, s.TrustRoot, s.Self.ID, s.Self.Index = m.Swarm, m.Root, m.ID, m.Index
@@ -187,9 +189,13 @@ func (j *Joining) describe(s *model.Status) {
 		s.Swarm, s.TrustRoot = j.Invite.Swarm, j.Invite.Root
 		s.Text = "is requesting to join swarm " + j.Invite.Swarm
 		if j.Queued {
+			s.NotJoined.Code = cause.JoinAwaitsQuorum
 			s.Text += ": " + join.Wait.Text()
 			warn("not_joined", s.Text, quorumHint)
 			break
+		}
+		if j.WaitReason == "" {
+			s.NotJoined.Code = cause.JoinRequested
 		}
 		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "),
 			"check that starling agent runs on the operator's laptop and that this machine is on the same network; if the laptop's address has changed, create a new invite there: starling invite")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -72,7 +73,7 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 	warn(left > 0 && (left < trustExpiryWarning || owners < ownerExpiryWarning), "trust_expires", renew, "the trust metadata expires in %s (the part signed by the owner key expires in %s)", wholeDays(left), wholeDays(owners))
 	if err := v.CheckClock(); sn.OperatorNode && err != nil {
 		warn(true, "clock", "set the clock: sudo timedatectl set-ntp true; if the clock is correct, run: starling key renew --today "+sn.Now.Format(time.DateOnly),
-			"%s, so this node cannot create invites or bootstrap the swarm", strings.TrimPrefix(err.Error(), "node: "))
+			"%s, so this node cannot create invites or bootstrap the swarm", legacy.WithoutPackages(err.Error()))
 	}
 	if now := sn.Now; sn.OperatorNode && v.TimeFloor().Sub(now) > maxClockSkew {
 		today := now.Format(time.DateOnly)

@@ -14,14 +14,15 @@ import (
 	"github.com/gofrs/flock"
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
 
 var (
 	// ErrLocked is returned when another process runs a node in the same directory. Stop it, or use
-	// another directory. The starling command matches this text in the service's systemd status, so
-	// it must not change.
-	ErrLocked = errors.New("node: another process runs a node in this directory")
+	// another directory.
+	ErrLocked = cause.New(cause.DirectoryLocked, legacy.DirectoryLockedText)
 	// ErrNotJoined is returned when a directory does not belong to a swarm yet. Run "starling join
 	// FILE", or set an invite in the configuration.
 	ErrNotJoined = errors.New("node: this node has not joined a swarm yet; to join, run: starling join FILE")

@@ -15,7 +15,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -176,8 +178,7 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 		return model.ErrNotReady
 	}
 	if !ad.KeyIsValid(ad.Cluster.View()) {
-		// Released commands match the words "key does not count".
-		return fmt.Errorf("%w: this node's operator key does not count as valid in the swarm; for details, run: starling key ls", model.ErrRequest)
+		return cause.Errorf(cause.Cause{Code: cause.OperatorKeyInvalid}, "%w: %s; for details, run: starling key ls", model.ErrRequest, legacy.OperatorKeyInvalidText)
 	}
 	a := job{do, make(chan error, 1)}
 	select {

@@ -3,12 +3,12 @@ package enrol
 import (
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"os"
 	"strconv"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -33,7 +33,7 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 			return nil
 		}
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
-			return fmt.Errorf("%w: %s is no longer a member of the swarm, and was probably revoked; %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
+			return cause.Errorf(cause.Cause{Code: cause.JoinKeyRejected}, "%w: %s is no longer a member of the swarm, and was probably revoked; %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
 		}
 		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
 		err := jn.pullFromAnyMember(ctx)

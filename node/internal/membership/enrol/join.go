@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -180,7 +181,7 @@ func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Inv
 			return nil, addr, errWait
 		}
 		if r.Refusal != join.None {
-			return nil, addr, fmt.Errorf("%w: %s", model.ErrRefused, r.Refusal.Text())
+			return nil, addr, refusalError(r.Refusal)
 		}
 		return r, addr, nil
 	}
@@ -228,4 +229,13 @@ func (jn *Joiner) MeetFounder(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// refusalError returns the error for a final refusal. It wraps model.ErrRefused.
+func refusalError(r join.Refusal) error {
+	code := cause.JoinRefused
+	if r == join.KeyInUse {
+		code = cause.JoinKeyRejected
+	}
+	return cause.Errorf(cause.Cause{Code: code}, "%w: %s", model.ErrRefused, r.Text())
 }

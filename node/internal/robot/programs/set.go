@@ -14,6 +14,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -73,7 +75,7 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 	if name == "" && len(names) > 0 {
 		return nil, fmt.Errorf("%w: specify a component: %s", model.ErrRequest, strings.Join(names, " or "))
 	}
-	return nil, fmt.Errorf("%w: no component %q on this node (components: %s)", model.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
+	return nil, cause.Errorf(cause.Cause{Code: cause.UnknownComponent}, legacy.UnknownComponentFormat, model.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
 // Named returns the component with the given name, or nil. It also finds the component that updates

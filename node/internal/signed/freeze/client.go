@@ -2,11 +2,11 @@ package freeze
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"net/netip"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/halt"
 )
 
@@ -65,5 +65,5 @@ func (s *Swarm) Broadcast(ctx context.Context, host string, sealed []byte, heard
 			return err
 		}
 	}
-	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
+	return legacy.FreezeOutdatedError(halt.ErrOld, t.Counter, known)
 }

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -69,7 +70,7 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 		return nil, err
 	}
 	if known := v.HaltCounter; t.Counter <= known && !bytes.Equal(token, v.SealedHalt) {
-		return nil, outdated(t, known)
+		return nil, legacy.FreezeOutdatedError(halt.ErrOld, t.Counter, known)
 	}
 	if err := fz.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
 		return nil, err
@@ -89,13 +90,9 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 		}
 	}
 	if known := fz.newestCounter(ctx, told); known > t.Counter {
-		return nil, outdated(t, known)
+		return nil, legacy.FreezeOutdatedError(halt.ErrOld, t.Counter, known)
 	}
 	return out, nil
-}
-
-func outdated(t *halt.Token, known uint64) error {
-	return fmt.Errorf("%w: %d, known is %d", halt.ErrOld, t.Counter, known)
 }
 
 // newestCounter pulls from a few recipients of a freeze token, and returns the highest freeze

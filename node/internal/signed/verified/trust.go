@@ -2,13 +2,14 @@ package verified
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -18,7 +19,7 @@ import (
 // ErrOvertaken is returned when a locally signed change is based on trust metadata or a roster that
 // another laptop has replaced. Sign the change again, so that it is based on the current version.
 // Released commands match its text in an agent's responses, so the text must not change.
-var ErrOvertaken = errors.New("node: another laptop was first")
+var ErrOvertaken = cause.New(cause.Overtaken, legacy.OvertakenText)
 
 // storedBase is the content of the file "trust-base". It records that the metadata with digest
 // Undecided was accepted before any order referred to it, and which metadata was decided at that
