@@ -57,10 +57,11 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 
 	propose := func(d rollout.Decision) voter.Verdict {
 		d.Format, d.Time = rollout.DecisionFormat, time.Now().Unix()
-		data, err := s.op.rpc.Dispatch(s.ctx, envelope.KeyOf(thief), voter.ProposeProtocol, canonical.Encode(voter.Proposal{Format: 1, Decision: d.Encode()}))
+		data, err := s.op.rpc.Dispatch(s.ctx, envelope.KeyOf(thief), voter.ProposeProtocol.Fallback.Name, canonical.Encode(voter.Proposal{Format: 1, Decision: d.Encode()}))
 		require.NoError(t, err)
 		var a voter.Verdict
 		require.NoError(t, canonical.DecodeFormat(data, 2<<10, "verdict", 1, &a))
+		require.Empty(t, a.Cause, "an older member cannot decode this field")
 		return a
 	}
 	before, index := files(t, s.op.cluster.Dir.Path("docs")), s.op.voter.Replica().State().Index

@@ -15,6 +15,8 @@ const (
 	MemberUnreachable Code = "member_unreachable"
 	// MemberRefused means that the member in Robots refused a request. Detail is its reason.
 	MemberRefused Code = "member_refused"
+	// InvalidResponse means that the response of the member in Robots cannot be decoded.
+	InvalidResponse Code = "invalid_response"
 	// OperatorsOnly means that only an operator's node may send the request. Detail is the rule.
 	OperatorsOnly Code = "operators_only"
 	// UnknownComponent means that the node does not manage the requested component.
@@ -49,6 +51,26 @@ const (
 	JoinRefused Code = "join_refused"
 	// JoinKeyRejected means that the node's key is revoked or in use, so it must join as a new member.
 	JoinKeyRejected Code = "join_key_rejected"
+)
+
+// Causes for which a robot refuses an operator's command to restart, stop or start its program.
+const (
+	CommandAfterLocalStop  Code = "command_after_local_stop"
+	CommandAfterRemoteStop Code = "command_after_remote_stop"
+	CommandDuringUpdate    Code = "command_during_update"
+	CommandLocked          Code = "command_locked"
+	CommandNotPermitted    Code = "command_not_permitted"
+	CommandRefusedByHook   Code = "command_refused_by_hook"
+)
+
+// Causes for which a release is not shipped.
+const (
+	// SignaturesMissing means that more keys must sign the draft whose path is Detail.
+	SignaturesMissing Code = "signatures_missing"
+	// ProvenanceMissing means that the release does not meet --require-provenance.
+	ProvenanceMissing Code = "provenance_missing"
+	// ShipNeedsQuorum means that the release is signed, but its rollout cannot start without a quorum.
+	ShipNeedsQuorum Code = "ship_needs_quorum"
 )
 
 // An Error is an error with a Cause. For errors.Is, it equals every Error with the same code, so an

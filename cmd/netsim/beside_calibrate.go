@@ -216,7 +216,7 @@ func calibrateScenario(ctx context.Context, name, path string, seed uint64, mess
 		return nil, err
 	}
 	if m.unknownKey != nil {
-		fmt.Fprintf(messages, "warning: %s: ignoring %s; for the valid keys, run: netsim calibrate --help\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: "))
+		fmt.Fprintf(messages, "warning: %s: ignoring %s; for the valid keys, run: netsim calibrate --help\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: ")) // external text: encoding/json
 	}
 	s, err := open(name)
 	if err != nil {

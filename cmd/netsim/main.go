@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -104,7 +105,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	case errors.Is(err, errRunsFailed):
 		return exitBroken
 	}
-	fmt.Fprintf(stderr, "netsim: %s\n", plain.Lines(strings.TrimPrefix(err.Error(), "netsim: "))) // errors from package netsim already have the prefix
+	fmt.Fprintf(stderr, "netsim: %s\n", plain.Lines(legacy.WithoutPackages(err.Error())))
 	if errors.As(err, &usageError{}) || errors.Is(err, scenario.ErrScenario) {
 		return exitUsage
 	}

@@ -2,13 +2,13 @@ package api
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"iter"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/starling-swarm/starling/node"
 )
@@ -90,9 +90,8 @@ func (c *Client) stream(ctx context.Context, path string, take func(name string,
 	lines.Buffer(make([]byte, 0, 64<<10), maxEvent)
 	name, data := "", []byte(nil)
 	for lines.Scan() {
-		line := lines.Text()
-		switch {
-		case line == "" && data != nil:
+		switch field, value, _ := bytes.Cut(lines.Bytes(), []byte(": ")); {
+		case len(lines.Bytes()) == 0 && data != nil:
 			if err = take(name, data); err == errIterationStopped {
 				return
 			} else if err != nil {
@@ -100,10 +99,10 @@ func (c *Client) stream(ctx context.Context, path string, take func(name string,
 				return
 			}
 			name, data = "", nil
-		case strings.HasPrefix(line, "event: "):
-			name = strings.TrimPrefix(line, "event: ")
-		case strings.HasPrefix(line, "data: "):
-			data = append(data, strings.TrimPrefix(line, "data: ")...)
+		case string(field) == "event":
+			name = string(value)
+		case string(field) == "data":
+			data = append(data, value...)
 		}
 	}
 	if ctx.Err() != nil {

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
@@ -66,8 +66,8 @@ func (w *recorderLog) remoteCommand(e entry, m *member.Member, at time.Time) (*r
 		return nil, fmt.Errorf("the command is for key %s", c.Robot.Short())
 	}
 	text := r.Text
-	if _, cause, ok := strings.Cut(text, fmt.Sprintf(" refused to %s %s: ", c.Action, c.Component)); ok && r.Outcome == control.Refused {
-		text = cause // the line already has the rest
+	if r.Outcome == control.Refused {
+		text = legacy.CommandRefusedReason(text) // the line already has the rest
 	}
 	result := string(r.Outcome) + ": " + text
 	if r.Outcome == control.Pending {

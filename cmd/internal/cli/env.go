@@ -160,16 +160,18 @@ func usageError(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
 	if findErr != nil {
 		var name string
+		// external text: cobra
 		if _, err := fmt.Sscanf(findErr.Error(), "unknown command %q", &name); err == nil {
 			return UnknownCommand(root, name)
 		}
 		cmd = root
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
+	// external text: cobra
 	if strings.Contains(text, "arg(s)") { // the usage line is more helpful than a count of arguments
 		text = "wrong number of arguments, usage: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}
-	text = NotANumber.ReplaceAllString(text, ": expected a number")
+	text = NotANumber.ReplaceAllString(text, ": expected a number") // external text: strconv
 	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text, Next: cmd.CommandPath() + " --help"}
 }
 

@@ -56,7 +56,7 @@ func readEnvFile(path string, limit int64, known map[string]string) (map[string]
 		return value, ok
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s", path, strings.ReplaceAll(err.Error(), keptDollar, "$"))
+		return nil, fmt.Errorf("%s: %s", path, strings.ReplaceAll(err.Error(), keptDollar, "$")) // external text: compose-go
 	}
 	for name, value := range values {
 		if values[name] = strings.ReplaceAll(value, keptDollar, "$"); !isWellFormed(values[name]) {

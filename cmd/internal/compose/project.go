@@ -73,7 +73,7 @@ func load(ctx context.Context, src Source, r *report) (*project, error) {
 	const projectName = "COMPOSE_PROJECT_NAME"
 	p.name, p.vars.values[projectName] = p.vars.values[projectName], reference{name: projectName}.String()
 	if err := guard(func() error { return p.merge(ctx, files, in) }); err != nil {
-		return nil, errors.New(strings.ReplaceAll(err.Error(), p.dir+"/", ""))
+		return nil, errors.New(strings.ReplaceAll(err.Error(), p.dir+"/", "")) // external text: compose-go
 	}
 	p.name = cmp.Or(p.name, p.vars.preview(as[string](p.model["name"])), filepath.Base(p.dir))
 	p.name = loader.NormalizeProjectName(p.name)

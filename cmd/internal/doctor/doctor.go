@@ -76,8 +76,14 @@ type Finding struct {
 	Hint     string   `json:"hint,omitempty"`
 }
 
-// names stands for the members of a finding in its text and hint.
-const names = "{members}"
+// names stands for the members of a finding in its text and hint. It is a control character, which
+// text from a member never contains.
+const names = "\x00"
+
+// withNames fills in the members of a finding.
+func withNames(template string, members []string) string {
+	return strings.ReplaceAll(template, names, human.JoinFirst(members, maxNames, ", "))
+}
 
 // maxNames is how many members a text lists.
 const maxNames = 8
@@ -109,8 +115,7 @@ func Diagnose(m *Measurements) []Finding {
 	r.checkMachines()
 	for i := range r.findings {
 		f := &r.findings[i]
-		list := human.JoinFirst(f.Members, maxNames, ", ")
-		f.Text, f.Hint = strings.ReplaceAll(f.Text, names, list), strings.ReplaceAll(f.Hint, names, list)
+		f.Text, f.Hint = withNames(f.Text, f.Members), withNames(f.Hint, f.Members)
 	}
 	slices.SortStableFunc(r.findings, func(a, b Finding) int {
 		return cmp.Or(slices.Index(checks, a.Check)-slices.Index(checks, b.Check), slices.Index(severities, a.Severity)-slices.Index(severities, b.Severity))

@@ -24,7 +24,7 @@ func tables[S any](text []byte) ([]table[S], error) {
 	err := toml.Unmarshal(text, &doc)
 	if at := (*toml.DecodeError)(nil); errors.As(err, &at) {
 		line, _ := at.Position()
-		return nil, fmt.Errorf("line %d: %s", line, strings.TrimPrefix(at.Error(), "toml: "))
+		return nil, fmt.Errorf("line %d: %s", line, strings.TrimPrefix(at.Error(), "toml: ")) // external text: go-toml
 	} else if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -84,7 +85,7 @@ func (d *Demand) Check(component string, b *Build) error {
 	}
 	const importFile = "import the release on this machine: starling release import FILE.star"
 	if b.Unverified != "" {
-		return problem.New(api.Refused, "build the release again, or "+importFile, "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, b.Unverified)
+		return problem.Because(cause.ProvenanceMissing, api.Refused, "build the release again, or "+importFile, "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, b.Unverified)
 	}
 	switch {
 	case d.revision && b.Revision == "":
@@ -112,5 +113,5 @@ func (d *Demand) Check(component string, b *Build) error {
 	if len(lacks) == 0 {
 		return nil
 	}
-	return problem.New(api.Refused, strings.Join(next, "; "), "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, strings.Join(lacks, "; "))
+	return problem.Because(cause.ProvenanceMissing, api.Refused, strings.Join(next, "; "), "%s %s does not meet --require-provenance %s: %s", component, b.Version, d, strings.Join(lacks, "; "))
 }

@@ -6,14 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
@@ -163,13 +163,14 @@ func (s *session) explain(err error, shipment *shipping.Shipment) error {
 		return err
 	}
 	adapted := *p
-	if start, ok := strings.CutSuffix(p.Next, "starling release sign "+human.ShellQuote(shipment.File.Path)); ok {
-		adapted.Next = start + s.c.CommandLine // owners must sign a draft first
-	} else if strings.Contains(p.Reason, "--require-provenance") {
+	switch why := cause.Of(p); why.Code {
+	case cause.SignaturesMissing:
+		adapted.Next = cosign.HandOverHint(why.Detail, s.c.CommandLine)
+	case cause.ProvenanceMissing:
 		adapted.Next = fmt.Sprintf("commit %s to a git repository without other changes, and apply it on a machine whose builder key the plan accepts", s.path)
-	} else if strings.HasPrefix(p.Next, "when the swarm has quorum") {
+	case cause.ShipNeedsQuorum:
 		adapted.Next = "when the swarm has quorum (to get one now: starling voters set laptop), run: " + s.c.CommandLine
-	} else {
+	default:
 		return err
 	}
 	return &adapted

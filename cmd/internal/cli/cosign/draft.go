@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -263,8 +264,14 @@ func HandOver(d *Draft, r *Review, file, then string) error {
 	if err := d.Write(file); err != nil {
 		return err
 	}
-	return problem.New(api.BadSignature, fmt.Sprintf("send the draft to each signer, who runs \"starling key cosign %s\". When the signed draft is back, run: %s", human.ShellQuote(file), then),
-		"nothing was changed yet: the draft %s has %s", file, r.Missing())
+	p := problem.Because(cause.SignaturesMissing, api.BadSignature, HandOverHint(file, then), "nothing was changed yet: the draft %s has %s", file, r.Missing())
+	p.Cause.Detail = file
+	return p
+}
+
+// HandOverHint explains how to collect the signatures of a draft. then is the command that uses them.
+func HandOverHint(file, then string) string {
+	return fmt.Sprintf("send the draft to each signer, who runs \"starling key cosign %s\". When the signed draft is back, run: %s", human.ShellQuote(file), then)
 }
 
 // reviewResult implements Review for the result of a simulation or a bench test.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -169,7 +170,7 @@ func auditCollector(v *operator.Operator) auditreport.Collector {
 		p, err := v.Client.Audit(ctx, q)
 		if err != nil {
 			reason := api.ProblemOf(err).Reason
-			if !strings.Contains(reason, q.Node) {
+			if len(cause.Of(err).Robots) == 0 { // the reason does not name the member
 				reason = q.Node + ": " + reason
 			}
 			return nil, errors.New(reason)

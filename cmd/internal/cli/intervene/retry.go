@@ -9,7 +9,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -105,7 +107,10 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 	s, err := cl.Retry(ctx, member.ID(robot), component)
 	if err != nil {
 		p := problem.Of(err)
-		reason := strings.NewReplacer(node.ErrRequest.Error()+": ", "", node.ErrNotOperator.Error()+": ", "", "node: ", "").Replace(p.Reason)
+		reason := legacy.WithoutPackages(p.Reason)
+		if why := cause.Of(err); why.Detail != "" { // a refusal
+			reason = strings.Join(append(why.Robots, why.Detail), ": ")
+		}
 		return []*retryResult{{Node: robot, Component: component, Code: p.Code, Text: "cannot retry: " + reason, Next: p.Next}}
 	}
 	var concerned, others []*retryResult

@@ -216,12 +216,8 @@ func (s *agentService) awaitNode(ctx context.Context, cl *api.Client) error {
 			continue
 		}
 		next := "to see the cause, run the node in the foreground: starling agent" + s.c.DirFlag(s.home)
-		if _, cause, found := strings.Cut(s.LogTail(ctx), "error: "); found {
-			cause, hint, hinted := strings.Cut(cause, "\nhint: ")
-			if hinted {
-				next = hint
-			}
-			return problem.New(api.Failed, next, "the service did not start: %s", cause)
+		if tail := s.LogTail(ctx); tail != "" {
+			return problem.New(api.Failed, next, "the service did not start; its log ends with:\n  %s", strings.ReplaceAll(tail, "\n", "\n  "))
 		}
 		return problem.New(api.Failed, next, "the service did not start")
 	}

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -38,7 +38,7 @@ func loadSettings(v *bundle.VariantSpec, file string) error {
 	}
 	s, err := config.ParseRelease(file, data)
 	if err != nil {
-		return problem.New(api.Usage, "correct the file", "%s", strings.ReplaceAll(err.Error(), config.ErrConfig.Error()+": ", ""))
+		return problem.New(api.Usage, "correct the file", "%v", withoutErrConfig(err))
 	}
 	if err = checkDriverSupport(&s, v.Driver); err == nil {
 		v.Settings, err = s.Encode()
@@ -65,4 +65,20 @@ func checkDriverSupport(s *manifest.Settings, driver string) error {
 		return fmt.Errorf("the settings \"limits\", \"user\", \"groups\" and \"devices\" have no effect with driver %s, because the node does not start the program", driver)
 	}
 	return nil
+}
+
+// withoutErrConfig returns the faults in err without config.ErrConfig, whose text suggests robot.yaml.
+func withoutErrConfig(err error) error {
+	wrapper, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return err
+	}
+	parts := slices.Clone(wrapper.Unwrap())
+	if parts[0] == config.ErrConfig {
+		return errors.Join(parts[1:]...)
+	}
+	for i := range parts {
+		parts[i] = withoutErrConfig(parts[i])
+	}
+	return errors.Join(parts...)
 }

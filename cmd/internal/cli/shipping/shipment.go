@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -130,7 +131,7 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 		return err
 	}
 	if !out.Published {
-		return problem.New(api.NoQuorum, "when the swarm has quorum (to get one now: starling voters set laptop), run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
+		return problem.Because(cause.ShipNeedsQuorum, api.NoQuorum, "when the swarm has quorum (to get one now: starling voters set laptop), run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
 			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
 	}
 	c.Note("Signed and published %s %s", rel.Component, rel.Version)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -16,15 +15,18 @@ import (
 )
 
 const (
-	// protocol is refused by older builds. The caller then sends its alert.
-	protocol = "/starling/receipts/1"
-	format   = 1
+	format = 1
 	// Max limits the receipts in a response. Further alerts may be delivered twice.
 	Max = 1024
 
 	maxRequestBytes  = 128
 	maxResponseBytes = Max*32 + 64
 )
+
+// protocol is refused by older builds. The caller then sends its alert.
+var protocol = rpc.Method[request, List]{
+	Name: "/starling/receipts/1", Format: format, MaxRequest: maxRequestBytes, MaxResponse: maxResponseBytes, Idempotent: true,
+}
 
 // A Token is a keyed hash. Only nodes with the same webhook can compute it, so it neither reveals the
 // webhook's URL nor can be forged without it.
@@ -67,45 +69,33 @@ type Exchange struct {
 
 // Protocols lists the protocols that the Exchange serves.
 func (x *Exchange) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: protocol, Idempotent: true, MaxRequest: maxRequestBytes, Handler: x.handle}}
+	return []rpc.Protocol{protocol.Serve(x.handle)}
 }
 
 // Serve implements Peers.
 func (x *Exchange) Serve(source func(rule string) List) { x.source.Store(&source) }
 
-func (x *Exchange) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
+func (x *Exchange) handle(_ context.Context, peer envelope.Key, q *request) (*List, error) {
 	if m := x.Cluster.View().Member(peer); m == nil || m.Role == member.Robot {
 		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read alert receipts", model.ErrStranger)
-	}
-	var q request
-	if err := canonical.DecodeFormat(data, maxRequestBytes, "request for receipts", format, &q); err != nil {
-		return nil, err
 	}
 	var l List
 	if source := x.source.Load(); source != nil {
 		l = (*source)(q.Rule)
 	}
 	l.Format, l.Receipts = format, l.Receipts[:min(len(l.Receipts), Max)]
-	return canonical.Encode(&l), nil
+	return &l, nil
 }
 
 // Query implements Peers.
 func (x *Exchange) Query(ctx context.Context, id member.ID, rule string) (List, error) {
-	m := x.Cluster.View().Roster.ByID(id)
-	if m == nil {
-		return List{}, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	m, err := x.RPC.Member(id)
+	if err != nil {
+		return List{}, err
 	}
-	data, err := x.RPC.Call(ctx, m.Key, protocol, canonical.Encode(&request{format, rule}), maxResponseBytes)
+	l, err := protocol.Call(ctx, x.RPC, m.Key, request{format, rule})
 	if err != nil {
 		return List{}, fmt.Errorf("request alert receipts from %s: %w", id, err)
 	}
-	return decode(data)
-}
-
-func decode(data []byte) (List, error) {
-	var l List
-	if err := canonical.DecodeFormat(data, maxResponseBytes, "receipts", format, &l); err != nil {
-		return List{}, err
-	}
-	return l, nil
+	return *l, nil
 }

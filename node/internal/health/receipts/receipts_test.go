@@ -21,21 +21,21 @@ func TestResponseIsBoundedAndNotForRobots(t *testing.T) {
 	x.Serve(func(string) List { return List{Receipts: slices.Repeat([]Receipt{{AgeMillis: math.MaxUint64}}, Max+1)} })
 	q := canonical.Encode(&request{format, "program"})
 
-	data, err := x.handle(t.Context(), operator, q)
+	data, err := x.Protocols()[0].Handler(t.Context(), operator, q)
 	require.NoError(t, err)
-	l, err := decode(data)
+	l, err := protocol.Decode(data)
 	require.NoError(t, err)
 	require.Len(t, l.Receipts, Max)
 
-	_, err = x.handle(t.Context(), robot, q)
+	_, err = x.Protocols()[0].Handler(t.Context(), robot, q)
 	require.ErrorIs(t, err, model.ErrStranger)
 }
 
 func FuzzDecode(f *testing.F) {
 	f.Add(canonical.Encode(&List{Format: format, Sender: Token{1}, Receipts: []Receipt{{Token: Token{2}, AgeMillis: 3}}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if l, err := decode(data); err == nil {
-			require.Equal(t, data, canonical.Encode(&l))
+		if l, err := protocol.Decode(data); err == nil {
+			require.Equal(t, data, canonical.Encode(l))
 		}
 	})
 }

@@ -18,15 +18,18 @@ import (
 )
 
 const (
-	// protocol requests a base station's progress with some images. A base station that does not
-	// support it downloads no images either.
-	protocol = "/starling/mirror/1"
-	format   = 1
+	format = 1
 
 	maxQueries      = 32 // in one request
 	maxProblemBytes = 200
 	maxMessageBytes = 64 << 10
 )
+
+// protocol requests a base station's progress with some images. A base station that does not
+// support it downloads no images either.
+var protocol = rpc.Method[request, response]{
+	Name: "/starling/mirror/1", Format: format, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Idempotent: true,
+}
 
 type request struct {
 	Format  uint    `cbor:"0,keyasint"`
@@ -55,14 +58,10 @@ type imageState struct {
 
 // Protocols lists the protocols that the Mirror serves.
 func (m *Mirror) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: protocol, Idempotent: true, MaxRequest: maxMessageBytes, Handler: m.handle}}
+	return []rpc.Protocol{protocol.Serve(m.handle)}
 }
 
-func (m *Mirror) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
-	var q request
-	if err := canonical.DecodeFormat(data, maxMessageBytes, "mirror", format, &q); err != nil {
-		return nil, err
-	}
+func (m *Mirror) handle(_ context.Context, peer envelope.Key, q *request) (*response, error) {
 	if len(q.Queries) > maxQueries {
 		return nil, canonical.ErrMalformed
 	}
@@ -72,7 +71,7 @@ func (m *Mirror) handle(_ context.Context, peer envelope.Key, data []byte) ([]by
 			out.Images = append(out.Images, m.answer(v, x, m.Cluster.IsOperator(peer)))
 		}
 	}
-	return canonical.Encode(out), nil
+	return &out, nil
 }
 
 // answer returns the state of an image. An operator's node has what is missing and is about to leave,
@@ -115,12 +114,8 @@ func (m *Mirror) answer(v *verified.View, q query, fromOperator bool) imageState
 // requestStates returns a base station's state for each query, or nil if it stores no releases.
 func requestStates(ctx context.Context, client *rpc.Client, base envelope.Key, queries []query) (all []imageState, err error) {
 	for part := range slices.Chunk(queries, maxQueries) {
-		data, err := client.Call(ctx, base, protocol, canonical.Encode(request{format, part}), maxMessageBytes)
-		if err != nil {
-			return nil, err
-		}
-		var r response
-		if err := canonical.DecodeFormat(data, maxMessageBytes, "mirror", format, &r); err != nil || len(r.Images) == 0 {
+		r, err := protocol.Call(ctx, client, base, request{format, part})
+		if err != nil || len(r.Images) == 0 {
 			return nil, err
 		}
 		if len(r.Images) != len(part) {

@@ -103,7 +103,7 @@ func (ck *Checker) describe(ctx context.Context, v *verified.View, m *member.Mem
 	ctx, cancel := context.WithTimeout(ctx, 2*ck.Cluster.Timing.Dial) // a direct dial, and then a relay
 	defer cancel()
 	sent := time.Now()
-	d, err := requestDescription(ctx, ck.RPC, m.Key, false)
+	d, err := describeProtocol.Call(ctx, ck.RPC, m.Key, describeRequest{messageFormat, false})
 	if p.Request = requestResult(err); err != nil {
 		ck.Log.Debug("checkup request failed", "member", m.ID, "err", err)
 		return nil
@@ -134,16 +134,17 @@ func (ck *Checker) isForeign(at netip.Addr) bool {
 
 // probeInbound asks a member to probe this node. After an error, no port counts as checked.
 func (ck *Checker) probeInbound(ctx context.Context, m *member.Member, set probeSet) Ports {
-	ports, err := requestProbes(ctx, ck.RPC, m.Key, set)
+	r, err := portsProtocol.Call(ctx, ck.RPC, m.Key, portsRequest{messageFormat, set})
 	if err != nil {
 		ck.Log.Debug("inbound ports not checked", "member", m.ID, "err", err)
+		return Ports{}
 	}
-	return ports
+	return r.Ports
 }
 
 // requestMachine returns the state of a member's machine, or nil if the member does not send it.
 func (ck *Checker) requestMachine(ctx context.Context, m *member.Member) *Machine {
-	d, err := requestDescription(ctx, ck.RPC, m.Key, true)
+	d, err := describeProtocol.Call(ctx, ck.RPC, m.Key, describeRequest{messageFormat, true})
 	if err != nil {
 		ck.Log.Debug("machine not checked", "member", m.ID, "err", err)
 		return nil

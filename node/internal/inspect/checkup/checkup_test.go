@@ -24,14 +24,14 @@ func TestObstacle(t *testing.T) {
 		{name: "open", path: Path{Request: OK, Inbound: Ports{Bulk: OK, Control: Timeout}}},
 		{name: "no response", path: Path{Request: Timeout}, want: "unknown"},
 		{name: "rate-limited", path: Path{Request: OK}, want: "unknown"},
-		{name: "bulk port", path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: OK}}, want: "MEMBERS cannot connect to TCP port 7947"},
+		{name: "bulk port", path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: OK}}, want: "%s cannot connect to TCP port 7947"},
 		{name: "own interfaces", path: Path{Request: Unsupported, ExcludedHere: true}, want: "transfer.interfaces on this machine"},
-		{name: "its interfaces", path: Path{Request: OK, ExcludedThere: true, Inbound: Ports{Bulk: OK}}, want: "transfer.interfaces on MEMBERS"},
+		{name: "its interfaces", path: Path{Request: OK, ExcludedThere: true, Inbound: Ports{Bulk: OK}}, want: "transfer.interfaces on %s"},
 		{name: "older", path: Path{Request: Unsupported, Outbound: Ports{GossipUDP: OK}}},
 		{name: "older, behind NAT", path: Path{Request: Unsupported, Outbound: Ports{GossipUDP: Timeout}}, want: "too old"},
 		{name: "older, relayed", relayed: true, path: Path{Request: Unsupported, Outbound: Ports{Bulk: OK}}, want: "too old"},
 		{name: "relayed", relayed: true, path: Path{Request: OK, Outbound: Ports{Bulk: OK}}},
-		{name: "relayed, its bulk port", relayed: true, path: Path{Request: OK, Outbound: Ports{Bulk: Refused}}, want: "(bulk) of MEMBERS"},
+		{name: "relayed, its bulk port", relayed: true, path: Path{Request: OK, Outbound: Ports{Bulk: Refused}}, want: "(bulk) of %s"},
 		{name: "both relayed", relayed: true, path: Path{Request: OK}, want: "unknown"},
 		{name: "not relayed", path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: Timeout}}, want: "does not use relays"},
 		{name: "not relayed yet", starting: true, path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: Timeout}}, want: "unknown"},
@@ -104,10 +104,10 @@ func FuzzResponses(f *testing.F) {
 	f.Add(canonical.Encode(description{Format: messageFormat, SeenAt: "fe80::1%\x1b"}))
 	f.Add(canonical.Encode(description{Format: messageFormat, Machine: &Machine{EngineError: "\x1b[2J"}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if d, err := parseDescription(data); err == nil {
+		if d, err := describeProtocol.Decode(data); err == nil {
 			require.NotContains(t, fmt.Sprint(d.SeenAt, d.Machine), "\x1b")
 		}
-		if p, err := parsePorts(data); err == nil {
+		if p, err := portsProtocol.Decode(data); err == nil {
 			require.NotContains(t, fmt.Sprint(p), "\x1b")
 		}
 	})

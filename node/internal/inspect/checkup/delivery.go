@@ -76,7 +76,7 @@ func (ck *Checker) Delivery(ctx context.Context) (*Delivery, error) {
 		var causes []string
 		for _, why := range slices.Sorted(maps.Keys(blocked)) {
 			slices.Sort(blocked[why])
-			causes = append(causes, strings.Replace(why, "MEMBERS", human.JoinFirst(blocked[why], maxDownloaders, " "), 1))
+			causes = append(causes, fmt.Sprintf(why, human.JoinFirst(blocked[why], maxDownloaders, " ")))
 		}
 		out.Problem = strings.Join(causes, "; ")
 	}
@@ -110,7 +110,7 @@ func (ck *Checker) measureDelivery(ctx context.Context, v *verified.View, self, 
 	return p
 }
 
-// obstacle returns why the peer of p cannot download from this node, with MEMBERS in place of its name,
+// obstacle returns why the peer of p cannot download from this node, as a format that takes its name,
 // or "" if it probably can. known is false if the measurements do not show either. starting means that
 // this node may not have detected yet that it is outbound-only.
 func obstacle(self Member, p Path, starting bool) (why string, known bool) {
@@ -119,18 +119,18 @@ func obstacle(self Member, p Path, starting bool) (why string, known bool) {
 	case p.Request != OK && !older:
 		return "", false
 	case p.ExcludedHere:
-		return "transfer.interfaces on this machine excludes the path to MEMBERS", true
+		return "transfer.interfaces on this machine excludes the path to %s", true
 	case p.ExcludedThere:
-		return "transfer.interfaces on MEMBERS excludes the path to this machine", true
+		return "transfer.interfaces on %s excludes the path to this machine", true
 	case older && (self.Relayed || p.Outbound.GossipUDP.Failed()):
 		// An older build cannot probe. It responds to a ping at this node's address, which fails behind NAT.
-		return "this machine appears to be behind NAT or a firewall, and the Starling version on MEMBERS is too old for relays", true
+		return "this machine appears to be behind NAT or a firewall, and the Starling version on %s is too old for relays", true
 	case p.Outbound.Bulk.Failed():
-		return fmt.Sprintf("this machine is outbound-only, and cannot connect to TCP port %d (bulk) of MEMBERS", p.Peer.BulkPort), true
+		return fmt.Sprintf("this machine is outbound-only, and cannot connect to TCP port %d (bulk) of %%s", p.Peer.BulkPort), true
 	case !p.Inbound.Bulk.Failed(): // two relayed members depend on their relays, so nothing was probed
 		return "", older || p.Inbound.Bulk == OK || p.Outbound.Bulk == OK
 	case p.Inbound.Control == OK:
-		return fmt.Sprintf("MEMBERS cannot connect to TCP port %d (bulk) of this machine", self.BulkPort), true
+		return fmt.Sprintf("%%s cannot connect to TCP port %d (bulk) of this machine", self.BulkPort), true
 	}
-	return "MEMBERS cannot connect to this machine, which does not use relays", !starting
+	return "%s cannot connect to this machine, which does not use relays", !starting
 }

@@ -63,6 +63,6 @@ func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
 // relaysTo reports whether the member at addr is a relay for the operator's node. That node proves its
 // key, and then refuses the protocol.
 func relaysTo(ctx context.Context, h *p2p.Host, addr string, operator envelope.Key) bool {
-	_, err := h.CallAt(ctx, addr, operator, describeProtocol, nil, 0)
+	_, err := h.CallAt(ctx, addr, operator, describeProtocol.Name, nil, 0)
 	return errors.Is(err, p2p.ErrRefused)
 }

@@ -25,12 +25,6 @@ import (
 
 // The messages of both protocols, which include Ports and Machine, never gain fields.
 const (
-	// describeProtocol requests a member's clock, its connections and the state of its machine.
-	describeProtocol = "/starling/checkup/1"
-	// portsProtocol asks a member to probe the requester. The request names no address, so it cannot
-	// direct traffic at another machine.
-	portsProtocol = "/starling/check-ports/1"
-
 	messageFormat   = 1
 	maxMessageBytes = 2 << 10
 
@@ -38,6 +32,19 @@ const (
 	probeInterval = 2 * time.Second
 	probeBurst    = 10
 )
+
+// describeProtocol requests a member's clock, its connections and the state of its machine.
+var describeProtocol = rpc.Method[describeRequest, description]{
+	Name: "/starling/checkup/1", Format: messageFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes,
+	Idempotent: true, Check: checkDescription,
+}
+
+// portsProtocol asks a member to probe the requester. The request names no address, so it cannot
+// direct traffic at another machine.
+var portsProtocol = rpc.Method[portsRequest, portsResponse]{
+	Name: "/starling/check-ports/1", Format: messageFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes,
+	Idempotent: true, Check: checkPorts,
+}
 
 type describeRequest struct {
 	Format  uint `cbor:"0,keyasint"`
@@ -80,16 +87,12 @@ type Responder struct {
 // Protocols lists the protocols that the Responder serves.
 func (rs *Responder) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: describeProtocol, Idempotent: true, MaxRequest: maxMessageBytes, Handler: rs.handleDescribe},
-		{Name: portsProtocol, Idempotent: true, MaxRequest: maxMessageBytes, Handler: rs.handlePorts},
+		describeProtocol.Serve(rs.handleDescribe),
+		portsProtocol.Serve(rs.handlePorts),
 	}
 }
 
-func (rs *Responder) handleDescribe(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q describeRequest
-	if err := canonical.DecodeFormat(request, maxMessageBytes, "checkup request", messageFormat, &q); err != nil {
-		return nil, err
-	}
+func (rs *Responder) handleDescribe(ctx context.Context, peer envelope.Key, q *describeRequest) (*description, error) {
 	d := rs.describeSelf(rs.Cluster.View())
 	if q.Machine && rs.Cluster.IsOperator(peer) {
 		done, err := rs.RPC.Inspections.Acquire(ctx, peer)
@@ -103,7 +106,7 @@ func (rs *Responder) handleDescribe(ctx context.Context, peer envelope.Key, requ
 		d.SeenAt = from[0].String()
 	}
 	d.Excluded, d.UnixMillis = rs.Prober.excludes(peer), time.Now().UnixMilli()
-	return canonical.Encode(d), nil
+	return d, nil
 }
 
 // describeSelf returns the part of a description that does not depend on the requester.
@@ -123,11 +126,7 @@ func (rs *Responder) describeSelf(v *verified.View) *description {
 	return d
 }
 
-func (rs *Responder) handlePorts(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q portsRequest
-	if err := canonical.DecodeFormat(request, maxMessageBytes, "port check request", messageFormat, &q); err != nil {
-		return nil, err
-	}
+func (rs *Responder) handlePorts(ctx context.Context, peer envelope.Key, q *portsRequest) (*portsResponse, error) {
 	m := rs.Cluster.View().Member(peer)
 	if m == nil {
 		return nil, model.ErrStranger
@@ -136,7 +135,7 @@ func (rs *Responder) handlePorts(ctx context.Context, peer envelope.Key, request
 	if rs.allow(m.Index) {
 		response.Ports = rs.Prober.probe(ctx, m, q.Probes)
 	}
-	return canonical.Encode(response), nil
+	return &response, nil
 }
 
 // allow reports whether a member's request for probes is within its rate limit.
@@ -152,49 +151,24 @@ func (rs *Responder) allow(i member.Index) bool {
 	return rs.limiters[i].Allow()
 }
 
-func requestDescription(ctx context.Context, rc *rpc.Client, to envelope.Key, machine bool) (*description, error) {
-	data, err := rc.Call(ctx, to, describeProtocol, canonical.Encode(describeRequest{messageFormat, machine}), maxMessageBytes)
-	if err != nil {
-		return nil, err
-	}
-	return parseDescription(data)
-}
-
-func parseDescription(data []byte) (*description, error) {
-	var d description
-	if err := canonical.DecodeFormat(data, maxMessageBytes, "checkup", messageFormat, &d); err != nil {
-		return nil, err
-	}
+func checkDescription(d *description) error {
 	if at, err := netip.ParseAddr(d.SeenAt); d.SeenAt != "" && (err != nil || at.Zone() != "") || len(d.Unconnected) > order.MaxVoters {
-		return nil, canonical.ErrMalformed
+		return canonical.ErrMalformed
 	}
 	if d.Machine != nil {
 		d.Machine.bound()
 	}
-	return &d, nil
+	return nil
 }
 
-// requestProbes asks a member to probe this node.
-func requestProbes(ctx context.Context, rc *rpc.Client, to envelope.Key, set probeSet) (Ports, error) {
-	data, err := rc.Call(ctx, to, portsProtocol, canonical.Encode(portsRequest{messageFormat, set}), maxMessageBytes)
-	if err != nil {
-		return Ports{}, err
-	}
-	return parsePorts(data)
-}
-
-func parsePorts(data []byte) (Ports, error) {
-	var r portsResponse
-	if err := canonical.DecodeFormat(data, maxMessageBytes, "port check", messageFormat, &r); err != nil {
-		return Ports{}, err
-	}
+func checkPorts(r *portsResponse) error {
 	p := r.Ports
 	for _, result := range []Result{p.GossipUDP, p.GossipTCP, p.Bulk, p.Control, p.Freeze, p.FullPackets} {
 		if result != "" && result != OK && !result.Failed() {
-			return Ports{}, canonical.ErrMalformed
+			return canonical.ErrMalformed
 		}
 	}
-	return p, nil
+	return nil
 }
 
 // requestResult classifies the error of a request.

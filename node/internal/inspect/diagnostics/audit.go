@@ -4,13 +4,17 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
+
+var auditProtocol = rpc.Method[audit.Request, audit.Page]{
+	Name: audit.Protocol, Format: audit.Format, MaxRequest: audit.MaxRequestBytes, MaxResponse: audit.MaxAnswerBytes, Bulk: true,
+}
 
 // Audit returns a page of a member's audit records. An operator's node may query any member. Other
 // nodes may query only themselves. The records are not verified.
@@ -29,23 +33,20 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 	if err != nil {
 		return nil, err
 	}
-	p, from := &audit.Page{}, rd.Cluster.ID()
+	var p *audit.Page
+	from := rd.Cluster.ID()
 	if m == nil {
 		p = rd.Recorder.ReadPage(ctx, q)
 	} else {
 		from = m.ID
 		request := *q
 		request.Format = audit.Format
-		data, err := rd.RPC.CallBulk(ctx, m, audit.Protocol, canonical.Encode(request), audit.MaxAnswerBytes)
-		if err != nil {
+		if p, err = auditProtocol.CallForUser(ctx, rd.RPC, m, request); err != nil {
 			return nil, err
-		}
-		if err := canonical.DecodeFormat(data, audit.MaxAnswerBytes, "audit", audit.Format, p); err != nil {
-			return nil, fmt.Errorf("%s sent invalid audit records: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
+		return nil, rpc.Refused(from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = audit.Schema
 	return p, nil
@@ -53,13 +54,9 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 
 // handleAudit responds with a page of audit records, or with a refusal if the peer is not an
 // operator.
-func (rd *Records) handleAudit(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (rd *Records) handleAudit(ctx context.Context, peer envelope.Key, q *audit.Request) (*audit.Page, error) {
 	if !rd.Cluster.IsOperator(peer) {
-		return canonical.Encode(audit.Page{Format: audit.Format, Refusal: "only an operator's node may request the audit records of another member"}), nil
+		return &audit.Page{Format: audit.Format, Refusal: "only an operator's node may request the audit records of another member"}, nil
 	}
-	var q audit.Request
-	if err := canonical.DecodeFormat(request, audit.MaxRequestBytes, "audit", audit.Format, &q); err != nil {
-		return nil, err
-	}
-	return canonical.Encode(rd.Recorder.ReadPage(ctx, &q)), nil
+	return rd.Recorder.ReadPage(ctx, q), nil
 }

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -14,14 +14,17 @@ import (
 )
 
 const (
-	// comparisonProtocol requests the newest metric comparison of a rollout from a voter. An order
-	// carries only one sentence of it.
-	comparisonProtocol = "/starling/comparison/1"
 	comparisonFormat   = 1
 	maxComparisonBytes = 16 << 10
 	// comparisonTimeout limits the request, because a user is waiting for it.
 	comparisonTimeout = 5 * time.Second
 )
+
+// comparisonProtocol requests the newest metric comparison of a rollout from a voter. An order
+// carries only one sentence of it.
+var comparisonProtocol = rpc.Method[comparisonMessage, comparisonMessage]{
+	Name: "/starling/comparison/1", Format: comparisonFormat, MaxRequest: voter.MaxQuestionBytes, MaxResponse: maxComparisonBytes,
+}
 
 // A comparisonMessage is both the request for a rollout's metric comparison and the response. The
 // response sets Comparison if the voter has one.
@@ -33,17 +36,13 @@ type comparisonMessage struct {
 
 // handleComparison responds with a rollout's metric comparison, taken from this voter's replicated
 // state.
-func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	var m comparisonMessage
-	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", comparisonFormat, &m); err != nil {
-		return nil, err
-	}
+func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, m *comparisonMessage) (*comparisonMessage, error) {
 	r := ro.Replica()
 	if r == nil {
 		return nil, model.ErrStarting
 	}
 	m.Comparison = r.State().ComparisonOf(m.Rollout)
-	return canonical.Encode(m), nil
+	return m, nil
 }
 
 // ExplainMetrics describes the newest metric comparison of the last rollout: its result and its
@@ -82,19 +81,10 @@ func (ro *Rollouts) requestComparison(ctx context.Context, v *verified.View, id 
 	if r := ro.Replica(); r != nil {
 		return r.State().ComparisonOf(id), nil
 	}
-	var voters []envelope.Key
-	for _, s := range v.Electorate.Voters {
-		voters = append(voters, s.Key)
-	}
-	request := canonical.Encode(comparisonMessage{Format: comparisonFormat, Rollout: id})
-	data, err := rpc.Hedge(ctx, voters, comparisonTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
-		return ro.RPC.Call(ctx, to, comparisonProtocol, request, maxComparisonBytes)
+	m, err := rpc.Hedge(ctx, v.Electorate.Voters, comparisonTimeout/10, func(ctx context.Context, to order.Voter) (*comparisonMessage, error) {
+		return comparisonProtocol.Call(ctx, ro.RPC, to.Key, comparisonMessage{Format: comparisonFormat, Rollout: id})
 	})
 	if err != nil {
-		return nil, err
-	}
-	var m comparisonMessage
-	if err := canonical.DecodeFormat(data, maxComparisonBytes, "comparison", comparisonFormat, &m); err != nil {
 		return nil, err
 	}
 	return m.Comparison, nil

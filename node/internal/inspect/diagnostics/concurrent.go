@@ -20,11 +20,14 @@ import (
 )
 
 const (
-	// concurrentProtocol requests all open rollouts from a voter. An order contains only one.
-	concurrentProtocol = "/starling/rollouts/1"
 	concurrentFormat   = 1
 	maxConcurrentBytes = 16 << 10
 )
+
+// concurrentProtocol requests all open rollouts from a voter. An order contains only one.
+var concurrentProtocol = rpc.Method[concurrentMessage, concurrentMessage]{
+	Name: "/starling/rollouts/1", Format: concurrentFormat, MaxRequest: voter.MaxQuestionBytes, MaxResponse: maxConcurrentBytes,
+}
 
 // errVoterBehind means that a voter has not applied the newest order's decision yet.
 var errVoterBehind = errors.New("the voter has not applied the newest swarm state yet")
@@ -85,30 +88,26 @@ func (ro *Rollouts) needsConcurrent(v *verified.View, first bool) bool {
 // openRollouts returns the open rollouts as of v's order or later, from this node's replica or from
 // the first voter that responds.
 func (ro *Rollouts) openRollouts(ctx context.Context, v *verified.View) ([]order.Rollout, error) {
-	request := canonical.Encode(concurrentMessage{Format: concurrentFormat, At: v.Pointer()})
-	data, err := ro.handleConcurrent(ctx, envelope.Key{}, request)
+	request := concurrentMessage{Format: concurrentFormat, At: v.Pointer()}
+	m, err := concurrentProtocol.Call(ctx, ro.RPC, ro.Cluster.Key(), request)
 	if err != nil {
 		ctx, cancel := context.WithTimeout(ctx, ro.Cluster.Timing.Call)
 		defer cancel()
 		voters := v.Electorate.Voters
 		first := int(v.Self) % len(voters) // spreads the load
 		voters = slices.DeleteFunc(slices.Concat(voters[first:], voters[:first]), func(s order.Voter) bool { return s.Member == v.Self })
-		data, err = rpc.Hedge(ctx, voters, ro.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
-			return ro.RPC.Call(ctx, to.Key, concurrentProtocol, request, maxConcurrentBytes)
+		m, err = rpc.Hedge(ctx, voters, ro.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) (*concurrentMessage, error) {
+			return concurrentProtocol.Call(ctx, ro.RPC, to.Key, request)
 		})
 	}
 	if err != nil {
 		return nil, err
 	}
-	return parseConcurrent(data, v.Order)
+	return checkConcurrent(m, v.Order)
 }
 
-// parseConcurrent decodes a response and checks its rollouts as if the order o contained them.
-func parseConcurrent(data []byte, o *order.Order) ([]order.Rollout, error) {
-	var m concurrentMessage
-	if err := canonical.DecodeFormat(data, maxConcurrentBytes, "rollouts", concurrentFormat, &m); err != nil {
-		return nil, err
-	}
+// checkConcurrent checks the rollouts of a response as if the order o contained them.
+func checkConcurrent(m *concurrentMessage, o *order.Order) ([]order.Rollout, error) {
 	if len(m.Rollouts) > order.MaxComponents {
 		return nil, canonical.ErrMalformed
 	}
@@ -124,11 +123,7 @@ func parseConcurrent(data []byte, o *order.Order) ([]order.Rollout, error) {
 }
 
 // handleConcurrent responds with the open rollouts in this voter's replicated state.
-func (ro *Rollouts) handleConcurrent(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	var m concurrentMessage
-	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", concurrentFormat, &m); err != nil {
-		return nil, err
-	}
+func (ro *Rollouts) handleConcurrent(_ context.Context, _ envelope.Key, m *concurrentMessage) (*concurrentMessage, error) {
 	r := ro.Replica()
 	if r == nil {
 		return nil, model.ErrStarting
@@ -141,5 +136,5 @@ func (ro *Rollouts) handleConcurrent(_ context.Context, _ envelope.Key, request 
 	for _, open := range s.OpenRollouts() {
 		response.Rollouts = append(response.Rollouts, *open)
 	}
-	return canonical.Encode(response), nil
+	return &response, nil
 }

@@ -23,7 +23,11 @@ func FuzzParseConcurrent(f *testing.F) {
 		f.Add(canonical.Encode(concurrentMessage{Format: concurrentFormat, Rollouts: []order.Rollout{r}}))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		open, _ := parseConcurrent(data, o)
+		m, err := concurrentProtocol.Decode(data)
+		if err != nil {
+			return
+		}
+		open, _ := checkConcurrent(m, o)
 		for _, r := range open {
 			require.NotContains(t, r.Component+r.Release.Version+r.Reason, "\x1b")
 		}

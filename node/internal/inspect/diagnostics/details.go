@@ -27,12 +27,9 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	if id == "" || id == ip.Cluster.ID() {
 		return viewOwn(v, ip.Cluster.ID(), ip.localDetails(v, true)), nil
 	}
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(id)
-	if m == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	m, err := ip.RPC.Member(id)
+	if err != nil {
+		return nil, err
 	}
 	data, err := ip.RPC.Call(ctx, m.Key, selfreport.Protocol, selfreport.EncodeRequest(), selfreport.MaxBytes)
 	if err != nil {
@@ -45,17 +42,11 @@ func (ip *Inspector) Own(ctx context.Context, id member.ID) (*OwnView, error) {
 	return viewOwn(v, id, o), nil
 }
 
-// handleDetails responds with this machine's details. It handles one request at a time from each
-// member.
-func (ip *Inspector) handleDetails(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleDetails responds with this machine's details.
+func (ip *Inspector) handleDetails(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	if err := selfreport.CheckRequest(request); err != nil {
 		return nil, err
 	}
-	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 	return ip.localDetails(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
 }
 

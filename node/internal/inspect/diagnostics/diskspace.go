@@ -5,23 +5,27 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
 const (
-	// diskSpaceProtocol queries whether a robot has enough disk space for an image. The space of a robot
-	// that does not support it remains unknown.
-	diskSpaceProtocol = "/starling/room/1"
-	diskSpaceFormat   = 1
+	diskSpaceFormat = 1
 	// maxDiskSpaceMessageBytes limits the size of the request and the response.
 	maxDiskSpaceMessageBytes = 256
 )
+
+// diskSpaceProtocol queries whether a robot has enough disk space for an image. The space of a robot
+// that does not support it remains unknown.
+var diskSpaceProtocol = rpc.Method[diskSpaceRequest, diskSpaceResponse]{
+	Name: "/starling/room/1", Format: diskSpaceFormat, MaxRequest: maxDiskSpaceMessageBytes, MaxResponse: maxDiskSpaceMessageBytes,
+	Idempotent: true, Check: checkDiskSpace,
+}
 
 // maxDiskBytes is larger than any disk, and small enough to add without overflow.
 const maxDiskBytes = 1 << 61
@@ -72,7 +76,7 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 	answers := make([]*diskSpaceResponse, len(v.Roster.Members)) // by member index; nil if there was no response
 	err := ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
 		w := rel.For(m.Labels)
-		a, err := ip.requestDiskSpace(ctx, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
+		a, err := diskSpaceProtocol.Call(ctx, ip.RPC, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
 		if err != nil {
 			ip.Log.Debug("cannot fetch a member's disk space", "member", m.ID, "err", err)
 		}
@@ -89,31 +93,19 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 	return out, nil
 }
 
-func (ip *Inspector) requestDiskSpace(ctx context.Context, to envelope.Key, q diskSpaceRequest) (*diskSpaceResponse, error) {
-	data, err := ip.RPC.CallAny(ctx, to, diskSpaceProtocol, canonical.Encode(q), maxDiskSpaceMessageBytes)
-	if err != nil {
-		return nil, err
-	}
-	var a diskSpaceResponse
-	if err := canonical.DecodeFormat(data, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &a); err != nil {
-		return nil, err
-	}
+func checkDiskSpace(a *diskSpaceResponse) error {
 	if a.Lack > maxDiskBytes || a.Reserve > maxDiskBytes {
-		return nil, errors.New("node: implausible disk size in the response")
+		return errors.New("node: implausible disk size in the response")
 	}
-	return &a, nil
+	return nil
 }
 
 // handleDiskSpace checks whether the disk has space for an image, and responds with the result. The
 // check is the same that a download of the image would run now. It is expensive, because it scans
 // the files that would be replaced, so each member may have only one request in progress.
-func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q diskSpaceRequest
-	if err := canonical.DecodeFormat(request, maxDiskSpaceMessageBytes, "room", diskSpaceFormat, &q); err != nil {
-		return nil, err
-	}
+func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, q *diskSpaceRequest) (*diskSpaceResponse, error) {
 	if q.Component == fleetconfig.Component && ip.Programs.RunConfig != nil { // it may not be open yet, and its image is small
-		return canonical.Encode(diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}), nil
+		return &diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}, nil
 	}
 	r, err := ip.Programs.Find(q.Component)
 	if err != nil {
@@ -135,5 +127,5 @@ func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, req
 	default:
 		ip.Documents.ExpectImage(peer, q.Image)
 	}
-	return canonical.Encode(a), nil
+	return &a, nil
 }

@@ -4,13 +4,13 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/evidence"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/inspect/spool"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
 const (
@@ -21,6 +21,10 @@ const (
 	// EvidenceSchema is the schema of EvidencePiece.
 	EvidenceSchema = "starling.evidence/v1"
 )
+
+var evidenceProtocol = rpc.Method[EvidenceRequest, EvidencePiece]{
+	Name: PreserveProtocol, Format: spool.Format, MaxRequest: maxEvidenceRequestBytes, MaxResponse: maxEvidenceResponseBytes, Bulk: true,
+}
 
 type (
 	// EvidenceRequest requests a piece of a machine's evidence.
@@ -47,23 +51,20 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 	if err != nil {
 		return nil, err
 	}
-	p, from := &EvidencePiece{}, rd.Cluster.ID()
+	var p *EvidencePiece
+	from := rd.Cluster.ID()
 	if m == nil {
 		p = rd.readEvidence(ctx, q)
 	} else {
 		from = m.ID
 		request := *q
 		request.Format = spool.Format
-		data, err := rd.RPC.CallBulk(ctx, m, PreserveProtocol, canonical.Encode(request), maxEvidenceResponseBytes)
-		if err != nil {
+		if p, err = evidenceProtocol.CallForUser(ctx, rd.RPC, m, request); err != nil {
 			return nil, err
-		}
-		if err := canonical.DecodeFormat(data, maxEvidenceResponseBytes, "evidence", spool.Format, p); err != nil {
-			return nil, fmt.Errorf("%s sent an invalid evidence bundle: %s", from, logs.Sanitize(err.Error()))
 		}
 	}
 	if p.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, logs.Sanitize(p.Refusal))
+		return nil, rpc.Refused(from, logs.Sanitize(p.Refusal))
 	}
 	p.Schema = EvidenceSchema
 	return p, nil
@@ -71,15 +72,11 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 
 // handleEvidence responds with a piece of evidence, or with a refusal if the peer is not an
 // operator.
-func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, q *EvidenceRequest) (*EvidencePiece, error) {
 	if !rd.Cluster.IsOperator(peer) {
-		return canonical.Encode(EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}), nil
+		return &EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}, nil
 	}
-	var q EvidenceRequest
-	if err := canonical.DecodeFormat(request, maxEvidenceRequestBytes, "evidence", spool.Format, &q); err != nil {
-		return nil, err
-	}
-	return canonical.Encode(rd.readEvidence(ctx, &q)), nil
+	return rd.readEvidence(ctx, q), nil
 }
 
 func (rd *Records) readEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {

@@ -32,8 +32,8 @@ type Inspector struct {
 // Protocols lists the protocols that the Inspector serves.
 func (ip *Inspector) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: selfreport.Protocol, MaxRequest: selfreport.MaxRequestBytes, Handler: ip.handleDetails},
-		{Name: selfreport.LinksProtocol, MaxRequest: selfreport.MaxRequestBytes, Handler: ip.handleLinks},
-		{Name: diskSpaceProtocol, Idempotent: true, MaxRequest: maxDiskSpaceMessageBytes, Handler: ip.handleDiskSpace},
+		{Name: selfreport.Protocol, MaxRequest: selfreport.MaxRequestBytes, Handler: ip.RPC.Inspections.Serialize(ip.handleDetails)},
+		{Name: selfreport.LinksProtocol, MaxRequest: selfreport.MaxRequestBytes, Handler: ip.RPC.Inspections.Serialize(ip.handleLinks)},
+		diskSpaceProtocol.Serve(ip.handleDiskSpace),
 	}
 }

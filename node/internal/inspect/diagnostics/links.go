@@ -90,17 +90,11 @@ func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*selfr
 	return selfreport.ParseMeasurements(data)
 }
 
-// handleLinks responds with this machine's link measurements. It handles one request at a time from
-// each member.
-func (ip *Inspector) handleLinks(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleLinks responds with this machine's link measurements.
+func (ip *Inspector) handleLinks(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	if err := selfreport.CheckRequest(request); err != nil {
 		return nil, err
 	}
-	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 	return ip.linkMeter().measureAll(ip.Cluster.ReadyView()).Encode(), nil
 }
 

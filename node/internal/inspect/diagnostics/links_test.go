@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts"
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -62,7 +61,7 @@ func TestLinksToStrangersAreLeftOut(t *testing.T) {
 
 func TestCoursesOfOthersAreNotBelieved(t *testing.T) {
 	parse := func(id uint64, c *rollout.Course) (*rollout.Course, error) {
-		return parseCourse(canonical.Encode(courseMessage{courseFormat, id, c}), 3)
+		return c, (&courseMessage{courseFormat, id, c}).check(3)
 	}
 	stages := func(s ...rollout.CourseStage) *rollout.Course { return &rollout.Course{Stages: s} }
 	metric := rollout.CourseMetric{Watch: rollout.Watch{Name: "x"}, Finding: "robot 0 \x1b[2J\n" + strings.Repeat("é", 500)}

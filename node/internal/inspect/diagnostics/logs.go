@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -58,11 +59,11 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 			return nil, err
 		}
 		if err := unpackLogs(&rd.RPC.Packer, data, a); err != nil {
-			return nil, fmt.Errorf("%s sent invalid logs: %s", from, logs.Sanitize(err.Error()))
+			return nil, rpc.InvalidResponse(from, err)
 		}
 	}
 	if a.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s refused: %s", model.ErrRequest, from, a.Refusal)
+		return nil, rpc.Refused(from, a.Refusal)
 	}
 	a.Schema, a.Node, a.PauseMillis = LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
 	return a, nil

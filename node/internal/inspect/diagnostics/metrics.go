@@ -71,7 +71,7 @@ func OpenMetrics(cfg MetricsConfig) *Metrics {
 // Protocols lists the protocols that Metrics serves.
 func (mt *Metrics) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxRequestBytes, Handler: mt.handleQuery},
+		{Name: measure.Protocol, Idempotent: true, MaxRequest: measure.MaxRequestBytes, Handler: mt.RPC.Inspections.Serialize(mt.handleQuery)},
 		{Name: voter.SampleProtocol, VotersOnly: true, MaxRequest: voter.MaxQuestionBytes, Handler: mt.handleSample},
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
@@ -95,13 +94,9 @@ func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsVi
 	if id == "" || id == mt.Cluster.ID() {
 		return viewMetrics(mt.Cluster.ID(), mt.Board.Report(time.Now(), detail)), nil
 	}
-	v := mt.Cluster.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(id)
-	if m == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	m, err := mt.RPC.Member(id)
+	if err != nil {
+		return nil, err
 	}
 	r, err := mt.requestMetrics(ctx, m.Key, detail)
 	if err != nil {
@@ -130,18 +125,12 @@ func (mt *Metrics) requestMetrics(ctx context.Context, to envelope.Key, d measur
 	return measure.ParseReport(data)
 }
 
-// handleQuery responds with this machine's metrics. It handles one request at a time from each
-// member.
-func (mt *Metrics) handleQuery(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+// handleQuery responds with this machine's metrics.
+func (mt *Metrics) handleQuery(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	d, err := measure.ParseRequest(request)
 	if err != nil {
 		return nil, err
 	}
-	done, err := mt.RPC.Inspections.Acquire(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
 	return mt.Board.Report(time.Now(), d).Encode(), nil
 }
 

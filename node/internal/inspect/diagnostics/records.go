@@ -1,12 +1,9 @@
 package diagnostics
 
 import (
-	"fmt"
 	"log/slog"
 
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/inspect/spool"
@@ -39,8 +36,8 @@ type Records struct {
 func (rd *Records) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: LogsProtocol, Bulk: true, MaxRequest: maxLogsRequestBytes, Handler: rd.handleLogs},
-		{Name: PreserveProtocol, Bulk: true, MaxRequest: maxEvidenceRequestBytes, Handler: rd.handleEvidence},
-		{Name: audit.Protocol, Bulk: true, MaxRequest: audit.MaxRequestBytes, Handler: rd.handleAudit},
+		evidenceProtocol.Serve(rd.handleEvidence),
+		auditProtocol.Serve(rd.handleAudit),
 	}
 }
 
@@ -53,23 +50,5 @@ func (rd *Records) authorizedTarget(name string) (*member.Member, error) {
 	if name == "" || name == string(rd.Cluster.ID()) {
 		return nil, nil
 	}
-	v := rd.Cluster.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(member.ID(name))
-	switch {
-	case m == nil:
-		var names []string
-		for i := range v.Roster.Members {
-			names = append(names, string(v.Roster.Members[i].ID))
-		}
-		if near := human.Nearest(name, names); near != "" && near != name {
-			return nil, fmt.Errorf("%w: %q; did you mean %s?", model.ErrNoMember, name, near)
-		}
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
-	case !rd.Cluster.IsOperator(rd.Cluster.Key()):
-		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, OperatorsOnly)
-	}
-	return m, nil
+	return rd.RPC.MemberForOperator(member.ID(name), OperatorsOnly)
 }

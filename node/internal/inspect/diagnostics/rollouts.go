@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
-	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
 
 // Rollouts queries voters for those details of a rollout that other members do not have.
@@ -23,8 +22,8 @@ type Rollouts struct {
 // Protocols lists the protocols that Rollouts serves.
 func (ro *Rollouts) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
-		{Name: courseProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleCourse},
-		{Name: comparisonProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleComparison},
-		{Name: concurrentProtocol, MaxRequest: voter.MaxQuestionBytes, Handler: ro.handleConcurrent},
+		courseProtocol.Serve(ro.handleCourse),
+		comparisonProtocol.Serve(ro.handleComparison),
+		concurrentProtocol.Serve(ro.handleConcurrent),
 	}
 }

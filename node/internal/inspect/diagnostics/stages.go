@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
@@ -19,9 +18,6 @@ import (
 )
 
 const (
-	// courseProtocol requests all stages of a rollout from a voter. An order describes only the
-	// open stage.
-	courseProtocol = "/starling/course/1"
 	courseFormat   = 1
 	maxCourseBytes = 16 << 10
 	// maxFindingBytes limits the length of the finding for one metric.
@@ -29,6 +25,12 @@ const (
 	// courseTimeout limits the request, because a user is waiting for it.
 	courseTimeout = 5 * time.Second
 )
+
+// courseProtocol requests all stages of a rollout from a voter. An order describes only the
+// open stage.
+var courseProtocol = rpc.Method[courseMessage, courseMessage]{
+	Name: "/starling/course/1", Format: courseFormat, MaxRequest: voter.MaxQuestionBytes, MaxResponse: maxCourseBytes,
+}
 
 // A courseMessage is both the request for a rollout's stages and the response. The response sets
 // Course if the voter still has that rollout.
@@ -63,19 +65,19 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 	if onlooker.Looks() {
 		return nil, model.ErrNoAnswer
 	}
-	c, from, err := ro.requestCourse(ctx, v, id)
+	c, err := ro.requestCourse(ctx, v, id)
 	switch {
 	case errors.Is(err, model.ErrNoRollout):
 		return nil, forgotten
 	case err != nil:
 		return nil, ro.RPC.DescribeFailure(ctx, "the voter", err)
 	}
-	return viewCourse(v, member.ID(ro.Cluster.PeerName(from)), id, c), nil
+	return c, nil
 }
 
 // requestCourse returns the first valid response from another voter. It skips voters that lag
 // behind or send invalid data.
-func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint64) (c *rollout.Course, from envelope.Key, err error) {
+func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint64) (*Course, error) {
 	ctx, cancel := context.WithTimeout(ctx, courseTimeout)
 	defer cancel()
 	var voters []envelope.Key
@@ -84,44 +86,34 @@ func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint
 			voters = append(voters, s.Key)
 		}
 	}
-	request := canonical.Encode(courseMessage{Format: courseFormat, Rollout: id})
-	data, err := rpc.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) ([]byte, error) {
-		data, err := ro.RPC.Call(ctx, to, courseProtocol, request, maxCourseBytes)
+	return rpc.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) (*Course, error) {
+		m, err := courseProtocol.Call(ctx, ro.RPC, to, courseMessage{Format: courseFormat, Rollout: id})
 		if err == nil {
-			_, err = parseCourse(data, id)
+			err = m.check(id)
 		}
-		return append(to[:], data...), err
+		if err != nil {
+			return nil, err
+		}
+		return viewCourse(v, member.ID(ro.Cluster.PeerName(to)), id, m.Course), nil
 	})
-	if err != nil {
-		return nil, from, err
-	}
-	c, err = parseCourse(data[copy(from[:], data):], id)
-	return c, from, err
 }
 
-func parseCourse(data []byte, id uint64) (*rollout.Course, error) {
-	var m courseMessage
-	if err := canonical.DecodeFormat(data, maxCourseBytes, "course", courseFormat, &m); err != nil {
-		return nil, err
-	}
+// check validates the response to a request for the rollout id.
+func (m *courseMessage) check(id uint64) error {
 	if m.Course == nil || m.Rollout != id {
-		return nil, model.ErrNoRollout
+		return model.ErrNoRollout
 	}
-	return m.Course, m.Course.Check()
+	return m.Course.Check()
 }
 
 // handleCourse responds with the stages from this voter's replicated state.
-func (ro *Rollouts) handleCourse(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	var m courseMessage
-	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", courseFormat, &m); err != nil {
-		return nil, err
-	}
+func (ro *Rollouts) handleCourse(_ context.Context, _ envelope.Key, m *courseMessage) (*courseMessage, error) {
 	r := ro.Replica()
 	if r == nil {
 		return nil, model.ErrStarting
 	}
 	m.Course = r.State().CourseOf(m.Rollout)
-	return canonical.Encode(m), nil
+	return m, nil
 }
 
 func viewCourse(v *verified.View, by member.ID, id uint64, c *rollout.Course) *Course {

@@ -5,19 +5,13 @@ package rpc
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
-	"net"
-	"os"
-	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -62,13 +56,17 @@ func (rc *Client) Call(ctx context.Context, to envelope.Key, protocol string, re
 
 // CallBulk sends a request to a member's bulk host. Its errors are worded for users.
 func (rc *Client) CallBulk(ctx context.Context, m *member.Member, protocol string, request []byte, limit int) ([]byte, error) {
-	within, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
-	defer cancel()
-	data, err := rc.Bulk.Call(within, m.Key, protocol, request, limit)
+	data, err := rc.callBulk(ctx, m.Key, protocol, request, limit)
 	if err != nil {
 		return nil, rc.DescribeFailure(ctx, string(m.ID), err)
 	}
 	return data, nil
+}
+
+func (rc *Client) callBulk(ctx context.Context, to envelope.Key, protocol string, request []byte, limit int) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, rc.Cluster.Timing.Call)
+	defer cancel()
+	return rc.Bulk.Call(ctx, to, protocol, request, limit)
 }
 
 func (rc *Client) QueryBulk(ctx context.Context, to envelope.Key, addr, protocol string, request []byte, limit int) ([]byte, error) {
@@ -82,38 +80,4 @@ func (rc *Client) Reset(c *p2p.Stream) {
 	if err := c.Reset(); err != nil {
 		rc.Log.Debug("cannot reset a stream", "peer", c.Peer().Short(), "err", err)
 	}
-}
-
-// DescribeFailure converts the error of a failed request into an error for users. The parameter who
-// is the name of the member that the request was sent to.
-func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) error {
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case errors.Is(err, p2p.ErrRefused):
-		return fmt.Errorf("%s %w", who, model.ErrNotSpoken)
-	case errors.Is(err, ErrRateLimited):
-		return fmt.Errorf("%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
-	}
-	rc.Log.Debug("cannot send a request to a member", "member", who, "err", err)
-	return fmt.Errorf("%s %w: it is offline or unreachable, or its link is too slow", who, model.ErrNoAnswer)
-}
-
-// WhyUnreachable returns a short explanation for users of why a connection to an address failed.
-func WhyUnreachable(err error) string {
-	switch {
-	case errors.Is(err, p2p.ErrBusy):
-		return "is busy with other connections"
-	case errors.Is(err, p2p.ErrWrongKey):
-		return "responds with an unexpected key (another machine may have this address)"
-	case errors.As(err, new(*net.DNSError)):
-		return "cannot be found (its hostname does not resolve)"
-	case errors.Is(err, syscall.ECONNREFUSED):
-		return "refuses the connection (Starling is not listening on that port)"
-	case errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
-		return "is unreachable from this network"
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return "does not respond (offline, or blocked by a firewall)"
-	}
-	return "does not respond as a member of this swarm"
 }

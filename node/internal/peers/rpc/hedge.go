@@ -17,13 +17,13 @@ const HedgeWidth = 3
 // the given duration. At most HedgeWidth requests run at a time. Before Hedge returns, it cancels
 // the remaining requests and waits for them to end. If all requests fail, their errors are joined.
 // If the list of members is empty, the error is verified.ErrNoDocument.
-func Hedge[Member any](ctx context.Context, from []Member, after time.Duration, ask func(context.Context, Member) ([]byte, error)) (data []byte, err error) {
+func Hedge[Member, R any](ctx context.Context, from []Member, after time.Duration, ask func(context.Context, Member) (R, error)) (none R, _ error) {
 	if len(from) == 0 {
-		return nil, verified.ErrNoDocument
+		return none, verified.ErrNoDocument
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	type answer struct {
-		data []byte
+		data R
 		err  error
 	}
 	answers := make(chan answer, HedgeWidth) // has space for every pending request
@@ -60,8 +60,8 @@ func Hedge[Member any](ctx context.Context, from []Member, after time.Duration, 
 			errs = append(errs, a.err)
 			next.Reset(0)
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return none, ctx.Err()
 		}
 	}
-	return nil, errors.Join(errs...)
+	return none, errors.Join(errs...)
 }

@@ -36,16 +36,11 @@ func (rc *Client) paceRequest(ctx context.Context, bytes int) error {
 // handles one request per member at a time, so that a member with many requests does not delay
 // other members.
 func (rc *Client) paced(answer Handler) Handler {
-	return func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-		done, err := rc.documentSlots.Acquire(ctx, peer)
-		if err != nil {
-			return nil, err
-		}
-		defer done()
+	return rc.documentSlots.Serialize(func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 		data, err := answer(ctx, peer, request)
 		if err == nil {
 			err = rc.Limiter.Wait(ctx, pace.Manifest, len(data))
 		}
 		return data, err
-	}
+	})
 }

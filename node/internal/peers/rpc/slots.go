@@ -46,6 +46,18 @@ func (a *Slots) Acquire(ctx context.Context, k envelope.Key) (done func(), err e
 	}
 }
 
+// Serialize returns a handler that holds the peer's slot while it calls h.
+func (a *Slots) Serialize(h Handler) Handler {
+	return func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+		done, err := a.Acquire(ctx, peer)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		return h(ctx, peer, request)
+	}
+}
+
 func (a *Slots) release(k envelope.Key, m *slot) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

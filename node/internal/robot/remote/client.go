@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -39,12 +38,12 @@ func (cl *Client) Ticket(ctx context.Context, id member.ID, name string) (*model
 	if name != "" && !manifest.ValidName(name) {
 		return nil, fmt.Errorf("%w: %q is not a valid component name", model.ErrRequest, name)
 	}
-	a, err := cl.call(ctx, m, request{Step: stepTicket, Component: name})
+	a, err := protocol.CallForUser(ctx, cl.RPC, m, request{Format: format, Step: stepTicket, Component: name})
 	switch {
 	case err != nil:
 		return nil, err
 	case a.Refusal != "":
-		return nil, fmt.Errorf("%w: %s: %s", model.ErrRequest, id, a.Refusal)
+		return nil, rpc.Refused(id, a.Refusal)
 	case !manifest.ValidName(a.Component) || name != "" && a.Component != name:
 		return nil, fmt.Errorf("%s sent a ticket for another component", id)
 	}
@@ -76,14 +75,14 @@ func (cl *Client) Send(ctx context.Context, id member.ID, signed []byte) (*model
 // harmless, because the next request shows whether the robot has the command.
 func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Command, signed []byte) (*control.Receipt, error) {
 	t, lastResponse := cl.Cluster.Timing, time.Now()
-	for q := (request{Step: stepCommand, Command: signed}); ; q = (request{Step: stepResult, Ticket: c.Ticket}) {
-		switch a, err := cl.call(ctx, m, q); {
+	for q := (request{Format: format, Step: stepCommand, Command: signed}); ; q = (request{Format: format, Step: stepResult, Ticket: c.Ticket}) {
+		switch a, err := protocol.CallForUser(ctx, cl.RPC, m, q); {
 		case err == nil && a.Refusal != "" && q.Step == stepCommand:
 			return &control.Receipt{Outcome: control.Refused, Text: fmt.Sprintf("%s ignored the command: %s", m.ID, a.Refusal)}, nil
 		case err == nil && a.Refusal != "":
 			return &control.Receipt{Outcome: control.Failed, Text: "the result is unknown: " + a.Refusal, Next: "starling node show " + string(m.ID)}, nil
 		case err == nil:
-			if r, err := cl.record(m, c, signed, a.Receipt); err != nil || r.Outcome != control.Pending {
+			if r, err := cl.record(m, c, signed, a); err != nil || r.Outcome != control.Pending {
 				return r, err
 			}
 			lastResponse = time.Now()
@@ -98,47 +97,29 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 
 // record verifies the receipt for a command, and adds it to this node's audit log. It returns the
 // receipt with this node's own hint.
-func (cl *Client) record(m *member.Member, c *control.Command, command, receipt []byte) (*control.Receipt, error) {
-	r, err := control.OpenReceipt(receipt, cl.Cluster.View().Swarm, m.Key)
+func (cl *Client) record(m *member.Member, c *control.Command, command []byte, a *response) (*control.Receipt, error) {
+	r, err := control.OpenReceipt(a.Receipt, cl.Cluster.View().Swarm, m.Key)
 	if err == nil && !bytes.Equal(r.Command, command) {
 		err = errors.New("it is about another command")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s sent an invalid receipt: %s", m.ID, human.OneLine(err.Error(), maxRefusalBytes))
 	}
-	cl.Auditor.Recorder.RecordReceipt(m.Index, receipt, true)
-	r.Next = deriveHint(c, string(m.ID), r)
+	cl.Auditor.Recorder.RecordReceipt(m.Index, a.Receipt, true)
+	r.Next = deriveHint(c, string(m.ID), r, a)
 	return r, nil
 }
 
 // robot returns the member that a command is for, if this node may send commands.
 func (cl *Client) robot(id member.ID) (*member.Member, error) {
-	v := cl.Cluster.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
-	}
-	m := v.Roster.ByID(id)
+	m, err := cl.RPC.MemberForOperator(id, operatorsOnly)
 	switch {
-	case !cl.Cluster.IsOperator(cl.Cluster.Key()):
+	case err != nil:
+		return nil, err
+	case !cl.Cluster.IsOperator(cl.Cluster.Key()): // not even for its own program
 		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, operatorsOnly)
-	case m == nil:
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
 	case m.Role != member.Robot:
 		return nil, fmt.Errorf("%w: %s is a base station or a laptop, and runs no program", model.ErrRequest, id)
 	}
 	return m, nil
-}
-
-func (cl *Client) call(ctx context.Context, m *member.Member, q request) (*response, error) {
-	q.Format = format
-	data, err := cl.RPC.Call(ctx, m.Key, protocol, canonical.Encode(q), maxMessageBytes)
-	if err != nil {
-		return nil, cl.RPC.DescribeFailure(ctx, string(m.ID), err)
-	}
-	var a response
-	if err := canonical.DecodeFormat(data, maxMessageBytes, "program", format, &a); err != nil {
-		return nil, fmt.Errorf("%s sent an invalid response: %w", m.ID, err)
-	}
-	a.Refusal = human.OneLine(a.Refusal, maxRefusalBytes)
-	return &a, nil
 }

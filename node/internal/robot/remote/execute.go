@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
@@ -45,8 +47,9 @@ func find(ps *programs.Set, name string) (*component.Runner, error) {
 
 var pastTense = map[control.Action]string{control.Restart: "restarted", control.Stop: "stopped", control.Start: "started"}
 
-// execute carries out a job on the named robot, and returns the unsigned receipt with the result.
-func execute(ctx context.Context, j *job, robot string) control.Receipt {
+// execute carries out a job on the named robot, and returns the unsigned receipt with the result, and
+// the cause if it is a refusal.
+func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.Code) {
 	r := j.program
 	start := model.StartCommand(robot, j.Component, j.sole)
 	err := r.Control(ctx, j.Action, fmt.Sprintf("%s by %s: %s", component.RemoteStopPrefix, j.operator, start))
@@ -58,13 +61,14 @@ func execute(ctx context.Context, j *job, robot string) control.Receipt {
 		err = r.AwaitRunning(ctx)
 	}
 	release := strings.TrimSpace(j.Component + " " + r.Status().Running.Version)
-	receipt := func(o control.Outcome, next, format string, args ...any) control.Receipt {
-		return control.Receipt{Outcome: o, Text: fmt.Sprintf(format, args...), Next: next}
+	refusal, refused := errors.AsType[component.Refusal](err)
+	code := refusalCodes[refusal]
+	receipt := func(o control.Outcome, next, format string, args ...any) (control.Receipt, cause.Code) {
+		return control.Receipt{Outcome: o, Text: fmt.Sprintf(format, args...), Next: next}, code
 	}
-	var refusal component.Refusal
 	switch {
-	case errors.As(err, &refusal):
-		return receipt(control.Refused, hintFor(refusal, robot, start), "%s refused to %s %s: %v", robot, j.Action, j.Component, err)
+	case refused:
+		return receipt(control.Refused, legacy.CommandHint(code, robot, start), legacy.CommandRefusedFormat, robot, j.Action, j.Component, err)
 	case err != nil:
 		return receipt(control.Failed, "starling logs "+robot, "the %s of %s on %s failed: %v", j.Action, release, robot, err)
 	case unchanged && j.Action == control.Stop:

@@ -1,49 +1,38 @@
 package remote
 
 import (
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
-// hintFor returns the next step after a refusal. start is the command that starts the program.
-func hintFor(refusal component.Refusal, robot, start string) string {
-	switch refusal {
-	case component.ErrStoppedLocally:
-		return "only a person at the robot can start it again, with: sudo starling program start"
-	case component.ErrStoppedRemotely:
-		return start
-	case component.ErrSwitching:
-		return "try again when the update has finished; to cancel the update, run: starling rollback"
-	case component.ErrLocked:
-		return "try again when the robot has released its update lock"
-	case component.ErrNoPermit:
-		return "try again when the robot permits updates; if its program hangs, run on the robot: sudo starling program restart"
-	case component.ErrHook:
-		return "starling logs " + robot
-	}
-	return "starling node show " + robot
+// refusalCodes holds the refusals that have a hint of their own.
+var refusalCodes = map[component.Refusal]cause.Code{
+	component.ErrStoppedLocally:  cause.CommandAfterLocalStop,
+	component.ErrStoppedRemotely: cause.CommandAfterRemoteStop,
+	component.ErrSwitching:       cause.CommandDuringUpdate,
+	component.ErrLocked:          cause.CommandLocked,
+	component.ErrNoPermit:        cause.CommandNotPermitted,
+	component.ErrHook:            cause.CommandRefusedByHook,
 }
 
-// deriveHint returns the next step after a robot's receipt for the command c. Operators copy hints
-// into their shells, so the hint in the receipt only selects one of this node's own texts.
-func deriveHint(c *control.Command, robot string, r *control.Receipt) string {
-	sole := r.Next == model.StartCommand(robot, c.Component, true)
-	start := model.StartCommand(robot, c.Component, sole)
+// deriveHint returns the next step after the receipt r for the command c, which came in the response a.
+// Operators copy hints into their shells, so the robot can only select one of this node's own texts.
+func deriveHint(c *control.Command, robot string, r *control.Receipt, a *response) string {
+	start := func(sole bool) string { return model.StartCommand(robot, c.Component, sole) }
+	code, sole := a.Cause, a.Sole
+	if a.Format < causeFormat {
+		code, sole = legacy.CommandRefusal(r.Next, robot, start)
+	}
 	switch {
 	case r.Outcome == control.Failed:
 		return "starling logs " + robot
 	case r.Outcome == control.Done && c.Action == control.Stop:
-		return start
+		return start(sole)
 	case r.Outcome == control.Done:
 		return ""
 	}
-	for _, refusal := range []component.Refusal{
-		component.ErrStoppedLocally, component.ErrStoppedRemotely, component.ErrSwitching, component.ErrLocked, component.ErrNoPermit, component.ErrHook,
-	} {
-		if hint := hintFor(refusal, robot, start); hint == r.Next {
-			return hint
-		}
-	}
-	return hintFor("", robot, start)
+	return legacy.CommandHint(code, robot, start(sole))
 }

@@ -5,15 +5,27 @@
 // repeated ones for the result, because hooks and a stop can outlast the timeout of a request.
 package remote
 
+import (
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
 const (
-	protocol        = "/starling/program/1"
 	receiptProtocol = "/starling/program-receipt/1"
-	format          = 1
+	format          = 1 // of requests, and of responses without a cause
+	causeFormat     = 2
 	maxMessageBytes = 8 << 10
 	maxRefusalBytes = 1 << 10
 
 	operatorsOnly = "only an operator's node may control the program of another machine"
 )
+
+var protocol = rpc.Method[request, response]{
+	Name: "/starling/program/2", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes,
+	Check:    func(a *response) error { a.Refusal = human.OneLine(a.Refusal, maxRefusalBytes); return nil },
+	Fallback: &rpc.Method[request, response]{Name: "/starling/program/1", Format: format, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes},
+}
 
 // A step is the kind of a request.
 type step uint8
@@ -38,4 +50,7 @@ type response struct {
 	Component string `cbor:"2,keyasint"`
 	Ticket    string `cbor:"3,keyasint"`
 	Receipt   []byte `cbor:"4,keyasint"` // the newest signed control.Receipt
+	// Cause and Sole select the hint for the receipt. Format 1 lacks them.
+	Cause cause.Code `cbor:"5,keyasint,omitempty"` // why the robot has left the program alone
+	Sole  bool       `cbor:"6,keyasint,omitempty"` // the robot has no other component
 }

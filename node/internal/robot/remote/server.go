@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -52,7 +52,8 @@ type job struct {
 	program  *component.Runner
 	sole     bool // the robot has no other component
 
-	receipt  []byte // the newest signed receipt
+	receipt  []byte     // the newest signed receipt
+	refusal  cause.Code // why the program was left alone
 	finished bool
 }
 
@@ -63,7 +64,7 @@ func NewServer(c ServerConfig) *Server {
 
 // Protocols lists the protocols that the Server serves.
 func (s *Server) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: protocol, MaxRequest: maxMessageBytes, Handler: s.handle}}
+	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder)}
 }
 
 // Run carries out commands until ctx ends.
@@ -76,24 +77,20 @@ func (s *Server) Run(ctx context.Context) error {
 		case j := <-s.queue:
 			s.Publish(ctx, &g, j.receipt)
 			g.Go(func() error {
-				result := execute(ctx, j, string(s.Cluster.ID()))
+				result, refusal := execute(ctx, j, string(s.Cluster.ID()))
 				receipt := s.sign(j, result)
 				s.Publish(ctx, &g, receipt)
 				s.mu.Lock()
 				defer s.mu.Unlock()
-				j.receipt, j.finished = receipt, true
+				j.receipt, j.refusal, j.finished = receipt, refusal, true
 				return nil
 			})
 		}
 	}
 }
 
-func (s *Server) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
-	var q request
-	if err := canonical.DecodeFormat(data, maxMessageBytes, "program", format, &q); err != nil {
-		return nil, err
-	}
-	a := response{Format: format}
+func (s *Server) handle(_ context.Context, peer envelope.Key, q *request) (*response, error) {
+	a := response{Format: causeFormat, Sole: len(s.Programs.Components) == 1}
 	var err error
 	switch {
 	case !s.Cluster.IsOperator(peer):
@@ -108,14 +105,23 @@ func (s *Server) handle(_ context.Context, peer envelope.Key, data []byte) ([]by
 			s.record("", fmt.Sprintf("a command from %s was ignored: %v", s.Cluster.PeerName(peer), err))
 		}
 	case q.Step == stepResult:
-		a.Receipt, err = s.receiptOf(q.Ticket)
+		a.Receipt, a.Cause, err = s.receiptOf(q.Ticket)
 	default:
 		err = fmt.Errorf("unknown step %d", q.Step)
 	}
 	if err != nil {
 		a.Refusal = err.Error()
 	}
-	return canonical.Encode(a), nil
+	return &a, nil
+}
+
+// handleOlder is like handle, for an operator's node that reads only format 1.
+func (s *Server) handleOlder(ctx context.Context, peer envelope.Key, q *request) (*response, error) {
+	a, err := s.handle(ctx, peer, q)
+	if err == nil {
+		a.Format, a.Cause, a.Sole = format, "", false
+	}
+	return a, err
 }
 
 // accept verifies a command, queues it, and returns its first receipt.
@@ -163,15 +169,15 @@ func (s *Server) add(j *job) bool {
 	return true
 }
 
-func (s *Server) receiptOf(ticket string) ([]byte, error) {
+func (s *Server) receiptOf(ticket string) ([]byte, cause.Code, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, j := range s.jobs {
 		if j.Ticket == ticket {
-			return j.receipt, nil
+			return j.receipt, j.refusal, nil
 		}
 	}
-	return nil, errors.New("the robot has no record of the command; its node may have restarted")
+	return nil, "", errors.New("the robot has no record of the command; its node may have restarted")
 }
 
 // sign records a step of a job in the robot's history, and returns the signed receipt.

@@ -66,7 +66,7 @@ func newRobot(t *testing.T, components ...string) robot {
 
 func (r robot) request(from ed25519.PrivateKey, q request) (a response) {
 	q.Format = format
-	data, err := r.handle(r.t.Context(), envelope.KeyOf(from), canonical.Encode(q))
+	data, err := protocol.Serve(r.handle).Handler(r.t.Context(), envelope.KeyOf(from), canonical.Encode(q))
 	require.NoError(r.t, err)
 	require.NoError(r.t, canonical.Decode(data, maxMessageBytes, &a))
 	return a

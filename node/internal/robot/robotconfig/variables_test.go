@@ -32,7 +32,7 @@ func TestALongListFitsIntoAResponse(t *testing.T) {
 		}
 		p := model.ProgramVariables{Variables: layer(release, nil, nil)}
 		bound(&p, nil, maxListedBytes)
-		a, err := parseVariables(canonical.Encode(variablesResponse{Format: variablesFormat, Programs: []model.ProgramVariables{p}}))
+		a, err := variablesProtocol.Decode(canonical.Encode(variablesResponse{Format: variablesFormat, Programs: []model.ProgramVariables{p}}))
 		require.NoError(t, err)
 		require.Equal(t, p, a.Programs[0])
 		require.Contains(t, p.Notes[0], "omits")
@@ -45,7 +45,7 @@ func FuzzParseVariables(f *testing.F) {
 		Component: bad, Notes: []string{bad}, Variables: []fleetconfig.Variable{{Name: "no origin"}, {Name: bad, Origins: []fleetconfig.Origin{{Source: bad, Value: bad}}}},
 	}}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		a, err := parseVariables(data)
+		a, err := variablesProtocol.Decode(data)
 		if err != nil {
 			return
 		}

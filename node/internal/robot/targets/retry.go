@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -20,7 +19,6 @@ import (
 // A retry takes two requests. The first, without a ticket, changes nothing and returns the robot's
 // state and a ticket. The second presents the ticket; see rpc.Tickets.
 const (
-	retryProtocol         = "/starling/retry/1"
 	retryFormat           = 1
 	maxRetryRequestBytes  = 256
 	maxRetryResponseBytes = member.MaxComponents * (maxRetryText + 1<<10)
@@ -28,6 +26,11 @@ const (
 
 	retryOperatorsOnly = "only an operator's node may request a retry from another machine"
 )
+
+var retryProtocol = rpc.Method[retryRequest, retryResponse]{
+	Name: "/starling/retry/1", Format: retryFormat, MaxRequest: maxRetryRequestBytes, MaxResponse: maxRetryResponseBytes,
+	Check: func(a *retryResponse) error { a.sanitize(); return nil },
+}
 
 type retryRequest struct {
 	Format    uint   `cbor:"0,keyasint"`
@@ -52,7 +55,7 @@ type Retrier struct {
 
 // Protocols lists the protocols that the Retrier serves.
 func (rt *Retrier) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: retryProtocol, MaxRequest: maxRetryRequestBytes, Handler: rt.handle}}
+	return []rpc.Protocol{retryProtocol.Serve(rt.handle)}
 }
 
 // Status returns the state of a robot's component, or of all its components if name is empty.
@@ -66,42 +69,36 @@ func (rt *Retrier) Retry(ctx context.Context, id member.ID, name string) (*model
 }
 
 func (rt *Retrier) request(ctx context.Context, id member.ID, name string, start bool) (*model.RetryStatus, error) {
-	c := rt.Host.Cluster
-	v := c.ReadyView()
-	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
+	m, err := rt.RPC.MemberForOperator(id, retryOperatorsOnly)
+	if err != nil {
+		return nil, err
 	}
 	if name != "" && !manifest.ValidName(name) {
 		return nil, fmt.Errorf("%w: %q is not a valid component name", model.ErrRequest, name)
 	}
 	var a *retryResponse
-	var err error
-	switch m := v.Roster.ByID(id); {
-	case m == nil:
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
-	case m.Index == v.Self && start:
+	switch self := m.Key == rt.Host.Cluster.Key(); {
+	case self && start:
 		a = rt.respond(ctx, name, "retry requested on the robot")
-	case m.Index == v.Self:
+	case self:
 		a = rt.respond(ctx, name, "")
-	case !c.IsOperator(c.Key()):
-		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, retryOperatorsOnly)
 	default:
 		if a, err = rt.requestRemote(ctx, m, name, start); err != nil {
 			return nil, err
 		}
 	}
 	if a.Refusal != "" {
-		return nil, fmt.Errorf("%w: %s: %s", model.ErrRequest, id, a.Refusal)
+		return nil, rpc.Refused(id, a.Refusal)
 	}
 	return &model.RetryStatus{Schema: model.RetrySchema, Node: string(id), Components: a.Components}, nil
 }
 
 func (rt *Retrier) requestRemote(ctx context.Context, m *member.Member, name string, start bool) (*retryResponse, error) {
-	a, err := rt.call(ctx, m, retryRequest{Format: retryFormat, Component: name})
+	a, err := retryProtocol.CallForUser(ctx, rt.RPC, m, retryRequest{Format: retryFormat, Component: name})
 	if err != nil || !start || !slices.ContainsFunc(a.Components, func(c model.RetryComponent) bool { return c.State == model.RetryFailed }) {
 		return a, err
 	}
-	if a, err = rt.call(ctx, m, retryRequest{Format: retryFormat, Component: name, Ticket: a.Ticket}); err != nil {
+	if a, err = retryProtocol.CallForUser(ctx, rt.RPC, m, retryRequest{Format: retryFormat, Component: name, Ticket: a.Ticket}); err != nil {
 		return nil, fmt.Errorf("%w; the robot may have received the request", err)
 	}
 	for _, c := range a.Components {
@@ -115,20 +112,6 @@ func (rt *Retrier) requestRemote(ctx context.Context, m *member.Member, name str
 	return a, nil
 }
 
-// call sends one request, and sanitises the response.
-func (rt *Retrier) call(ctx context.Context, m *member.Member, q retryRequest) (*retryResponse, error) {
-	data, err := rt.RPC.Call(ctx, m.Key, retryProtocol, canonical.Encode(q), maxRetryResponseBytes)
-	if err != nil {
-		return nil, rt.RPC.DescribeFailure(ctx, string(m.ID), err)
-	}
-	var a retryResponse
-	if err := canonical.DecodeFormat(data, maxRetryResponseBytes, "retry", retryFormat, &a); err != nil {
-		return nil, fmt.Errorf("%s sent an invalid response: %w", m.ID, err)
-	}
-	a.sanitize()
-	return &a, nil
-}
-
 func (a *retryResponse) sanitize() {
 	a.Refusal = human.OneLine(a.Refusal, maxRetryText)
 	for i := range a.Components {
@@ -140,11 +123,7 @@ func (a *retryResponse) sanitize() {
 }
 
 // handle responds to an operator's request.
-func (rt *Retrier) handle(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q retryRequest
-	if err := canonical.DecodeFormat(request, maxRetryRequestBytes, "retry", retryFormat, &q); err != nil {
-		return nil, err
-	}
+func (rt *Retrier) handle(ctx context.Context, peer envelope.Key, q *retryRequest) (*retryResponse, error) {
 	c := rt.Host.Cluster
 	a := &retryResponse{Format: retryFormat}
 	switch {
@@ -158,7 +137,7 @@ func (rt *Retrier) handle(ctx context.Context, peer envelope.Key, request []byte
 	default:
 		a.Refusal = rpc.LateOrTwice
 	}
-	return canonical.Encode(a), nil
+	return a, nil
 }
 
 // respond returns the state of this robot's selected components. If reason is not empty, it first

@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -17,11 +16,14 @@ import (
 )
 
 const (
-	protocol         = "/starling/state/1"
 	format           = 1
 	maxRequestBytes  = 64
 	maxResponseBytes = rollout.MaxStateBytes + 64
 )
+
+var protocol = rpc.Method[request, response]{
+	Name: "/starling/state/1", Format: format, MaxRequest: maxRequestBytes, MaxResponse: maxResponseBytes, Idempotent: true,
+}
 
 // errForged means that a member sent a state that the voters have not certified.
 var errForged = errors.New("the swarm state does not match its certificate")
@@ -42,14 +44,10 @@ type response struct {
 
 // Protocols lists the protocols that the Copy serves.
 func (c *Copy) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: protocol, Idempotent: true, MaxRequest: maxRequestBytes, Handler: c.handle}}
+	return []rpc.Protocol{protocol.Serve(c.handle)}
 }
 
-func (c *Copy) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte, error) {
-	var q request
-	if err := canonical.DecodeFormat(data, maxRequestBytes, "state request", format, &q); err != nil {
-		return nil, err
-	}
+func (c *Copy) handle(_ context.Context, peer envelope.Key, q *request) (*response, error) {
 	m, s := c.Cluster.View().Member(peer), c.State()
 	if m == nil {
 		return nil, model.ErrStranger
@@ -64,7 +62,7 @@ func (c *Copy) handle(_ context.Context, peer envelope.Key, data []byte) ([]byte
 	if !q.IfSelected || s.Selections.Includes(m.Index) {
 		a.State = s.Encode()
 	}
-	return canonical.Encode(a), nil
+	return &a, nil
 }
 
 // download requests the state of v's order from the voters and operators' nodes that may be online.
@@ -81,9 +79,9 @@ func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) 
 	from = append(from, slices.DeleteFunc(c.Cluster.OnlineOperators(v), func(k envelope.Key) bool { return v.Electorate.Seat(k) >= 0 })...)
 	errs := []error{errMissing}
 	for _, to := range from {
-		data, err := c.RPC.Call(ctx, to, protocol, canonical.Encode(request{format, v.Pointer(), ifSelected}), maxResponseBytes)
+		a, err := protocol.Call(ctx, c.RPC, to, request{format, v.Pointer(), ifSelected})
 		if err == nil {
-			if s, pending, err = openResponse(data, v.Proven.Certificate, ifSelected); err == nil {
+			if s, pending, err = openResponse(a, v.Proven.Certificate, ifSelected); err == nil {
 				return s, pending, nil
 			}
 		}
@@ -92,12 +90,8 @@ func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) 
 	return nil, false, errors.Join(errs...)
 }
 
-// openResponse decodes a response, and verifies its state against the certificate.
-func openResponse(data []byte, cert *order.Certificate, mayBeEmpty bool) (s *rollout.State, pending bool, err error) {
-	var a response
-	if err := canonical.DecodeFormat(data, maxResponseBytes, "state response", format, &a); err != nil {
-		return nil, false, err
-	}
+// openResponse verifies the state in a response against the certificate.
+func openResponse(a *response, cert *order.Certificate, mayBeEmpty bool) (s *rollout.State, pending bool, err error) {
 	switch {
 	case len(a.State) == 0 && mayBeEmpty:
 		return nil, a.Pending, nil

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -20,7 +19,7 @@ func TestOnlyACertifiedStateIsAccepted(t *testing.T) {
 	}}
 	s := rollout.NewState(g, manifest.Digest{1}, manifest.Digest{2})
 	cert := &order.Certificate{Statement: s.Statement()}
-	send := func(state []byte) []byte { return canonical.Encode(response{Format: format, State: state}) }
+	send := func(state []byte) *response { return &response{Format: format, State: state} }
 
 	got, _, err := openResponse(send(s.Encode()), cert, false)
 	require.NoError(t, err)

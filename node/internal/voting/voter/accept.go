@@ -18,26 +18,31 @@ import (
 // handleProposal appends another member's decision to the Raft log, if this node is the leader. It
 // accepts only decisions that carry their own signatures, and an operator's request for the next
 // feature level. It refuses decisions that only the leader's controller may propose.
-func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var p Proposal
-	if err := canonical.DecodeFormat(request, maxProposeBytes, "proposal", 1, &p); err != nil {
-		return nil, err
-	}
+func (vt *Voter) handleProposal(ctx context.Context, peer envelope.Key, p *Proposal) (*Verdict, error) {
 	d, err := rollout.DecodeDecision(p.Decision)
 	if err != nil {
 		return nil, err
 	}
 	a := vt.acceptProposal(ctx, peer, d)
 	vt.Log.Info("proposal", "kind", d.Kind, "peer", peer.Short(), "verdict", a.Code, "reason", a.Text)
-	return canonical.Encode(a), nil
+	return &a, nil
+}
+
+// handleOlderProposal is like handleProposal, for a member that reads only format 1.
+func (vt *Voter) handleOlderProposal(ctx context.Context, peer envelope.Key, p *Proposal) (*Verdict, error) {
+	a, err := vt.handleProposal(ctx, peer, p)
+	if err == nil {
+		a.Format, a.Cause, a.Counter = 1, "", 0
+	}
+	return a, err
 }
 
 func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollout.Decision) Verdict {
 	verify := verifierFor(d.Kind)
 	if verify == nil && d.Kind != rollout.KindLevel {
-		return Verdict{Format: 1, Code: Refused, Text: fmt.Sprintf("only the leader may propose a decision of kind %s", d.Kind)}
+		return Verdict{Format: verdictFormat, Code: Refused, Text: fmt.Sprintf("only the leader may propose a decision of kind %s", d.Kind)}
 	}
-	a := Verdict{Format: 1, Code: NotLeader}
+	a := Verdict{Format: verdictFormat, Code: NotLeader}
 	r := vt.Replica()
 	if r == nil {
 		a.Text = "not a voter"
@@ -62,7 +67,7 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 			return a
 		}
 	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
-		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
+		a.fail(Refused, err)
 		return a
 	}
 	if d.Publish != nil {
@@ -94,9 +99,9 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 	case errors.As(err, &elsewhere):
 		a.Leader, a.Known, a.Text = elsewhere.Leader.Member, elsewhere.Leader.Server != "", err.Error()
 	case errors.Is(err, rollout.ErrSeen):
-		a.Code, a.Text = Repeated, human.Clip(err.Error(), 1<<10)
+		a.fail(Repeated, err)
 	case errors.Is(err, consensus.ErrRefused):
-		a.Code, a.Text = Refused, human.Clip(err.Error(), 1<<10)
+		a.fail(Refused, err)
 	default:
 		a.Text = human.Clip(err.Error(), 1<<10)
 	}

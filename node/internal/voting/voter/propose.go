@@ -1,6 +1,7 @@
 package voter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,7 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -20,7 +23,18 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-const maxProposeBytes = rollout.MaxDecisionBytes + 64
+const (
+	maxProposeBytes = rollout.MaxDecisionBytes + 64
+	maxVerdictBytes = 2 << 10
+	verdictFormat   = 2
+)
+
+// ProposeProtocol sends a decision to the leader. It is not idempotent: the second copy of a proposal
+// would be refused as a repetition.
+var ProposeProtocol = rpc.Method[Proposal, Verdict]{
+	Name: "/starling/propose/2", Format: verdictFormat, MaxRequest: maxProposeBytes, MaxResponse: maxVerdictBytes,
+	Fallback: &rpc.Method[Proposal, Verdict]{Name: "/starling/propose/1", Format: 1, MaxRequest: maxProposeBytes, MaxResponse: maxVerdictBytes},
+}
 
 // ErrRepeated means that the swarm has already applied the same intent.
 var ErrRepeated error = repeatedError{}
@@ -44,6 +58,24 @@ type Verdict struct {
 	Text   string       `cbor:"2,keyasint"`
 	Leader member.Index `cbor:"3,keyasint"` // with NotLeader: the leader according to the responding voter
 	Known  bool         `cbor:"4,keyasint"` // whether Leader is valid
+	// Cause and Counter identify the error that Text describes. Format 1 lacks them.
+	Cause   cause.Code `cbor:"5,keyasint,omitempty"`
+	Counter uint64     `cbor:"6,keyasint,omitempty"`
+}
+
+// fail makes a the verdict for an error.
+func (a *Verdict) fail(code VerdictCode, err error) {
+	c := cause.Of(err)
+	a.Code, a.Text, a.Cause, a.Counter = code, human.Clip(err.Error(), 1<<10), c.Code, c.Counter
+}
+
+// reason returns the error that the verdict describes.
+func (a *Verdict) reason() error {
+	c := cause.Cause{Code: cmp.Or(a.Cause, cause.Other), Counter: a.Counter}
+	if a.Format < verdictFormat {
+		c = legacy.Verdict(a.Text)
+	}
+	return cause.Errorf(c, "%s", a.Text)
 }
 
 // A VerdictCode is the outcome of a proposal. NotLeader covers every outcome that is worth a retry.
@@ -112,7 +144,7 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 	if d.Start != nil && pr.Unpublished(v, &d.Start.Extract) {
 		return errors.New("an earlier change signed on this node has not been published yet")
 	}
-	request := canonical.Encode(Proposal{Format: 1, Decision: d.Encode()})
+	request := Proposal{Format: 1, Decision: d.Encode()}
 	queue := slices.Clone(v.Electorate.Voters) // voters not tried yet
 	prefer := func(i member.Index) {
 		if at := slices.IndexFunc(queue, func(w order.Voter) bool { return w.Member == i }); at > 0 {
@@ -123,9 +155,9 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		prefer(leader)
 	}
 	type response struct {
-		Verdict
-		from member.Index
-		err  error
+		*Verdict // nil if err is set
+		from     member.Index
+		err      error
 	}
 	responses := make(chan response, len(queue)) // sends never block
 	var requests sync.WaitGroup
@@ -139,7 +171,7 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 			to := queue[0]
 			queue, open = queue[1:], open+1
 			requests.Go(func() {
-				a, err := pr.requestProposal(ctx, v, to, request)
+				a, err := ProposeProtocol.Call(ctx, pr.RPC, to.Key, request)
 				responses <- response{a, to.Member, err}
 			})
 			if pr.Cluster.IsEager(v) {
@@ -159,9 +191,9 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		case a.Code == Applied, a.Code == Repeated && (lost || open > 0): // the previous leader had accepted it
 			return nil
 		case a.Code == Repeated:
-			return fmt.Errorf("%w: %w: %s", model.ErrProposal, ErrRepeated, a.Text)
+			return fmt.Errorf("%w: %w: %w", model.ErrProposal, ErrRepeated, a.reason())
 		case a.Code == Refused:
-			return fmt.Errorf("%w: %s", model.ErrProposal, a.Text)
+			return fmt.Errorf("%w: %w", model.ErrProposal, a.reason())
 		case a.Known && a.Leader == a.from: // the leader cannot verify the decision yet
 			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(a.from), a.Text))
 		case a.Known:
@@ -169,21 +201,6 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		}
 	}
 	return errors.Join(append(errs, errors.New("no leader has accepted the request"))...)
-}
-
-func (pr *Proposer) requestProposal(ctx context.Context, v *verified.View, to order.Voter, request []byte) (Verdict, error) {
-	var data []byte
-	var err error
-	if to.Member == v.Self {
-		data, err = pr.RPC.Dispatch(ctx, pr.Cluster.Key(), ProposeProtocol, request)
-	} else {
-		data, err = pr.RPC.Call(ctx, to.Key, ProposeProtocol, request, 2<<10)
-	}
-	var a Verdict
-	if err == nil {
-		err = canonical.DecodeFormat(data, 2<<10, "verdict", 1, &a)
-	}
-	return a, err
 }
 
 // RaiseLevel requests the next feature level and returns once the swarm has decided on it. It works

@@ -8,26 +8,29 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 const (
-	// renewProtocol prepares a new generation. A voter confirms that the requester knows its newest
-	// order, and briefly stops signing so that the generation can start from that order.
-	renewProtocol    = "/starling/renew/1"
 	renewFormat      = 1
 	maxRenewBytes    = 512
 	renewPauseCalls  = 3                // length of the signing pause, in multiples of Timing.Call
 	renewPromiseTime = 10 * time.Minute // how long the voter refuses other operators' nodes
 
 )
+
+// renewProtocol prepares a new generation. A voter confirms that the requester knows its newest
+// order, and briefly stops signing so that the generation can start from that order.
+var renewProtocol = rpc.Method[renewRequest, renewResponse]{
+	Name: "/starling/renew/1", Format: renewFormat, MaxRequest: maxRenewBytes, MaxResponse: maxRenewBytes,
+}
 
 // errRenewing is returned by Voter.check while signing is paused because an operator is starting a
 // new generation.
@@ -149,23 +152,19 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 	return nil, fmt.Errorf("%w: too few voters confirmed that this node has the newest swarm state (%s); %s", model.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
 }
 
-func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (a renewResponse, err error) {
-	data, err := vt.RPC.CallAny(ctx, to, renewProtocol, canonical.Encode(q), maxRenewBytes)
-	if errors.Is(err, p2p.ErrRefused) {
-		return a, errCannotConfirm
+func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (renewResponse, error) {
+	switch a, err := renewProtocol.Call(ctx, vt.RPC, to, q); {
+	case errors.Is(err, p2p.ErrRefused):
+		return renewResponse{}, errCannotConfirm
+	case err != nil:
+		return renewResponse{}, err
+	default:
+		return *a, nil
 	}
-	if err == nil {
-		err = canonical.DecodeFormat(data, maxRenewBytes, "renewal", renewFormat, &a)
-	}
-	return a, err
 }
 
 // handleRenewal serves renewProtocol to an operator's node.
-func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q renewRequest
-	if err := canonical.DecodeFormat(request, maxRenewBytes, "renewal", renewFormat, &q); err != nil {
-		return nil, err
-	}
+func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, q *renewRequest) (*renewResponse, error) {
 	a := renewResponse{Format: renewFormat}
 	v, r := vt.Cluster.View(), vt.Replica()
 	m := v.Member(peer)
@@ -182,5 +181,5 @@ func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, request []b
 		vt.Renewal.resume() // otherwise that order would never be certified
 		a.Newer, a.Refusal = true, "the swarm state has changed in the meantime; try again in a minute"
 	}
-	return canonical.Encode(a), nil
+	return &a, nil
 }

@@ -7,32 +7,31 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
-const (
-	// seatProtocol carries probes, invitations, endorsement requests and resignations. Each request
-	// has one response.
-	seatProtocol = "/starling/seat/1"
-	// maxSeatBytes limits a request or response, which holds at most a change and a signature.
-	maxSeatBytes = 2 << 10
-)
+// maxSeatBytes limits a request or response, which holds at most a change and a signature.
+const maxSeatBytes = 2 << 10
+
+// seatProtocol carries probes, invitations, endorsement requests and resignations. Each request
+// has one response.
+var seatProtocol = rpc.Method[electorate.Request, electorate.Response]{
+	Name: "/starling/seat/1", Format: electorate.Format, MaxRequest: maxSeatBytes, MaxResponse: maxSeatBytes,
+}
 
 // RequestSeat sends a seatProtocol request to a member. A request to this node bypasses the
 // network.
 func (vt *Voter) RequestSeat(ctx context.Context, to envelope.Key, q electorate.Request) (electorate.Response, error) {
 	q.Format = electorate.Format
-	request := canonical.Encode(q)
-	data, err := vt.RPC.CallAny(ctx, to, seatProtocol, request, maxSeatBytes)
-	var a electorate.Response
-	if err == nil {
-		err = canonical.DecodeFormat(data, maxSeatBytes, "seat answer", electorate.Format, &a)
+	a, err := seatProtocol.Call(ctx, vt.RPC, to, q)
+	if err != nil {
+		return electorate.Response{}, err
 	}
-	return a, err
+	return *a, nil
 }
 
 // Probe sends a member the cheapest request that every build responds to.
@@ -41,20 +40,16 @@ func (vt *Voter) Probe(ctx context.Context, to envelope.Key) (electorate.Respons
 }
 
 // handleSeat serves seatProtocol to a member of the roster.
-func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	var q electorate.Request
-	if err := canonical.DecodeFormat(request, maxSeatBytes, "seat request", electorate.Format, &q); err != nil {
-		return nil, err
-	}
+func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, q *electorate.Request) (*electorate.Response, error) {
 	var err error
 	var sig *envelope.Signature
 	switch {
 	case q.Kind == electorate.Invite:
-		err = vt.acceptInvitation(ctx, peer, &q)
+		err = vt.acceptInvitation(ctx, peer, q)
 	case q.Kind == electorate.Endorse && q.Change != nil:
-		sig, err = vt.endorse(ctx, peer, &q)
+		sig, err = vt.endorse(ctx, peer, q)
 	case q.Kind == electorate.Resign:
-		err = vt.acceptResignation(ctx, peer, &q)
+		err = vt.acceptResignation(ctx, peer, q)
 	case q.Kind != electorate.Inquire:
 		err = errors.New("unknown request")
 	}
@@ -64,7 +59,7 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, request []by
 		a.Refusal = human.Clip(err.Error(), 1<<10)
 		vt.Log.Debug("voter change request refused", "peer", peer.Short(), "kind", q.Kind, "err", err)
 	}
-	return canonical.Encode(a), nil
+	return &a, nil
 }
 
 // probeVoters probes every voter once and waits for the responses.

@@ -51,8 +51,6 @@ const (
 	// wakeFormat, and the response is empty.
 	WakeProtocol = "/starling/wake/1"
 	wakeFormat   = 1
-	// ProposeProtocol carries a Proposal.
-	ProposeProtocol = "/starling/propose/1"
 )
 
 // maxSignedBatch limits the size of a signProtocol request.
@@ -132,14 +130,14 @@ func (vt *Voter) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: raftProtocol, VotersOnly: true, Stream: vt.handleRaftStream},
 		{Name: signProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxSignedBatch, Handler: vt.handleSignature},
-		{Name: witnessProtocol, VotersOnly: true, Idempotent: true, MaxRequest: maxWitnessBytes, Handler: witnesses{vt}.handle},
-		{Name: seatProtocol, MaxRequest: maxSeatBytes, Handler: vt.handleSeat},
+		witnessProtocol.Serve(witnesses{vt}.handle),
+		seatProtocol.Serve(vt.handleSeat),
 		{Name: accuseProtocol, MaxRequest: maxAccuseBytes, Handler: vt.accusations.handleAccusation},
 		{Name: ArmProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleArm},
 		{Name: QueueProtocol, MaxRequest: MaxArmBytes, Handler: vt.arbiter.handleQueue},
-		// Not idempotent: the second copy of a proposal would be refused as a repetition.
-		{Name: ProposeProtocol, MaxRequest: maxProposeBytes, Handler: vt.handleProposal},
-		{Name: renewProtocol, MaxRequest: maxRenewBytes, Handler: vt.handleRenewal},
+		ProposeProtocol.Serve(vt.handleProposal),
+		ProposeProtocol.Fallback.Serve(vt.handleOlderProposal),
+		renewProtocol.Serve(vt.handleRenewal),
 	}
 }
 

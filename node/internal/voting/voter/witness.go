@@ -5,21 +5,24 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
 const (
-	// witnessProtocol requests a voter's rollout.Witness. The request and the response are a
-	// witnessMessage.
-	witnessProtocol = "/starling/witness/1"
 	witnessFormat   = 1
 	maxWitnessBytes = 320
 )
+
+// witnessProtocol requests a voter's rollout.Witness.
+var witnessProtocol = rpc.Method[witnessMessage, witnessMessage]{
+	Name: "/starling/witness/1", Format: witnessFormat, MaxRequest: maxWitnessBytes, MaxResponse: maxWitnessBytes,
+	VotersOnly: true, Idempotent: true,
+}
 
 // A witnessMessage holds only the rollout's ID in a request.
 type witnessMessage struct {
@@ -31,11 +34,7 @@ type witnessMessage struct {
 type witnesses struct{ *Voter }
 
 // handle signs the list of robots that this voter cannot reach.
-func (ws witnesses) handle(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	var m witnessMessage
-	if err := canonical.DecodeFormat(request, maxWitnessBytes, "witness request", witnessFormat, &m); err != nil {
-		return nil, err
-	}
+func (ws witnesses) handle(_ context.Context, _ envelope.Key, m *witnessMessage) (*witnessMessage, error) {
 	r := ws.Replica()
 	if r == nil {
 		return nil, model.ErrStarting
@@ -46,7 +45,7 @@ func (ws witnesses) handle(_ context.Context, _ envelope.Key, request []byte) ([
 	}
 	own := presence{Config: &ws.Config, since: ws.Cluster.Started}
 	m.Witness = s.NewWitness(m.Witness.Rollout, own.offline(nil), ws.Cluster.PrivateKey)
-	return canonical.Encode(m), nil
+	return m, nil
 }
 
 // collect runs on the leader. After a signal on due, it sends the voters' lists to out at intervals
@@ -76,16 +75,12 @@ func (ws witnesses) collect(ctx context.Context, r *consensus.Replica, due <-cha
 
 // request returns the lists of the voters that respond.
 func (ws witnesses) request(ctx context.Context, s *rollout.State, id uint64) []rollout.Witness {
-	request := canonical.Encode(witnessMessage{Format: witnessFormat, Witness: rollout.Witness{Rollout: id}})
+	request := witnessMessage{Format: witnessFormat, Witness: rollout.Witness{Rollout: id}}
 	all := make([]rollout.Witness, len(s.Electorate.Voters))
 	var requests sync.WaitGroup
 	for i, seat := range s.Electorate.Voters {
 		requests.Go(func() {
-			var m witnessMessage
-			data, err := ws.RPC.CallAny(ctx, seat.Key, witnessProtocol, request, maxWitnessBytes)
-			if err == nil {
-				err = canonical.DecodeFormat(data, maxWitnessBytes, "witness", witnessFormat, &m)
-			}
+			m, err := witnessProtocol.Call(ctx, ws.RPC, seat.Key, request)
 			if err != nil {
 				ws.Log.Debug("a voter did not send its list of offline robots", "member", seat.Member, "err", err)
 				return
