@@ -33,7 +33,7 @@ func TestRoomIsAskedForAnUnsignedRelease(t *testing.T) {
 		require.NoError(t, err)
 		older := &http.Server{Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(status)
-			fmt.Fprintf(w, `{"schema": %q, "code": "usage", "reason": "no"}`, api.ProblemSchema)
+			fmt.Fprintf(w, `{"schema": %q, "code": "usage", "reason": "no POST /v1/room"}`, api.ProblemSchema)
 		})}
 		served := make(chan error)
 		go func() { served <- older.Serve(ln) }()

@@ -1721,6 +1721,10 @@ components:
         shortened:
           type: boolean
           description: '`shortened` reports that a part of `detail` is missing.'
+        counter:
+          type: integer
+          format: int64
+          description: '`counter` is the number with which a signed message is protected against replay.'
         detail:
           type: string
           description: '`detail` is free text from a robot, a program or a person. It is only ever displayed.'
@@ -3256,6 +3260,9 @@ components:
         next:
           type: string
           description: suggested next step; may be empty
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` identifies the error for programs, more precisely than `code`. Its code is "other" if there is no more precise one. Older agents omit it.'
     ProgramRequest:
       type: object
       description: A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit can also be stopped and started with systemctl.
@@ -3950,6 +3957,9 @@ components:
         text:
           type: string
           description: '`joined` is false until the node takes part in the swarm. Until then, `text` explains what the node is waiting for, and the fields that describe the swarm are empty.'
+        not_joined:
+          $ref: '#/components/schemas/Cause'
+          description: the cause that `text` describes
         swarm:
           type: string
         trust_root:
