@@ -124,8 +124,8 @@ func TestUnmet(t *testing.T) {
 // a report displays it.
 func TestReasonMatchesAsStoredAndAsDisplayed(t *testing.T) {
 	const (
-		stored    = "soak failed: robot 2: went back"
-		displayed = "final soak failed: robot 2: rolled back"
+		stored    = "soak failed: 1 of 3 robots failed (limit 0): robot 2: went back"
+		displayed = "final soak failed: 1 of 3 robots failed (limit 0): robot 2: rolled back"
 	)
 	for text, matches := range map[string]bool{stored: true, displayed: true, "canary failed": false} {
 		for status, expect := range map[order.Status]scenario.Expect{order.Held: {Holds: text}, order.Reverted: {Says: text}} {
