@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
 // A robot that may download only while charging waits and reports the reason. It installs the
@@ -26,7 +25,7 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 	s.rollOut(rel)
 	s.wait("the robot waits", func() bool {
 		st := m.Status()
-		return len(st.Here) == 1 && st.Here[0].Reason == component.WaitingPrefix+"unset condition: charging"
+		return len(st.Here) == 1 && st.Here[0].Reason == "waits with fetching: unset condition: charging"
 	})
 	id := string(m.cluster.ReadyView().ID)
 	s.wait("the operator's node knows why", func() bool {
@@ -61,7 +60,7 @@ func TestAStickNeedsNoCondition(t *testing.T) {
 	rel := s.build("1.1.0", star)
 	s.publish(rel, star)
 	s.rollOut(rel)
-	why := component.WaitingPrefix + "no IP address on interface wlan77, unset condition: charging"
+	why := "waits with fetching: no IP address on interface wlan77, unset condition: charging"
 	s.wait("the robot waits", func() bool { return len(m.Status().Here) == 1 && m.Status().Here[0].Reason == why })
 	_, err := m.Import(s.ctx, star)
 	require.NoError(t, err)

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -229,7 +230,7 @@ func TestSettingsAndRemoteCommandsTakeTurns(t *testing.T) {
 	r.app.starting = make(chan struct{})
 	awaitHook, endHook := r.holdHook("quiesce")
 	restarted := make(chan error, 1)
-	go func() { restarted <- app.Control(r.ctx, control.Restart, "") }()
+	go func() { restarted <- app.Control(r.ctx, control.Restart, cause.Cause{}) }()
 	awaitHook()
 	r.apply("fast")
 	r.awaitConfig("the settings wait", func(s component.Snapshot) bool { return s.Phase == member.Staged && s.Held })
@@ -237,7 +238,7 @@ func TestSettingsAndRemoteCommandsTakeTurns(t *testing.T) {
 	require.NoError(t, <-restarted)
 
 	<-r.app.starting
-	require.ErrorIs(t, app.Control(r.ctx, control.Stop, component.RemoteStopPrefix), component.ErrSwitching)
+	require.ErrorIs(t, app.Control(r.ctx, control.Stop, cause.Cause{Code: cause.StoppedRemotely}), component.ErrSwitching)
 	r.app.starting <- struct{}{}
 	r.awaitMode("fast")
 }

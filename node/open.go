@@ -117,7 +117,7 @@ func (n *Node) openPrograms() (err error) {
 		}
 		env := n.componentEnv(c.Name)
 		env.Measure, env.BeforeStart, env.Config = n.metrics.Board.Program, n.programs.ReplaceFormer, n.settings
-		r, err := component.New(component.Config(c), env, n.host)
+		r, err := component.New(component.Config(c), env, n.host.Node())
 		if err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (n *Node) openPrograms() (err error) {
 			n.programs.Components = append(n.programs.Components, r)
 		}
 	}
-	n.settings.Open(n.componentEnv(fleetconfig.Component), n.host)
+	n.settings.Open(n.componentEnv(fleetconfig.Component), n.host.Node())
 	return nil
 }
 
@@ -137,7 +137,7 @@ func (n *Node) componentEnv(name string) component.Env {
 	return component.Env{
 		Dir: n.cluster.Dir.Path("state", name), Cache: n.images.Cache, Releases: n.cluster.Releases,
 		RetryDelay: t.Retry, RequestTimeout: t.Call, ProgressInterval: t.Report / 2, Window: n.host.Windows.Check, Log: n.cfg.Log,
-		Secrets: n.cluster.Secrets,
+		Secrets: n.cluster.Secrets, FailPoint: n.cfg.FailPoint,
 	}
 }
 

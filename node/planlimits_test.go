@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
 // A plan restricts downloads to charging robots and sets rate limits. The configured limits apply
@@ -28,7 +27,7 @@ func TestAPlanLimitsTransfers(t *testing.T) {
 	why := "unset condition: charging (rollout plan)"
 	s.wait("each robot waits", func() bool {
 		for _, r := range s.robots {
-			if here := r.Status().Here; len(here) != 1 || here[0].Reason != component.WaitingPrefix+why {
+			if here := r.Status().Here; len(here) != 1 || here[0].Reason != "waits with fetching: "+why {
 				return false
 			}
 		}

@@ -171,7 +171,7 @@ func (w *wiring) updates() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.host = &targets.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Programs: n.programs, Transfer: n.transfer,
-		Reports: n.reports, History: n.history, Metrics: n.metrics, OnStep: cfg.FailPoint, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
+		Reports: n.reports, History: n.history, Metrics: n.metrics, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
 		Windows: targets.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
 		Permits: &targets.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: w.plans, Programs: n.programs, Reports: n.reports,

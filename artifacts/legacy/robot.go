@@ -71,7 +71,8 @@ var reportTexts = []reportText{
 var (
 	retryNote   = regexp.MustCompile(`^(retry (?:\d+/\d+ )?in \d+[mh]|\d+ retries failed): `)
 	stopCommand = regexp.MustCompile(`(?s)^(?:(by [\w.@-]+): )?((?:starling program|systemctl) start.*)`)
-	// voterTurn and otherRobots match a voter's refusal as a released robot quotes it.
+	cutQuote    = regexp.MustCompile(`(…|\.\.\.(, since [^,]*)?)$`)
+	// voterTurn and otherRobots match a voter's refusal, also as a released robot quotes it.
 	voterTurn   = regexp.MustCompile(`^waiting: deciding robot (\S+) is updating$`)
 	otherRobots = regexp.MustCompile(`^(?:\S+: refused: )?(\d+) robots are between two releases already; wait$`)
 )
@@ -106,6 +107,29 @@ func ParseReport(text string) cause.Cause {
 	c := ReportFields(reportCode(text), text)
 	c.Shortened = len(text) == maxReport || len(text) < maxReport && len(text) >= maxReport-len(ellipsis) && strings.Contains(text, ellipsis)
 	return c
+}
+
+// RewordReport returns the sentence for a robot's reason that the replicated state has stored without its code.
+func RewordReport(text string) string { return cause.DescribeRobot(ParseReport(text)) }
+
+// QuotesReport reports whether quote, from a rollout's reason, is the sentence for the given reason of a
+// health report. The state may have cut the quote further.
+func QuotesReport(quote, reason string) bool {
+	start, cut := strings.CutSuffix(quote, "…")
+	return quote == RewordReport(reason) || cut && strings.HasPrefix(RewordReport(reason), start)
+}
+
+// QuoteShortened reports whether a robot's reason that a rollout quotes appears to have been cut.
+func QuoteShortened(quote string) bool { return cutQuote.MatchString(quote) }
+
+// VoterTurnRefusal is a voter's response to a request to switch while the named voter is switching.
+func VoterTurnRefusal(voter string) string {
+	return "waiting: deciding robot " + voter + " is updating"
+}
+
+// NoPlaceRefusal is a voter's response to a request to switch while too many robots are catching up.
+func NoPlaceRefusal(others int) string {
+	return strconv.Itoa(others) + " robots are between two releases already; wait"
 }
 
 // ParseTurn converts a voter's refusal that only means that other robots switch first.

@@ -87,3 +87,20 @@ func TestCauseOfANewerBuild(t *testing.T) {
 	h := member.Health{Reason: "stopped by hand", Metrics: []member.Metric{{Name: "extra", Value: 255}}}
 	require.Equal(t, cause.Text("stopped by hand"), h.Cause())
 }
+
+// No text makes a report invalid, or gives it another code for any reader.
+func FuzzCauseInAReport(f *testing.F) {
+	f.Add("retry in 4m: stopped by hand: systemctl start nav")
+	f.Add("nobody who is there has 3 of its 7 pieces")
+	f.Fuzz(func(t *testing.T, text string) {
+		(&member.Health{Reason: text}).Cause()
+		for _, code := range []cause.Code{cause.Other, cause.ProgramExited, cause.ProbesFailing, cause.DownloadPaused} {
+			var h member.Health
+			h.SetCause(cause.Cause{Code: code, Detail: text})
+			require.LessOrEqual(t, len(h.Reason), member.MaxReason)
+			require.Equal(t, code, h.Cause().Code)
+			h.Metrics = nil
+			require.Contains(t, []cause.Code{code, cause.Other, "", cause.AwaitsVoter, cause.AwaitsOtherRobots}, h.Cause().Code)
+		}
+	})
+}

@@ -1958,6 +1958,12 @@ components:
           type: string
         reason:
           type: string
+        cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` and `stop_cause` are `reason` and `stopped` as codes with fields. Older agents send neither.'
+        stop_cause:
+          $ref: '#/components/schemas/Cause'
+          description: '`cause` and `stop_cause` are `reason` and `stopped` as codes with fields. Older agents send neither.'
         program:
           type: string
           description: '`program` is the state of the program of the release `running`. `program_cause` explains a failing or stopped program.'

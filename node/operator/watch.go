@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -212,7 +211,7 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	if r.Component == fleetconfig.Component && rep.Held && slices.ContainsFunc(n.Reports, stopped) {
 		return true // new settings wait until the program is started
 	}
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rollout.BlockedByWindow(rep.Reason)) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rep.Cause().Code.BlockedByWindow()) {
 		return true
 	}
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.PhaseValue() != member.Armed && rep.PhaseValue() != member.Trial

@@ -3,6 +3,7 @@ package update
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -72,7 +73,7 @@ func (u *Updater) crashLooped() bool {
 func (u *Updater) clearFailure() {
 	if u.crashLooped() && u.recovered() {
 		u.rec.Result = member.Good
-		u.move(member.Committed, "")
+		u.move(member.Committed, cause.Cause{})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -69,7 +70,10 @@ type Wanted struct {
 	Waits string
 	// Window, if not empty, is the reason why an update window forbids a switch now. Until the driver
 	// resends Wanted without it, the release is staged but not activated.
-	Window  string
+	Window string
+	// WaitsCode and WindowCode, if set, make Waits and Window the details of causes with these codes.
+	WaitsCode, WindowCode cause.Code
+
 	Kind    Kind
 	Rollout uint64 // ID of the rollout that assigns it; increases
 	// MinHealthy is how long a trial must run without a failed probe to commit. HealthyDeadline is
@@ -80,6 +84,9 @@ type Wanted struct {
 	// since. The trial of a rollback (Kind Revert) to it then ends at the first healthy probe.
 	KnownGood bool
 }
+
+// WaitCause returns Waits as a cause.
+func (w Wanted) WaitCause() cause.Cause { return frozenCause(w.WaitsCode, w.Waits) }
 
 // Retry requests another trial of a release that has failed on this robot. It only lifts the ban on
 // that release. The update starts when Wanted names the release, and needs the usual permissions.
@@ -110,6 +117,7 @@ type FetchFailed struct {
 	Op    uint32
 	Err   string
 	Space bool
+	Code  cause.Code // if set, Err is the detail of a cause with this code
 }
 
 // Progress reports the progress of a download.
@@ -125,8 +133,9 @@ type StageDone struct{ Op uint32 }
 type StageFailed struct {
 	Op      uint32
 	Err     string
-	Damaged bool // verification failed: download again
-	Later   bool // temporary error: retry
+	Damaged bool       // verification failed: download again
+	Later   bool       // temporary error: retry
+	Code    cause.Code // if set, Err is the detail of a cause with this code
 }
 
 // Granted is the response to Arm that permits the switch. It also signals that the robot's
@@ -142,6 +151,7 @@ type Refused struct {
 	// Queued is true if TurnEnded will follow, so that the request need not be repeated soon. It
 	// requires Turn.
 	Queued bool
+	Code   cause.Code // if set, Reason is the detail of a cause with this code
 }
 
 // TurnEnded signals that another robot has finished switching. If the Arm with this Op was refused
@@ -177,6 +187,7 @@ type ActivateFailed struct {
 	Later bool
 	// Unable is true if this robot cannot start the payload for a reason unrelated to the release.
 	Unable bool
+	Code   cause.Code // if set, Err is the detail of a cause with this code
 }
 
 // Stopped signals that a Stop has completed.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -66,14 +67,15 @@ func (u *Updater) countExit(reason string) {
 	u.exits = append(recent, u.now)
 	if len(u.exits) >= u.cfg.CrashLoopExits {
 		u.exits = nil
-		u.crashLoop(fmt.Sprintf("crash loop, %d exits: %s", u.cfg.CrashLoopExits, reason))
+		u.crashLoop(fmt.Sprintf("%d exits: %s", u.cfg.CrashLoopExits, reason))
 	}
 }
 
 // crashLoop handles a crash loop of the committed release. If the commit was within the last
 // Config.LateWindow, it rolls back to the previous release. Otherwise, or if that rollback is
 // disabled or impossible, it only reports the failure.
-func (u *Updater) crashLoop(reason string) {
+func (u *Updater) crashLoop(detail string) {
+	reason := cause.Cause{Code: cause.CrashLoop, Detail: detail}
 	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
 		return
 	}

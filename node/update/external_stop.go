@@ -3,6 +3,7 @@ package update
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -18,7 +19,7 @@ import (
 func (u *Updater) onStopped(e PayloadStopped) {
 	u.creditHealthyTime()
 	u.refund()
-	u.stoppedBy, u.up, u.ended, u.save = clip(e.Reason), false, nil, true
+	u.stoppedBy, u.up, u.ended, u.save = frozenCause("", e.Reason), false, nil, true
 	u.toRestart = false
 	if u.rec.Phase == member.Trial {
 		u.resumed = true
@@ -28,7 +29,7 @@ func (u *Updater) onStopped(e PayloadStopped) {
 // onStarted handles an external start of the payload.
 func (u *Updater) onStarted(e PayloadStarted) {
 	u.creditHealthyTime()
-	u.stoppedBy, u.blocked, u.toStop, u.ended, u.actAt = "", "", false, nil, u.now
+	u.stoppedBy, u.blocked, u.toStop, u.ended, u.actAt = cause.Cause{}, cause.Cause{}, false, nil, u.now
 	if u.act != actNone {
 		return
 	}
@@ -62,17 +63,20 @@ func (u *Updater) chargeExternalStart() {
 }
 
 // block records that the robot cannot start the payload, and schedules a retry.
-func (u *Updater) block(reason string) {
+func (u *Updater) block(reason cause.Cause) {
 	u.refund()
-	u.blocked, u.up = clip(reason), false
+	u.blocked, u.up = reason, false
 	u.actTries++
 	u.actAt = u.now.Add(backoff(u.actTries))
 }
 
-// stopReason returns why the payload is stopped or cannot be started. It is empty if the payload is
+// stopped reports whether the payload was stopped externally.
+func (u *Updater) stopped() bool { return u.stoppedBy.Code != "" }
+
+// stopCause returns why the payload is stopped or cannot be started. It is zero if the payload is
 // running or has failed.
-func (u *Updater) stopReason() string {
-	if u.stoppedBy != "" {
+func (u *Updater) stopCause() cause.Cause {
+	if u.stopped() {
 		return u.stoppedBy
 	}
 	return u.blocked
@@ -80,7 +84,7 @@ func (u *Updater) stopReason() string {
 
 // pauseTrialClock extends a trial's deadline by the time that its payload has been stopped.
 func (u *Updater) pauseTrialClock(now time.Time) {
-	if u.rec.Phase == member.Trial && u.act == actNone && u.stopReason() != "" && !u.trialEnd.IsZero() {
+	if u.rec.Phase == member.Trial && u.act == actNone && u.stopCause().Code != "" && !u.trialEnd.IsZero() {
 		u.trialEnd = u.trialEnd.Add(now.Sub(u.now))
 	}
 }

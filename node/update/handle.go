@@ -3,6 +3,7 @@ package update
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -44,7 +45,7 @@ func (u *Updater) handle(e Event) {
 		if u.act == actStop && e.Op == u.actOp {
 			u.act, u.up, u.toStop = actNone, false, false
 			if u.rec.Phase == member.Reverting && !u.rec.HasCommitted {
-				u.move(member.Reverted, u.rec.Reason)
+				u.move(member.Reverted, u.RecordCause())
 			}
 		}
 	case Probe:
@@ -59,7 +60,7 @@ func (u *Updater) handle(e Event) {
 		u.onStopped(PayloadStopped(e))
 		u.toStop = true
 	case StartAsked:
-		u.stoppedBy, u.blocked, u.toStop, u.actAt = "", "", false, u.now
+		u.stoppedBy, u.blocked, u.toStop, u.actAt = cause.Cause{}, cause.Cause{}, false, u.now
 	case RestartAsked:
 		u.onRestart()
 	case Leaving:
@@ -91,12 +92,13 @@ func (u *Updater) onPrepared(e Event) {
 	switch e := e.(type) {
 	case FetchDone:
 		if answers(prepFetch, e.Op) {
-			u.rec.Phase, u.rec.Reason, u.rec.Result = member.Fetched, "", member.Unknown
+			u.rec.Phase, u.rec.Result = member.Fetched, member.Unknown
+			u.setReason(cause.Cause{})
 			u.prepTries, u.prepAt = 0, u.now
 		}
 	case FetchFailed:
 		if answers(prepFetch, e.Op) {
-			u.deferPrep(e.Err)
+			u.deferPrep(eventCause(e.Code, e.Err))
 			if e.Space {
 				u.prepAt = u.now.Add(spaceBackoff)
 			} else {
@@ -108,7 +110,7 @@ func (u *Updater) onPrepared(e Event) {
 			u.rec.Slots[u.rec.Into].State = Whole
 			u.rec.Result = member.Unknown
 			u.prepTries, u.prepAt = 0, u.now
-			u.move(member.Staged, "")
+			u.move(member.Staged, cause.Cause{})
 		}
 	case StageFailed:
 		if answers(prepStage, e.Op) {
@@ -127,11 +129,12 @@ func (u *Updater) onPrepared(e Event) {
 }
 
 // deferPrep reports the robot as deferred and schedules a retry with backoff.
-func (u *Updater) deferPrep(reason string) {
+func (u *Updater) deferPrep(reason cause.Cause) {
 	u.prepTries++
 	u.turnTries = 0
 	u.prepAt = u.now.Add(backoff(u.prepTries))
-	u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
+	u.rec.Result = member.Deferred
+	u.setReason(reason)
 }
 
 // suppressDeferral keeps the robot from being reported as deferred after the first few failures to
@@ -147,7 +150,7 @@ func (u *Updater) suppressDeferral() {
 // failure: it never defers the robot, and does not lengthen the backoff after a later error.
 func (u *Updater) onRefused(e Refused) {
 	if !e.Turn {
-		u.deferPrep(e.Reason)
+		u.deferPrep(eventCause(e.Code, e.Reason))
 		u.suppressDeferral()
 		return
 	}
@@ -156,7 +159,8 @@ func (u *Updater) onRefused(e Refused) {
 	if e.Queued {
 		u.prepAt = u.now.Add(max(backoff(u.turnTries), turnBackoff))
 	}
-	u.rec.Reason, u.rec.Result = clip(e.Reason), member.Unknown
+	u.rec.Result = member.Unknown
+	u.setReason(eventCause(e.Code, e.Reason))
 }
 
 func earlier(a, b time.Time) time.Time {
@@ -182,7 +186,7 @@ func (u *Updater) onSaveFailed(e SaveFailed) {
 	u.save, u.reportedAs = false, Status{}
 	u.saveRetryAt = u.now.Add(saveBackoff)
 	u.saveAt, u.prepAt, u.unsaved = u.saveRetryAt, u.saveRetryAt, true
-	reason := "cannot write the record: " + e.Err
+	reason := cause.Text("cannot write the record: " + e.Err)
 	was, disk := u.rec.Phase, u.durable.Phase
 	switch {
 	case was == member.Trial && disk == member.Trial && u.rec.Attempts < u.durable.Attempts:
@@ -196,7 +200,8 @@ func (u *Updater) onSaveFailed(e SaveFailed) {
 		if preparing(u.rec.Phase) {
 			u.rec.Phase = u.idlePhase()
 		}
-		u.rec.Reason, u.rec.Result = clip(reason), member.Deferred
+		u.rec.Result = member.Deferred
+		u.setReason(reason)
 		u.save, u.unsaved = false, false
 	}
 }

@@ -18,7 +18,7 @@ func (u *Updater) restartIfRequested() {
 	case !u.toRestart || u.act != actNone || u.rec.Phase == member.Armed:
 	case u.rec.Current != u.rec.Committed: // supervise moves the link, and then starts the payload
 		u.toRestart = false
-	case u.stoppedBy != "":
+	case u.stopped():
 		u.switchTo(u.rec.Committed, false)
 	default:
 		u.startPayload(u.rec.Committed)

@@ -3,6 +3,7 @@ package update
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -11,7 +12,7 @@ var noTime time.Time
 func (u *Updater) switchTo(s Slot, back bool) {
 	u.act, u.actOp, u.actTo, u.earlyExit, u.ended = actSwitch, u.nextOp(), s, nil, nil
 	u.toRestart = false
-	u.emit(Switch{Op: u.actOp, To: s, Content: u.rec.Slots[s], Back: back, Still: u.stoppedBy != ""})
+	u.emit(Switch{Op: u.actOp, To: s, Content: u.rec.Slots[s], Back: back, Still: u.stopped()})
 }
 
 func (u *Updater) startPayload(s Slot) {
@@ -27,9 +28,9 @@ func (u *Updater) supervise() {
 		return
 	}
 	switch {
-	case u.rec.Current != u.rec.Committed && !(u.stuck && u.rolledBackFailure() && u.stoppedBy == ""): // see runRollback
+	case u.rec.Current != u.rec.Committed && !(u.stuck && u.rolledBackFailure() && !u.stopped()): // see runRollback
 		u.switchTo(u.rec.Committed, true)
-	case u.stoppedBy == "":
+	case !u.stopped():
 		u.startPayload(u.rec.Committed)
 	}
 }
@@ -62,10 +63,10 @@ func (u *Updater) onActivated(e Activated) {
 		u.save = u.save || u.rec.Current != u.actTo
 		u.rec.Current = u.actTo
 	}
-	u.act, u.up, u.upAt, u.healthyAt, u.healthyFor, u.blocked = actNone, u.stoppedBy == "", u.now, noTime, 0, ""
+	u.act, u.up, u.upAt, u.healthyAt, u.healthyFor, u.blocked = actNone, !u.stopped(), u.now, noTime, 0, cause.Cause{}
 	if u.rec.Phase == member.Reverting && u.rec.HasCommitted && u.actTo == u.rec.Committed {
 		u.actTries = 0
-		u.move(member.Reverted, u.rec.Reason)
+		u.move(member.Reverted, u.RecordCause())
 	}
 	if early := u.earlyExit; early != nil {
 		u.earlyExit = nil
@@ -82,16 +83,16 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 	if u.rec.Phase == member.Trial {
 		if e.Later && was == actSwitch && u.rec.Current != u.rec.Into {
 			u.refund() // the new slot never started
-			u.move(member.Staged, "")
-			u.deferPrep(e.Err)
+			u.move(member.Staged, cause.Cause{})
+			u.deferPrep(eventCause(e.Code, e.Err))
 			return
 		}
 		if e.Later || e.Unable {
-			u.block(e.Err)
+			u.block(eventCause(e.Code, e.Err))
 			return
 		}
 		u.up = false
-		u.revert("did not start: "+e.Err, member.Failed)
+		u.revert(cause.Cause{Code: cause.StartFailed, Detail: e.Err}, member.Failed)
 		return
 	}
 	u.up = u.up && e.Later
@@ -101,13 +102,13 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 	switch {
 	case u.up: // it is still running; only the rollback is delayed
 	case e.Later || e.Unable:
-		u.blocked = clip(e.Err)
+		u.blocked = eventCause(e.Code, e.Err)
 	case u.rec.Phase != member.Reverting:
 		u.countExit("did not start: " + e.Err)
 	case was == actStart && u.actTries > failingExits && u.rec.Result == member.Failed:
 		// The previous release does not start either. End the rollback, which would otherwise keep
 		// other voters waiting and prevent every update. The method supervise keeps trying.
-		u.move(member.Reverted, u.rec.Reason)
+		u.move(member.Reverted, u.RecordCause())
 		u.markFailing()
 	}
 }

@@ -2,10 +2,10 @@ package update
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -24,7 +24,7 @@ func (u *Updater) onWanted(w Wanted) {
 	u.want, u.wanted = w, true
 	if u.rec.Phase == member.Trial && u.rec.HasCommitted &&
 		w.Release.Digest == u.rec.Slots[u.rec.Committed].Release.Digest {
-		u.revert(fmt.Sprintf("the swarm returned to %s", w.Release), member.Unknown)
+		u.revert(textf("the swarm returned to %s", w.Release), member.Unknown)
 	}
 }
 
@@ -33,9 +33,9 @@ func (u *Updater) onUnwanted(e Unwanted) {
 	u.want, u.wanted, u.retryAt = Wanted{}, false, noTime
 	switch {
 	case preparing(u.rec.Phase):
-		u.abandon(e.Reason)
+		u.abandon(cause.Text(e.Reason))
 	case u.rec.Phase == member.Trial:
-		u.revert(e.Reason, member.Unknown)
+		u.revert(cause.Text(e.Reason), member.Unknown)
 	}
 }
 
@@ -77,7 +77,7 @@ func (u *Updater) acknowledge(w *Wanted) {
 	}
 	u.rec.Rollout, u.rec.Kind, u.rec.Target, u.rec.Into = w.Rollout, w.Kind, w.Release, u.rec.Committed
 	u.rec.Result = member.Good
-	u.move(member.Committed, "")
+	u.move(member.Committed, cause.Cause{})
 }
 
 // unchanged reports whether the robot already runs v's image and command under another release.
@@ -94,7 +94,7 @@ func (u *Updater) commitInPlace(w *Wanted) {
 	u.rec.Rollout, u.rec.Kind, u.rec.Target, u.rec.Into = w.Rollout, w.Kind, w.Release, u.rec.Committed
 	u.rec.Result = member.Good
 	u.unmark()
-	u.move(member.Committed, "")
+	u.move(member.Committed, cause.Cause{})
 }
 
 // begin selects the slot and starts the update. An image that is already complete in the slot is
@@ -120,7 +120,7 @@ func (u *Updater) begin(w *Wanted) {
 	}
 	u.rec.Slots[into] = content
 	u.rec.Result, u.progress, u.prepTries, u.turnTries = member.Unknown, 0, 0, 0
-	u.move(next, "")
+	u.move(next, cause.Cause{})
 }
 
 // copySettings copies the rollout ID, kind and trial settings from w into the record.
@@ -137,7 +137,7 @@ func (u *Updater) prepare() {
 	w := &u.want
 	if !u.wanted || w.Variant == nil || w.Release.Digest != u.rec.Target.Digest ||
 		!u.rec.Slots[u.rec.Into].holds(w.Variant.Manifest) {
-		u.abandon("")
+		u.abandon(cause.Cause{})
 		return
 	}
 	u.copySettings(w)
@@ -166,7 +166,7 @@ func (u *Updater) prepare() {
 // mayArm reports whether the order, the dependencies, the update window, the gate and a manual stop
 // all allow a switch.
 func (u *Updater) mayArm(w *Wanted) bool {
-	return w.MayArm && w.Waits == "" && w.Window == "" && !u.closed && u.stoppedBy == ""
+	return w.MayArm && w.Waits == "" && w.Window == "" && !u.closed && !u.stopped()
 }
 
 func (u *Updater) idlePrep() bool { return u.prep == prepNone && !u.now.Before(u.prepAt) }
@@ -182,10 +182,10 @@ func (u *Updater) arm(w *Wanted) {
 	if u.rec.Attempts == 0 {
 		u.recordFailure(u.rec.Target.Digest)
 		u.rec.Result = member.Failed
-		u.abandon(fmt.Sprintf("started %d times without passing the trial", MaxAttempts))
+		u.abandon(textf("started %d times without passing the trial", MaxAttempts))
 		return
 	}
-	u.move(member.Armed, "")
+	u.move(member.Armed, cause.Cause{})
 	u.rec.Result = member.Unknown
 	u.emit(Arm{Op: u.startPrep(prepArm), Slot: u.rec.Into, Release: w.Release, Kind: w.Kind, Rollout: w.Rollout})
 }
@@ -198,16 +198,16 @@ func (u *Updater) stageFailed(e StageFailed) {
 	case e.Damaged && u.countTransition():
 		u.rec.Slots[u.rec.Into].State = Dirty
 		u.rec.Slots[u.rec.Into].Good = false
-		u.move(member.Fetching, e.Err)
+		u.move(member.Fetching, eventCause(e.Code, e.Err))
 	case e.Damaged:
 		u.giveUp()
 	case e.Later:
-		u.deferPrep(e.Err)
+		u.deferPrep(eventCause(e.Code, e.Err))
 	default:
-		u.deferPrep(e.Err)
+		u.deferPrep(eventCause(e.Code, e.Err))
 		if u.prepTries >= maxStageFailures {
 			u.recordFailure(u.rec.Target.Digest)
-			u.abandon("did not install: " + e.Err)
+			u.abandon(cause.Text("did not install: " + e.Err))
 			u.rec.Phase, u.rec.Result = member.Reverted, member.Failed
 		}
 	}
@@ -217,12 +217,12 @@ func (u *Updater) stageFailed(e StageFailed) {
 // failed, but the same rollout does not install it again.
 func (u *Updater) giveUp() {
 	u.recordFailure(u.want.Release.Digest)
-	u.abandon(fmt.Sprintf("gave up on %s after %d state changes", u.want.Release.Version, MaxTransitions))
+	u.abandon(textf("gave up on %s after %d state changes", u.want.Release.Version, MaxTransitions))
 	u.rec.Result = member.Deferred
 }
 
 // abandon cancels the update that is being prepared. The slot keeps its contents.
-func (u *Updater) abandon(reason string) {
+func (u *Updater) abandon(reason cause.Cause) {
 	failed := u.rec.Result == member.Failed
 	u.cancelPrep()
 	u.prepTries, u.prepAt = 0, u.saveRetryAt

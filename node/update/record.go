@@ -4,10 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -85,7 +83,7 @@ type Record struct {
 	// proves healthy. Running for SettledAfter resets it.
 	Boots  uint8         `cbor:"17,keyasint"`
 	Result member.Result `cbor:"18,keyasint"` // applies to Target or to the committed release
-	Reason string        `cbor:"19,keyasint"` // free text, at most member.MaxReason bytes
+	Reason string        `cbor:"19,keyasint"` // at most member.MaxReason bytes; see Updater.RecordCause
 	Failed []Failure     `cbor:"20,keyasint"` // oldest first, at most MaxFailed
 	// Retries counts the automatic retries of Target; see MaxRetries. On a robot with a committed
 	// release, its highest bit is set while a retry is due. A commit or a new target resets it.
@@ -200,14 +198,4 @@ func (s *SlotRecord) check() error {
 		}
 	}
 	return nil
-}
-
-// clip converts text to a single line of valid UTF-8, at most member.MaxReason bytes long.
-func clip(text string) string {
-	text = strings.Join(strings.Fields(strings.ToValidUTF8(text, "?")), " ")
-	if len(text) <= member.MaxReason {
-		return text
-	}
-	const mark = "..."
-	return human.Clip(text, member.MaxReason-len(mark)) + mark
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -25,7 +26,7 @@ func (u *Updater) restarted(e Restarted) {
 		r.Current = r.Committed.Other() // make supervise set the link
 	}
 	u.marked = e.Marked && r.HasCommitted && e.Mark == r.Committed
-	u.up, u.upAt, u.stoppedBy = e.Running && e.Linked && e.Slot == e.Link, u.now, clip(e.Stopped)
+	u.up, u.upAt, u.stoppedBy = e.Running && e.Linked && e.Slot == e.Link, u.now, frozenCause("", e.Stopped)
 	if r.LateLeft > uint32(lateSave/time.Second) {
 		u.lateEnd = u.now.Add(time.Duration(r.LateLeft)*time.Second - lateSave)
 	}
@@ -33,11 +34,11 @@ func (u *Updater) restarted(e Restarted) {
 	case preparing(r.Phase):
 		// Verify the slot again once the newest order wants it. The disk may have lost unsynced
 		// data, and the order may have changed.
-		u.abandon("")
+		u.abandon(cause.Cause{})
 	case r.Phase == member.Trial:
 		u.resumeTrial(e)
 	case r.Phase == member.Reverting && u.up && r.HasCommitted && r.Current == r.Committed:
-		u.move(member.Reverted, r.Reason)
+		u.move(member.Reverted, u.RecordCause())
 	}
 	u.restoreCommitted(e)
 }
@@ -54,8 +55,8 @@ func (u *Updater) rebuildRecord(e Restarted) {
 	if e.Linked || e.Marked {
 		fresh = Baseline(u.rec.Component, slot, SlotRecord{})
 	}
-	fresh.Reason = "the robot's update record was lost"
 	u.rec, u.save = fresh, true
+	u.setReason(cause.Text("the robot's update record was lost"))
 }
 
 // resumeTrial continues a trial that a restart of this process interrupted. If the payload is still
@@ -64,20 +65,20 @@ func (u *Updater) rebuildRecord(e Restarted) {
 func (u *Updater) resumeTrial(e Restarted) {
 	r := &u.rec
 	if !e.Linked || e.Link != r.Into {
-		u.abandon("interrupted before the switch") // the new slot never started
+		u.abandon(cause.Text("interrupted before the switch")) // the new slot never started
 		return
 	}
 	left := time.Duration(r.TrialLeft)*time.Second - u.trialSave()
 	u.trialEnd, u.save = u.now.Add(max(left, 0)), true
 	switch {
-	case u.stoppedBy != "":
+	case u.stopped():
 		u.resumed = true
 	case !u.countTransition():
-		u.revert(fmt.Sprintf("trial not passed after %d state changes", MaxTransitions), member.Failed)
+		u.revert(textf("trial not passed after %d state changes", MaxTransitions), member.Failed)
 	case u.up && !e.Anew:
 		u.charged = bootCharge{steps: 1}
 	case r.Attempts == 0:
-		u.revert(fmt.Sprintf("started %d times without passing the trial", MaxAttempts), member.Failed)
+		u.revert(textf("started %d times without passing the trial", MaxAttempts), member.Failed)
 	default:
 		r.Attempts--
 		u.charged, u.resumed = bootCharge{attempts: 1, steps: 1}, true
@@ -111,7 +112,7 @@ func (u *Updater) restoreCommitted(e Restarted) {
 		}
 		return
 	}
-	if u.up = u.up && r.Current == r.Committed; u.stoppedBy != "" || u.up && !e.Anew {
+	if u.up = u.up && r.Current == r.Committed; u.stopped() || u.up && !e.Anew {
 		return
 	}
 	if u.lateEnd.After(u.now) {
@@ -119,7 +120,7 @@ func (u *Updater) restoreCommitted(e Restarted) {
 		u.charged, u.save = bootCharge{boots: 1}, true
 		if r.Boots >= CrashLoop {
 			r.Boots = 0
-			u.crashLoop(fmt.Sprintf("crash loop, %d failed boots", CrashLoop))
+			u.crashLoop(fmt.Sprintf("%d failed boots", CrashLoop))
 		}
 	}
 	if r.Phase != member.Reverting && !u.up && (e.Running || r.Current != r.Committed) {

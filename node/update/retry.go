@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -96,19 +97,23 @@ func retryDelay(tries uint8) time.Duration {
 	return min(firstRetry<<(2*tries), maxRetry)
 }
 
-// retryReason adds the state of a retry to s.Reason.
-func (u *Updater) retryReason(s *Status) {
+// withRetry adds the state of a retry to c, which is the cause of s.
+func (u *Updater) withRetry(s *Status, c cause.Cause) cause.Cause {
 	switch {
-	case s.Reason == "" && s.Release.Digest == u.retry.Release && (preparing(s.Phase) || s.Phase == member.Trial):
-		s.Reason = clip(u.retry.Reason)
+	case c.Code == "" && s.Release.Digest == u.retry.Release && (preparing(s.Phase) || s.Phase == member.Trial):
+		return cause.Text(oneLine(u.retry.Reason))
 	case u.rec.HasCommitted && !u.retryAt.IsZero() && u.rolledBackFailure():
-		s.Reason = clip(fmt.Sprintf("retry in %s: %s", formatDelay(retryDelay(u.rec.Retries&^retryDue)), s.Reason))
+		c.Retry = "retry in " + formatDelay(retryDelay(u.rec.Retries&^retryDue))
 	case u.rec.HasCommitted:
 	case !u.retryAt.IsZero():
-		s.Reason = clip(fmt.Sprintf("retry %d/%d in %s: %s", u.rec.Retries+1, MaxRetries, formatDelay(retryDelay(u.rec.Retries)), s.Reason))
+		c.Retry = fmt.Sprintf("retry %d/%d in %s", u.rec.Retries+1, MaxRetries, formatDelay(retryDelay(u.rec.Retries)))
 	case u.rec.Retries == MaxRetries && u.rec.Phase == member.Reverted && u.rec.Result == member.Failed:
-		s.Reason = clip(fmt.Sprintf("%d retries failed: %s", MaxRetries, s.Reason))
+		c.Retry = fmt.Sprintf("%d retries failed", MaxRetries)
 	}
+	if c.Code == "" {
+		return cause.Text(c.Retry)
+	}
+	return c
 }
 
 // formatDelay formats d in whole minutes, such as "4m", or in hours if it is longer than one.

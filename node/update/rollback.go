@@ -1,13 +1,14 @@
 package update
 
 import (
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // revert starts a rollback to the committed slot. Every rollback starts here, whether its cause is
 // a failed probe, an order, a manual request, a crash loop or a restart.
-func (u *Updater) revert(reason string, result member.Result) {
+func (u *Updater) revert(reason cause.Cause, result member.Result) {
 	if result == member.Failed {
 		u.recordFailure(u.rec.Target.Digest)
 	}
@@ -20,7 +21,7 @@ func (u *Updater) revert(reason string, result member.Result) {
 // onBack handles a rollback request by undoing one step. Depending on the phase, it abandons a
 // preparation, rolls back a trial, or returns from the committed release to the previous release.
 func (u *Updater) onBack(e Back) {
-	result := member.Unknown
+	reason, result := cause.Text(e.Reason), member.Unknown
 	if e.ByHand {
 		result, u.forced = member.Failed, true
 		u.rec.Retries, u.retryAt = retriesOver, noTime
@@ -33,13 +34,13 @@ func (u *Updater) onBack(e Back) {
 			u.recordFailure(u.rec.Target.Digest)
 			u.rec.Result = member.Failed
 		}
-		u.abandon(e.Reason)
+		u.abandon(reason)
 	case u.rec.Phase == member.Trial:
-		u.revert(e.Reason, result)
+		u.revert(reason, result)
 	case u.rec.Phase != member.Reverting:
-		if !u.fallBack(e.Reason, result) {
+		if !u.fallBack(reason, result) {
 			u.forced = false
-			u.rec.Reason = clip("nothing to go back to: " + e.Reason)
+			u.setReason(cause.Cause{Code: cause.NoPreviousRelease, Detail: e.Reason})
 		}
 	}
 }
@@ -55,7 +56,7 @@ func (u *Updater) previous() manifest.Ref {
 
 // fallBack rolls back from the committed slot to the previous release. It returns false if there is
 // no previous release.
-func (u *Updater) fallBack(reason string, result member.Result) bool {
+func (u *Updater) fallBack(reason cause.Cause, result member.Result) bool {
 	if u.previous().IsZero() {
 		return false
 	}
@@ -87,7 +88,7 @@ func (u *Updater) runRollback() {
 	switch {
 	case !u.rec.HasCommitted:
 		u.stop()
-	case u.stuck && u.stoppedBy == "":
+	case u.stuck && !u.stopped():
 		u.startPayload(u.rec.Committed)
 	default:
 		u.switchTo(u.rec.Committed, true)

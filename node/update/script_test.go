@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -158,11 +159,11 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 		n, _ := strconv.ParseUint(rest, 10, 16)
 		return Progress{s.ops["fetch"], uint16(n)}
 	case "fetch-failed":
-		return FetchFailed{s.ops["fetch"], rest, has("space")}
+		return FetchFailed{Op: s.ops["fetch"], Err: rest, Space: has("space")}
 	case "staged":
 		return StageDone{s.ops["stage"]}
 	case "stage-failed":
-		return StageFailed{s.ops["stage"], rest, has("damaged"), has("later")}
+		return StageFailed{Op: s.ops["stage"], Err: rest, Damaged: has("damaged"), Later: has("later")}
 	case "granted":
 		return Granted{s.ops["arm"]}
 	case "refused":
@@ -314,15 +315,15 @@ func TestRecordRefusesDamage(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvalid)
 }
 
-func TestClip(t *testing.T) {
+func TestOneLine(t *testing.T) {
 	for in, want := range map[string]string{
 		"plain":              "plain",
 		"two\nlines \t here": "two lines here",
 		"bad \xff utf8":      "bad ? utf8",
 	} {
-		require.Equal(t, want, clip(in))
+		require.Equal(t, want, oneLine(in))
 	}
-	long := clip(strings.Repeat("ä", 100))
+	long := shortText(cause.Text(strings.Repeat("ä", 100)))
 	require.LessOrEqual(t, len(long), member.MaxReason)
 	require.True(t, strings.HasSuffix(long, "ä..."))
 }

@@ -3,6 +3,8 @@ package update
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -19,7 +21,7 @@ type Status struct {
 	Running manifest.Ref
 	Slot    Slot // the slot of Running
 	Result  member.Result
-	Reason  string // at most member.MaxReason bytes
+	Reason  string // at most member.MaxReason bytes; see Updater.Causes
 	// Progress is the download progress, per mille.
 	Progress uint16
 	// Healthy is how many seconds the committed slot has run without a failed
@@ -54,9 +56,16 @@ func (s Status) String() string {
 
 // Status returns the component's current status.
 func (u *Updater) Status() Status {
-	r := &u.rec
+	s, why := u.status()
+	s.Reason, s.Stopped = shortText(why), shortText(u.stopCause())
+	return s
+}
+
+// status returns the status without its texts, and its cause.
+func (u *Updater) status() (Status, cause.Cause) {
+	r, why := &u.rec, u.RecordCause()
 	s := Status{
-		Component: r.Component, Phase: r.Phase, Result: r.Result, Reason: r.Reason,
+		Component: r.Component, Phase: r.Phase, Result: r.Result,
 		Release: r.Target, Crashes: u.crashes, Failures: u.failures, Held: u.closed,
 		Attempts: r.Attempts, Rollout: r.Rollout, Up: u.up || u.toStop || u.act != actNone,
 		Before: u.previous(),
@@ -77,13 +86,12 @@ func (u *Updater) Status() Status {
 	if r.Phase == member.Trial && u.resumed && s.Result == member.Unknown {
 		// The swarm's deadlines run from the start of the trial, and this robot may have been off
 		// for a long time. Deferred keeps the swarm from waiting for it or counting it as lost.
-		s.Result, s.Reason = member.Deferred, TrialAgain
+		s.Result, why = member.Deferred, cause.Cause{Code: cause.TrialResumed}
 	}
-	u.waitReason(&s)
-	if s.Stopped = u.stopReason(); s.Stopped != "" && s.Result != member.Failed {
-		s.Result, s.Reason = member.Deferred, s.Stopped
+	why = u.withWait(&s, why)
+	if stop := u.stopCause(); stop.Code != "" && s.Result != member.Failed {
+		s.Result, why = member.Deferred, stop
 	}
-	u.retryReason(&s)
 	if u.rec.HasCommitted && u.rec.Current == u.rec.Committed && r.Phase != member.Trial {
 		healthy := u.healthyFor
 		if u.up && !u.healthyAt.IsZero() {
@@ -91,28 +99,28 @@ func (u *Updater) Status() Status {
 		}
 		s.Healthy = uint32(healthy.Seconds())
 	}
-	return s
+	return s, u.withRetry(&s, why)
 }
 
-// waitReason sets s.Reason if the robot waits for its update window, or if it may switch but must
-// wait for another component.
-func (u *Updater) waitReason(s *Status) {
+// withWait replaces the cause c and s.Result if the robot waits for its update window, or if it may
+// switch but must wait for another component.
+func (u *Updater) withWait(s *Status, c cause.Cause) cause.Cause {
 	w := &u.want
 	switch {
 	case w.Window != "" && w.Waits == "" && s.Phase == member.Staged && s.Result != member.Failed:
-		s.Result, s.Reason = member.Unknown, clip(w.Window)
+		s.Result, c = member.Unknown, frozenCause(w.WindowCode, w.Window)
 	case !u.wanted || !w.MayArm || w.Waits == "" || s.Result > member.Good: // other problems take priority
 	case preparing(s.Phase):
-		s.Result, s.Reason = member.Deferred, w.Waits
+		s.Result, c = member.Deferred, w.WaitCause()
 	case w.Variant == nil && s.Phase != member.Trial && s.Phase != member.Reverting:
-		s.Reason = w.Waits
+		c = w.WaitCause()
 	}
+	return c
 }
 
 // TrialAgain is the reason that a robot reports when it resumes an interrupted trial. The report's
-// result is Deferred, but the trial continues. Released builds match the text, so
-// rollout.Named rewords it for display.
-const TrialAgain = "on trial again: it was off meanwhile"
+// result is Deferred, but the trial continues.
+const TrialAgain = legacy.ReportTrialResumed
 
 // shouldReport reports whether a and b differ enough to send a report. It ignores healthy time and
 // fields that reports do not carry, and compares progress in steps of 5 %.

@@ -1,9 +1,9 @@
 package update
 
 import (
-	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -17,7 +17,7 @@ func (u *Updater) beginTrial() {
 	}
 	u.rec.Attempts--
 	u.charged, u.crashed = bootCharge{attempts: 1}, false
-	u.move(member.Trial, "")
+	u.move(member.Trial, cause.Cause{})
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
 	u.restarts, u.resumed, u.healthyAt, u.watch = 0, false, noTime, failureWatch{}
 	u.switchTo(u.rec.Into, false)
@@ -25,7 +25,7 @@ func (u *Updater) beginTrial() {
 
 // checkTrial commits or rolls back a trial once its outcome is known.
 func (u *Updater) checkTrial() {
-	if u.act != actNone || u.stoppedBy != "" || u.ended != nil {
+	if u.act != actNone || u.stopped() || u.ended != nil {
 		return
 	}
 	if !u.up {
@@ -38,7 +38,7 @@ func (u *Updater) checkTrial() {
 	case healthy:
 		u.commit()
 	case !u.now.Before(u.trialEnd) && !planted.Is("no-revert"):
-		u.revert(fmt.Sprintf("did not stay healthy for %v within the deadline of %v", u.minHealthy(),
+		u.revert(textf("did not stay healthy for %v within the deadline of %v", u.minHealthy(),
 			time.Duration(u.rec.HealthyDeadline)*time.Second), member.Failed)
 	}
 }
@@ -61,7 +61,7 @@ func (u *Updater) restartTrial() {
 	switch {
 	case u.now.Before(u.actAt):
 	case u.rec.Attempts == 0:
-		u.revert(fmt.Sprintf("started %d times without passing the trial", MaxAttempts), member.Failed)
+		u.revert(textf("started %d times without passing the trial", MaxAttempts), member.Failed)
 	default:
 		u.rec.Attempts--
 		u.charged.attempts, u.save = 1, true
@@ -83,7 +83,7 @@ func (u *Updater) commit() {
 	}
 	u.upAt, u.healthyAt, u.exits, u.actTries, u.retry = u.now, u.now, nil, 0, Retry{}
 	u.unmark()
-	u.move(member.Committed, "")
+	u.move(member.Committed, cause.Cause{})
 }
 
 // onProbe tracks healthy time, and rolls back a trial on a failed probe.
@@ -100,7 +100,7 @@ func (u *Updater) onProbe(e Probe) {
 		u.healthyAt, u.healthyFor = time.Time{}, 0
 		u.failures = bump(u.failures)
 		if u.rec.Phase == member.Trial && !planted.Is("no-revert") {
-			u.revert(e.Reason, member.Failed)
+			u.revert(cause.Text(e.Reason), member.Failed)
 		}
 	}
 }
@@ -108,7 +108,7 @@ func (u *Updater) onProbe(e Probe) {
 // exitedOnTrial restarts the payload if that is allowed, and rolls back otherwise.
 func (u *Updater) exitedOnTrial(e PayloadExited) {
 	if u.restarts >= u.cfg.TrialRestarts || u.rec.Attempts == 0 || u.now.Before(u.saveRetryAt) {
-		u.revert("program ended: "+e.Reason, member.Failed)
+		u.revert(cause.Cause{Code: cause.ProgramExited, Detail: e.Reason}, member.Failed)
 		return
 	}
 	u.restarts++

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -85,6 +86,7 @@ const (
 type Updater struct {
 	cfg Config
 	rec Record
+	why cause.Cause // see RecordCause
 	// durable is the record on disk. saving is the record being written.
 	durable, saving Record
 	began           bool // Restarted was seen
@@ -120,10 +122,10 @@ type Updater struct {
 	stuck     bool           // the last switch back failed, so try a plain start next
 	earlyExit *PayloadExited // an exit that arrived while act was pending
 
-	stoppedBy string         // reason for an external stop; empty if not stopped
+	stoppedBy cause.Cause    // reason for an external stop; zero if not stopped
 	toStop    bool           // a requested stop is pending, even if the record cannot be saved
 	toRestart bool           // a requested restart is pending
-	blocked   string         // why the payload cannot be started; it is retried
+	blocked   cause.Cause    // why the payload cannot be started; it is retried
 	leaving   bool           // shutting down
 	ended     *PayloadExited // an exit that is waiting for exitGrace
 	endedAt   time.Time      // time of that exit
@@ -244,7 +246,7 @@ func (u *Updater) prependSave(before uint32) {
 	u.out = append([]Action{Save{u.rec}}, u.out...)
 	u.saveAt = time.Time{}
 	switch {
-	case u.rec.Phase == member.Trial && !u.leaving && u.stopReason() == "":
+	case u.rec.Phase == member.Trial && !u.leaving && u.stopCause().Code == "":
 		u.saveAt = u.now.Add(u.trialSave())
 	case u.rec.LateLeft > 0:
 		u.saveAt = u.now.Add(lateSave)
@@ -288,7 +290,7 @@ func (u *Updater) Deadline() time.Time {
 	if u.ended != nil {
 		sooner(u.endedAt.Add(exitGrace))
 	}
-	if u.rec.Phase == member.Trial && u.stopReason() != "" {
+	if u.rec.Phase == member.Trial && u.stopCause().Code != "" {
 		return first
 	}
 	if u.rec.Phase == member.Trial {
@@ -325,8 +327,9 @@ func (u *Updater) elapse() {
 }
 
 // move enters phase p and schedules a save.
-func (u *Updater) move(p Phase, reason string) {
-	u.rec.Phase, u.rec.Reason, u.save = p, clip(reason), true
+func (u *Updater) move(p Phase, reason cause.Cause) {
+	u.rec.Phase, u.save = p, true
+	u.setReason(reason)
 }
 
 // countTransition counts a step that discards work, such as a restarted download, towards

@@ -7,13 +7,12 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/update"
@@ -177,9 +176,9 @@ func (s *swarm) describeReport(r *member.Health) string {
 		text += fmt.Sprintf("; crashes since its node started: %d", r.Crashes)
 	}
 	if r.Reason != "" {
-		text += ": " + rollout.Named(r.Reason, nil)
+		text += ": " + cause.DescribeRobot(r.Cause())
 	}
-	if len(r.Reason) >= member.MaxReason-utf8.UTFMax && strings.Contains(r.Reason, "...") {
+	if r.Cause().Shortened {
 		text += " [truncated in the signed report; for the full text, run: starling preserve ROBOT]"
 	}
 	return text

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -254,7 +255,7 @@ func (s *history) observe(e entry, index order.Pointer, d *rollout.Decision) {
 			if h.Result == member.Unknown {
 				result = h.Phase.String()
 			} else if h.Result != member.Good && h.Reason != "" {
-				result += " (" + rollout.Named(h.Reason, nil) + ")"
+				result += " (" + cause.DescribeRobot(h.Cause()) + ")"
 			}
 			s.observed = append(s.observed, observed{index, e.roster.Members[h.Robot].ID, result})
 		} else if sealed, err := envelope.Decode(data, envelope.Sample); err == nil && sealed.Open(rollout.SampleFormat, &m) == nil &&

@@ -20,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
@@ -286,7 +285,7 @@ func (t *trial) awaitVersion(ctx context.Context, version string) error {
 			case a.LastExit != "":
 				failed[name], ended = true, cmp.Or(ended, "the program exited on "+name+": "+a.LastExit)
 			case a.PhaseValue() == member.Reverted && a.Release != nil && a.Release.Version == version:
-				failed[name], ended = true, cmp.Or(ended, name+" rolled back release "+version+": "+rollout.Named(a.Reason, nil))
+				failed[name], ended = true, cmp.Or(ended, name+" rolled back release "+version+": "+a.Why())
 			case a.Committed == nil || a.Committed.Version != version:
 				continue
 			}

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/evidence"
 )
@@ -129,7 +128,7 @@ func (s *summary) writeRunning() {
 			if c.Release != nil && (c.Running == nil || c.Release.Digest != c.Running.Digest) {
 				s.printf("    last update: %s, %s", s.name(c.Release), c.Result)
 			}
-			for _, more := range [][2]string{{"reason", rollout.Named(c.Reason, nil)}, {"stopped", c.Stopped}, {string(c.Program), c.ProgramCause}, {"last exit", c.LastExit}} {
+			for _, more := range [][2]string{{"reason", c.Why()}, {"stopped", c.Stopped}, {string(c.Program), c.ProgramCause}, {"last exit", c.LastExit}} {
 				if more[1] != "" {
 					s.printf("    %s: %s", more[0], more[1])
 				}
@@ -145,7 +144,7 @@ func (s *summary) writeRunning() {
 	}
 	s.printf("state as seen by the operator's node: %s for the last %s", m.State, time.Duration(m.SinceSeconds)*time.Second)
 	for _, r := range m.Reports {
-		s.printf("%s: last report, %s before collection: release %s, phase %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, rollout.Named(r.Reason, nil))
+		s.printf("%s: last report, %s before collection: release %s, phase %s %s", r.Component, time.Duration(r.AgeSeconds)*time.Second, s.name(r.Running), r.Phase, r.Why())
 		if r.Program.NotRunning() {
 			s.printf("    that release was installed, but its program was %s %s", r.Program, r.ProgramCause)
 		}

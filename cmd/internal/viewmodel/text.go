@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -112,7 +111,7 @@ func DescribeRole(w *node.NodeView) string {
 func DescribeReport(rep *node.ReportView) string {
 	why := ""
 	if rep.Reason != "" {
-		why = ": " + rollout.Named(rep.Reason, nil)
+		why = ": " + rep.Why()
 	}
 	release, running := nameRelease(rep.Component, rep.Release), nameRelease(rep.Component, rep.Running)
 	switch {

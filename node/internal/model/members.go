@@ -6,7 +6,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -20,10 +19,6 @@ const MaxNamed = 8
 func WithMemberNames(v *verified.View, sentence string) string {
 	return order.NameRobots(sentence, v.Roster)
 }
-
-// DisplayReason rewords the reason in a health report for users. Some reasons are frozen, because
-// released builds match them. Code must match the original text, not the result.
-func DisplayReason(reason string) string { return rollout.Named(reason, nil) }
 
 // MemberNames returns the names of the members in s.
 func MemberNames(v *verified.View, s member.Set) []string {

@@ -11,17 +11,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-const (
-	// LevelComponent is the component name in the report of a machine that runs no component. Such a
-	// report only announces the machine's feature level, while the swarm's level is lower.
-	LevelComponent = "starling.level"
-	// NeedWaits is the prefix of a report's reason when the robot waits for a newer release of another
-	// component. NeedNever is the prefix when the robot does not have that component.
-	NeedWaits, NeedNever = "waits for ", "has no "
-	// WaitsForQuorum is the prefix of a report's reason when a voter cannot reach enough other voters
-	// to activate a release.
-	WaitsForQuorum = "waiting for quorum: "
-)
+// LevelComponent is the component name in the report of a machine that runs no component. Such a
+// report only announces the machine's feature level, while the swarm's level is lower.
+const LevelComponent = "starling.level"
 
 // Unheard is the State of a member with which this node has had no contact since it started. The
 // other states are the names of the gossip.State values.

@@ -3,7 +3,10 @@ package model
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -20,6 +23,26 @@ func (r *ReportView) Describe() string {
 // Describe is like [ReportView.Describe].
 func (c *ComponentView) Describe() string {
 	return describeProgram(c.Name, c.Running, c.Program, false)
+}
+
+// Cause is like [ReportView.Cause].
+func (c *ComponentView) Cause() cause.Cause { return causeOrLegacy(c.ReasonCause, c.Reason) }
+
+// Why returns the sentence for Cause.
+func (c *ComponentView) Why() string { return cause.DescribeRobot(c.Cause()) }
+
+// Stop returns Stopped as a cause.
+func (c *ComponentView) Stop() cause.Cause { return causeOrLegacy(c.StopCause, c.Stopped) }
+
+// Stop returns the manual stop of the program, or the zero Cause if there is none or it is unknown.
+func (r *ReportView) Stop() cause.Cause {
+	switch {
+	case r.StopCause != nil:
+		return *r.StopCause
+	case r.Program == member.ProgramStopped:
+		return legacy.ParseStop(r.ProgramCause)
+	}
+	return cause.Cause{}
 }
 
 func describeProgram(component string, installed *ReleaseName, s ProgramState, stale bool) string {
@@ -50,24 +73,17 @@ func (r *ReportView) DescribeProblem() string {
 		return ""
 	}
 	if r.ResultValue() != member.Failed || r.Release == nil || r.Release.Digest == r.Running.Digest {
-		if stop := DescribeStop(r.ProgramCause); r.Program == member.ProgramStopped && stop != r.ProgramCause {
-			return r.Describe() + " " + stop
+		if stop := r.Stop(); stop.Command != "" && r.Program == member.ProgramStopped {
+			return r.Describe() + " " + DescribeStop(stop)
 		}
-		return withCause(r.Describe(), r.ProgramCause)
+		return human.WithCause(r.Describe(), r.ProgramCause)
 	}
 	failed := "failed to update to " + DescribeRelease(r.Component, r.Release)
 	if r.Reason != "" {
-		failed += " (" + DisplayReason(r.Reason) + ")"
+		failed += " (" + r.Why() + ")"
 	}
 	if r.Stale || !r.Program.Failing() {
-		return withCause(failed+", and "+r.Describe(), r.ProgramCause)
+		return human.WithCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
-	return withCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
-}
-
-func withCause(text, cause string) string {
-	if cause == "" {
-		return text
-	}
-	return text + ": " + DisplayReason(cause)
+	return human.WithCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
 }

@@ -201,6 +201,9 @@ type ComponentView struct {
 	Progress  uint16       `json:"progress_permille"`
 	Result    string       `json:"result"`
 	Reason    string       `json:"reason,omitempty"`
+	// ReasonCause and StopCause are Reason and Stopped as codes with fields. Older agents send neither.
+	ReasonCause *cause.Cause `json:"cause,omitempty"`
+	StopCause   *cause.Cause `json:"stop_cause,omitempty"`
 	// Program is the state of the program of the release Running. ProgramCause explains a failing or
 	// stopped program.
 	Program      ProgramState `json:"program"`

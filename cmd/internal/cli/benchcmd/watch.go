@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/drill"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -155,5 +154,5 @@ func formatReport(rep node.ReportView) string {
 	case rep.Reason == "":
 		return fmt.Sprintf("the robot is in phase %s and runs %s", rep.Phase, rep.Running)
 	}
-	return fmt.Sprintf("%s; the robot runs %s", rollout.Named(rep.Reason, nil), rep.Running)
+	return fmt.Sprintf("%s; the robot runs %s", rep.Why(), rep.Running)
 }

@@ -203,7 +203,7 @@ func (r *drillRun) rollback(ctx context.Context) error {
 		return now.Final && back()
 	})
 	if err == nil {
-		r.observe(back(), "%s activated %s and rolled back to %s within %s (reported phase: %s, reason: %s)", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rollout.Named(rep.Reason, nil)))
+		r.observe(back(), "%s activated %s and rolled back to %s within %s (reported phase: %s, reason: %s)", r.arg, &started.Release, before, since(began), rep.Phase, cli.OrDash(rep.Why()))
 		r.observe(now.StatusValue() == order.Reverted, "the swarm rolled back the release: %s", now.Text)
 	}
 	if !now.Final { // the robot must not install the failing release once it is back at work

@@ -2,16 +2,15 @@ package inspectcmd
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -124,9 +123,6 @@ func describeReleases(s *node.Status) (lines []string) {
 	return lines
 }
 
-// stopCommand matches the command that ends the reason for a manual stop.
-var stopCommand = regexp.MustCompile(`: ((?:starling program|systemctl) start)`)
-
 // localRows returns the rows about this robot's own components, whether or not it has joined a
 // swarm.
 func localRows(s *node.Status) (rows [][]string) {
@@ -137,9 +133,13 @@ func localRows(s *node.Status) (rows [][]string) {
 		text := fmt.Sprintf("%s %s (phase %s)", here.Name, here.Describe(), here.Phase)
 		switch {
 		case here.Stopped != "":
-			text = fmt.Sprintf("%s %s is installed but not running: %s", here.Name, here.Running, stopCommand.ReplaceAllString(here.Stopped, "; to start it, run: $1"))
+			stop, start := here.Stop(), ""
+			if stop.Command != "" {
+				stop.Command, start = "", "; to start it, run: "+stop.Command
+			}
+			text = fmt.Sprintf("%s %s is installed but not running: %s%s", here.Name, here.Running, cause.DescribeRobot(stop), start)
 		case here.Reason != "" && (here.PhaseValue() != member.Committed || here.ResultValue() == member.Failed):
-			text += ": " + rollout.Named(here.Reason, nil)
+			text += ": " + here.Why()
 		}
 		rows = append(rows, []string{"Program", text})
 		if here.Program.Failing() && here.ProgramCause != "" && here.Stopped == "" {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/update"
@@ -26,9 +25,9 @@ func describeSettings(s *node.Status) (lines []string) {
 		text := "this robot " + here.Describe()
 		switch {
 		case here.ResultValue() == member.Failed:
-			text += fmt.Sprintf("; version %s has failed: %s", here.Release, rollout.Named(here.Reason, nil))
+			text += fmt.Sprintf("; version %s has failed: %s", here.Release, here.Why())
 		case here.PhaseValue() != member.Committed && here.Reason != "":
-			text += fmt.Sprintf(" (phase %s): %s", here.Phase, rollout.Named(here.Reason, nil))
+			text += fmt.Sprintf(" (phase %s): %s", here.Phase, here.Why())
 		case here.PhaseValue() != member.Committed:
 			text += fmt.Sprintf(" (phase %s)", here.Phase)
 		}

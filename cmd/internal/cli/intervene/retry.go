@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -123,7 +122,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 		case sc.State == node.RetryCurrent && sc.Component == fleetconfig.Component && component == "": // the results of the programs suffice
 		case sc.State == node.RetryCurrent:
 			r.Code, r.Next = api.Refused, sc.Next
-			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, rollout.Named(sc.Reason, nil)), "; ")
+			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, sc.Reason), "; ")
 			others = append(others, r)
 		case sc.State == node.RetryRefused && sc.Phase != member.Reverted.String():
 			others = append(others, r)
@@ -140,7 +139,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 // update sets the result from the robot's response.
 func (r *retryResult) update(s node.RetryComponent) {
 	r.Component, r.Release, r.State, r.Next, r.phase, r.answered = s.Component, s.Release, s.State, s.Next, s.Phase, time.Now()
-	release, reason := strings.TrimSpace(s.Component+" "+s.Release), rollout.Named(s.Reason, nil)
+	release, reason := strings.TrimSpace(s.Component+" "+s.Release), s.Reason
 	switch s.State {
 	case node.RetryUpdating:
 		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s is retrying %s", r.Node, release), "starling node show "+r.Node

@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -77,7 +76,7 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 			if problem := r.DescribeProblem(); problem != "" && !w.Revoked && !r.Stale {
 				c.Print("! %s: %s %s", w.ID, r.Component, problem)
 			} else if settingsRolledBack(&r) && !w.Revoked && !r.Stale {
-				c.Print("! %s: %s failed, and the robot %s: %s", w.ID, fleetconfig.DescribeVersion(r.Release.String()), r.Describe(), rollout.Named(r.Reason, nil))
+				c.Print("! %s: %s failed, and the robot %s: %s", w.ID, fleetconfig.DescribeVersion(r.Release.String()), r.Describe(), r.Why())
 			}
 		}
 	}
@@ -212,9 +211,9 @@ func reportRows(r *node.ReportView) [][]string {
 		rows = rows[:1] // it has no program
 	}
 	if r.Reason != "" {
-		rows = append(rows, []string{"", "reported reason: " + rollout.Named(r.Reason, nil)})
+		rows = append(rows, []string{"", "reported reason: " + r.Why()})
 	}
-	if r.ProgramCause != "" && !strings.Contains(r.Reason, r.ProgramCause) {
+	if why := r.Cause(); r.ProgramCause != "" && r.ProgramCause != why.Detail && r.ProgramCause != r.Why() && !why.Code.ManualStop() {
 		rows = append(rows, []string{"", fmt.Sprintf("%s is %s: %s", r.Running, r.Program, r.ProgramCause)})
 	}
 	return rows

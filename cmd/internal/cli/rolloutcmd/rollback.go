@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -76,7 +77,7 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 	return cli.Query(ctx, c, func(cl *api.Client, ctx context.Context) (*node.ComponentView, error) {
 		return cl.Rollback(ctx, component, reason)
 	}, func(out *node.ComponentView) {
-		if strings.HasPrefix(out.Reason, "nothing to go back to") { // nodes of all versions send this text
+		if out.Cause().Code == cause.NoPreviousRelease {
 			c.Print("%s stays on %s: this robot has no other healthy release to roll back to", out.Name, out.Running)
 			c.Hint("ship a fixed release with starling ship; to restore an adopted program, run: starling adopt UNIT --undo")
 			return

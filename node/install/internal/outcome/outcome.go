@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"errors"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -33,7 +34,7 @@ func (e *refusal) Unwrap() []error { return e.means }
 
 // ByHand is the text with which the reported reason for every manual stop begins. Other nodes,
 // including released builds, match it in health reports, so it must not change.
-const ByHand = "stopped by hand"
+const ByHand = legacy.ReportStoppedByHand
 
 // UnknownStatus is the Exit.Reason of a payload whose exit status cannot be read.
 const UnknownStatus = "exit status unknown"

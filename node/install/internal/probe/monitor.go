@@ -1,11 +1,11 @@
 package probe
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -113,7 +113,7 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 		case extra, errors.Is(err, outcome.ErrNotYet), !up && time.Since(begin) < w.StartAfter:
 		default:
 			if failures++; failures >= w.FailAfter || errors.Is(err, ErrFailNow) {
-				a.failed = fmt.Sprintf("probe %s: %v", w.Name, err)
+				a.failed = cmp.Or(err.Error(), "failed")
 				failures = w.FailAfter // it stays failed until a check succeeds
 			}
 		}
@@ -150,7 +150,10 @@ func (p *Monitor) combine(ctx context.Context, last *latestResults, in <-chan re
 		}
 		last.record(a)
 		healthy[a.watch] = a.healthy
-		r := update.Probe{OK: !slices.Contains(healthy, false), Reason: a.failed}
+		r := update.Probe{OK: !slices.Contains(healthy, false)}
+		if a.failed != "" {
+			r.Reason = fmt.Sprintf("probe %s: %s", last.of[a.watch].Name, a.failed)
+		}
 		if (r.OK || a.failed != "") && !p.send(ctx, r) {
 			return nil
 		}
@@ -194,7 +197,7 @@ func (l *latestResults) record(a result) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	last := &l.of[a.watch]
-	last.At, last.Failure = time.Now(), strings.TrimPrefix(a.failed, "probe "+last.Name+": ")
+	last.At, last.Failure = time.Now(), a.failed
 }
 
 // Last returns the latest result of each probe in the current Run. Outside Run, it returns the

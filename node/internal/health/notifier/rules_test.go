@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 )
 
@@ -90,7 +89,7 @@ func TestDisk(t *testing.T) {
 		s.measure("r01", "disk_percent", 96)
 		s.change(func() {
 			s.fails["r02"] = node.ErrNoMetrics
-			s.nodes[2].Reports = []node.ReportView{{Reason: reports.DiskRefuses + "read-only \x1b[2Jfile system"}}
+			s.nodes[2].Reports = []node.ReportView{{Reason: "its disk takes nothing: read-only \x1b[2Jfile system"}}
 		})
 		s.warn(node.Warning{Code: "disk_refuses", Text: "the disk of r02 is not writable"})
 		s.start(config.Alerts{})

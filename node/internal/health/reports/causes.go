@@ -6,19 +6,20 @@ import (
 	"hash/crc32"
 	"log/slog"
 	"slices"
-	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 const (
@@ -26,7 +27,7 @@ const (
 	causeProtocol    = "/starling/cause/1"
 	maxComponentName = 64
 	causeFormat      = 1
-	maxCauseBytes    = 2*component.MaxCause + 256
+	maxCauseBytes    = 2*update.MaxDetail + 256
 
 	// causeMetric marks a report whose robot has a Cause to add. Its value is a checksum of the Cause.
 	causeMetric = "cause"
@@ -37,7 +38,7 @@ const (
 	maxQueuedCauses = 256
 )
 
-// A Cause holds the texts that do not fit into a health report.
+// A Cause holds the texts that do not fit into a health report. The report has their code.
 type Cause struct {
 	Format uint `cbor:"0,keyasint"`
 	// Reason is the full text of the reported reason Short.
@@ -78,9 +79,9 @@ type Causes struct {
 
 type causeEntry struct {
 	cause     Cause
-	earlier   string // the previous cause.Reason, which a rollout's reason may still quote
-	have      int64  // the checksum for which cause was fetched
-	announced int64  // the checksum in the newest report
+	earlier   Cause // the previous shortened reason, which a rollout's reason may still quote
+	have      int64 // the checksum for which cause was fetched
+	announced int64 // the checksum in the newest report
 	fetching  bool
 	failed    bool // the last request failed
 }
@@ -93,10 +94,10 @@ func newCauses(cfg Config) *Causes {
 }
 
 // attach announces a Cause in this robot's report h, unless the report already has the full texts.
-func (cs *Causes) attach(h *member.Health, reason, program string) {
-	c := Cause{Format: causeFormat, Short: h.Reason, Reason: reason, Running: h.Running, Program: program}
+func (cs *Causes) attach(h *member.Health, why cause.Cause, program string) {
+	c := Cause{Format: causeFormat, Short: h.Reason, Reason: legacy.ReportText(why), Running: h.Running, Program: program}
 	c.bound()
-	if reason != h.Reason || !strings.Contains(h.Reason, program) {
+	if c.Reason != h.Reason || program != "" && program != h.Reason && program != why.Detail {
 		sum := crc32.ChecksumIEEE(canonical.Encode(&c))
 		h.Metrics = append(h.Metrics, member.Metric{Name: causeMetric, Value: int64(sum)})
 	}
@@ -106,7 +107,7 @@ func (cs *Causes) attach(h *member.Health, reason, program string) {
 }
 
 func (c *Cause) bound() {
-	c.Reason, c.Program = human.OneLine(c.Reason, component.MaxCause), human.OneLine(c.Program, component.MaxCause)
+	c.Reason, c.Program = human.OneLine(c.Reason, update.MaxDetail), human.OneLine(c.Program, update.MaxDetail)
 }
 
 func (cs *Causes) entry(k reportKey) *causeEntry {
@@ -118,7 +119,7 @@ func (cs *Causes) entry(k reportKey) *causeEntry {
 
 func (e *causeEntry) store(c Cause) {
 	if c.Reason != e.cause.Reason && e.cause.Reason != e.cause.Short {
-		e.earlier = e.cause.Reason
+		e.earlier = e.cause
 	}
 	e.cause = c
 }
@@ -214,16 +215,20 @@ func (cs *Causes) Lookup(robot member.Index, component string) (c Cause, pending
 	return Cause{}, false
 }
 
-// Reasons returns the full texts of the last two reasons that a robot has reported for a component.
-// They are empty if unknown. cs may be nil.
-func (cs *Causes) Reasons(robot member.Index, component string) (newest, earlier string) {
+// Quoted returns the full sentence for a robot's reason that a rollout quotes in short, if it is one of
+// the robot's last two reasons for the component. cs may be nil.
+func (cs *Causes) Quoted(robot member.Index, component, quote string) (full string, ok bool) {
 	if cs == nil {
-		return "", ""
+		return "", false
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if e := cs.all[reportKey{robot, component}]; e != nil {
-		return e.cause.Reason, e.earlier
+		for _, c := range []Cause{e.cause, e.earlier} {
+			if legacy.QuotesReport(quote, c.Short) {
+				return legacy.RewordReport(c.Reason), true
+			}
+		}
 	}
-	return "", ""
+	return "", false
 }

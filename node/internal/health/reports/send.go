@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -50,20 +51,15 @@ func (rs *Service) Send(ctx context.Context) error {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
 		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
 		h, status := report()
-		reported := h.Reason
 		v := rs.Cluster.View()
 		h.Robot, h.Boot, h.Sequence, h.Level = v.Self, boot, sequence, rs.Cluster.Level()
 		h.Generation, h.Order = v.Pointer().Generation, v.Pointer().Index
 		h.Leaving = rs.Cluster.Leaving.Load()
 		rs.countInUse(v, h)
 		rs.countSoak(v, h)
-		deferPinned(v, h)
-		rs.deferUnable(v, h)
-		reason := status.FullReason()
-		if h.Reason != reported {
-			reason, h.Reason = h.Reason, component.Shorten(h.Reason)
-		}
-		rs.Causes.attach(h, reason, status.ProgramCause)
+		why := rs.deferUnable(v, h, deferPinned(v, h, status.Cause))
+		h.SetCause(why)
+		rs.Causes.attach(h, why, status.ProgramCause)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
 		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
 		direct := !isMetered || v.Order == nil || metered.isCritical(v, h)
@@ -227,18 +223,19 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 }
 
 // deferPinned marks a report as deferred if its robot is in the open batch but pinned to another
-// release. Otherwise the batch would wait for the robot.
-func deferPinned(v *verified.View, h *member.Health) {
+// release. Otherwise the batch would wait for the robot. It returns the report's cause, which was c.
+func deferPinned(v *verified.View, h *member.Health, c cause.Cause) cause.Cause {
 	if v.Order == nil || v.Order.Rollout == nil {
-		return
+		return c
 	}
 	r := v.Order.Rollout
 	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed {
-		return
+		return c
 	}
 	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
-		h.Release, h.Phase, h.Result, h.Reason = r.Release.Digest, member.Idle, member.Deferred, p.String()
+		h.Release, h.Phase, h.Result, c = r.Release.Digest, member.Idle, member.Deferred, cause.Text(p.String())
 	}
+	return c
 }
 
 // reportsLevel reports whether this node must send a separate report to announce the feature level
@@ -262,20 +259,21 @@ func levelReport() (*member.Health, component.Snapshot) {
 
 // deferUnable marks a report as deferred if its robot can never install the target release, because
 // it lacks a required component. Otherwise the batch would wait for the robot, and the cause would
-// not be recorded.
-func (rs *Service) deferUnable(v *verified.View, h *member.Health) {
+// not be recorded. It returns the report's cause, which was c.
+func (rs *Service) deferUnable(v *verified.View, h *member.Health, c cause.Cause) cause.Cause {
 	if v.Order == nil || h.Result == member.Failed {
-		return
+		return c
 	}
 	t := rollout.TargetOf(v.Order, v.Self, h.Component, h.Running)
 	if t.May != rollout.MayArm || t.Cause == rollout.GoingBack || h.Release == t.Release.Digest {
-		return
+		return c
 	}
 	rel := rs.Cluster.Releases.Get(t.Release.Digest)
 	if rel == nil {
-		return
+		return c
 	}
-	if why, never := rs.Programs.UnmetNeed(v, rel); never {
-		h.Release, h.Phase, h.Result, h.Reason = t.Release.Digest, member.Idle, member.Deferred, why
+	if why := rs.Programs.UnmetNeed(v, rel); why.Code == cause.MissingComponent {
+		h.Release, h.Phase, h.Result, c = t.Release.Digest, member.Idle, member.Deferred, why
 	}
+	return c
 }

@@ -9,18 +9,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// Prefixes of the reason in a health report.
-const (
-	DiskRefuses = "its disk takes nothing: "
-	NoRoom      = "store: no space" // not enough disk space for a release
-	// FormerComponent is followed by the names of the components that are not configured but still
-	// run, separated by ", ".
-	FormerComponent = "a former component still runs: "
-	// UntrustedClock is followed by the clock's problem. Unlike rollout.ReasonWindowUnusable, it is sent
-	// before the robot has staged a release, and has no effect on a rollout.
-	UntrustedClock = "no update window can open: "
-)
-
 // restartGrace is how long after a robot's first report of a new boot its reports on other components
 // may still arrive.
 const restartGrace = time.Minute

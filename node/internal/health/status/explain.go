@@ -7,17 +7,14 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
-	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -220,7 +217,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 	if leftCrashLoop(rep) {
 		recovered := *rep
-		recovered.Result, recovered.Reason = member.Good.String(), ""
+		recovered.Result, recovered.Reason, recovered.ReasonCause = member.Good.String(), "", nil
 		rep = &recovered
 	}
 	to, release := model.DescribeRelease(name, model.ReleaseByRef(name, t.Release)), model.DescribeRelease(name, rep.Release)
@@ -230,19 +227,19 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		open = r.ID
 	}
 	wait := "starling watch"
-	because := ""
+	because, code := "", rep.Cause().Code
 	if rep.Reason != "" {
-		because = ": " + model.DisplayReason(rep.Reason)
+		because = ": " + rep.Why()
 	}
 	progress := fmt.Sprintf("%d.%d%%", rep.Progress/10, rep.Progress%10)
 	switch phase := rep.PhaseValue(); {
 	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial && phase != member.Reverting &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
-		code, next := "ill", unhealthyHint(v.Order, w.ID, name, running(rep))
+		kind, next := "ill", unhealthyHint(v.Order, w.ID, name, running(rep))
 		if rep.ResultValue() == member.Failed && !unhealthy(rep) { // both releases fail
-			code, next = "failed", repairHint(w.ID, open)
+			kind, next = "failed", repairHint(w.ID, open)
 		}
-		explainAs(x, code, next, "%s %s", w.ID, rep.DescribeProblem())
+		explainAs(x, kind, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
 		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s %s%s", w.ID, describeUnhealthy(rep), because)
 	case phase == member.Reverting && gate != "":
@@ -251,10 +248,10 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "failed", repairHint(w.ID, open), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
 	case rep.ResultValue() == member.Failed:
 		explainAs(x, "failed", logsHint(w.ID, name), "%s failed to update to %s and %s%s", w.ID, release, rep.Describe(), because)
-	case rep.Reason == settingsAwaitStart:
-		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not change its settings", "%s %s; %s", w.ID, rep.Describe(), rep.Reason)
-	case strings.HasPrefix(rep.Reason, install.ByHand), strings.HasPrefix(rep.Reason, component.RemoteStopPrefix):
-		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was %s", w.ID, name, model.DescribeStop(rep.Reason))
+	case code == cause.SettingsAwaitStart:
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not change its settings", "%s %s; %s", w.ID, rep.Describe(), rep.Why())
+	case code.ManualStop():
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was stopped %s", w.ID, name, model.DescribeStop(rep.Cause()))
 	case phase == member.Reverting:
 		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, release, because)
 	case rep.TrialWaits():
@@ -264,32 +261,32 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "trial", wait, "%s is in its trial (health check period) and %s", w.ID, rep.DescribeProblem())
 	case phase == member.Trial:
 		explainAs(x, "trial", wait, "%s runs %s on trial (health check in progress)", w.ID, release)
-	case rollout.BlockedByWindow(rep.Reason):
+	case code.BlockedByWindow():
 		explainWindow(x, w.ID, rep)
 	case gate != "" && t.Cause != rollout.Stay:
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show", "%s is waiting to update to %s: %s", w.ID, to, gate)
-	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, localfs.NoInodes):
+	case rep.ResultValue() == member.Deferred && code == cause.NoInodes:
 		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
-	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, reports.NoRoom):
+	case rep.ResultValue() == member.Deferred && code == cause.NoDiskSpace:
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
-	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.NeedWaits):
-		explainAs(x, "deferred", dependencyHint, "%s is deferred: it %s", w.ID, rep.Reason)
-	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.NeedNever):
-		explainAs(x, "deferred", missingComponentHint, "%s cannot install %s: it %s", w.ID, to, rep.Reason)
-	case rep.ResultValue() == member.Deferred && strings.HasPrefix(rep.Reason, model.WaitsForQuorum):
-		explainAs(x, "deferred", quorumHint, "%s is ready and %s", w.ID, rep.Reason)
+	case rep.ResultValue() == member.Deferred && code == cause.AwaitsComponent:
+		explainAs(x, "deferred", dependencyHint, "%s is deferred: it %s", w.ID, rep.Why())
+	case rep.ResultValue() == member.Deferred && code == cause.MissingComponent:
+		explainAs(x, "deferred", missingComponentHint, "%s cannot install %s: it %s", w.ID, to, rep.Why())
+	case rep.ResultValue() == member.Deferred && code == cause.AwaitsQuorum:
+		explainAs(x, "deferred", quorumHint, "%s is ready and %s", w.ID, rep.Why())
 	case rep.ResultValue() == member.Deferred:
 		again := "within ten minutes"
 		if v.Order.Level >= rollout.RecoveryLevel {
 			again = "as soon as it is ready"
 		}
 		explainAs(x, "deferred", fmt.Sprintf("if the problem persists, fix it on the robot, which retries %s; to continue without this robot, run: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)
-	case phase == member.Fetching && strings.HasPrefix(rep.Reason, component.WaitingPrefix+component.UnavailablePrefix):
+	case phase == member.Fetching && code == cause.PiecesUnavailable:
 		explainAs(x, "fetch_waits", "switch on a member that has the release, such as the laptop that shipped it, or copy the release to the robot and run there: starling release import FILE.star",
-			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
-	case phase == member.Fetching && strings.HasPrefix(rep.Reason, component.WaitingPrefix):
+			"%s has downloaded %s of %s; %s", w.ID, progress, release, rep.Why())
+	case phase == member.Fetching && code == cause.DownloadPaused:
 		explainAs(x, "fetch_waits", "wait until the download conditions of the plan and of robot.yaml are met (on the robot: starling condition show), or copy the release to the robot and run there: starling release import FILE.star",
-			"%s has downloaded %s of %s; %s", w.ID, progress, release, model.DisplayReason(rep.Reason))
+			"%s has downloaded %s of %s; %s", w.ID, progress, release, rep.Why())
 	case phase == member.Fetching:
 		explainAs(x, "fetching", wait, "%s is downloading %s (%s)", w.ID, release, progress)
 	case phase == member.Armed && len(sn.unreadyPeers(v, w)) > 0:

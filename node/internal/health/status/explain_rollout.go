@@ -78,7 +78,7 @@ func (sn *Snapshot) voterDetails(v *verified.View) []string {
 	}
 	for i, line := range sn.State.ExplainState() {
 		if i > 0 { // the first line repeats rollout.Explain
-			out = append(out, sn.completeReason(v, v.Order.Rollout.Component, model.WithMemberNames(v, line)))
+			out = append(out, sn.withFullQuote(v, v.Order.Rollout.Component, v.Order.Rollout.Why(v.Roster).Cause(), model.WithMemberNames(v, line)))
 		}
 	}
 	return out

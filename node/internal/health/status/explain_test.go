@@ -53,7 +53,7 @@ func TestExplainNode(t *testing.T) {
 		}, "stopped", "r01 is not running app: the program was stopped by hand; to start it, run on the robot: sudo systemctl start nav"},
 		{"fetching", canary, func(w *model.NodeView) { w.Reports = runs("fetching", "unknown", "", 614) }, "fetching", "r01 is downloading 1.1.0 (61.4%)"},
 		{"no quorum", canary, func(w *model.NodeView) {
-			w.Reports = runs("staged", "deferred", model.WaitsForQuorum+"3 of 4 voters needed (r02, r03 unreachable)", 0)
+			w.Reports = runs("staged", "deferred", "waiting for quorum: 3 of 4 voters needed (r02, r03 unreachable)", 0)
 		}, "deferred", "r01 is ready and waiting for quorum: 3 of 4 voters needed (r02, r03 unreachable)"},
 		{"download paused", canary, func(w *model.NodeView) {
 			w.Reports = runs("fetching", "unknown", "waits with fetching: not charging", 614)

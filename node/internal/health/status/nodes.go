@@ -98,24 +98,15 @@ func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportVi
 	_, at, _ := sn.Health.Newest(r.Robot, r.Component)
 	view := model.ReportView{
 		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: releaseOf(v, r.Component, r.Running), Release: releaseOf(v, r.Component, r.Release),
-		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), Reason: r.Reason, HealthySeconds: r.Healthy,
+		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
 		Held: r.Held, Leaving: r.Leaving, Program: r.Program(),
 	}
 	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
 		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
-		if r.Program() == member.ProgramStopped && r.Result == member.Deferred {
-			view.Reason = settingsAwaitStart
-			if r.Phase == member.Committed { // nothing waits
-				view.Result, view.Reason = member.Unknown.String(), ""
-			}
-		}
 	}
 	return view
 }
-
-// settingsAwaitStart replaces the reason of a stopped program in a report on the fleet configuration.
-const settingsAwaitStart = "the update of the settings waits for a stopped program"
 
 // releaseOf names a release that a robot has reported for a component.
 func releaseOf(v *verified.View, component string, d manifest.Digest) *model.ReleaseName {

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 )
 
@@ -41,7 +40,7 @@ func TestReportsOfAnEarlierBootAreNotCurrent(t *testing.T) {
 func TestEachFormerComponentOfARobotIsOneWarning(t *testing.T) {
 	sn := snapshotWithOnlineRobots()
 	for _, component := range []string{"app", "maps"} {
-		sn.Health.Merge(&member.Health{Robot: 1, Component: component, Reason: reports.FormerComponent + "arm, lidar, cam..."}, nil)
+		sn.Health.Merge(&member.Health{Robot: 1, Component: component, Reason: "a former component still runs: arm, lidar, cam..."}, nil)
 	}
 	var texts []string
 	for _, w := range sn.Status(&Machine{}).Warnings {

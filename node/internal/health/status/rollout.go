@@ -27,7 +27,7 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 	view := &model.RolloutView{
 		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
-		Reason: sn.completeReason(v, r.Component, why.String()), Cause: why.Cause(),
+		Reason: sn.withFullQuote(v, r.Component, why.Cause(), why.String()), Cause: why.Cause(),
 		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
 	}
 	if missing, known := sn.pendingRobots(v, r); known {
@@ -144,7 +144,7 @@ func (sn *Snapshot) rolloutText(v *verified.View) string {
 	if r == nil {
 		return text
 	}
-	text = sn.completeReason(v, r.Component, text)
+	text = sn.withFullQuote(v, r.Component, r.Why(v.Roster).Cause(), text)
 	pending, known := sn.pendingRobots(v, r)
 	switch {
 	case !known:

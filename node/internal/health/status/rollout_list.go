@@ -43,7 +43,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	for i := len(events) - 1; i >= 0; i-- {
 		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
 			r := pastRollout(e)
-			r.Text, r.Reason = sn.completeReason(v, r.Component, r.Text), sn.completeReason(v, r.Component, r.Reason)
+			r.Text, r.Reason = sn.withFullQuote(v, r.Component, r.Cause, r.Text), sn.withFullQuote(v, r.Component, r.Cause, r.Reason)
 			inferOutcome(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
 			out.Rollouts = append(out.Rollouts, r)
 		}
@@ -63,7 +63,7 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	for _, e := range sn.Events {
 		if e.Rollout == id {
 			if e.Kind == model.OrderEvent {
-				e.Text, e.Reason = sn.completeReason(sn.View, e.Component, e.Text), sn.completeReason(sn.View, e.Component, e.Reason)
+				e.Text, e.Reason = sn.withFullQuote(sn.View, e.Component, e.Cause, e.Text), sn.withFullQuote(sn.View, e.Component, e.Cause, e.Reason)
 			}
 			out.Events = append(out.Events, e)
 		}

@@ -1,13 +1,12 @@
 package status
 
 import (
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -70,7 +69,7 @@ func (sn *Snapshot) runElsewhere(v *verified.View) map[releaseVariant]bool {
 		}
 		if variant := rel.For(m.Labels); variant != nil {
 			key := releaseVariant{r.Running, variant.Name}
-			out[key] = out[key] || !strings.HasPrefix(r.Reason, component.ModifiedPrefix)
+			out[key] = out[key] || r.Cause().Code != cause.FilesModified
 		}
 	}
 	return out

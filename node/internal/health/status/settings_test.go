@@ -62,7 +62,7 @@ func TestARobotCannotWordTheCommandThatEndsAStop(t *testing.T) {
 		f.reportOn("app", member.ProgramStopped, h)
 		w, err := f.NodeByID("r01")
 		require.NoError(t, err)
-		for _, text := range []string{w.Reports[0].DescribeProblem(), model.DescribeStop(w.Reports[0].Reason)} {
+		for _, text := range []string{w.Reports[0].DescribeProblem(), model.DescribeStop(w.Reports[0].Cause())} {
 			require.Regexp(t, "; to start it, "+want+"$", text)
 		}
 	}
@@ -84,7 +84,7 @@ func TestAStoppedProgramIsReportedOnce(t *testing.T) {
 
 	settings.Phase = member.Trial
 	stop(fleetconfig.Component, settings)
-	require.Contains(t, f.explain(t, "r01").Details[0], settingsAwaitStart)
+	require.Contains(t, f.explain(t, "r01").Details[0], "the update of the settings waits for a stopped program")
 }
 
 func TestAFailingProgramIsReportedOnce(t *testing.T) {

@@ -175,8 +175,8 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 		case t.Cause != rollout.GoingBack && (v.Halted || isPinned(v, m, component, h.Running)):
 		case h.Program() == member.ProgramStopped:
 			stopped = append(stopped, name)
-		case strings.HasPrefix(h.Reason, rollout.ReasonWindowUnusable): // it has a warning
-		case strings.HasPrefix(h.Reason, rollout.ReasonWindowClosed):
+		case h.Cause().Code.UnusableWindow(): // it has a warning
+		case h.Cause().Code == cause.OutsideWindow:
 			outside = append(outside, name)
 		case h.Held:
 			locked = append(locked, name)

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -16,7 +18,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
 var release10, release11 = clustertest.Ref("1.0.0", 1).Digest, clustertest.Ref("1.1.0", 2).Digest
@@ -137,7 +138,7 @@ func TestInstalledIsNotRunning(t *testing.T) {
 		return []int{c.Committed, c.Offline, c.NotRunning, c.Unknown}
 	}
 	looping := committedOn(release11)
-	looping.Reason = component.CrashLoopPrefix + "exit status 9"
+	looping.Reason = "its program keeps ending: exit status 9"
 	f.report(1, member.ProgramCrashLooping, looping)
 	require.Equal(t, []int{0, 0, 1, 1}, counts())
 	require.Regexp(t, `^r01 has \w+ installed, but the program is crash-looping: exit status 9$`, f.explain(t, "r01").Text)
@@ -157,7 +158,7 @@ func TestInstalledIsNotRunning(t *testing.T) {
 
 func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 	f := newFleet(order.Finished, order.Done)
-	short := component.Shorten(strings.Repeat("no lidar ", 20))
+	short := shorten(strings.Repeat("no lidar ", 20))
 	f.report(1, member.ProgramRunning, member.Health{Running: release10, Reason: short, Metrics: []member.Metric{{Name: "cause", Value: 1}}})
 	f.report(2, member.ProgramRunning, member.Health{Running: release10, Reason: short}) // an older build
 	f.Members[1] = gossip.Member{Index: 1, State: gossip.Dead}
@@ -166,7 +167,7 @@ func TestShortenedCauseNamesTheCommandThatShowsIt(t *testing.T) {
 	require.Equal(t, short+" [shortened; when r01 is online, run: starling node show r01]", all[1].Reports[0].Reason)
 	require.Equal(t, short+" [shortened; see: starling logs r02]", all[2].Reports[0].Reason)
 
-	f.View.Order.Rollout.Reason = "canary failed: robot 1: " + short
+	f.View.Order.Rollout.Reason = "canary failed: 1 of 1 robots failed (limit 0): robot 1: " + short
 	require.Contains(t, f.explain(t, "").Text, "r01: "+short+" [shortened; ")
 }
 
@@ -202,21 +203,23 @@ func TestRepairedCrashLoopIsNoWarning(t *testing.T) {
 func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
 	const mark = " [shortened; when the robot is online, run on the operator's laptop: starling logs ROBOT]"
 	const rest = "; the release that it replaced is rolled back too"
-	cause := "canary failed: r01: " + component.Shorten(strings.Repeat("no lidar ", 20))
+	quote := shorten(strings.Repeat("no lidar ", 20))
+	why := "canary failed: r01: " + quote
 	f := newFleet(order.Finished, order.Done)
 	f.View.Order.Components = append(f.View.Order.Components, order.Component{Name: "arm"})
 	f.Events = []model.Event{{
-		Time: f.Now, Kind: model.OrderEvent, Rollout: 3, Component: "arm", Release: "2.0", Status: order.Reverted.String(), Reason: cause + rest, Text: cause + rest,
+		Time: f.Now, Kind: model.OrderEvent, Rollout: 3, Component: "arm", Release: "2.0", Status: order.Reverted.String(), Reason: why + rest, Text: why + rest,
+		Cause: &cause.Cause{Code: cause.RolloutGateFailed, Robots: []string{"r01"}, Detail: quote},
 	}}
 	d, err := f.Rollout(3)
 	require.NoError(t, err)
-	require.Equal(t, cause+mark+rest, d.Reason)
-	require.Equal(t, cause+mark+rest, d.Events[0].Text)
+	require.Equal(t, why+mark+rest, d.Reason)
+	require.Equal(t, why+mark+rest, d.Events[0].Text)
 
 	const want = "rollout 3 (arm 2.0) was rolled back automatically: "
 	s := f.Status(&Machine{})
 	i := slices.IndexFunc(s.Warnings, func(w model.Warning) bool { return strings.HasPrefix(w.Text, want) })
-	require.Equal(t, want+cause+mark+rest, s.Warnings[i].Text)
+	require.Equal(t, want+why+mark+rest, s.Warnings[i].Text)
 	alerts := Evaluate(Input{Now: f.Now, Status: s, Order: f.View.Order, Events: f.Events, Monitor: &Monitor{Rules: []string{ConditionOf(s.Warnings[i].Code).Rule}}})
 	require.Equal(t, s.Warnings[i].Text, alerts.Findings[0].Text)
 }
@@ -246,4 +249,9 @@ func TestFinalSoakTimeHasItsOwnName(t *testing.T) {
 	r := f.View.Order.Rollout
 	r.Open, f.Plans[r.Plan] = nil, new(rollout.DefaultPlan())
 	require.Equal(t, "final soak", f.waits(f.View)[0].Reason)
+}
+
+func shorten(text string) string {
+	short, _ := legacy.ShortReportText(cause.Text(text))
+	return short
 }

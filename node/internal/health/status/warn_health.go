@@ -3,8 +3,8 @@ package status
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -62,7 +62,7 @@ func unhealthy(r *model.ReportView) bool {
 // result for a while longer, so the program's state decides. Other failures are not covered, because
 // the state that is inferred for an older build can be "running" while its probes fail.
 func leftCrashLoop(r *model.ReportView) bool {
-	return r.ResultValue() == member.Failed && r.PhaseValue() == member.Committed && strings.HasPrefix(r.Reason, "crash loop") &&
+	return r.ResultValue() == member.Failed && r.PhaseValue() == member.Committed && r.Cause().Code == cause.CrashLoop &&
 		(r.Program == member.ProgramRunning || r.Program == member.ProgramStarting)
 }
 
@@ -83,7 +83,7 @@ func bothFail(r *model.ReportView) (failed, previous string, ok bool) {
 	if !rolledBack(r) || r.Running == nil || switching(r) || r.Program == member.ProgramStopped {
 		return "", "", false
 	}
-	return model.DisplayReason(r.Reason), cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
+	return r.Why(), cmp.Or(r.ProgramCause, string(r.Program)), r.Program.Failing()
 }
 
 // programKnownGood reports whether a report shows that nobody needs to look at the program.
@@ -138,16 +138,16 @@ func findFailingProgram(c *check) {
 		if programFailure(r) != c.condition.Code {
 			return
 		}
-		program, cause := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), model.DisplayReason(cmp.Or(r.ProgramCause, r.Reason))
+		program, why := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), cmp.Or(r.ProgramCause, r.Why())
 		d := alertstate.Description{Next: unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
 		switch c.condition.Code {
 		case "program_down":
-			d.Text, d.Next = withCause(program+" is down on "+robot, cause), "find the cause with: starling logs "+robot
+			d.Text, d.Next = withCause(program+" is down on "+robot, why), "find the cause with: starling logs "+robot
 		case "keeps_ending":
-			d.Text = withCause(program+" is crash-looping on "+robot, cause)
+			d.Text = withCause(program+" is crash-looping on "+robot, why)
 			d.Next = fmt.Sprintf("find the cause with: starling logs %s; for the next step, run: starling rollout explain %[1]s", robot)
 		default:
-			d.Text = withCause(program+" is unhealthy on "+robot, cause)
+			d.Text = withCause(program+" is unhealthy on "+robot, why)
 		}
 		c.holds(robot, r.Component, d)
 	})
@@ -171,9 +171,9 @@ func findRobotRollback(c *check) {
 		case active != (c.condition.Code == "failed_active"):
 			return
 		case active:
-			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), model.DisplayReason(r.Reason))
+			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), r.Why())
 		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):
-			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, model.DisplayReason(r.Reason))
+			d.Text = fmt.Sprintf("%s rolled back from %s %s to %s: %s", robot, r.Component, r.Release, r.Running, r.Why())
 		default: // the swarm has given up the release too
 			return
 		}

@@ -1,12 +1,9 @@
 package status
 
 import (
-	"strings"
-
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
-	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
@@ -16,9 +13,9 @@ const freeInodesHint = "on the robot, find the full file system with df -i and d
 func findNoInodes(c *check) {
 	seen := map[string]bool{} // each report of a robot may repeat the reason
 	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
-		if strings.HasPrefix(r.Reason, localfs.NoInodes) && !seen[robot] {
+		if r.Cause().Code == cause.NoInodes && !seen[robot] {
 			seen[robot] = true
-			c.holds(robot, "inodes", alertstate.Description{Text: "the disk of " + robot + " is " + r.Reason, Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes again"})
+			c.holds(robot, "inodes", alertstate.Description{Text: "the disk of " + robot + " is " + r.Why(), Next: freeInodesHint, Over: "the disk of " + robot + " has free inodes again"})
 		}
 	})
 }
@@ -37,12 +34,12 @@ func warnFormerComponents(c *localCheck) {
 func findFormerComponents(c *check) {
 	seen := map[[2]string]bool{} // each report of a robot repeats the names
 	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
-		names, ok := strings.CutPrefix(r.Reason, reports.FormerComponent)
-		if !ok || w.Self {
+		why := r.Cause()
+		if why.Code != cause.FormerComponents || w.Self {
 			return
 		}
-		for name := range strings.SplitSeq(names, ", ") {
-			if strings.Contains(name, "...") || !manifest.ValidName(name) || seen[[2]string{robot, name}] { // a long list is shortened
+		for _, name := range why.Components {
+			if !manifest.ValidName(name) || seen[[2]string{robot, name}] {
 				continue
 			}
 			seen[[2]string{robot, name}] = true

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
@@ -223,12 +223,12 @@ func (c *check) diskError(w *model.NodeView) (code, text string) {
 		}
 	}
 	for i := range w.Reports {
-		switch r := &w.Reports[i]; {
+		switch r, why := &w.Reports[i], w.Reports[i].Cause(); {
 		case !w.Online():
-		case strings.HasPrefix(r.Reason, reports.DiskRefuses):
-			return "disk_refuses", "the disk is not writable: " + strings.TrimPrefix(r.Reason, reports.DiskRefuses)
-		case strings.HasPrefix(r.Reason, reports.NoRoom) && r.ResultValue() == member.Deferred:
-			return "robot_full", "not enough disk space for a release" + strings.TrimPrefix(r.Reason, reports.NoRoom)
+		case why.Code == cause.DiskUnwritable:
+			return "disk_refuses", "the disk is not writable: " + why.Detail
+		case why.Code == cause.NoDiskSpace && r.ResultValue() == member.Deferred:
+			return "robot_full", human.WithCause("not enough disk space for a release", why.Detail)
 		}
 	}
 	return "", ""

@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
@@ -138,7 +137,7 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 		{"a robot is off", order.Running, order.Wave, false, 12 * time.Minute, model.NodeView{State: "left", SinceSeconds: 900}, batch + "12m; r01 was shut down 15m ago; the batch waits up to 2h, then continues without this robot → switch on the robot; it then updates automatically" + back},
 		{"it is busy", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Held: true, Reports: reportsOf("1.0.0", "1.1.0", "staged", "unknown", "")}, batch + "1h; r01 is waiting to update to 1.1.0: its update lock is locked → wait until the update lock is unlocked (the robot counts as busy, not as failed); for details, run on the robot: starling lock show" + back},
 		{"its disk is full", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "12 bytes are free")}, batch + "1h; r01 is deferred: 12 bytes are free → if the problem persists, fix it on the robot, which retries within ten minutes; to continue without this robot, run: starling rollout skip r01" + back},
-		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", reports.NoRoom+": free 9 MiB more")}, batch + "1h; r01 is deferred: not enough disk space: free 9 MiB more → " + freeSpaceHint + back},
+		{"it has no room", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: reportsOf("1.0.0", "1.1.0", "fetching", "deferred", "store: no space: free 9 MiB more")}, batch + "1h; r01 is deferred: not enough disk space: free 9 MiB more → " + freeSpaceHint + back},
 		{"it fetches", order.Running, order.Wave, false, time.Hour, model.NodeView{State: "alive", Reports: fetching}, ""},
 		{"a soak has its time", order.Running, order.Wave, true, 39 * time.Minute, model.NodeView{State: "dead"}, ""},
 		{"out of reach while it is watched", order.Running, order.Wave, true, time.Minute, model.NodeView{State: "dead", Reports: r02.Reports}, "watch_waits: the soak time is not advancing, because r01 became unreachable without announcing a shutdown → switch the robot on, or move it into network range; to roll back: starling rollout rollback 4"},

@@ -86,7 +86,7 @@ func (c *check) rollbackReason(r *model.RolloutView, name string) string {
 		return r.Reason
 	}
 	if sn := c.snapshot; sn != nil {
-		return sn.completeReason(sn.View, r.Component, r.Reason)
+		return sn.withFullQuote(sn.View, r.Component, r.Cause, r.Reason)
 	}
 	for _, w := range c.Status.Warnings {
 		if _, reason, ok := strings.Cut(w.Text, ": "); ok && w.Code == c.condition.Code && strings.HasPrefix(w.Text, name+" ") {

@@ -8,7 +8,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip"
@@ -16,7 +18,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -132,9 +133,9 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 		localWriteError+"%s: %s (installed programs keep running, but no release can be installed)", m.Dir, why)
 	if sn.watchesSwarm() {
 		for _, r := range sn.Health.All() {
-			cause, refuses := strings.CutPrefix(r.Health.Reason, reports.DiskRefuses)
-			warn(refuses && r.Component != fleetconfig.Component, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
-				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), cause)
+			why := r.Cause()
+			warn(why.Code == cause.DiskUnwritable && r.Component != fleetconfig.Component, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
+				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), why.Detail)
 		}
 	}
 	if m.ReserveUsed {
@@ -151,37 +152,35 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 
 // warnNoSpace warns about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
-	full, why := sn.robotsReporting(v, reports.NoRoom, func(h *member.Health) bool { return h.Result == member.Deferred })
-	warn(full != "", "robot_full", freeSpaceHint, "not enough disk space for a release on %s%s", full, why)
+	full, why := sn.robotsReporting(v, cause.NoDiskSpace, func(h *member.Health) bool { return h.Result == member.Deferred })
+	warn(full != "", "robot_full", freeSpaceHint, "not enough disk space for a release on %s", human.WithCause(full, why))
 }
 
 // warnImages warns about programs that add or modify files in their
 // release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
-	keeps, which := sn.robotsReporting(v, component.AddedFilesPrefix, func(*member.Health) bool { return true })
+	keeps, which := sn.robotsReporting(v, cause.FilesAdded, func(*member.Health) bool { return true })
 	warn(keeps != "", "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
 		"a program on %s writes files into its release directory (%s); the next release discards these files", keeps, which)
-	changed, what := sn.robotsReporting(v, component.ModifiedPrefix, func(*member.Health) bool { return true })
+	changed, what := sn.robotsReporting(v, cause.FilesModified, func(*member.Health) bool { return true })
 	warn(changed != "", "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
 		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", changed, what)
 }
 
-// robotsReporting finds the health reports that meet two conditions: the reason starts with the
-// prefix given as begin, and the predicate given as counts returns true. It returns the names of
-// the robots that sent them, and the first matching reason without the prefix. Both results are
-// empty unless this node watches the swarm.
-func (sn *Snapshot) robotsReporting(v *verified.View, begin string, counts func(*member.Health) bool) (robots, rest string) {
+// robotsReporting returns the robots whose reports have the given code and satisfy counts, and the detail
+// of the first such report. Both results are empty unless this node watches the swarm.
+func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts func(*member.Health) bool) (robots, rest string) {
 	if !sn.watchesSwarm() || v.Roster == nil {
 		return "", ""
 	}
 	var names []string
 	for _, r := range sn.Health.All() {
 		m := v.Roster.At(r.Robot)
-		if m == nil || m.Revoked || !strings.HasPrefix(r.Reason, begin) || !counts(&r.Health) || slices.Contains(names, string(m.ID)) {
+		if m == nil || m.Revoked || r.Cause().Code != code || !counts(&r.Health) || slices.Contains(names, string(m.ID)) {
 			continue
 		}
 		if names = append(names, string(m.ID)); rest == "" {
-			rest = strings.TrimPrefix(r.Reason, begin)
+			rest = r.Cause().Detail
 		}
 	}
 	slices.Sort(names)

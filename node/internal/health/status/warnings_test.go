@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
@@ -69,7 +68,7 @@ func TestARobotWithoutRoomIsAWarning(t *testing.T) {
 	require.Empty(t, warns())
 	says(1, 2, member.Deferred, full)
 	says(2, 1, member.Deferred, full)
-	require.Equal(t, warned{"robot_full: not enough disk space for a release on r01, r02" + strings.TrimPrefix(full, reports.NoRoom) + " → " + freeSpaceHint}, warns())
+	require.Equal(t, warned{"robot_full: not enough disk space for a release on r01, r02" + strings.TrimPrefix(full, "store: no space") + " → " + freeSpaceHint}, warns())
 	says(1, 3, member.Good, "")
 	says(2, 2, member.Good, "")
 	require.Empty(t, warns())

@@ -1,8 +1,6 @@
 package status
 
 import (
-	"regexp"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -10,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -34,8 +31,8 @@ func (sn *Snapshot) describeOpening(v *verified.View, r *order.Rollout) string {
 	}
 	for _, i := range r.Opened.All() {
 		h, _, _ := sn.Health.Newest(member.Index(i), r.Component)
-		if at, ok := strings.CutPrefix(h.Reason, rollout.ReasonWindowClosed+opensAt); ok && sn.isOnline(v, h.Robot) {
-			return " (" + v.NameOf(h.Robot) + ": opens at " + at + ")"
+		if why := h.Cause(); why.Code == cause.OutsideWindow && sn.isOnline(v, h.Robot) {
+			return " (" + v.NameOf(h.Robot) + ": " + why.Detail + ")"
 		}
 	}
 	return ""
@@ -53,51 +50,51 @@ func windowWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait 
 	return model.Wait{Reason: "the update window is closed", Until: "it opens", Ends: opens.UTC().Truncate(time.Second)}
 }
 
-// explainWindow explains a report whose reason satisfies rollout.BlockedByWindow.
+// explainWindow explains a report that is blocked by an update window.
 func explainWindow(x *model.Explanation, robot member.ID, rep *model.ReportView) {
-	if cause, unusable := strings.CutPrefix(rep.Reason, rollout.ReasonWindowUnusable); unusable {
-		explainAs(x, "window_unusable", unusableWindowHint(robot, cause), "%s", describeUnusableWindow(robot, rep, cause))
+	if code := rep.Cause().Code; code.UnusableWindow() {
+		_, hint := windowProblem(robot, code)
+		explainAs(x, "window_unusable", hint, "%s", describeUnusableWindow(robot, rep))
 		return
 	}
-	explainAs(x, "window", "nothing", "%s is ready to activate %s and is %s", robot, rep.Release, rep.Reason)
+	explainAs(x, "window", "nothing", "%s is ready to activate %s and is %s", robot, rep.Release, rep.Why())
 }
 
-func describeUnusableWindow(robot member.ID, rep *model.ReportView, cause string) string {
-	return string(robot) + " cannot keep to the update window, and does not activate " + rep.Release.String() + ": " + cause
+func describeUnusableWindow(robot member.ID, rep *model.ReportView) string {
+	return string(robot) + " cannot keep to the update window, and does not activate " + rep.Release.String() + ": " + rep.Cause().Detail
 }
 
-func unusableWindowHint(robot member.ID, cause string) string {
-	switch on := "on " + string(robot) + ", "; {
-	case strings.Contains(cause, "synchronized"):
-		return on + "run: sudo timedatectl set-ntp true; if it has no time source but a correct clock, set \"trust_clock: true\" in robot.yaml and run: sudo systemctl restart starlingd"
-	case strings.Contains(cause, "clock"):
-		return "compare the output of date on " + string(robot) + " and on the voters, and correct the wrong clock: sudo timedatectl set-ntp true"
-	case strings.Contains(cause, "overlap"):
-		return on + "change \"window\" in robot.yaml and restart the node, or ship a release with another --window"
+// windowProblem returns the name of a finding and the next step for a cause that keeps a robot from using
+// update windows. Both are empty for other causes. Findings with the same name share a warning.
+func windowProblem(robot member.ID, code cause.Code) (name, hint string) {
+	switch on := "on " + string(robot) + ", "; code {
+	case cause.ClockUnsynchronized, cause.WindowClockUnsynchronized:
+		return "window: the clock is not synchronized", on + "run: sudo timedatectl set-ntp true; if it has no time source but a correct clock, set \"trust_clock: true\" in robot.yaml and run: sudo systemctl restart starlingd"
+	case cause.ClockWrong, cause.WindowClockWrong:
+		return "window: the clock is wrong", "compare the output of date on " + string(robot) + " and on the voters, and correct the wrong clock: sudo timedatectl set-ntp true"
+	case cause.WindowsDisjoint:
+		return "window: no overlap", on + "change \"window\" in robot.yaml and restart the node, or ship a release with another --window"
+	case cause.WindowUnusable:
+		return "window: unusable", "starling logs " + string(robot)
 	}
-	return "starling logs " + string(robot)
+	return "", ""
 }
-
-var digits = regexp.MustCompile(`[0-9]\w*`)
 
 func findUnusableWindow(c *check) {
-	seen := map[[2]string]bool{} // each report of a robot may repeat the cause
-	found := func(robot, cause, text string) {
-		// Findings with the same name share a warning. A difference between clocks may drift.
-		name := "window: " + digits.ReplaceAllString(cause, "N")
-		if key := [2]string{robot, name}; !seen[key] {
-			seen[key] = true
-			c.holds(robot, name, alertstate.Description{Text: text, Next: unusableWindowHint(member.ID(robot), cause), Over: "the update window no longer blocks updates on " + robot})
-		}
+	seen := map[[2]string]bool{}                 // each report of a robot may repeat the cause
+	for _, staged := range []bool{true, false} { // the report that names a release comes first
+		c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
+			why := r.Cause()
+			name, hint := windowProblem(w.ID, why.Code)
+			if name == "" || why.Code.UnusableWindow() != staged || seen[[2]string{robot, name}] {
+				return
+			}
+			seen[[2]string{robot, name}] = true
+			text := robot + " cannot keep to an update window: " + why.Detail
+			if staged {
+				text = describeUnusableWindow(w.ID, r)
+			}
+			c.holds(robot, name, alertstate.Description{Text: text, Next: hint, Over: "the update window no longer blocks updates on " + robot})
+		})
 	}
-	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
-		if cause, ok := strings.CutPrefix(r.Reason, rollout.ReasonWindowUnusable); ok {
-			found(robot, cause, describeUnusableWindow(w.ID, r, cause))
-		}
-	})
-	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
-		if cause, ok := strings.CutPrefix(r.Reason, reports.UntrustedClock); ok {
-			found(robot, cause, robot+" cannot keep to an update window: "+cause)
-		}
-	})
 }

@@ -9,13 +9,12 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/health/reports"
 )
 
 func TestAnUntrustedClockIsOneWarning(t *testing.T) {
 	f := configuredFleet()
 	h := committedOn(release10)
-	h.Reason = reports.UntrustedClock + "the clock is not synchronized"
+	h.Reason = "no update window can open: the clock is not synchronized"
 	f.reportOn("app", member.ProgramRunning, h)
 	f.reportOn(fleetconfig.Component, member.ProgramRunning, h)
 	w := f.warningsOf("window_unusable")

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -22,7 +23,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/transfer"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -231,7 +231,7 @@ func (c *Checker) robotsHave(v *verified.View, t target, rel *manifest.Release) 
 		if g, known := c.Cluster.Gossip.Lookup(r.Robot); !known || g.State > gossip.Suspect || m == nil || m.Revoked || r.Leaving {
 			continue
 		}
-		runs := r.Running == t.release.Digest && !strings.HasPrefix(r.Reason, component.ModifiedPrefix)
+		runs := r.Running == t.release.Digest && r.Cause().Code != cause.FilesModified
 		downloaded := r.Release == t.release.Digest && r.Phase >= member.Fetched && r.Phase <= member.Armed
 		if variant := rel.For(m.Labels); (runs || downloaded) && variant != nil && variant.Manifest == t.image {
 			copies++

@@ -9,9 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// NoInodes is the start of the text of an InodeError. Health reports carry that text.
-const NoInodes = "out of inodes"
-
 // One in inodeReserveShare inodes, and at most maxInodeReserve, stay free for the running program
 // and the node's records.
 const inodeReserveShare, maxInodeReserve = 20, 1000
@@ -22,7 +19,7 @@ type InodeError struct {
 }
 
 func (e *InodeError) Error() string {
-	return fmt.Sprintf("%s: %d needed, %d free, %d reserved", NoInodes, e.Need, e.Free, e.Reserve)
+	return fmt.Sprintf("out of inodes: %d needed, %d free, %d reserved", e.Need, e.Free, e.Reserve)
 }
 
 // Unwrap returns ENOSPC.

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -62,7 +63,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 		r.cancelGather = cancel
 		g.Go(func() error {
 			defer cancel()
-			if err := r.node.AwaitGroup(during, r.cfg.Name, a.Release); err != nil {
+			if err := r.node.Permits.AwaitGroup(during, r.cfg.Name, a.Release); err != nil {
 				r.send(ctx, update.Refused{Op: a.Op, Reason: err.Error()})
 			} else {
 				r.armInTurn(ctx, g, a)
@@ -96,8 +97,8 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 	case update.Report:
 		r.publish()
 		r.reportStatus(a.Status)
-		a.Status.Reason = Complete(a.Status.Reason, r.reasons.texts()...)
-		r.node.RecordStatus(r.cfg.Name, a.Status)
+		a.Status.Reason = cause.DescribeRobot(r.current.Load().Cause)
+		r.node.History.RecordStatus(r.cfg.Name, a.Status)
 	}
 }
 
@@ -111,7 +112,7 @@ func (r *Runner) reportStatus(s update.Status) {
 		return
 	}
 	r.reported, r.reportedAt = s, time.Now()
-	r.node.SendReport()
+	r.node.Reporter.SendReport()
 }
 
 func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
@@ -137,7 +138,7 @@ func (r *Runner) hookInput(p install.Point, to update.Slot, ref manifest.Ref) in
 	if from := to.Other(); s.Filled[from] {
 		in.From = from.String()
 	}
-	if v := r.node.View(); v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Release.Digest == ref.Digest {
+	if v := r.node.Swarm.View(); v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Release.Digest == ref.Digest {
 		in.Plan = v.Order.Rollout.Plan
 	}
 	if f, ok := r.cfg.Installer.(folderProvider); ok {
@@ -209,7 +210,8 @@ func (r *Runner) checkSlot(c update.SlotRecord) (err error) {
 // download fetches an image into its slot.
 func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 	fail := func(err error) update.Event {
-		return update.FetchFailed{Op: a.Op, Err: describeFailure(err), Space: errors.Is(err, store.ErrFull) || localfs.Fault(err) != nil}
+		code, text := classify(err)
+		return update.FetchFailed{Op: a.Op, Code: code, Err: text, Space: errors.Is(err, store.ErrFull) || localfs.Fault(err) != nil}
 	}
 	if err := r.checkVariant(a.Variant); err != nil {
 		return fail(err)
@@ -217,7 +219,7 @@ func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 	if err := r.hook(ctx, install.PreCheck, a.Slot, a.Release); err != nil {
 		return fail(err)
 	}
-	m, err := r.node.Manifest(ctx, a.Variant.Manifest)
+	m, err := r.node.Documents.Manifest(ctx, a.Variant.Manifest)
 	if err != nil {
 		return fail(err)
 	}
@@ -239,32 +241,35 @@ func (r *Runner) download(ctx context.Context, a update.Fetch) update.Event {
 		return fail(err)
 	}
 	if rel := r.env.Releases.Get(a.Release.Digest); rel != nil { // lets this node export the release when the importing node is offline
-		r.node.RequestDocument(join.ProvenanceDocument, rel.Provenance)
+		r.node.Documents.Want(join.ProvenanceDocument, rel.Provenance)
 	}
 	return update.FetchDone{Op: a.Op}
 }
 
 // stage prepares a downloaded slot to run: it verifies the image, syncs it and makes it read-only.
 func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
-	if err := r.checkSlot(a.Content); err != nil {
-		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}
+	fail := func(err error, later, damaged bool) update.Event {
+		code, text := classify(err)
+		return update.StageFailed{Op: a.Op, Code: code, Err: text, Later: later || localfs.Fault(err) != nil, Damaged: damaged}
 	}
-	m, err := r.node.Manifest(ctx, a.Content.Manifest)
+	if err := r.checkSlot(a.Content); err != nil {
+		return fail(err, true, false)
+	}
+	m, err := r.node.Documents.Manifest(ctx, a.Content.Manifest)
 	if err != nil {
-		return update.StageFailed{Op: a.Op, Err: err.Error(), Later: true}
+		return fail(err, true, false)
 	}
 	img, err := r.images.Open(a.Slot, m) // reopen for writing, because a restart opens complete images read-only
 	if err != nil {
-		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: localfs.Fault(err) != nil, Damaged: errors.Is(err, store.ErrDamaged)}
+		return fail(err, false, errors.Is(err, store.ErrDamaged))
 	}
 	if err := img.Seal(ctx); err != nil {
-		damaged := errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete)
-		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: localfs.Fault(err) != nil, Damaged: damaged}
+		return fail(err, false, errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete))
 	}
 	p := r.payload(a.Slot, a.Content)
 	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
 	if err := r.cfg.Installer.Install(ctx, p); err != nil {
-		return update.StageFailed{Op: a.Op, Err: describeFailure(err), Later: shouldDefer(err) || localfs.Fault(err) != nil}
+		return fail(err, shouldDefer(err), false)
 	}
 	return update.StageDone{Op: a.Op}
 }
@@ -277,17 +282,17 @@ func shouldDefer(err error) bool {
 // from a voter.
 func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	if r.env.Config != nil && r.env.Config.Testing(r.cfg.Name) {
-		return update.Refused{Op: a.Op, Reason: errConfigOnTrial.Error(), Turn: true}
+		return update.Refused{Op: a.Op, Reason: "waiting for the trial of new settings", Turn: true}
 	}
 	if r.remote.busy.Load() || r.remote.quiesced.Load() {
-		return update.Refused{Op: a.Op, Reason: errRemoteCommand.Error(), Turn: true}
+		return update.Refused{Op: a.Op, Reason: "waiting for a remote command to finish", Turn: true} // their hooks must not overlap
 	}
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {
 			return update.Refused{Op: a.Op, Reason: err.Error()}
 		}
 	}
-	err := r.node.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero())
+	err := r.node.Permits.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero())
 	if err == nil {
 		err = r.ConfirmWindow()
 	}
@@ -295,8 +300,10 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
 			r.log.Warn("a hook failed after the switch was refused", "err", e)
 		}
-		queued := errors.As(err, new(QueueError))
-		return update.Refused{Op: a.Op, Reason: err.Error(), Turn: queued || errors.As(err, new(TurnError)), Queued: queued}
+		if d, ok := errors.AsType[*Denial](err); ok {
+			return update.Refused{Op: a.Op, Code: d.Cause.Code, Reason: d.Cause.Detail, Turn: d.Turn, Queued: d.Queued}
+		}
+		return update.Refused{Op: a.Op, Reason: err.Error()}
 	}
 	return update.Granted{Op: a.Op}
 }
@@ -347,7 +354,8 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 	}
 	p := r.payload(a.To, a.Content)
 	if err := r.configured(p, d.Move(ctx, p)); err != nil {
-		return update.ActivateFailed{Op: a.Op, Err: err.Error(), Later: errors.Is(err, install.ErrLater)}
+		code, text := classify(err)
+		return update.ActivateFailed{Op: a.Op, Code: code, Err: text, Later: errors.Is(err, install.ErrLater)}
 	}
 	return update.Activated{Op: a.Op}
 }
@@ -360,7 +368,8 @@ func (r *Runner) activated(op uint32, err error) update.Event {
 		}
 		r.startErr = err.Error()
 		r.fails.Add(1)
-		return update.ActivateFailed{Op: op, Err: err.Error(), Later: shouldDefer(err), Unable: errors.Is(err, install.ErrUnable)}
+		code, text := classify(err)
+		return update.ActivateFailed{Op: op, Code: code, Err: text, Later: shouldDefer(err), Unable: errors.Is(err, install.ErrUnable)}
 	}
 	r.startErr = ""
 	r.startedAt.Store(time.Now().UnixNano())

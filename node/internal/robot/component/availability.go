@@ -2,17 +2,14 @@ package component
 
 import (
 	"context"
-	"fmt"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
 const (
-	// UnavailablePrefix follows WaitingPrefix in the reported reason when no reachable member has some pieces of
-	// the image. Released builds match the text, so rollout.Named rewords it for display.
-	UnavailablePrefix = "nobody who is there has "
 	// availabilityPollInterval is how often a download is checked for unavailable pieces. They are
 	// reported only after unavailableAfter, because members come and go and advertise their pieces
 	// at different times.
@@ -26,7 +23,7 @@ func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress 
 	during, cancel := context.WithCancel(ctx)
 	var watch sync.WaitGroup
 	watch.Go(func() { r.watchAvailability(during, img) })
-	err := r.node.Fetch(ctx, img, progress)
+	err := r.node.Downloads.Fetch(ctx, img, progress)
 	cancel()
 	watch.Wait()
 	return err
@@ -35,32 +32,32 @@ func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress 
 func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 	tick := time.NewTicker(availabilityPollInterval)
 	defer tick.Stop()
-	since, said := time.Now(), ""
-	say := func(why string) {
-		if said != why {
-			said = why
-			r.setWaitReason(why)
+	since, reported := time.Now(), 0 // the number of pieces
+	defer func() {
+		if reported > 0 {
+			r.setWaitCause(cause.Cause{})
 		}
-	}
-	defer say("")
+	}()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		}
-		missing, all := r.node.UnavailablePieces(img.Digest())
+		missing, all := r.node.Downloads.UnavailablePieces(img.Digest())
+		var c cause.Cause
 		if missing == 0 {
 			since = time.Now()
-			say("")
+		} else {
+			c = cause.Cause{Code: cause.PiecesUnavailable, Count: missing, Total: all}
+		}
+		if missing == reported || missing > 0 && time.Since(since) < unavailableAfter {
 			continue
 		}
-		if time.Since(since) < unavailableAfter {
-			continue
+		if reported == 0 {
+			r.note("fetch-waits", r.cfg.Name+": "+cause.DescribeRobot(c))
 		}
-		if said == "" {
-			r.note("fetch-waits", fmt.Sprintf("%s: download paused: %d of %d parts of the image are not available from any online member", r.cfg.Name, missing, all))
-		}
-		say(fmt.Sprintf("%s%d of its %d pieces", UnavailablePrefix, missing, all))
+		reported = missing
+		r.setWaitCause(c)
 	}
 }

@@ -1,7 +1,7 @@
 // Package component runs the updates of one component on this machine. The update state machine
 // (package update) decides the next action, the driver executes it, and probes check the program's
 // health. Image data comes from the slots, the local cache and other members. All knowledge of the
-// swarm comes through the Node interface.
+// swarm comes through the interfaces in Node.
 package component
 
 import (
@@ -14,16 +14,13 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/delta"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
-	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -54,9 +51,9 @@ type Env struct {
 	Measure func(ctx context.Context, component string, d install.Driver) ([]install.Watch, func() error)
 	// BeforeStart is called before each start of the program. An error defers the start. It may be nil.
 	BeforeStart func(ctx context.Context, component string) error
-	// Window returns why the update windows forbid a switch now, or "", and for how long that result is
-	// valid; 0 means until the view changes. It may be nil.
-	Window func(v *verified.View, component string) (reason string, valid time.Duration)
+	// Window returns why the update windows forbid a switch now, if they do, and for how long that result
+	// is valid; 0 means until the view changes. It may be nil.
+	Window func(v *verified.View, component string) (_ cause.Cause, valid time.Duration)
 	// Secrets are removed from all causes. It may be nil.
 	Secrets *redact.Known
 	// Config configures the program. It may be nil.
@@ -64,63 +61,8 @@ type Env struct {
 	// Lock, if not nil, replaces the component's own update lock. It is evaluated before each event;
 	// call Runner.Ping after a change.
 	Lock func() install.GateState
-}
-
-// A Node hosts a component and connects it to the swarm.
-type Node interface {
-	// View returns the node's verified state, or nil before it is loaded.
-	View() *verified.View
-	// Joined returns a channel that is closed once View is available.
-	Joined() <-chan struct{}
-	// Leaving reports whether this process is shutting down cleanly.
-	Leaving() bool
-
-	// Wanted returns the event that the order in v implies for a component that runs the given
-	// release. It returns nil if nothing changes.
-	Wanted(ctx context.Context, v *verified.View, component string, runs manifest.Ref) (update.Event, error)
-	// OnCommit reports that a component has committed a different release. Other components may depend
-	// on it.
-	OnCommit(component string)
-	// AwaitGroup waits until all robots that switch together with this one are ready. The program keeps
-	// running during the wait.
-	AwaitGroup(ctx context.Context, component string, to manifest.Ref) error
-	// AwaitTurnEnd returns true once another voter has finished switching, or a voter has a place for
-	// this robot. It returns false when ctx ends.
-	AwaitTurnEnd(ctx context.Context) bool
-	// Arm returns nil if the voters permit this robot to switch now. empty means that no release is
-	// running yet.
-	Arm(ctx context.Context, component string, to manifest.Ref, empty bool) error
-
-	// Manifest and Notice return documents from the local store or from other members. RequestDocument
-	// requests a document in the background and returns false if it cannot do so now.
-	Manifest(context.Context, manifest.Digest) (*manifest.Manifest, error)
-	Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
-	// AwaitNotice is like Notice, but waits until an operator's node has built the pack.
-	AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error)
-	RequestDocument(join.DocumentKind, manifest.Digest) bool
-	// UnmetCondition returns the unmet condition that blocks downloading a release, or "" if there is none.
-	UnmetCondition(release manifest.Digest) string
-	// Fetch downloads the missing pieces of an image from other members. Announce advertises an
-	// image that was obtained locally to a few members.
-	Fetch(ctx context.Context, img *store.Image, progress func(permille int)) error
-	Announce(ctx context.Context, img *store.Image, members int)
-	// UnavailablePieces returns how many missing pieces of a download no reachable member has, and the total
-	// number of pieces.
-	UnavailablePieces(image manifest.Digest) (missing, pieces int)
-
-	// RecordEvent, RecordExit and RecordStatus append to the event history. SendReport triggers a health report to
-	// the swarm.
-	RecordEvent(component, kind, text string)
-	RecordExit(component string, x install.Exit)
-	RecordStatus(component string, s update.Status)
-	SendReport()
-	// Healthy reports that the healthy time of the committed release has increased. from and to are
-	// in seconds.
-	Healthy(release manifest.Ref, from, to uint32)
-	// MachineProblem returns a machine-wide problem, for health reports that have no reason of their own.
-	MachineProblem() string
-	// FailPoint lets a test terminate the process at a named step.
-	FailPoint(step string)
+	// FailPoint lets a test terminate the process at a named step. It may be nil.
+	FailPoint func(step string)
 }
 
 // New returns a Runner for a component. c.Name and c.Installer are required. Nothing starts before
@@ -152,18 +94,12 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	if err != nil { // the state machine recovers from what the driver finds on disk
 		r.recordLost = errors.Is(err, recordfile.ErrLost)
 		r.log.Error("record damaged", "err", err)
-		n.RecordEvent(c.Name, "record-damaged", err.Error())
+		n.History.RecordEvent(c.Name, "record-damaged", err.Error())
 	}
 	r.u, r.phase = update.New(rec, c.Update), rec.Phase
 	r.publish()
 	return r, nil
 }
-
-// A TurnError is an error from Node.Arm that means that other robots must switch before this one.
-type TurnError string
-
-// Error returns a message that names the robots that must switch first.
-func (t TurnError) Error() string { return string(t) }
 
 // Name returns the component's name, as used in releases.
 func (r *Runner) Name() string { return r.cfg.Name }

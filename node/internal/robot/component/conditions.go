@@ -6,16 +6,13 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // conditionPollInterval is how often download conditions are checked. Polling is needed because
 // locks and conditions expire without a notification.
 const conditionPollInterval = time.Second
-
-// WaitingPrefix is the prefix of the reported reason while a download waits for a condition.
-// Released builds match the text, so rollout.Named rewords it for display.
-const WaitingPrefix = "waits with fetching: "
 
 // errConditions cancels a download whose conditions have stopped holding.
 var errConditions = errors.New("node: the download conditions are no longer met")
@@ -25,7 +22,7 @@ var errConditions = errors.New("node: the download conditions are no longer met"
 // conditions are met again, the download resumes and keeps its data. underConditions returns the
 // error of fetch or ctx.
 func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, fetch func(context.Context) error) error {
-	lacks := func() string { return r.node.UnmetCondition(release) }
+	lacks := func() string { return r.node.Downloads.UnmetCondition(release) }
 	for {
 		if err := r.awaitConditions(ctx, lacks); err != nil {
 			return err
@@ -67,18 +64,18 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 	if why == "" {
 		return nil
 	}
-	defer r.setWaitReason("")
+	defer r.setWaitCause(cause.Cause{})
 	tick := time.NewTicker(conditionPollInterval)
 	defer tick.Stop()
 	for said := ""; ; why = lacks() {
 		if why == "" {
-			r.node.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": download resumed: its conditions are met")
+			r.node.History.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": download resumed: its conditions are met")
 			return nil
 		}
 		if why != said {
 			said = why
-			r.setWaitReason(why)
-			r.node.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+": download paused: "+why)
+			r.setWaitCause(cause.Cause{Code: cause.DownloadPaused, Detail: why})
+			r.node.History.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+": download paused: "+why)
 		}
 		select {
 		case <-ctx.Done():
@@ -88,16 +85,8 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 	}
 }
 
-// setWaitReason sets the wait reason in the robot's health reports. An empty string clears it.
-func (r *Runner) setWaitReason(why string) {
-	r.waitReason.Store(&why)
-	r.node.SendReport()
-}
-
-// WaitReason returns why a download is blocked, or "" if none is.
-func (r *Runner) WaitReason() string {
-	if w := r.waitReason.Load(); w != nil && *w != "" {
-		return WaitingPrefix + *w
-	}
-	return ""
+// setWaitCause sets why the download is blocked. The zero Cause clears it.
+func (r *Runner) setWaitCause(c cause.Cause) {
+	r.waitCause.Store(&c)
+	r.node.Reporter.SendReport()
 }

@@ -38,7 +38,7 @@ func TestAFetchIsInterrupted(t *testing.T) {
 		}))
 		require.Equal(t, 2, begun)
 		require.InDelta(t, 90, time.Since(start).Seconds(), 2)
-		require.Empty(t, r.WaitReason())
+		require.Empty(t, r.Health().Reason)
 		require.Equal(t, []string{"fetch-waits: app: download paused: not still", "fetch-goes-on: app: download resumed: its conditions are met"}, n.notes)
 	})
 }

@@ -3,7 +3,6 @@ package component
 import (
 	"context"
 	"errors"
-	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -26,9 +25,6 @@ type Configurer interface {
 	// not switch releases meanwhile, because a failure would have two possible causes.
 	Testing(component string) bool
 }
-
-// errConfigOnTrial makes an update wait for the trial of a configuration.
-const errConfigOnTrial = TurnError("waiting for the trial of new settings")
 
 // configured returns err, the result of passing p to the driver. If the driver has succeeded, it informs
 // the Configurer.
@@ -73,7 +69,12 @@ func (s *Snapshot) MayFallBack() bool { return s.Phase == member.Trial || s.reco
 func (r *Runner) Verdict() error {
 	s := r.current.Load()
 	if f := r.failure.Load(); f != nil && !f.passing && s.Stopped == "" {
-		return errors.New(strings.TrimPrefix(f.cause, "probe "))
+		for _, probe := range r.probes.Last() {
+			if probe.Failure != "" {
+				return errors.New(probe.Name + ": " + r.env.Secrets.String(probe.Failure))
+			}
+		}
+		return errors.New(f.cause.Detail)
 	}
 	switch {
 	case s.Program == member.ProgramRunning:

@@ -44,7 +44,7 @@ func (r *Runner) fillRemote(ctx context.Context, release manifest.Digest, slot u
 	for first := true; ; first = false {
 		later := r.patch(ctx, release, slot, img, progress)
 		if img.Complete() {
-			r.node.Announce(ctx, img, announceFanOut) // no download will advertise this image
+			r.node.Downloads.Announce(ctx, img, announceFanOut) // no download will advertise this image
 			return fetch(ctx)
 		}
 		during, cancel := context.WithCancelCause(ctx)

@@ -3,7 +3,7 @@ package component
 import (
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
@@ -29,9 +29,8 @@ func (r *Runner) unhealthyAfter() time.Duration {
 type probeFailure struct {
 	first, last time.Time // times of the first and last failure
 	after       time.Duration
-	reason      string // message and time of the first failure
-	cause       string // reason, not shortened
-	passing     bool   // the latest probe passed
+	cause       cause.Cause // message and time of the first failure
+	passing     bool        // the latest probe passed
 }
 
 func (i *probeFailure) unhealthy() bool {
@@ -59,22 +58,18 @@ func (r *Runner) trackHealth(e update.Event) {
 		if was != nil {
 			*is = *was
 		} else {
-			if v := r.node.View(); v != nil {
+			if v := r.node.Swarm.View(); v != nil {
 				now = v.Now()
 			}
-			since := now.UTC().Format(", since Jan 2 15:04 UTC")
-			is.reason, is.cause = p.Reason+since, p.Reason+since
-			if len(is.reason) > member.MaxReason {
-				is.reason = human.Clip(p.Reason, member.MaxReason-len(Ellipsis+since)) + Ellipsis + since
-			}
+			is.cause = cause.Cause{Code: cause.ProbesFailing, Detail: p.Reason + now.UTC().Format(", since Jan 2 15:04 UTC")}
 		}
 		is.last, is.passing = time.Now(), false
-		how = " is unhealthy: " + is.cause
+		how = " is unhealthy: " + is.cause.Detail
 	}
 	r.failure.Store(is)
 	if is.unhealthy() != was.unhealthy() {
 		r.note("payload-health", r.cfg.Name+how)
-		r.node.SendReport()
+		r.node.Reporter.SendReport()
 	}
 }
 
@@ -90,27 +85,27 @@ func (r *Runner) trackHealth(e update.Event) {
 // release instead.
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
-	if s.Phase == member.Committed && s.Reason == "" && s.Program == member.ProgramCrashLooping {
-		s.setReason(CrashLoopPrefix + s.lastExit.Text())
+	if s.Phase == member.Committed && s.Cause.Code == "" && s.Program == member.ProgramCrashLooping {
+		s.Cause = cause.Cause{Code: cause.KeepsExiting, Detail: s.lastExit.Text()}
 	}
 	i := r.failure.Load()
 	if i == nil || s.Stopped != "" {
 		return s
 	}
 	if !i.unhealthy() {
-		if s.Phase == member.Committed && s.Reason == "" && !i.passing {
-			s.Reason, s.fullReason = i.reason, i.cause
+		if s.Phase == member.Committed && s.Cause.Code == "" && !i.passing {
+			s.Cause = i.cause
 		}
 		return s
 	}
 	if !s.Program.NotRunning() {
-		s.Program, s.ProgramCause = member.ProgramUnhealthy, i.cause
+		s.Program, s.ProgramCause = member.ProgramUnhealthy, i.cause.Detail
 	}
-	if v := r.node.View(); s.Phase == member.Reverted && v != nil && v.Order != nil && v.Order.Quarantined(s.Release.Digest) {
+	if v := r.node.Swarm.View(); s.Phase == member.Reverted && v != nil && v.Order != nil && v.Order.Quarantined(s.Release.Digest) {
 		s.Phase, s.Release, s.Result = member.Committed, s.Committed, member.Good
 	}
 	if s.Result != member.Failed && s.Release == s.Committed {
-		s.Result, s.Reason, s.fullReason = member.Failed, i.reason, i.cause
+		s.Result, s.Cause = member.Failed, i.cause
 	}
 	return s
 }

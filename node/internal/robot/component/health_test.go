@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -61,7 +62,7 @@ func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
 		says(member.Unknown, "")
 
 		back := stands
-		back.Phase, back.Release, back.Result, back.Reason = member.Reverted, release("1.2.0", 3), member.Failed, "did not start"
+		back.Phase, back.Release, back.Result, back.Cause = member.Reverted, release("1.2.0", 3), member.Failed, cause.Text("did not start")
 		r.current.Store(&back) // the rollback still counts for its rollout
 		says(member.Failed, "did not start")
 		n.view = &verified.View{Order: &order.Order{Quarantine: []manifest.Digest{back.Release.Digest}}}

@@ -4,20 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// Released builds match the two prefixes, so rollout.Named rewords them for display.
 const (
-	// ModifiedPrefix is the prefix of the reported reason when a program has modified files of its own
-	// image. Other members cannot download those files from this robot.
-	ModifiedPrefix = "has changed its own image: "
-	// AddedFilesPrefix is the prefix of the reported reason when a program has added files to its slot.
-	AddedFilesPrefix = "keeps files in its release's folder: "
 	// imageCheckInterval is how often the running image is checked for modifications. It is also
 	// checked after each commit.
 	imageCheckInterval = time.Hour
@@ -28,16 +24,16 @@ const (
 // modifications lists the files that a program has changed in or added to its own slot.
 type modifications struct{ changed, added []string }
 
-// reason describes the modifications for a health report. Changed files take priority over added
+// cause describes the modifications for a health report. Changed files take priority over added
 // files, because other members download the image's files from this slot.
-func (w *modifications) reason() string {
+func (w *modifications) cause() cause.Cause {
 	switch {
 	case len(w.changed) > 0:
-		return ModifiedPrefix + human.JoinFirst(w.changed, 1, ", ")
+		return cause.Cause{Code: cause.FilesModified, Detail: human.JoinFirst(w.changed, 1, ", ")}
 	case len(w.added) > 0:
-		return AddedFilesPrefix + human.JoinFirst(w.added, 1, ", ")
+		return cause.Cause{Code: cause.FilesAdded, Detail: human.JoinFirst(w.added, 1, ", ")}
 	}
-	return ""
+	return cause.Cause{}
 }
 
 // watchImage periodically checks whether the program writes into its slot.
@@ -68,9 +64,9 @@ func (r *Runner) watchImage(ctx context.Context) error {
 		}
 		r.noteModified(of.Version, &w.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")
 		r.noteModified(of.Version, &w.added, added, "image-added", "added files to its release directory", "the next update discards these files")
-		why := w.reason()
-		if old := r.modified.Swap(&why); old == nil && why != "" || old != nil && *old != why {
-			r.node.SendReport()
+		why := w.cause()
+		if old := r.modified.Swap(&why); old == nil && why.Code != "" || old != nil && !reflect.DeepEqual(*old, why) {
+			r.node.Reporter.SendReport()
 		}
 	}
 }
@@ -85,12 +81,4 @@ func (r *Runner) noteModified(version string, known *[]string, names []string, k
 	*known = append(*known, names...)
 	r.log.Warn("the program modifies files in its release directory", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
 	r.note(kind, fmt.Sprintf("%s %s %s (%s): %s; store persistent data in $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
-}
-
-// Modifications describes the program's modifications of its own image, or returns "" if none are known.
-func (r *Runner) Modifications() string {
-	if m := r.modified.Load(); m != nil {
-		return *m
-	}
-	return ""
 }

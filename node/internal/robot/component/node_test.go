@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -19,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// loneNode is a fake Node without peers. It downloads nothing and never permits a switch.
+// loneNode fakes all parts of a Node without peers. It downloads nothing and never permits a switch.
 type loneNode struct {
 	view     *verified.View
 	lacks    func() string
@@ -52,7 +53,7 @@ func (n *loneNode) AwaitNotice(ctx context.Context, _, _ manifest.Digest) (*delt
 	<-ctx.Done()
 	return nil, ctx.Err()
 }
-func (n *loneNode) RequestDocument(join.DocumentKind, manifest.Digest) bool { return false }
+func (n *loneNode) Want(join.DocumentKind, manifest.Digest) bool { return false }
 func (n *loneNode) UnmetCondition(manifest.Digest) string {
 	if n.lacks == nil {
 		return ""
@@ -75,17 +76,16 @@ func (n *loneNode) RecordExit(string, install.Exit)             {}
 func (n *loneNode) RecordStatus(string, update.Status)          {}
 func (n *loneNode) Healthy(manifest.Ref, uint32, uint32)        {}
 func (n *loneNode) SendReport()                                 { n.told++ }
-func (n *loneNode) MachineProblem() string                      { return "" }
-func (n *loneNode) FailPoint(string)                            {}
+func (n *loneNode) MachineProblem() cause.Cause                 { return cause.Cause{} }
 
 // newLone returns a Runner for component app on a loneNode. The Runner is not started.
 func newLone(t *testing.T) (*Runner, *loneNode) {
 	n := &loneNode{}
 	log := slog.New(slog.DiscardHandler)
 	docs := verified.NewDocuments(t.TempDir())
-	cache := inventory.New(t.TempDir(), docs, 0, n.RequestDocument, log)
+	cache := inventory.New(t.TempDir(), docs, 0, n.Want, log)
 	cache.Hold = func(artifacts.Store) func() { return func() {} }
-	r, err := New(Config{Name: "app", Installer: installtest.New(t.TempDir(), nil)}, Env{Dir: t.TempDir(), Cache: cache, Releases: verified.NewReleases(docs), Log: log}, n)
+	r, err := New(Config{Name: "app", Installer: installtest.New(t.TempDir(), nil)}, Env{Dir: t.TempDir(), Cache: cache, Releases: verified.NewReleases(docs), Log: log}, Node{n, n, n, n, n, n, n, n})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	return r, n

@@ -39,7 +39,7 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	if old == nil || missing < inventory.MinPackBytes {
 		return false
 	}
-	x, err := r.node.Notice(ctx, old.Digest(), img.Digest())
+	x, err := r.node.Packs.Notice(ctx, old.Digest(), img.Digest())
 	if err != nil {
 		r.log.Debug("no delta pack available", "err", err)
 		return true
@@ -59,13 +59,13 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	})
 	if a.Chunks > 0 {
 		r.log.Info("applied a delta pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
-		r.node.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
+		r.node.History.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
 	}
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, delta.ErrBad) || errors.Is(err, delta.ErrNotPack):
 		r.log.Error("the delta pack is invalid; downloading chunks instead", "pack", x.Pack.Short(), "err", err)
-		r.node.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
+		r.node.History.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
 		if err := r.images.DropBadPack(x.Pack); err != nil {
 			r.log.Warn("cannot remove a delta pack", "err", err)
 		}
@@ -82,7 +82,7 @@ func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Ima
 	if old == nil {
 		return false
 	}
-	x, err := r.node.AwaitNotice(ctx, old.Digest(), img.Digest())
+	x, err := r.node.Packs.AwaitNotice(ctx, old.Digest(), img.Digest())
 	if err != nil {
 		return false // the download has ended
 	}
@@ -94,7 +94,7 @@ func (r *Runner) awaitPack(ctx context.Context, into update.Slot, img *store.Ima
 // arrives for stallTimeout. Downloaded pieces are kept for the next attempt and served to other
 // members.
 func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delta.Notice, img *store.Image, stallTimeout time.Duration, progress func(permille int)) (*store.Image, error) {
-	m, err := r.node.Manifest(ctx, x.Pack)
+	m, err := r.node.Documents.Manifest(ctx, x.Pack)
 	if err != nil {
 		return nil, err
 	}
@@ -112,13 +112,13 @@ func (r *Runner) fetchPack(ctx context.Context, release manifest.Digest, x *delt
 	return pack, r.underConditions(ctx, release, func(ctx context.Context) error { return r.fetchUnlessStalled(ctx, pack, stallTimeout, progress) })
 }
 
-// fetchUnlessStalled is like Node.Fetch, but fails if no piece arrives for stallTimeout.
+// fetchUnlessStalled is like Downloads.Fetch, but fails if no piece arrives for stallTimeout.
 func (r *Runner) fetchUnlessStalled(ctx context.Context, pack *store.Image, stallTimeout time.Duration, progress func(permille int)) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	stall := time.AfterFunc(stallTimeout, func() { cancel(errStalled) })
 	defer stall.Stop()
-	err := r.node.Fetch(ctx, pack, func(permille int) {
+	err := r.node.Downloads.Fetch(ctx, pack, func(permille int) {
 		stall.Reset(stallTimeout)
 		progress(permille)
 	})

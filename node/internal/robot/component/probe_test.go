@@ -58,7 +58,7 @@ func TestProbesAskOnceTheMachineKnowsOfTheStart(t *testing.T) {
 		r, lone := newLone(t)
 		n := &slowNode{loneNode: lone}
 		driver := installtest.New(t.TempDir(), func(manifest.Ref) installtest.Behaviour { return installtest.Behaviour{StartTakes: time.Second} })
-		r.node, r.cfg.Installer = n, driver
+		r.node.History, r.cfg.Installer = n, driver
 		var asked, early atomic.Int32
 		require.NoError(t, driver.Move(t.Context(), committed(t, r, func() error {
 			if asked.Add(1); n.busy.Load() {

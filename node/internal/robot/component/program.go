@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/update"
@@ -22,12 +22,13 @@ const stopPollInterval = 20 * time.Millisecond
 // robot's sole component, set the parameter named only, so that the suggested command omits the
 // component's name.
 func (r *Runner) Stop(ctx context.Context, only bool) error {
-	reason := install.ByHand + ": starling program start"
+	stop := cause.Cause{Code: cause.StoppedLocally, Command: "starling program start"}
 	if !only {
-		reason += " " + r.cfg.Name
+		stop.Command += " " + r.cfg.Name
 	}
+	reason := legacy.ReportText(stop)
 	unsaved := statedir.SaveVital(r.stopMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: reason}) // stop the program even if this fails
-	if err := r.Dispatch(ctx, update.StopAsked{Reason: human.Clip(reason, member.MaxReason)}); err != nil {
+	if err := r.Dispatch(ctx, update.StopAsked{Reason: reason}); err != nil {
 		return err
 	}
 	r.note("payload-stopped", r.cfg.Name+" is "+reason)
@@ -78,7 +79,7 @@ func (r *Runner) Dispatch(ctx context.Context, e update.Event) error {
 // until the next boot, so that the program runs again when the robot is next switched on.
 type stopMarker struct {
 	Boot   string `json:"boot"`
-	Reason string `json:"reason"`
+	Reason string `json:"reason"` // as in install.Found.Stopped
 }
 
 func (r *Runner) stopMarkerPath() string { return filepath.Join(r.env.Dir, "stopped") }

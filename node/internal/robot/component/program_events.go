@@ -50,7 +50,7 @@ func (r *Runner) onExit(x install.Exit) update.Event {
 	if !r.busy || r.u.Record().Slots[x.Slot].Release.Digest == r.program.release { // not the program being replaced
 		r.program.exited(time.Now(), x)
 	}
-	r.node.RecordExit(r.cfg.Name, x)
+	r.node.History.RecordExit(r.cfg.Name, x)
 	e := update.PayloadExited{Slot: x.Slot, Reason: x.Text(), Again: x.Again}
 	if r.env.Config != nil {
 		e.Excused = r.env.Config.Testing(r.cfg.Name) // a hold may delay the rollback of bad values for hours

@@ -1,9 +1,9 @@
 package component
 
 import (
-	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// CrashLoopPrefix is the prefix of the reported reason for a crash loop.
-	CrashLoopPrefix = "its program keeps ending: "
 	// A crash loop is crashLoopExits consecutive exits, each within shortRun of the start.
 	crashLoopExits = 3
 	shortRun       = 3 * time.Minute
@@ -89,29 +87,24 @@ func (p *programHistory) settledAt() time.Time {
 }
 
 // state returns the program's state, and the cause if it is not running. It does not consider failed
-// probes. busy means that a start or stop is in progress.
-func (p *programHistory) state(now time.Time, s *update.Status, busy bool) (member.ProgramState, string) {
+// probes.
+func (p *programHistory) state(now time.Time, s *Snapshot) (member.ProgramState, string) {
 	unsettled := p.exits > 0 && (!s.Up || p.startedAt.IsZero() || now.Before(p.settledAt()))
 	switch {
-	case isManualStop(s.Stopped):
-		return member.ProgramStopped, s.Stopped
+	case s.StopCause.Code.ManualStop():
+		return member.ProgramStopped, legacy.ReportText(s.StopCause)
 	case s.Running.IsZero() && !s.Up && s.Result == member.Failed:
 		return member.ProgramDown, ""
 	case s.Running.IsZero() && !s.Up && s.Phase != member.Committed:
 		return member.ProgramNone, ""
-	case p.startError != "" && (busy || !s.Up):
+	case p.startError != "" && (s.busy || !s.Up):
 		return member.ProgramDown, "did not start: " + p.startError
 	case unsettled && p.exits >= crashLoopExits:
 		return member.ProgramCrashLooping, p.exit.Words()
 	case !s.Up && p.exits > 0:
 		return member.ProgramDown, p.exit.Words()
-	case busy || !s.Up || !p.passed || unsettled:
+	case s.busy || !s.Up || !p.passed || unsettled:
 		return member.ProgramStarting, ""
 	}
 	return member.ProgramRunning, ""
-}
-
-// isManualStop reports whether a person has stopped the program, at the robot or remotely.
-func isManualStop(reason string) bool {
-	return strings.HasPrefix(reason, install.ByHand) || isRemoteStop(reason)
 }

@@ -2,6 +2,7 @@ package component
 
 import (
 	"context"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -10,10 +11,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // A reportingNode keeps the report that the swarm would have received last.
@@ -39,7 +42,7 @@ func supervise(t *testing.T) *supervised {
 	s := &supervised{reportingNode: &reportingNode{loneNode: lone, runner: r}, t: t}
 	s.behaviour.Store(&installtest.Behaviour{})
 	s.driver = installtest.New(t.TempDir(), func(manifest.Ref) installtest.Behaviour { return *s.behaviour.Load() })
-	r.node, r.cfg.Installer = s.reportingNode, s.driver
+	r.node.Reporter, r.node.History, r.cfg.Installer = s.reportingNode, s.reportingNode, s.driver
 	require.NoError(t, s.driver.Move(t.Context(), committed(t, r, nil)))
 	var err error
 	r.probes, err = install.NewProbes([]install.Watch{{Name: "nav", Every: time.Second, Prober: s.driver}})
@@ -85,7 +88,7 @@ func TestEachChangeOfTheProgramStateIsReported(t *testing.T) {
 		s.reports(restartSettles, member.ProgramRunning)
 
 		s.behave(installtest.Behaviour{ExitAfter: 2 * time.Second})
-		require.Contains(t, s.reports(10*time.Second, member.ProgramCrashLooping).Reason, CrashLoopPrefix)
+		require.Equal(t, cause.KeepsExiting, s.reports(10*time.Second, member.ProgramCrashLooping).Cause().Code)
 		for range 300 { // while it runs briefly, and during the backoff
 			s.reports(time.Second, member.ProgramCrashLooping)
 		}
@@ -125,7 +128,32 @@ func TestCrashLoopOfAProgramThatSystemdRestarts(t *testing.T) {
 			d.exits <- install.Exit{Code: 9, Reason: "exit status 9", Said: "cannot read format 2", Again: true}
 		}
 		h := s.reports(45*time.Second, member.ProgramCrashLooping)
-		require.Equal(t, CrashLoopPrefix+"exit status 9: cannot read format 2", h.Reason)
+		require.Equal(t, "its program keeps ending: exit status 9: cannot read format 2", h.Reason)
 		require.Empty(t, s.reports(15*time.Second, member.ProgramRunning).Reason)
+	})
+}
+
+// The output looks like a manual stop and like a text that was cut. It stays the detail of the crash loop,
+// and survives a restart of the node at full length.
+func TestTheCauseOfACrashLoopIsKeptWhole(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &controlled{supervised: supervise(t)}
+		d := selfRestarting{c.driver, make(chan install.Exit)}
+		c.runner.cfg.Installer = d
+		c.start()
+		defer func() { c.stop() }()
+		output := "stopped by hand: " + strings.Repeat("loading... ", 20) + "no lidar"
+		for range update.CrashLoop {
+			time.Sleep(10 * time.Second)
+			d.exits <- install.Exit{Code: 9, Reason: "exit status 9", Said: output, Again: true}
+		}
+		reported := c.reports(2*time.Second, member.ProgramCrashLooping).Cause()
+		require.Equal(t, cause.CrashLoop, reported.Code)
+		require.True(t, reported.Shortened)
+
+		want := cause.Cause{Code: cause.CrashLoop, Detail: "5 exits: " + output}
+		require.Equal(t, want, c.runner.Status().Cause)
+		c.restartNode()
+		require.Equal(t, want, c.runner.Status().Cause)
 	})
 }

@@ -17,7 +17,7 @@ import (
 func (r *Runner) reconcile(ctx context.Context) error {
 	good := r.loadKnownGood()
 	for {
-		v := r.node.View()
+		v := r.node.Swarm.View()
 		e, err := r.desired(ctx, v)
 		good = r.refreshKnownGood(good)
 		e, valid := r.withWindow(v, e)
@@ -53,7 +53,7 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // exits when this call returns
-		for w := v; !w.Frozen() || r.MustRollBack(w); w = r.node.View() {
+		for w := v; !w.Frozen() || r.MustRollBack(w); w = r.node.Swarm.View() {
 			select {
 			case <-w.Superseded:
 			case <-ctx.Done():
@@ -62,7 +62,7 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 		}
 		cancel()
 	}()
-	e, err := r.node.Wanted(ctx, v, r.cfg.Name, r.current.Load().Released())
+	e, err := r.node.Targets.Wanted(ctx, v, r.cfg.Name, r.current.Load().Released())
 	if _, back := e.(update.Back); back {
 		return e, r.awaitRollbackTurn(ctx, v)
 	}
@@ -128,7 +128,7 @@ func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error 
 	if !whole || !v.Order.Electorate.Has(v.Self) {
 		return nil
 	}
-	return r.node.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)
+	return r.node.Permits.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)
 }
 
 // MustRollBack reports whether this robot must roll back its committed release.

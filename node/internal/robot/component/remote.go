@@ -5,19 +5,17 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/update"
 )
-
-// RemoteStopPrefix is the prefix of the reason for a stop that an operator has requested remotely.
-const RemoteStopPrefix = "stopped remotely"
 
 // A Refusal is a cause for which Control leaves the program alone.
 type Refusal string
@@ -40,9 +38,6 @@ const (
 // for a start of a program that is not stopped.
 var ErrUnchanged = errors.New("nothing to do")
 
-// errRemoteCommand makes an update wait, so that its hooks do not overlap with those of a command.
-const errRemoteCommand = TurnError("waiting for a remote command to finish")
-
 // remoteState is the state of a Runner's remote commands.
 type remoteState struct {
 	busy atomic.Bool // Control is running
@@ -58,11 +53,11 @@ type decision struct {
 	decide func() update.Event
 }
 
-// Control carries out an operator's remote command. stopReason must begin with RemoteStopPrefix. It
+// Control carries out an operator's remote command. stop has the code cause.StoppedRemotely. It
 // returns when the program has exited or the driver has started it; see AwaitRunning. Unlike Stop
 // and Start, it respects the update lock and the hooks, and it never ends or replaces a stop by a
 // person at the robot.
-func (r *Runner) Control(ctx context.Context, a control.Action, stopReason string) error {
+func (r *Runner) Control(ctx context.Context, a control.Action, stop cause.Cause) error {
 	select {
 	case <-r.ready:
 	default:
@@ -73,7 +68,7 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stopReason strin
 	}
 	defer r.remote.busy.Store(false)
 	// The commit hooks of an earlier stop must not overlap with this command's hooks.
-	if err := poll(ctx, func() bool { return !r.remote.quiesced.Load() || isManualStop(r.current.Load().Stopped) }); err != nil {
+	if err := poll(ctx, func() bool { return !r.remote.quiesced.Load() || r.current.Load().StopCause.Code.ManualStop() }); err != nil {
 		return err
 	}
 	if err := r.checkDriver(ctx); err != nil {
@@ -105,10 +100,10 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stopReason strin
 	}
 	var unsaved error
 	err := r.dispatchRemote(ctx, a, func() update.Event {
-		unsaved = statedir.SaveVital(r.remoteMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: stopReason})
+		unsaved = statedir.SaveVital(r.remoteMarkerPath(), stopMarker{Boot: statedir.BootID(), Reason: legacy.ReportText(stop)})
 		r.remote.stopped = true
 		r.remote.quiesced.Store(true)
-		return update.StopAsked{Reason: stopReason}
+		return update.StopAsked{Reason: legacy.ReportText(stop)}
 	})
 	if stopped = !errors.As(err, new(Refusal)); err != nil {
 		return err
@@ -149,9 +144,9 @@ func (r *Runner) checkDriver(ctx context.Context) error {
 // checkRemote returns nil if the action may be carried out now.
 func (r *Runner) checkRemote(a control.Action) error {
 	s, lock := r.Status(), r.cfg.Gate.State()
-	stopped := isRemoteStop(s.Stopped)
+	stopped := s.StopCause.Code == cause.StoppedRemotely
 	switch {
-	case !stopped && isManualStop(s.Stopped):
+	case s.StopCause.Code == cause.StoppedLocally:
 		return ErrStoppedLocally
 	case !s.Installed() && !s.Switching():
 		return ErrNoProgram
@@ -170,8 +165,6 @@ func (r *Runner) checkRemote(a control.Action) error {
 	}
 	return nil
 }
-
-func isRemoteStop(reason string) bool { return strings.HasPrefix(reason, RemoteStopPrefix) }
 
 // remoteMarkerPath is the stopMarker of a remote stop. It is a separate file, so that remote commands
 // never write or remove the marker of a person at the robot.
@@ -195,7 +188,7 @@ func (r *Runner) applyRemoteMarker(found install.Found) install.Found {
 // endRemoteStop removes the marker and runs the commit hooks once a remote stop has ended: through a
 // remote start, a person at the robot, or a reboot. Only the event loop may call it.
 func (r *Runner) endRemoteStop(ctx context.Context, g *errgroup.Group) {
-	if !r.remote.stopped || r.busy || isManualStop(r.current.Load().Stopped) {
+	if !r.remote.stopped || r.busy || r.current.Load().StopCause.Code.ManualStop() {
 		return
 	}
 	r.remote.stopped = false

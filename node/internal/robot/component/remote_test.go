@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
@@ -18,7 +19,7 @@ import (
 )
 
 // remoteReason is longer than the reason in a health report.
-const remoteReason = RemoteStopPrefix + " by alexandra: starling program start warehouse-north-07 --component app"
+const remoteReason = "stopped remotely by alexandra: starling program start warehouse-north-07 --component app"
 
 var allActions = []control.Action{control.Stop, control.Start, control.Restart}
 
@@ -55,7 +56,7 @@ func (c *controlled) start() {
 func (c *controlled) restartNode() {
 	c.stop()
 	old := c.runner
-	r, err := New(old.cfg, old.env, c.reportingNode)
+	r, err := New(old.cfg, old.env, old.node)
 	require.NoError(c.t, err)
 	c.runner, r.u = r, update.New(old.u.Record(), old.cfg.Update)
 	c.start()
@@ -63,7 +64,7 @@ func (c *controlled) restartNode() {
 
 func (c *controlled) control(a control.Action) error {
 	defer synctest.Wait()
-	return c.runner.Control(c.t.Context(), a, remoteReason)
+	return c.runner.Control(c.t.Context(), a, legacy.ParseReport(remoteReason))
 }
 
 func (c *controlled) requireStarts(n int, running bool) {

@@ -31,7 +31,7 @@ const (
 // its image and downloads damaged chunks from other members. Calls never overlap, because repair is
 // called only as part of a start, and starts never overlap.
 func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotRecord) {
-	v := r.node.View()
+	v := r.node.Swarm.View()
 	if r.fails.Load() < repairAfterFailures || c.State != update.Whole || c.Manifest.IsZero() || v == nil || v.Frozen() || time.Since(r.verifiedAt) < repairInterval {
 		return
 	}
@@ -60,7 +60,7 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 
 // restore makes the image in a slot match its manifest, and reports whether it was damaged.
 func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRecord) (damaged bool, err error) {
-	m, err := r.node.Manifest(ctx, c.Manifest)
+	m, err := r.node.Documents.Manifest(ctx, c.Manifest)
 	if err != nil {
 		return false, err
 	}

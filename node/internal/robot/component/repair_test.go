@@ -23,7 +23,7 @@ func (offlineNode) Fetch(context.Context, *store.Image, func(int)) error { retur
 func TestANewSlotIsNotReportedAsDiskDamage(t *testing.T) {
 	for _, isNew := range []bool{true, false} {
 		r, n := newLone(t)
-		r.node, n.view, n.manifest = offlineNode{n}, &verified.View{}, storetest.NewSample(1).Manifest
+		r.node.Downloads, n.view, n.manifest = offlineNode{n}, &verified.View{}, storetest.NewSample(1).Manifest
 		if dir := r.cfg.Installer.SlotDir(update.A); !isNew {
 			require.NoError(t, os.MkdirAll(dir, 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, "run"), nil, 0o644))

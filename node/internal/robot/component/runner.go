@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -32,8 +33,8 @@ type Runner struct {
 	current    atomic.Pointer[Snapshot]
 	exit       atomic.Pointer[install.Exit] // the last unexpected exit, or nil
 	failure    atomic.Pointer[probeFailure] // nil while the running program passes its probes
-	modified   atomic.Pointer[string]       // describes modifications of the image; nil or empty if none
-	waitReason atomic.Pointer[string]       // why the download is blocked; nil or empty if it is not
+	modified   atomic.Pointer[cause.Cause]  // modifications of the image; nil or zero if none
+	waitCause  atomic.Pointer[cause.Cause]  // why the download is blocked; nil or zero if it is not
 	fails      atomic.Int32                 // consecutive failed starts or early exits
 	startedAt  atomic.Int64                 // time of the last start, in Unix nanoseconds
 	verifiedAt time.Time                    // when repair last verified the image; owned by the start in progress
@@ -54,7 +55,7 @@ type Runner struct {
 	// The fields below are owned by the event loop.
 	u           *update.Updater
 	program     programHistory
-	reasons     reasonMemory
+	saved       savedReason        // the last one written
 	busy        bool               // the program is being started or stopped
 	cancelFetch context.CancelFunc // cancels the download in progress
 	// cancelProbes stops the running probes. It is nil if none are running.
@@ -72,6 +73,10 @@ type Runner struct {
 // Snapshot is a snapshot of a component's state for other goroutines.
 type Snapshot struct {
 	update.Status
+	// Cause and StopCause supersede the short texts Reason and Stopped. Cause includes what the Runner
+	// has observed itself.
+	Cause, StopCause cause.Cause
+
 	Committed manifest.Ref // the release in the committed slot, which may always run
 	Filled    [2]bool      // whether each slot holds an image, complete or not
 
@@ -84,8 +89,6 @@ type Snapshot struct {
 	busy       bool         // a start or stop is in progress
 	startError string       // why the last start failed; empty if it succeeded
 	lastExit   install.Exit // of the release Running
-	causes     []string     // full texts from which Reason and Stopped may have been shortened
-	fullReason string       // set if the Runner has replaced Reason
 }
 
 // Close stops serving the component's images. The program keeps running.
@@ -107,13 +110,13 @@ func (r *Runner) publish() {
 	if !r.busy && s.Up {
 		r.program.follow(time.Now(), s.Running.Digest) // the driver may have adopted the program, or deferred a switch
 	}
-	s.Program, s.ProgramCause = r.program.state(time.Now(), &s.Status, r.busy)
-	r.rememberReason(&rec)
-	s.lastExit, s.causes = r.program.exit, r.reasons.texts()
-	s.ProgramCause = Complete(s.ProgramCause, s.causes...)
+	s.Cause, s.StopCause = r.u.Causes()
+	s.Program, s.ProgramCause = r.program.state(time.Now(), s)
+	s.lastExit = r.program.exit
+	r.saveReason(&rec)
 	old := r.current.Swap(s)
 	if old != nil && old.Program != s.Program {
-		r.node.SendReport()
+		r.node.Reporter.SendReport()
 	}
 	if old != nil && r.env.Config != nil && (old.Program != s.Program || old.Phase != s.Phase || old.Held != s.Held) {
 		r.env.Config.OnChange()
@@ -122,11 +125,11 @@ func (r *Runner) publish() {
 		r.Reconcile() // the robot may be due for another release
 	}
 	if old != nil && old.Healthy < s.Healthy {
-		r.node.Healthy(s.Committed, old.Healthy, s.Healthy)
+		r.node.Reporter.Healthy(s.Committed, old.Healthy, s.Healthy)
 	}
 	if old != nil && old.Committed != s.Committed {
 		r.Reconcile()
-		r.node.OnCommit(r.cfg.Name)
+		r.node.Targets.OnCommit(r.cfg.Name)
 		async.Signal(r.committed)
 	}
 }
@@ -139,7 +142,18 @@ func (r *Runner) Reconcile() {
 
 // note records an event of the component.
 func (r *Runner) note(kind, text string) {
-	r.node.RecordEvent(r.cfg.Name, kind, text)
+	r.node.History.RecordEvent(r.cfg.Name, kind, text)
+}
+
+// DetailedStatus is like Status, but its cause includes a blocked download and modified files.
+func (r *Runner) DetailedStatus() Snapshot {
+	s := r.Status()
+	if c := r.waitCause.Load(); c != nil && c.Code != "" {
+		s.Cause = *c
+	} else if c := r.modified.Load(); c != nil && s.Cause.Code == "" {
+		s.Cause = *c
+	}
+	return s
 }
 
 // Health returns the component's health report. The node fills in the remaining fields.
@@ -148,22 +162,19 @@ func (r *Runner) Health() *member.Health {
 	return h
 }
 
-// Report is like Health, but also returns the status behind the report, which has the full texts.
+// Report is like Health, but also returns the status behind the report, which has the full cause.
 func (r *Runner) Report() (*member.Health, Snapshot) {
-	s := r.Status()
-	if w := r.WaitReason(); w != "" {
-		s.setReason(w)
-	} else if m := r.Modifications(); m != "" && s.Reason == "" {
-		s.setReason(m)
-	} else if why := r.node.MachineProblem(); why != "" && s.Reason == "" {
-		s.setReason(why)
+	s := r.DetailedStatus()
+	if s.Cause.Code == "" {
+		s.Cause = r.node.Reporter.MachineProblem()
 	}
 	h := &member.Health{
 		Format: member.HealthFormat, Component: r.cfg.Name, Release: s.Release.Digest, Running: s.Running.Digest,
 		Phase: s.Phase, Result: s.Result, Healthy: s.Healthy, Progress: s.Progress, Crashes: s.Crashes, Failures: s.Failures,
-		Held: s.Held || r.reportsWindowAsLock(&s), Reason: Shorten(s.Reason),
+		Held: s.Held || r.reportsWindowAsLock(&s),
 	}
 	h.SetProgram(s.Program)
+	h.SetCause(s.Cause)
 	return h, s
 }
 
@@ -184,7 +195,7 @@ func (r *Runner) Run(ctx context.Context) error {
 
 // eventLoop runs the state machine.
 func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install.Found) error {
-	kept, began := r.node.Joined(), r.started
+	kept, began := r.node.Swarm.Joined(), r.started
 	had := found.Marked || found.Linked || found.Running
 	if !had && isBlank(r.u.Record()) { // nothing is installed, so wait for the swarm to name the first release
 		close(began)
@@ -213,7 +224,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 		var e update.Event
 		select {
 		case <-ctx.Done():
-			if r.node.Leaving() && bye != nil {
+			if r.node.Swarm.Leaving() && bye != nil {
 				r.step(ctx, g, update.Leaving{})
 			}
 			return nil
@@ -286,7 +297,6 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {
-		r.reasons.observe(queue[0])
 		actions := r.u.Step(time.Now(), queue[0])
 		queue = queue[1:]
 		if len(actions) > 0 {
@@ -336,7 +346,9 @@ func (r *Runner) failPoints() {
 
 // failPoint terminates the process at a step if a test has requested it.
 func (r *Runner) failPoint(step string) {
-	r.node.FailPoint(r.cfg.Name + "/" + step)
+	if r.env.FailPoint != nil {
+		r.env.FailPoint(r.cfg.Name + "/" + step)
+	}
 }
 
 // send passes an event to the event loop.

@@ -17,11 +17,6 @@ const (
 	queueWatchTimeout = 65 * time.Second
 )
 
-// A QueueError is like a TurnError, but the voter will notify this robot when it is its turn.
-type QueueError string
-
-func (e QueueError) Error() string { return string(e) }
-
 // armInTurn requests permission to switch, and sends the response to the state machine. If it is
 // another robot's turn, it also signals the end of that turn. The watch starts before the request,
 // because the turn may end during it.
@@ -30,7 +25,7 @@ func (r *Runner) armInTurn(ctx context.Context, g *errgroup.Group, a update.Arm)
 	defer cancel()
 	ended := make(chan bool, 1)
 	g.Go(func() error {
-		ended <- r.node.AwaitTurnEnd(watch)
+		ended <- r.node.Permits.AwaitTurnEnd(watch)
 		return nil
 	})
 	e := r.arm(ctx, a)

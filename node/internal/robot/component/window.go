@@ -3,6 +3,7 @@ package component
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -10,9 +11,9 @@ import (
 )
 
 // checkWindow applies Env.Window to a switch of the given kind. A rollback never waits.
-func (r *Runner) checkWindow(v *verified.View, kind update.Kind) (reason string, valid time.Duration) {
+func (r *Runner) checkWindow(v *verified.View, kind update.Kind) (_ cause.Cause, valid time.Duration) {
 	if r.env.Window == nil || kind == update.Revert {
-		return "", 0
+		return cause.Cause{}, 0
 	}
 	return r.env.Window(v, r.cfg.Name)
 }
@@ -24,27 +25,28 @@ func (r *Runner) withWindow(v *verified.View, e update.Event) (_ update.Event, v
 	if !ok {
 		return e, 0
 	}
-	w.Window, valid = r.checkWindow(v, w.Kind)
+	c, valid := r.checkWindow(v, w.Kind)
+	w.WindowCode, w.Window = c.Code, c.Detail
 	return w, valid
 }
 
 // ConfirmWindow returns an error if the window of the current update has closed while hooks ran and the
 // voters responded.
 func (r *Runner) ConfirmWindow() error {
-	reason, _ := r.checkWindow(r.node.View(), r.current.Load().record.Kind)
-	if reason == "" {
+	c, _ := r.checkWindow(r.node.Swarm.View(), r.current.Load().record.Kind)
+	if c.Code == "" {
 		return nil
 	}
 	r.Reconcile()
-	return TurnError(reason)
+	return &Denial{Cause: c, Turn: true}
 }
 
 // reportsWindowAsLock reports whether a report must show a closed update lock in place of a closed
 // window. Below rollout.WindowLevel, the voters would otherwise consider the robot ready.
 func (r *Runner) reportsWindowAsLock(s *Snapshot) bool {
-	if s.Phase != member.Staged || !rollout.BlockedByWindow(s.Reason) {
+	if s.Phase != member.Staged || !s.Cause.Code.BlockedByWindow() {
 		return false
 	}
-	v := r.node.View()
+	v := r.node.Swarm.View()
 	return v != nil && v.Order != nil && v.Order.Level < rollout.WindowLevel
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -45,23 +47,17 @@ func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
 func (ps *Set) Views() []model.ComponentView {
 	out := []model.ComponentView{}
 	for _, r := range ps.Visible() {
-		s := r.Status()
-		exit := r.LastExit()
-		s.Reason, s.Stopped = s.FullReason(), s.FullStopped()
-		if w := r.WaitReason(); w != "" {
-			s.Reason = w
-		} else if m := r.Modifications(); s.Reason == "" {
-			s.Reason = m
-		}
+		s, exit := r.DetailedStatus(), r.LastExit()
 		out = append(out, model.ComponentView{
 			Name: r.Name(), Phase: s.Phase.String(), Release: model.ReleaseByRef(r.Name(), s.Release), Running: model.ReleaseByRef(r.Name(), s.Running),
-			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(), Reason: s.Reason,
-			Stopped: s.Stopped, HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
+			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(),
+			Reason: legacy.ReportText(s.Cause), ReasonCause: model.OptionalCause(s.Cause), Stopped: legacy.ReportText(s.StopCause), StopCause: model.OptionalCause(s.StopCause),
+			HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
 			Program: s.Program, ProgramCause: s.ProgramCause,
 			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Lock()),
 		})
 		if c := &out[len(out)-1]; r == ps.Config.Load() { // these fields mirror the programs, which have their own views
-			c.Program, c.ProgramCause, c.Stopped, c.LastExit, c.Log, c.Crashes, c.Failures = member.ProgramNone, "", "", "", "", 0, 0
+			c.Program, c.ProgramCause, c.Stopped, c.StopCause, c.LastExit, c.Log, c.Crashes, c.Failures = member.ProgramNone, "", "", nil, "", "", 0, 0
 		}
 	}
 	return out
@@ -76,23 +72,23 @@ func viewGate(g install.GateState) model.GateView {
 }
 
 // UnmetNeed describes the dependencies of a release that the committed releases on this robot do
-// not satisfy. It returns "" if all dependencies are satisfied. The second result is true if the
-// robot lacks a required component altogether.
-func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) (why string, never bool) {
+// not satisfy. The code is cause.MissingComponent or cause.AwaitsComponent, or empty if all
+// dependencies are satisfied.
+func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) cause.Cause {
 	var waits []string
 	for _, need := range rel.Needs {
 		r := ps.Named(need.Component)
 		if r == nil {
-			return fmt.Sprintf("%s%s, and %s %s needs %s", model.NeedNever, need.Component, rel.Component, rel.Version, describeNeed(v, need)), true
+			return cause.Cause{Code: cause.MissingComponent, Detail: fmt.Sprintf("%s, and %s %s needs %s", need.Component, rel.Component, rel.Version, describeNeed(v, need))}
 		}
 		if has := r.Status().Committed; has.Counter < need.Counter {
 			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
 		}
 	}
 	if len(waits) == 0 {
-		return "", false
+		return cause.Cause{}
 	}
-	return model.NeedWaits + strings.Join(waits, "; "), false
+	return cause.Cause{Code: cause.AwaitsComponent, Detail: strings.Join(waits, "; ")}
 }
 
 // describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.

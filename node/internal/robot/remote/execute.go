@@ -52,7 +52,7 @@ var pastTense = map[control.Action]string{control.Restart: "restarted", control.
 func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.Code) {
 	r := j.program
 	start := model.StartCommand(robot, j.Component, j.sole)
-	err := r.Control(ctx, j.Action, fmt.Sprintf("%s by %s: %s", component.RemoteStopPrefix, j.operator, start))
+	err := r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
 	unchanged := errors.Is(err, component.ErrUnchanged)
 	if unchanged {
 		err = nil

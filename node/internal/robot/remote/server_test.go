@@ -57,7 +57,7 @@ func newRobot(t *testing.T, components ...string) robot {
 	c.MarkReady()
 	for _, name := range components {
 		env := component.Env{Dir: t.TempDir(), Cache: inventory.New(t.TempDir(), c.Docs, 0, nil, clustertest.Log), Log: clustertest.Log}
-		r, err := component.New(component.Config{Name: name, Installer: installtest.New(t.TempDir(), nil)}, env, nil)
+		r, err := component.New(component.Config{Name: name, Installer: installtest.New(t.TempDir(), nil)}, env, component.Node{})
 		require.NoError(t, err)
 		ps.Components = append(ps.Components, r)
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
@@ -68,7 +69,7 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 			return deferral(g.Reason)
 		}
 		if err := d.sv.Programs.Config.Load().ConfirmWindow(); err != nil {
-			return deferral(err.Error())
+			return err
 		}
 	}
 	for _, r := range d.sv.Programs.Components {
@@ -133,7 +134,7 @@ func (d *driver) apply(ctx context.Context, p install.Payload, v *version, affec
 			sv.started.update(r.Name(), func(s *start) { s.Values = v.of(r.Name()).digest })
 			continue
 		}
-		sv.node.RecordEvent(r.Name(), "reconfigured", fmt.Sprintf("%s is restarted because its settings have changed", r.Name()))
+		sv.node.History.RecordEvent(r.Name(), "reconfigured", fmt.Sprintf("%s is restarted because its settings have changed", r.Name()))
 		restarts.Go(func() { errs[i] = r.Restart(ctx) })
 	}
 	restarts.Wait()
@@ -185,7 +186,7 @@ func (d *driver) Allow(context.Context) error { return nil }
 func (d *driver) stopReason() string {
 	for _, r := range d.sv.Programs.Components {
 		if s := r.Status(); s.Program == member.ProgramStopped && d.sv.watched(r) {
-			return s.Stopped
+			return legacy.ReportText(s.StopCause)
 		}
 	}
 	return ""

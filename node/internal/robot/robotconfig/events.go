@@ -13,6 +13,6 @@ func (observer) RecordExit(string, install.Exit) {}
 
 func (o observer) RecordEvent(name, kind, text string) {
 	if !strings.HasPrefix(kind, "payload-") {
-		o.Node.RecordEvent(name, kind, text)
+		o.History.RecordEvent(name, kind, text)
 	}
 }

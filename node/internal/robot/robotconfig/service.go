@@ -139,31 +139,36 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 		minHealthy, deadline := r.TrialTimes()
 		c.MinHealthy, c.HealthyDeadline = max(c.MinHealthy, minHealthy), max(c.HealthyDeadline, deadline)
 	}
-	env := sv.env
-	env.Lock = sv.lock
-	return component.New(c, env, observer{sv.node, sv})
+	env, n := sv.env, sv.node
+	env.Lock, n.History, n.Permits = sv.lock, observer{n.History, sv}, permits{n.Permits, sv}
+	return component.New(c, env, n)
 }
 
-// An observer is the node as the built-in component sees it. It wakes the Service at each change of
-// that component's own status.
+// An observer wakes the Service at each change of the built-in component's own status.
 type observer struct {
-	component.Node
+	component.History
 	sv *Service
 }
 
 func (o observer) RecordStatus(name string, s update.Status) {
-	o.Node.RecordStatus(name, s)
+	o.History.RecordStatus(name, s)
 	o.sv.OnChange()
+}
+
+// permits requests the switches of the built-in component.
+type permits struct {
+	component.Permits
+	sv *Service
 }
 
 // Arm requests the switch as a first install if the robot has no program yet. Such a switch interrupts
 // nothing, so new robots need not take turns like robots that catch up.
-func (o observer) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
-	installed := slices.ContainsFunc(o.sv.Programs.Components, func(r *component.Runner) bool {
+func (p permits) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
+	installed := slices.ContainsFunc(p.sv.Programs.Components, func(r *component.Runner) bool {
 		s := r.Status()
 		return s.Installed()
 	})
-	return o.Node.Arm(ctx, name, to, !installed)
+	return p.Permits.Arm(ctx, name, to, !installed)
 }
 
 func (sv *Service) activeSlot() update.Slot { return update.Slot(sv.active.Load()) }

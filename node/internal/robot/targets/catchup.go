@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
@@ -77,7 +76,7 @@ func (pm *Permits) requestPlace(ctx context.Context, v *verified.View, rollback 
 				seat++
 			}
 			c.first.Store(uint32(seat))
-			return fmt.Errorf("%w: %s: %w", model.ErrNoAck, v.NameOf(to.Member), err)
+			return noAck{fmt.Errorf("%s: %w", v.NameOf(to.Member), err)}
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
 	}
@@ -85,7 +84,7 @@ func (pm *Permits) requestPlace(ctx context.Context, v *verified.View, rollback 
 		pm.Log.Info("rolling back without a voter's permission", "err", errors.Join(errs...))
 		return nil
 	}
-	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))
+	return noAck{errors.Join(errs...)}
 }
 
 // requestQueued is like requestAck, but lets the voter queue this robot if no place is free.

@@ -4,10 +4,9 @@ package targets
 
 import (
 	"context"
-	"errors"
 	"strings"
 
-	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -25,8 +24,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
-	"github.com/starling-swarm/starling/node/internal/voting/voter"
-	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -36,7 +33,8 @@ type Metrics interface {
 	Exited(component string)
 }
 
-// A Host is the interface from a robot's components to their node. It implements component.Node.
+// A Host is the interface from a robot's components to their node. It implements most parts of
+// component.Node.
 type Host struct {
 	Cluster   *cluster.State
 	Documents *documents.Fetcher
@@ -53,8 +51,11 @@ type Host struct {
 	Selections func() rollout.Selections
 	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.
 	AwaitsConfig func(*verified.View) bool
-	// OnStep is node.Config.FailPoint. It may be nil.
-	OnStep func(step string)
+}
+
+// Node returns the parts of the node that a component uses.
+func (ho *Host) Node() component.Node {
+	return component.Node{Swarm: ho, Targets: ho, Permits: ho, Documents: ho.Documents, Packs: ho.Transfer, Downloads: ho, History: ho, Reporter: ho}
 }
 
 func (ho *Host) View() *verified.View { return ho.Cluster.LoadedView() }
@@ -80,35 +81,9 @@ func (ho *Host) Arm(ctx context.Context, name string, to manifest.Ref, empty boo
 	if err == nil {
 		return nil
 	}
-	text := err.Error() // shortened below, because a health report has a size limit
-	if i := strings.LastIndex(text, voter.LockedBy); i >= 0 {
-		turn, _, _ := strings.Cut(text[i:], "\n")
-		return component.TurnError(turn)
-	}
-	text = strings.TrimPrefix(text, model.ErrNoAck.Error()+": ")
-	if errors.As(err, new(queuedError)) {
-		return component.QueueError(text)
-	}
-	if ho.queuesForRollback(name, text) {
-		return component.TurnError(text)
-	}
-	return errors.New(text)
-}
-
-func (ho *Host) Manifest(ctx context.Context, d manifest.Digest) (*manifest.Manifest, error) {
-	return ho.Documents.Manifest(ctx, d)
-}
-
-func (ho *Host) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
-	return ho.Transfer.Notice(ctx, from, to)
-}
-
-func (ho *Host) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
-	return ho.Transfer.AwaitNotice(ctx, from, to)
-}
-
-func (ho *Host) RequestDocument(k join.DocumentKind, d manifest.Digest) bool {
-	return ho.Documents.Want(k, d)
+	d := denial(err)
+	d.Turn = d.Turn || d.Cause.Code == cause.AwaitsOtherRobots && ho.rollsBackEagerly(name)
+	return d
 }
 
 func (ho *Host) UnmetCondition(release manifest.Digest) string {
@@ -151,28 +126,20 @@ func (ho *Host) RecordStatus(component string, s update.Status) {
 
 func (ho *Host) SendReport() { ho.Reports.SendNow() }
 
-func (ho *Host) MachineProblem() string {
+func (ho *Host) MachineProblem() cause.Cause {
 	if why := ho.History.WriteErrorText(); why != "" {
-		return reports.DiskRefuses + why
+		return cause.Cause{Code: cause.DiskUnwritable, Detail: why}
 	}
 	if localfs.CheckMoreInodes(string(ho.Cluster.Dir), 1) != nil {
-		return localfs.NoInodes + ": almost none are free"
+		return cause.Cause{Code: cause.NoInodes, Detail: "almost none are free"}
 	}
 	if names := ho.Programs.FormerRunning(); len(names) > 0 {
-		return reports.FormerComponent + strings.Join(names, ", ")
+		return cause.Cause{Code: cause.FormerComponents, Components: names, Detail: strings.Join(names, ", ")}
 	}
 	if v := ho.View(); v != nil && v.Order != nil && ho.windowAhead(v) {
-		if problem := ho.Windows.recentClockProblem(v); problem != "" {
-			return reports.UntrustedClock + problem
-		}
+		return ho.Windows.recentClockProblem(v)
 	}
-	return ""
-}
-
-func (ho *Host) FailPoint(step string) {
-	if ho.OnStep != nil {
-		ho.OnStep(step)
-	}
+	return cause.Cause{}
 }
 
 // Healthy sends a report as soon as this robot has completed the soak time of the current stage.

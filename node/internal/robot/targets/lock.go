@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -86,7 +85,7 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 			return ctx.Err()
 		}
 		if pm.Cluster.View().Pointer() != v.Pointer() {
-			return fmt.Errorf("%w: this robot had %w", model.ErrNoAck, errBehind)
+			return noAck{fmt.Errorf("this robot had %w", errBehind)}
 		}
 		if left := len(voters) - i - 1; len(acks)+left < need {
 			break
@@ -97,7 +96,7 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 			}
 		}
 	}
-	return fmt.Errorf("%w: %w", model.ErrNoAck, quorumError(need, len(voters), unreachable, errs))
+	return noAck{quorumError(need, len(voters), unreachable, errs)}
 }
 
 // acquireLockForRollback is like acquireLock, but also returns nil if too few voters can decide,
@@ -147,7 +146,7 @@ func (pm *Permits) acquireLockForRollback(ctx context.Context, v *verified.View,
 func quorumError(need, voters int, unreachable []string, errs []error) error {
 	names := strings.Join(unreachable, ", ")
 	if len(errs) == 0 {
-		return fmt.Errorf("%s%d of %d voters needed (%s unreachable)", model.WaitsForQuorum, need, voters, names)
+		return quorumWait{fmt.Errorf("%d of %d voters needed (%s unreachable)", need, voters, names)}
 	}
 	if names != "" {
 		errs = append(errs, fmt.Errorf("(%s unreachable)", names))

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -155,7 +156,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 		}
 		errs = append(errs, fmt.Errorf("%s: %w", v.NameOf(to.Member), err))
 	}
-	return fmt.Errorf("%w: %w", model.ErrNoAck, errors.Join(errs...))
+	return noAck{errors.Join(errs...)}
 }
 
 // requestAnyAck sends the signed request to the voters, and returns nil as soon as one of them
@@ -172,7 +173,7 @@ func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters [
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
-	return fmt.Errorf("%w: %w", model.ErrNoAck, err)
+	return noAck{err}
 }
 
 // armRequest builds and signs this robot's request to switch.
@@ -213,7 +214,7 @@ func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Vote
 	case at.Before(v.Pointer()):
 		return fmt.Errorf("the voter has %w", errBehind)
 	}
-	return fmt.Errorf("%w: %s", errSwitchRefused, ack.Reason)
+	return refusalError(ack.Reason)
 }
 
 // callArm sends the request to a voter. A request to this node bypasses the network.
@@ -226,5 +227,10 @@ func (pm *Permits) callArm(ctx context.Context, v *verified.View, to order.Voter
 		}
 		return pm.RPC.Dispatch(ctx, pm.Cluster.Key(), protocol, request)
 	}
-	return pm.RPC.Call(ctx, to.Key, protocol, request, voter.MaxArmBytes)
+	response, err := pm.RPC.Call(ctx, to.Key, protocol, request, voter.MaxArmBytes)
+	if errors.Is(err, p2p.ErrUnreachable) {
+		pm.Log.Debug("cannot connect to a voter", "voter", to.Member, "err", err)
+		err = unreachableVoter{err}
+	}
+	return response, err
 }

@@ -11,12 +11,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -111,7 +113,21 @@ func TestMissingQuorumNamesUnreachableVoters(t *testing.T) {
 		}
 		return fmt.Errorf("open stream: %w", p2p.ErrUnreachable)
 	})
-	require.EqualError(t, err, fmt.Sprintf("%v: waiting for quorum: 3 of 4 voters needed (%s, %s unreachable)", model.ErrNoAck, v.NameOf(2), v.NameOf(3)))
+	require.ErrorIs(t, err, model.ErrNoAck)
+	require.EqualError(t, denial(err), fmt.Sprintf("waiting for quorum: 3 of 4 voters needed (%s, %s unreachable)", v.NameOf(2), v.NameOf(3)))
+}
+
+func TestRefusalsOfVotersHaveCodes(t *testing.T) {
+	for refusal, want := range map[string]component.Denial{
+		"waiting: deciding robot r3 is updating":          {Cause: cause.Cause{Code: cause.AwaitsVoter, Detail: "waiting for voter r3 to finish updating"}, Turn: true},
+		"2 robots are between two releases already; wait": {Cause: cause.Cause{Code: cause.AwaitsOtherRobots, Detail: "waiting: 2 other robots are already updating"}},
+		"frozen: waiting: deciding robot r3 is updating":  {Cause: cause.Text("r1: refused: frozen: waiting: deciding robot r3 is updating")},
+	} {
+		n, v := newPermits(t), clustertest.FourVoters(0)
+		n.Cluster.Keeper.SetView(*v)
+		err := n.requestPlace(t.Context(), v, false, func(order.Voter) error { return refusalError(refusal) })
+		require.Equal(t, &want, denial(err))
+	}
 }
 
 // An unreachable voter causes a delay, so the earlier acknowledgements are requested again.

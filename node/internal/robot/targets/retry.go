@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -22,7 +21,7 @@ const (
 	retryFormat           = 1
 	maxRetryRequestBytes  = 256
 	maxRetryResponseBytes = member.MaxComponents * (maxRetryText + 1<<10)
-	maxRetryText          = component.MaxCause + 256 // bytes of a cause and the words before it
+	maxRetryText          = update.MaxDetail + 256 // bytes of a cause and the words before it
 
 	retryOperatorsOnly = "only an operator's node may request a retry from another machine"
 )

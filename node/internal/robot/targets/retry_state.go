@@ -4,17 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
-	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -70,7 +68,7 @@ func (q *retryQuery) state() model.RetryComponent {
 	case w.Kind == update.Rollout:
 		return refuse(w.Release, "starling rollout watch", "the robot is taking part in rollout %d", w.Rollout)
 	case w.Variant == nil:
-		return refuse(w.Release, "starling rollout explain "+string(q.v.ID), "%s", cmp.Or(w.Waits, "the release has no variant for this robot"))
+		return refuse(w.Release, "starling rollout explain "+string(q.v.ID), "%s", cmp.Or(cause.DescribeRobot(w.WaitCause()), "the release has no variant for this robot"))
 	case s.Phase == member.Trial && s.Stopped == "":
 		return model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	case q.frozen:
@@ -78,7 +76,7 @@ func (q *retryQuery) state() model.RetryComponent {
 	}
 	c := model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	if updating := s.Phase >= member.Fetching && s.Phase <= member.Trial; !updating && s.HasFailed(w.Release.Digest) {
-		c.State, c.Reason = model.RetryFailed, model.DisplayReason(s.FullReason())
+		c.State, c.Reason = model.RetryFailed, cause.DescribeRobot(s.Cause)
 		c.Next = fmt.Sprintf("find the cause with: starling logs %[1]s; after repairing the robot: starling node retry %[1]s", q.v.ID)
 	} else if c.Reason = q.waitReason(&w); c.Reason != "" {
 		c.State, c.Next = model.RetryWaiting, "the robot continues automatically; to check, run: starling rollout explain "+string(q.v.ID)
@@ -134,17 +132,17 @@ func (q *retryQuery) withoutTarget() model.RetryComponent {
 func (q *retryQuery) waitReason(w *update.Wanted) string {
 	switch s := q.s; {
 	case s.Stopped != "":
-		return "the program is not running: " + s.FullStopped()
+		return "the program is not running: " + cause.DescribeRobot(s.StopCause)
 	case q.lock != "":
 		return "the update lock is locked: " + q.lock
-	case rollout.BlockedByWindow(s.Reason):
-		return s.Reason
+	case s.Cause.Code.BlockedByWindow():
+		return cause.DescribeRobot(s.Cause)
 	case w.Waits != "":
-		return w.Waits
+		return cause.DescribeRobot(w.WaitCause())
 	case !w.MayArm:
 		return "a rollback is in progress"
-	case s.Result == member.Deferred && !strings.Contains(s.FullReason(), voter.CatchUpsFull):
-		return model.DisplayReason(s.FullReason())
+	case s.Result == member.Deferred && s.Cause.Code != cause.AwaitsOtherRobots:
+		return cause.DescribeRobot(s.Cause)
 	}
 	return ""
 }

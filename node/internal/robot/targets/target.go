@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
@@ -61,13 +62,14 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		w.Variant = rel.For(model.LabelsWithPlatform(me))
 	}
 	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // a rollback does not wait for dependencies
-		never := false
-		if w.Waits, never = ho.Programs.UnmetNeed(v, rel); never {
+		wait := ho.Programs.UnmetNeed(v, rel)
+		if wait.Code == cause.MissingComponent {
 			w.Variant = nil
 		}
-		if w.Waits == "" && running.IsZero() && component != fleetconfig.Component && component != manifest.AgentComponent && ho.AwaitsConfig(v) {
-			w.Waits = "waiting for this robot's settings" // a program's first run must not use default values
+		if wait.Code == "" && running.IsZero() && component != fleetconfig.Component && component != manifest.AgentComponent && ho.AwaitsConfig(v) {
+			wait = cause.Text("waiting for this robot's settings") // a program's first run must not use default values
 		}
+		w.WaitsCode, w.Waits = wait.Code, wait.Detail
 	}
 	switch t.Cause {
 	case rollout.GoingBack:

@@ -2,11 +2,9 @@ package targets
 
 import (
 	"context"
-	"strings"
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
-	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
 
 // AwaitTurnEnd blocks until this robot should repeat a refused request, and returns true. A voter
@@ -48,10 +46,9 @@ func (ho *Host) switchingVoters(v *verified.View) (out member.Set) {
 	return out
 }
 
-// queuesForRollback reports whether an older voter's refusal only means that other robots are rolling
-// back first. That voter will not wake this robot, so the robot repeats its request soon instead of
-// backing off, if extra requests are cheap.
-func (ho *Host) queuesForRollback(component, refusal string) bool {
+// rollsBackEagerly reports whether this robot must roll back, and extra requests are cheap. An older voter
+// without a free place will not wake it, so it then repeats its request soon instead of backing off.
+func (ho *Host) rollsBackEagerly(component string) bool {
 	v, r := ho.Cluster.View(), ho.Programs.Named(component)
-	return strings.Contains(refusal, voter.CatchUpsFull) && ho.Cluster.IsEager(v) && r != nil && r.MustRollBack(v)
+	return ho.Cluster.IsEager(v) && r != nil && r.MustRollBack(v)
 }

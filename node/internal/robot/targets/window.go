@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -50,15 +51,16 @@ type Windows struct {
 }
 
 type clockVerdict struct {
-	problem string
+	problem cause.Cause
 	at      time.Time
 }
 
-// clockProblem returns why the clock cannot be trusted, or "".
-func (ws *Windows) clockProblem(v *verified.View) string {
-	problem := ws.clock.contradiction(v)
-	if problem == "" && ws.ClockSynchronized != nil && !ws.ClockSynchronized() {
-		problem = "the clock is not synchronized"
+// clockProblem returns why the clock cannot be trusted, or the zero Cause.
+func (ws *Windows) clockProblem(v *verified.View) (problem cause.Cause) {
+	if text := ws.clock.contradiction(v); text != "" {
+		problem = cause.Cause{Code: cause.ClockWrong, Detail: text}
+	} else if ws.ClockSynchronized != nil && !ws.ClockSynchronized() {
+		problem = cause.Cause{Code: cause.ClockUnsynchronized, Detail: "the clock is not synchronized"}
 	}
 	ws.verdict.Store(&clockVerdict{problem, time.Now()})
 	return problem
@@ -66,42 +68,45 @@ func (ws *Windows) clockProblem(v *verified.View) string {
 
 // recentClockProblem is like clockProblem, but may return a result that is windowRecheck old. It is for
 // health reports, which are too frequent to query the time service each time.
-func (ws *Windows) recentClockProblem(v *verified.View) string {
+func (ws *Windows) recentClockProblem(v *verified.View) cause.Cause {
 	if last := ws.verdict.Load(); last != nil && time.Since(last.at) < windowRecheck {
 		return last.problem
 	}
 	return ws.clockProblem(v)
 }
 
-// Check returns why a component may not switch now, or "". The result is valid for the returned
+// Check returns why a component may not switch now, or the zero Cause. The result is valid for the returned
 // duration, or until the view changes if that is 0. The caller exempts rollbacks.
-func (ws *Windows) Check(v *verified.View, name string) (reason string, valid time.Duration) {
+func (ws *Windows) Check(v *verified.View, name string) (_ cause.Cause, valid time.Duration) {
 	plan, err := ws.planWindow(name)
 	if ws.Own == "" && plan.IsZero() && err == nil || ws.isFirstInstall(name) {
-		return "", 0
+		return cause.Cause{}, 0
 	}
 	if err != nil {
 		ws.Log.Warn("cannot read the update window of the last plan", "component", name, "err", err)
-		return rollout.ReasonWindowUnusable + "cannot read state/" + name + "/window", windowRecheck
+		return cause.Cause{Code: cause.WindowUnusable, Detail: "cannot read state/" + name + "/window"}, windowRecheck
 	}
-	if problem := ws.clockProblem(v); problem != "" {
-		return rollout.ReasonWindowUnusable + problem, windowRecheck
+	switch problem := ws.clockProblem(v); problem.Code {
+	case cause.ClockWrong:
+		return cause.Cause{Code: cause.WindowClockWrong, Detail: problem.Detail}, windowRecheck
+	case cause.ClockUnsynchronized:
+		return cause.Cause{Code: cause.WindowClockUnsynchronized, Detail: problem.Detail}, windowRecheck
 	}
 	now, own := time.Now(), window.Window{}
 	if ws.Own != "" {
 		if own, err = window.Parse(ws.Own, now); err != nil { // it was valid at startup
-			return rollout.ReasonWindowUnusable + err.Error(), windowRecheck
+			return cause.Cause{Code: cause.WindowUnusable, Detail: err.Error()}, windowRecheck
 		}
 	}
 	valid = now.Truncate(windowRecheck).Add(windowRecheck).Sub(now) // windows open and close at whole minutes
 	for t := now; t.Sub(now) < overlapHorizon; t = own.Next(t) {
 		if t = plan.Next(own.Next(t)); t.Equal(now) {
-			return "", valid
+			return cause.Cause{}, valid
 		} else if own.Contains(t) {
-			return rollout.WindowReason(t), valid
+			return cause.Cause{Code: cause.OutsideWindow, Detail: t.Format("opens at Mon 2006-01-02 15:04 MST")}, valid
 		}
 	}
-	return rollout.ReasonWindowUnusable + "the plan's window and the robot's never overlap", valid
+	return cause.Cause{Code: cause.WindowsDisjoint, Detail: "the plan's window and the robot's never overlap"}, valid
 }
 
 // isFirstInstall reports whether a switch interrupts nothing, because the component has no software

@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"fmt"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -29,8 +31,12 @@ func newWindows(t *testing.T, dir, own string) *Windows {
 func receive(ws *Windows, skew time.Duration) string {
 	v := &verified.View{Order: &order.Order{Time: time.Now().Add(skew).Unix()}, Learnt: time.Now()}
 	ws.clock.observe(v)
-	reason, _ := ws.Check(v, "app")
-	return reason
+	c, _ := ws.Check(v, "app")
+	text := legacy.ReportText(c)
+	if seen := legacy.ParseReport(text).Code; seen != c.Code {
+		return fmt.Sprintf("%s has the text of %s", c.Code, seen)
+	}
+	return text
 }
 
 func TestBothWindowsApply(t *testing.T) {
@@ -86,7 +92,7 @@ func TestReportsQueryTheTimeServiceOnceAMinute(t *testing.T) {
 		ws.ClockSynchronized = func() bool { queries++; return queries > 1 }
 		v := &verified.View{Order: &order.Order{Time: time.Now().Unix()}, Learnt: time.Now()}
 		for range 2 {
-			require.Equal(t, "the clock is not synchronized", ws.recentClockProblem(v))
+			require.Equal(t, "the clock is not synchronized", ws.recentClockProblem(v).Detail)
 		}
 		time.Sleep(windowRecheck)
 		require.Empty(t, ws.recentClockProblem(v))

@@ -2,12 +2,12 @@ package voter
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -24,10 +24,6 @@ const (
 	// catchUpTimeout is how long a robot counts as catching up if it reports no result.
 	catchUpTimeout = 2 * time.Minute
 )
-
-// CatchUpsFull ends the refusal that a robot receives while too many others are catching up.
-// Released builds match the text, so model.DisplayReason rewords it.
-const CatchUpsFull = "robots are between two releases already; wait"
 
 // catchups tracks the places that this voter has given to robots that switch outside a batch, and
 // the robots that wait for a place. Robots that are voters use voterLock instead.
@@ -77,7 +73,7 @@ func (c *catchups) enter(a *order.Armed, onTrial member.Set, limit int, queue bo
 			c.queue = append(c.queue, waiter{a.Robot, limit})
 			async.Signal(c.changed)
 		}
-		return fmt.Sprintf("%d %s", others, CatchUpsFull)
+		return legacy.NoPlaceRefusal(others)
 	}
 	c.queue = slices.DeleteFunc(c.queue, isRobot)
 	c.places[a.Robot] = place{a.Component, a.Sequence, time.Now().Add(catchUpTimeout)}

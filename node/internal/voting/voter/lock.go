@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -26,10 +27,6 @@ import (
 // and its rollback. A voter that has failed permanently is replaced sooner, which also ends its
 // lock.
 const lockTimeout = update.DefaultHealthyDeadline + 5*time.Minute
-
-// LockedBy is the prefix of the refusal that a voter receives while another voter holds the lock.
-// Released builds match the text, so model.DisplayReason rewords it.
-const LockedBy = "waiting: deciding robot "
 
 // A lockHolder identifies the voter and the component that were granted the lock.
 type lockHolder struct {
@@ -111,7 +108,7 @@ func (ab *arbiter) grantLock(v *verified.View, a *order.Armed) string {
 	given := ab.voterLock.others(a.Robot)
 	for _, seat := range v.Electorate.Voters {
 		if seat.Member != a.Robot && (given[seat.Member] || ab.onTrial(v, seat.Member, lockTimeout)) {
-			return LockedBy + v.NameOf(seat.Member) + " is updating"
+			return legacy.VoterTurnRefusal(v.NameOf(seat.Member))
 		}
 	}
 	ab.voterLock.grant(lockHolder{a.Robot, a.Component}, a.Sequence)
