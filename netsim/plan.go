@@ -1,66 +1,54 @@
 package netsim
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/planopts"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-// endActions maps the scenario's names for gate and lease actions to their values in a plan.
-var endActions = map[string]rollout.Then{"advance": rollout.Advance, "hold": rollout.Hold, "revert": rollout.Revert, "finish": rollout.FinishHold}
-
-// prefetches lists the values of Ship.Prefetch, in the order of the rollout.Prefetch constants.
-var prefetches = []string{"stage", "next", "all"}
-
 // plan builds the unsigned plan for a "ship" step, which starts a rollout in the scenario's story.
 func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 	if w.isRehearsed(r) {
 		return w.rehearsedPlan(r), nil
 	}
-	soak := func(d *time.Duration) uint32 {
-		if d == nil {
-			return seconds(s.Soak)
+	p := new(rollout.DefaultPlan())
+	p.Swarm, p.Component, p.Release = w.swarm, r.Component, r.Ref()
+	p.Created, p.Expires, p.LeaseSeconds = time.Now().Unix(), time.Now().Add(s.Expires).Unix(), seconds(s.Lease)
+	p.Sim, p.HIL, p.Waived, p.DespiteQuarantine, p.Reason = s.Sim, s.HIL, s.Waived, s.DespiteQuarantine, s.Reason
+	p.CanaryPermille, p.CanaryMin = permille(s.Canary), uint16(s.CanaryMin)
+	p.CanaryGate.MaxFailures, p.CanaryGate.ExposureSeconds = uint16(s.CanaryMaxFailures), uint64(seconds(s.Exposure))
+	times := map[string]time.Duration{
+		"soak": s.Soak, "wave-soak": *cmp.Or(s.WaveSoak, &s.Soak), "final-soak": *cmp.Or(s.FinalSoak, &s.Soak), "min-healthy": s.MinHealthy,
+		"healthy-deadline": s.HealthyDeadline, "silence-deadline": s.SilenceDeadline, "install-deadline": s.InstallDeadline,
+	}
+	for _, t := range planopts.Times(p) {
+		*t.Seconds = seconds(times[t.Name])
+	}
+	words := map[string]string{"prefetch": s.Prefetch, "on-operator-lost": s.OnOperatorLost, "on-canary-fail": s.OnCanaryFail, "on-wave-fail": s.OnWaveFail}
+	for _, c := range planopts.Choices(p) {
+		if err := c.Set(words[c.Name]); err != nil {
+			return nil, fmt.Errorf("invalid %s %q: expected %w", c.Name, words[c.Name], err)
 		}
-		return seconds(*d)
 	}
-	p := &rollout.Plan{
-		Format: rollout.PlanFormat, Swarm: w.swarm, Component: r.Component, Release: r.Ref(),
-		Created: time.Now().Unix(), Expires: time.Now().Add(s.Expires).Unix(),
-		Sim: s.Sim, HIL: s.HIL, Waived: s.Waived,
-		CanaryPermille: permille(s.Canary), CanaryMin: uint16(s.CanaryMin),
-		CanaryGate: rollout.Gate{
-			MaxFailures: uint16(s.CanaryMaxFailures), SoakSeconds: seconds(s.Soak), ExposureSeconds: uint64(seconds(s.Exposure)), OnFail: endActions[s.OnCanaryFail],
-		},
-		WaveGate:               rollout.Gate{MaxFailures: uint16(s.MaxFailures), SoakSeconds: soak(s.WaveSoak), OnFail: endActions[s.OnWaveFail]},
-		SoakGate:               rollout.Gate{MaxFailures: uint16(s.MaxFailures), SoakSeconds: soak(s.FinalSoak), OnFail: endActions[s.OnWaveFail]},
-		MinHealthySeconds:      seconds(s.MinHealthy),
-		HealthyDeadlineSeconds: seconds(s.HealthyDeadline), SilenceDeadlineSeconds: seconds(s.SilenceDeadline), InstallDeadlineSeconds: seconds(s.InstallDeadline),
-		LeaseSeconds: seconds(s.Lease), OnOperatorLost: endActions[s.OnOperatorLost],
-		DespiteQuarantine: s.DespiteQuarantine, Reason: s.Reason,
-	}
-	p.WaveGate.MaxFailuresPermille, p.SoakGate.MaxFailuresPermille = permille(s.MaxFailuresShare), permille(s.MaxFailuresShare)
+	p.SoakGate.OnFail = p.WaveGate.OnFail // unlike the flag, on_wave_fail also applies to the final soak
+	planopts.Tolerate(p, uint16(s.MaxFailures), permille(s.MaxFailuresShare))
+	planopts.HoldAfter(p, s.HoldAfter)
+	p.Waves = nil
 	for _, share := range s.Waves {
 		p.Waves = append(p.Waves, permille(share))
 	}
-	if s.Batch.Share != 0 {
-		p.BatchPermille = permille(s.Batch.Share)
-	} else {
+	if p.BatchPermille = permille(s.Batch.Share); s.Batch.Share == 0 {
 		p.BatchMax = uint16(s.Batch.Count)
 	}
 	for _, f := range s.Floors {
 		p.Floors = append(p.Floors, rollout.Floor{Label: f.Label, Value: f.Value, MinAvailable: uint16(f.MinAvailable)})
-	}
-	switch s.HoldAfter {
-	case "canary":
-		p.CanaryGate.OnPass = rollout.Hold
-	case "wave":
-		p.WaveGate.OnPass = rollout.Hold
 	}
 	when, err := rollout.ConditionsOf(s.OnlyWhen)
 	if err != nil {
@@ -81,11 +69,6 @@ func (w *World) plan(r *release, s *scenario.Ship) (*rollout.Plan, error) {
 		}
 		p.Watch(append(p.Metrics, watch))
 	}
-	i := slices.Index(prefetches, s.Prefetch)
-	if i < 0 {
-		return nil, fmt.Errorf("invalid prefetch %q", s.Prefetch)
-	}
-	p.Prefetch = rollout.Prefetch(i)
 	w.random("plan", r.spec.Ref()).fill(p.Seed[:])
 	return p, nil
 }
@@ -100,23 +83,16 @@ func planFlags(p *rollout.Plan) string {
 	if p == nil {
 		return ""
 	}
-	d := rollout.DefaultPlan()
 	var flags []string
-	for _, f := range []struct {
-		name      string
-		is, usual uint32
-	}{
-		{"soak", p.CanaryGate.SoakSeconds, d.CanaryGate.SoakSeconds},
-		{"robot-hours", uint32(p.CanaryGate.ExposureSeconds), 10 * p.CanaryGate.SoakSeconds},
-		{"wave-soak", p.WaveGate.SoakSeconds, d.WaveGate.SoakSeconds},
-		{"final-soak", p.SoakGate.SoakSeconds, d.SoakGate.SoakSeconds},
-		{"min-healthy", p.MinHealthySeconds, d.MinHealthySeconds},
-		{"healthy-deadline", p.HealthyDeadlineSeconds, d.HealthyDeadlineSeconds},
-		{"silence-deadline", p.SilenceDeadlineSeconds, d.SilenceDeadlineSeconds},
-		{"install-deadline", p.InstallDeadlineSeconds, d.InstallDeadlineSeconds},
-	} {
-		if f.is != f.usual {
-			flags = append(flags, "--"+f.name, strict.FormatDuration(time.Duration(f.is)*time.Second))
+	add := func(name string, is, usual uint32) {
+		if is != usual {
+			flags = append(flags, "--"+name, strict.FormatDuration(time.Duration(is)*time.Second))
+		}
+	}
+	usual := planopts.Times(new(rollout.DefaultPlan()))
+	for i, t := range planopts.Times(p) {
+		if add(t.Name, *t.Seconds, *usual[i].Seconds); t.Name == "soak" {
+			add("robot-hours", uint32(p.CanaryGate.ExposureSeconds), planopts.ExposurePerSoak**t.Seconds)
 		}
 	}
 	if p.WaveGate.MaxFailuresPermille == 0 {

@@ -5,6 +5,8 @@ import (
 	"reflect"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/planopts"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -23,33 +25,33 @@ func (s *Scenario) planDefaults(written func(path string) bool) {
 
 // withCommandLineDefaults returns p with the starling command's defaults for the deadlines and soak
 // times that the file omits. The deadlines and the soak times are two separate groups. A group's
-// defaults are applied only if the simulated run is long enough for them. A test in package netsim
-// compares these values with rollout.DefaultPlan.
+// defaults are applied only if the simulated run is long enough for them.
 func (s *Scenario) withCommandLineDefaults(p Ship, written func(key string) bool) Ship {
-	q := p
+	q, d := p, rollout.DefaultPlan()
+	of := func(seconds uint32) time.Duration { return time.Duration(seconds) * time.Second }
 	or := func(key string, have, usual time.Duration) time.Duration {
 		if written(key) {
 			return have
 		}
 		return usual
 	}
-	q.HealthyDeadline = or("healthy_deadline", p.HealthyDeadline, 15*time.Minute)
-	q.SilenceDeadline = or("silence_deadline", p.SilenceDeadline, 30*time.Minute)
+	q.HealthyDeadline = or("healthy_deadline", p.HealthyDeadline, of(d.HealthyDeadlineSeconds))
+	q.SilenceDeadline = or("silence_deadline", p.SilenceDeadline, of(d.SilenceDeadlineSeconds))
 	if !written("max_failures") && !written("max_failures_share") {
-		q.MaxFailuresShare = Whole / 20
+		q.MaxFailuresShare = Whole / 1000 * Share(d.WaveGate.MaxFailuresPermille)
 	}
 	if q.HealthyDeadline < q.SilenceDeadline && 2*q.SilenceDeadline <= s.Duration {
 		p = q
 	}
 	q = p
-	q.MinHealthy = or("min_healthy", p.MinHealthy, time.Minute)
-	q.Soak = or("soak", p.Soak, 2*time.Hour)
-	q.Exposure = or("exposure", p.Exposure, 10*q.Soak)
+	q.MinHealthy = or("min_healthy", p.MinHealthy, of(d.MinHealthySeconds))
+	q.Soak = or("soak", p.Soak, of(d.CanaryGate.SoakSeconds))
+	q.Exposure = or("exposure", p.Exposure, planopts.ExposurePerSoak*q.Soak)
 	if q.WaveSoak == nil {
-		q.WaveSoak = new(30 * time.Minute)
+		q.WaveSoak = new(of(d.WaveGate.SoakSeconds))
 	}
 	if q.FinalSoak == nil {
-		q.FinalSoak = new(24 * time.Hour)
+		q.FinalSoak = new(of(d.SoakGate.SoakSeconds))
 	}
 	watched := max(q.Soak, q.Exposure) + *q.FinalSoak + time.Duration(len(q.Waves))*(*q.WaveSoak+q.MinHealthy)
 	if q.MinHealthy < q.HealthyDeadline && watched+time.Hour <= s.Duration {

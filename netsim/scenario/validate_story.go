@@ -164,7 +164,8 @@ func (c *checker) ship(path string, p *Ship) {
 		}
 	}
 	if p.Window != "" {
-		if _, err := window.Parse(p.Window, time.Now()); err != nil {
+		// The date only selects the zone's offsets. The simulator parses the window again.
+		if _, err := window.Parse(p.Window, time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)); err != nil {
 			c.fail(path+".window", "%v", err)
 		}
 	}

@@ -30,7 +30,7 @@ func (f *File) Import(path string, data []byte, component string, robots []membe
 	t := &table{path: path, component: component, robots: namesOf(robots), rows: map[string]int{}}
 	t.read(data)
 	secrets := f.secrets()
-	changes := slices.DeleteFunc(slices.Clone(t.changes), func(c Change) bool { return c.Remove && secrets[idOf(&c.Entry.Entry)] })
+	changes := slices.DeleteFunc(slices.Clone(t.changes), func(c Assignment) bool { return c.Remove && secrets[idOf(&c.Entry.Entry)] })
 	if problems := append(t.problems, f.check(changes, robots)...); len(problems) > 0 {
 		return nil, nil, problems
 	}
@@ -48,7 +48,7 @@ type table struct {
 	skipped     map[int]bool   // the columns whose header has a problem
 	rows        map[string]int // the line of each robot
 
-	changes  []Change
+	changes  []Assignment
 	problems Problems
 	warnings []string
 }
@@ -179,13 +179,13 @@ func (t *table) row(line int, cells []string) {
 var formatted = regexp.MustCompile(`^([-+]?[\d.]+,\d+(\.\d+)?|\d[.,]\d+E\+\d\d|#[A-Z/0]+[!?]|#N/A)$`)
 
 func (t *table) cell(line int, e fleetconfig.Entry) {
-	t.changes = append(t.changes, Change{Entry: Entry{Entry: e, Source: t.source(line)}, Remove: e.Value == ""})
+	t.changes = append(t.changes, Assignment{Entry: Entry{Entry: e, Source: t.source(line)}, Remove: e.Value == ""})
 }
 
 // formatWarnings returns a warning for each column with values that a spreadsheet may have formatted.
 func (t *table) formatWarnings() (warnings []string) {
 	for _, name := range t.headers {
-		var found []Change
+		var found []Assignment
 		var robots []string
 		for _, c := range t.changes {
 			if c.Name == name && formatted.MatchString(c.Value) {

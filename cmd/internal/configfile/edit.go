@@ -11,8 +11,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-// A Change sets a variable within a scope, or removes it.
-type Change struct {
+// An Assignment sets a variable within a scope, or removes it.
+type Assignment struct {
 	Entry
 	Remove bool
 }
@@ -20,7 +20,7 @@ type Change struct {
 // Edit returns the file with the changes. It keeps comments, order and layout. It refuses changes
 // that add a problem, with an error of type [Problems]. Problems that the file already has do not
 // count, so that they can be fixed one at a time.
-func (f *File) Edit(changes []Change, robots []member.Member) (*File, error) {
+func (f *File) Edit(changes []Assignment, robots []member.Member) (*File, error) {
 	if problems := f.check(changes, robots); len(problems) > 0 {
 		return nil, problems
 	}
@@ -32,7 +32,7 @@ func (f *File) Rebase(version uint64) (*File, error) { return f.rewrite(nil, ver
 
 // merge returns the entries that the changes leave alone, followed by the new entries, of which the
 // first has index firstNew.
-func (f *File) merge(changes []Change) (all []Entry, firstNew int) {
+func (f *File) merge(changes []Assignment) (all []Entry, firstNew int) {
 	changed := map[id]bool{}
 	for _, c := range changes {
 		changed[idOf(&c.Entry.Entry)] = true
@@ -48,7 +48,7 @@ func (f *File) merge(changes []Change) (all []Entry, firstNew int) {
 }
 
 // check returns the problems that the changes would add.
-func (f *File) check(changes []Change, robots []member.Member) Problems {
+func (f *File) check(changes []Assignment, robots []member.Member) Problems {
 	known := map[string]bool{}
 	_, before := build(f.Entries, robots)
 	for _, p := range before {
@@ -77,7 +77,7 @@ func (f *File) secrets() map[id]bool {
 }
 
 // rewrite returns the file with the changes in its text.
-func (f *File) rewrite(changes []Change, basedOn uint64) (*File, error) {
+func (f *File) rewrite(changes []Assignment, basedOn uint64) (*File, error) {
 	var edits []yamlfile.Edit
 	old, sections := map[id][]Entry{}, map[string][]string{}
 	for _, e := range f.Entries {

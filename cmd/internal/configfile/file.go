@@ -71,10 +71,10 @@ const header = `# Settings and secrets of the fleet. Edit this file by hand, or 
 // New returns a file with the entries of a document, which may be nil.
 func New(path string, doc *fleetconfig.Document, version uint64) (*File, error) {
 	f := &File{Path: path, BasedOn: version, Data: fmt.Appendf(nil, "%s%s: %d\n", header, basedOnKey, version)}
-	var changes []Change
+	var changes []Assignment
 	if doc != nil {
 		for _, e := range doc.Entries {
-			changes = append(changes, Change{Entry: Entry{Entry: e}})
+			changes = append(changes, Assignment{Entry: Entry{Entry: e}})
 		}
 	}
 	return f.rewrite(changes, version)

@@ -33,12 +33,12 @@ func describe(f *File) (lines []string) {
 	return lines
 }
 
-func set(name, value string, s fleetconfig.Scope) Change {
-	return Change{Entry: Entry{Entry: fleetconfig.Entry{Name: name, Value: value, Scope: s}}}
+func set(name, value string, s fleetconfig.Scope) Assignment {
+	return Assignment{Entry: Entry{Entry: fleetconfig.Entry{Name: name, Value: value, Scope: s}}}
 }
 
-func unset(name string, s fleetconfig.Scope) Change {
-	return Change{Entry: set(name, "", s).Entry, Remove: true}
+func unset(name string, s fleetconfig.Scope) Assignment {
+	return Assignment{Entry: set(name, "", s).Entry, Remove: true}
 }
 
 var (
@@ -93,7 +93,7 @@ func TestValuesAreTextAsWritten(t *testing.T) {
 func TestEditChangesOnlyItsOwnLines(t *testing.T) {
 	both := fleetconfig.Scope{Labels: map[string]string{"site": "north", "model": "mk1"}}
 	for name, c := range map[string]struct {
-		change   Change
+		change   Assignment
 		old, new string
 	}{
 		"comment":       {set("MAX_SPEED", "2.0", fleet), "1.10   # keep", "\"2.0\"   # keep"},
@@ -107,7 +107,7 @@ func TestEditChangesOnlyItsOwnLines(t *testing.T) {
 		"remove parent": {unset("A", fleetconfig.Scope{Robot: "r02", Component: "nav"}), sample[strings.Index(sample, "\ncomponents"):], ""},
 	} {
 		for _, newline := range []string{"\n", "\r\n"} {
-			f, err := parse(t, strings.ReplaceAll(sample, "\n", newline)).Edit([]Change{c.change}, robots)
+			f, err := parse(t, strings.ReplaceAll(sample, "\n", newline)).Edit([]Assignment{c.change}, robots)
 			require.NoError(t, err, name)
 			require.Equal(t, strings.ReplaceAll(strings.Replace(sample, c.old, c.new, 1), "\n", newline), string(f.Data), name)
 		}
@@ -116,9 +116,9 @@ func TestEditChangesOnlyItsOwnLines(t *testing.T) {
 
 func TestEditDoesNotChangeValuesThroughAnAnchor(t *testing.T) {
 	f := parse(t, "robots:\n  r01: &same\n    A: 1\n  r02: *same\n")
-	_, err := f.Edit([]Change{set("A", "2", r01)}, robots)
+	_, err := f.Edit([]Assignment{set("A", "2", r01)}, robots)
 	require.ErrorContains(t, err, "edit the file by hand")
-	f, err = f.Edit([]Change{set("A", "2", r02)}, robots)
+	f, err = f.Edit([]Assignment{set("A", "2", r02)}, robots)
 	require.NoError(t, err)
 	require.Equal(t, []string{"A=1 for robot r01", "A=2 for robot r02"}, describe(f))
 }
@@ -131,7 +131,7 @@ func TestRemovingAValueKeepsCommentsAndMergedKeys(t *testing.T) {
 		"fleet: &f\n  B: 1\nrobots:\n  r01:\n    <<: *f\n    A: 1\n": "fleet: &f\n  B: 1\nrobots:\n  r01:\n    <<: *f\n",
 		"robots:\n  r01:\n    A: 1\n":                                "",
 	} {
-		f, err := parse(t, before).Edit([]Change{unset("A", r01)}, robots)
+		f, err := parse(t, before).Edit([]Assignment{unset("A", r01)}, robots)
 		require.NoError(t, err, before)
 		require.Equal(t, after, string(f.Data))
 	}
@@ -178,9 +178,9 @@ f.yaml:13: TOKEN: the value is not an encrypted secret; to enter it, run: starli
 }
 
 func TestEditRefusesOnlyNewProblems(t *testing.T) {
-	f, err := parse(t, faulty).Edit([]Change{set("MAP", "c", r01), unset("A", fleetconfig.Scope{Robot: "r10"})}, robots)
+	f, err := parse(t, faulty).Edit([]Assignment{set("MAP", "c", r01), unset("A", fleetconfig.Scope{Robot: "r10"})}, robots)
 	require.NoError(t, err)
-	for want, changes := range map[string][]Change{
+	for want, changes := range map[string][]Assignment{
 		"MAP: robot r01 gets different values": {unset("MAP", r01)},
 		"Y: robot r01 gets different values":   {set("Y", "1", north), set("Y", "2", mk1)},
 		`no robot named "r10"`:                 {set("C", "1", fleetconfig.Scope{Robot: "r10"})},
@@ -199,7 +199,7 @@ func TestSecretsSurviveTheFile(t *testing.T) {
 	require.NoError(t, err)
 	change := set("TOKEN", "", north)
 	change.Secret = secret
-	f, err := parse(t, "labels:\n  site=north:\n    TOKEN: plain\n").Edit([]Change{change, set("A", "1", r01)}, robots)
+	f, err := parse(t, "labels:\n  site=north:\n    TOKEN: plain\n").Edit([]Assignment{change, set("A", "1", r01)}, robots)
 	require.NoError(t, err)
 	require.NotContains(t, string(f.Data), "plain")
 
@@ -232,7 +232,7 @@ func FuzzEdit(f *testing.F) {
 			return
 		}
 		change := set("A", value, r01)
-		next, err := file.Edit([]Change{change}, robots)
+		next, err := file.Edit([]Assignment{change}, robots)
 		if err != nil {
 			require.False(t, text == sample && change.Check() == nil, "%v", err)
 			return

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/cmd/internal/badlink"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -37,15 +36,15 @@ type TryOptions struct {
 }
 
 // link returns the delay and packet loss that the options request.
-func (o *TryOptions) link() (badlink.Link, error) {
+func (o *TryOptions) link() (badLink, error) {
 	percent, err := human.Percentage(o.Loss)
 	if err != nil {
-		return badlink.Link{}, problem.Usage("invalid --loss " + err.Error())
+		return badLink{}, problem.Usage("invalid --loss " + err.Error())
 	}
 	if percent < 0 || percent > 50 || o.Delay < 0 || o.Delay > 10*time.Second {
-		return badlink.Link{}, problem.Usage(fmt.Sprintf("invalid --delay %s or --loss %s: expected a delay of at most 10s and a loss of 0%% to 50%%", o.Delay, o.Loss))
+		return badLink{}, problem.Usage(fmt.Sprintf("invalid --delay %s or --loss %s: expected a delay of at most 10s and a loss of 0%% to 50%%", o.Delay, o.Loss))
 	}
-	return badlink.Link{Delay: o.Delay, Loss: percent / 100}, nil
+	return badLink{Delay: o.Delay, Loss: percent / 100}, nil
 }
 
 // Try runs the program at path on several robots, with one update. It calls check before it starts
@@ -68,9 +67,9 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	}
 	ctx, cancel, release := untilInterrupted(ctx)
 	defer release()
-	bad := link != badlink.Link{}
-	if bad && !badlink.InNamespace() {
-		code, err := badlink.ReexecInNamespace(ctx)
+	bad := link != badLink{}
+	if bad && !inNamespace() {
+		code, err := reexecInNamespace(ctx)
 		if err != nil {
 			return problem.New(api.Failed, "omit --delay and --loss, or run the command with sudo", "cannot emulate delay and packet loss: %v", err)
 		}
@@ -80,7 +79,7 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 		return nil
 	}
 	if bad {
-		if err := badlink.Open(ctx, o.Robots+1, link); err != nil {
+		if err := openBadLink(ctx, o.Robots+1, link); err != nil {
 			return problem.New(api.Failed, `run the command with sudo, and check that "ip" is installed (package iproute2)`, "cannot emulate delay and packet loss: %v", err)
 		}
 	}
@@ -166,7 +165,7 @@ func (t *trial) runScenario(ctx context.Context, path string, update bool) error
 func (t *trial) createSwarm(ctx context.Context, path string) error {
 	init := []string{"init", "try", "--dir", t.home(), "--profile", "local", "--listen", "127.0.0.1:0"}
 	if t.impaired {
-		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", badlink.ListenAddr(1), "--advertise", badlink.AdvertisedAddr(1)}
+		init = []string{"init", "try", "--dir", t.home(), "--profile", "mesh", "--listen", listenAddr(1), "--advertise", advertisedAddr(1)}
 	}
 	if _, err := t.run(ctx, init...); err != nil {
 		return err
@@ -204,9 +203,9 @@ func (t *trial) config(name string, member int) string {
 	listen := `{gossip: "127.0.0.1:0", bulk: "127.0.0.1:0", control: "127.0.0.1:0"}`
 	profile := "profile: local\n"
 	if t.impaired {
-		at := badlink.ListenAddr(member)
+		at := listenAddr(member)
 		listen = fmt.Sprintf("{gossip: %q, bulk: %q, control: %q}", at+":7946", at+":7947", at+":7948")
-		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", badlink.AdvertisedAddr(member))
+		profile = fmt.Sprintf("profile: mesh\nadvertise: %s\n", advertisedAddr(member))
 	}
 	return fmt.Sprintf("dir: %s\nname: %s\njoin: %s\n%slisten: %s\ncomponents:\n  app: {min_healthy: %s, healthy_deadline: %s}\n",
 		config.Word(filepath.Join(t.dir, name, "state")), config.Word(name), config.Word(filepath.Join(t.dir, "invite")),

@@ -29,12 +29,3 @@ func (p *Program) describeSettings() {
 		p.Text = "has " + fleetconfig.DescribeVersion(p.Runs)
 	}
 }
-
-// nameRelease names a release of the component in a sentence. A version of the settings is a small
-// number, which needs a noun.
-func nameRelease(component string, r *node.ReleaseName) string {
-	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
-		return fleetconfig.DescribeVersion(r.String())
-	}
-	return r.String()
-}

@@ -113,7 +113,7 @@ func DescribeReport(rep *node.ReportView) string {
 	if rep.Reason != "" {
 		why = ": " + rep.Why()
 	}
-	release, running := nameRelease(rep.Component, rep.Release), nameRelease(rep.Component, rep.Running)
+	release, running := rep.Release.Describe(rep.Component), rep.Running.Describe(rep.Component)
 	switch {
 	case rep.DescribeProblem() != "" && rep.Program != member.ProgramUnhealthy && rep.PhaseValue() != member.Trial && rep.PhaseValue() != member.Reverting,
 		rep.Program == member.ProgramUnhealthy && rep.PhaseValue() == member.Reverted:

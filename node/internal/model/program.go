@@ -78,7 +78,7 @@ func (r *ReportView) DescribeProblem() string {
 		}
 		return human.WithCause(r.Describe(), r.ProgramCause)
 	}
-	failed := "failed to update to " + DescribeRelease(r.Component, r.Release)
+	failed := "failed to update to " + r.Release.Describe(r.Component)
 	if r.Reason != "" {
 		failed += " (" + r.Why() + ")"
 	}

@@ -13,9 +13,9 @@ func FixHint(component string) string {
 	return "ship a fix: starling ship PATH --version V"
 }
 
-// DescribeRelease names a release of the component in a sentence. A version of the settings is a small
+// Describe names a release of the component in a sentence. A version of the settings is a small
 // number, which needs a noun.
-func DescribeRelease(component string, r *ReleaseName) string {
+func (r *ReleaseName) Describe(component string) string {
 	if component == fleetconfig.Component && r != nil && r.Digest != update.Packaged.Digest {
 		return fleetconfig.DescribeVersion(r.String())
 	}

@@ -3,6 +3,8 @@ package buildverify
 import (
 	"cmp"
 	"context"
+	"crypto/ed25519"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"os"
@@ -17,8 +19,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/join"
@@ -305,4 +309,16 @@ func OpenImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d mani
 		return nil, errors.New("the release's image is not stored on this machine")
 	}
 	return store.Open(store.Config{Dir: dir, Manifest: m, ReadOnly: true})
+}
+
+// isLocalBuilder reports whether key, in hexadecimal, is the default builder key of this machine.
+// Builder keys have no names, so this is the only builder that can be shown without its hash.
+func isLocalBuilder(key string) bool {
+	dir, err := swarmdir.Base()
+	path := filepath.Join(dir, "builder.key")
+	if err != nil || safefile.Missing(path) { // BuilderKey would generate the key
+		return false
+	}
+	local, err := keystore.BuilderKey(path)
+	return err == nil && hex.EncodeToString(local.Public().(ed25519.PublicKey)) == key
 }

@@ -40,7 +40,7 @@ the fleet. For passwords, use "starling secret set".`,
 		if err != nil {
 			return err
 		}
-		var changes []configfile.Change
+		var changes []configfile.Assignment
 		for _, arg := range args {
 			name, value, ok := strings.Cut(arg, "=")
 			if !ok {
@@ -53,9 +53,9 @@ the fleet. For passwords, use "starling secret set".`,
 }
 
 // assign returns the changes that set a variable in each of the scopes.
-func assign(e fleetconfig.Entry, scopes []fleetconfig.Scope) (all []configfile.Change) {
+func assign(e fleetconfig.Entry, scopes []fleetconfig.Scope) (all []configfile.Assignment) {
 	for _, e.Scope = range scopes {
-		all = append(all, configfile.Change{Entry: configfile.Entry{Entry: e}})
+		all = append(all, configfile.Assignment{Entry: configfile.Entry{Entry: e}})
 	}
 	return all
 }
@@ -102,14 +102,14 @@ func (s *session) remove(ctx context.Context, o *scopeFlags, names []string, sec
 		return slices.ContainsFunc(scopes, func(s fleetconfig.Scope) bool { return s.String() == e.String() })
 	}
 	return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) {
-		var changes []configfile.Change
+		var changes []configfile.Assignment
 		for _, e := range f.Entries {
 			if inScope(e.Scope) && (len(names) == 0 || slices.Contains(names, e.Name) && secret == (e.Secret != nil)) {
-				changes = append(changes, configfile.Change{Entry: e, Remove: true})
+				changes = append(changes, configfile.Assignment{Entry: e, Remove: true})
 			}
 		}
 		for _, name := range names {
-			if !slices.ContainsFunc(changes, func(c configfile.Change) bool { return c.Name == name }) {
+			if !slices.ContainsFunc(changes, func(c configfile.Assignment) bool { return c.Name == name }) {
 				return nil, notSet(f, name, scopes, secret)
 			}
 		}

@@ -144,7 +144,7 @@ To give the secrets to a new robot, you only need "starling config apply".`,
 }
 
 // sealForOwners returns the changes that encrypt each secret for exactly the current owners.
-func (s *session) sealForOwners(f *configfile.File, keys *ownerKeys) (changes []configfile.Change, err error) {
+func (s *session) sealForOwners(f *configfile.File, keys *ownerKeys) (changes []configfile.Assignment, err error) {
 	owners := s.v.Trust.Owner().Keys
 	for _, e := range f.Entries {
 		if e.Secret == nil || configfile.RecipientsOf(e.Secret).Are(owners) {
@@ -160,7 +160,7 @@ func (s *session) sealForOwners(f *configfile.File, keys *ownerKeys) (changes []
 		}
 		sealed.ID = e.Secret.ID // with the same ID, no program restarts
 		e.Secret = sealed
-		changes = append(changes, configfile.Change{Entry: e})
+		changes = append(changes, configfile.Assignment{Entry: e})
 	}
 	return changes, nil
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/eta"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -19,7 +18,7 @@ const wholeImage = 1000
 // counts until all have, so that the total does not move backwards.
 type downloads struct {
 	release *manifest.Release // gives the image sizes; nil if the agent does not have it
-	robots  map[member.ID]*eta.Estimator
+	robots  map[member.ID]*estimator
 }
 
 // downloadProgress is the combined progress of the robots that download.
@@ -45,7 +44,7 @@ func downloading(n *node.NodeView, r *node.RolloutView) bool {
 // no robot is downloading.
 func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgress {
 	if d.robots == nil {
-		d.robots = map[member.ID]*eta.Estimator{}
+		d.robots = map[member.ID]*estimator{}
 	}
 	p := &downloadProgress{}
 	counted, allKnown := 0, true
@@ -80,10 +79,10 @@ func (d *downloads) update(all *node.Nodes, r *node.RolloutView) *downloadProgre
 	return p
 }
 
-func (d *downloads) estimate(id member.ID, rep *node.ReportView, now time.Time) eta.Estimate {
+func (d *downloads) estimate(id member.ID, rep *node.ReportView, now time.Time) estimate {
 	e := d.robots[id]
 	if e == nil {
-		e = &eta.Estimator{}
+		e = &estimator{}
 		d.robots[id] = e
 	}
 	e.Observe(now.Add(-time.Duration(rep.AgeSeconds)*time.Second), int64(rep.Progress))
@@ -101,7 +100,7 @@ func (d *downloads) imageSize(n *node.NodeView) int64 {
 	return 0
 }
 
-func (p *downloadProgress) add(id member.ID, e eta.Estimate, size int64) {
+func (p *downloadProgress) add(id member.ID, e estimate, size int64) {
 	p.robots = append(p.robots, id)
 	p.rate += e.Rate * float64(size) / wholeImage
 	p.left = max(p.left, e.Left)

@@ -46,7 +46,8 @@ func (k *Flags) isIntermittent() bool {
 	return k.swarm != nil && k.swarm.Order != nil && k.swarm.IntermittentPower
 }
 
-// preset applies the swarm's defaults and those of --quick or --careful to the flags that were not set.
+// preset applies the swarm's defaults and those of --quick, --careful and --together to the flags that
+// were not set.
 func (k *Flags) preset() error {
 	defaults := map[string]string{}
 	if k.isIntermittent() {
@@ -66,7 +67,11 @@ func (k *Flags) preset() error {
 	case k.careful:
 		maps.Copy(defaults, carefulDefaults)
 	}
-	if byDeadlines && k.together == "" {
+	if k.together != "" { // download early, and allow time for the whole group to become ready
+		if defaults["prefetch"] = "all"; !k.quick {
+			defaults["install-deadline"] = "24h"
+		}
+	} else if byDeadlines {
 		defaults["install-deadline"] = "30s"
 	}
 	for name, value := range defaults {

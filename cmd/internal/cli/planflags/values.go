@@ -10,11 +10,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/consensus/window"
 )
 
 // A reader parses flag values and keeps the first error.
@@ -140,26 +142,6 @@ func (r *reader) floors(text string) (out []rollout.Floor) {
 	return out
 }
 
-func (r *reader) holdAfter(p *rollout.Plan, stage string) {
-	switch human.Word(stage) {
-	case "":
-	case "canary":
-		p.CanaryGate.OnPass = rollout.Hold
-	case "wave":
-		p.WaveGate.OnPass = rollout.Hold
-	default:
-		r.failValue("--hold-after", stage, "canary or wave")
-	}
-}
-
-// onFail parses the action for a failed stage. "revert" is the former name of "rollback".
-func (r *reader) onFail(flag, text string) rollout.Then {
-	if human.Word(text) == "revert" {
-		return rollout.Revert
-	}
-	return choose(r, flag, text, map[string]rollout.Then{"rollback": rollout.Revert, "hold": rollout.Hold})
-}
-
 func choose[T any](r *reader, flag, text string, from map[string]T) T {
 	v, ok := from[human.Word(text)]
 	if !ok {
@@ -192,4 +174,15 @@ func checkWaves(flag string, waves []uint16) error {
 		return problem.Usage(fmt.Sprintf("invalid --waves %q: %d waves, the limit is %d", flag, len(waves), rollout.MaxWaves))
 	}
 	return nil
+}
+
+// updateWindow parses --window. An empty value is an error if the flag was given, because an unset
+// shell variable must not update robots at any time.
+func (r *reader) updateWindow(text string, given bool, now time.Time) window.Window {
+	if !given {
+		return window.Window{}
+	}
+	w, err := window.Parse(text, now)
+	r.failParse("--window", err, "")
+	return w
 }

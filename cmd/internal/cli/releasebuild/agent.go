@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/deb"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -78,7 +77,7 @@ func (o *Flags) stageAgents(paths []string, dir string) error {
 // stageAgent copies starlingd into the new directory dir. path is a Debian package or starlingd
 // itself.
 func stageAgent(path, dir string) (platform string, err error) {
-	packed := deb.IsPackage(path)
+	packed := isDeb(path)
 	if safefile.Missing(path) && !bundle.IsArchive(path) {
 		return "", problem.New(api.Usage, "check the path", "%s does not exist", path)
 	}
@@ -99,13 +98,13 @@ func stageAgent(path, dir string) (platform string, err error) {
 			_, err := io.Copy(out, in)
 			return err
 		}
-		err := deb.Extract(out, in, setup.PackagedDaemon)
-		if err != nil && !errors.Is(err, deb.ErrNoFile) && !errors.As(err, new(*fs.PathError)) {
+		err := extractFromDeb(out, in, setup.PackagedDaemon)
+		if err != nil && !errors.Is(err, errNotInDeb) && !errors.As(err, new(*fs.PathError)) {
 			return problem.New(api.Usage, "copy or build the package again", "%s is truncated or corrupt: %v", path, err)
 		}
 		return err
 	})
-	if platform = agentPlatform(program); errors.Is(err, deb.ErrNoFile) || err == nil && platform == "" {
+	if platform = agentPlatform(program); errors.Is(err, errNotInDeb) || err == nil && platform == "" {
 		err = errNoAgent
 	}
 	return platform, err

@@ -208,7 +208,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		return
 	}
 	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {
-		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, model.DescribeRelease(name, rep.Running), p)
+		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, rep.Running.Describe(name), p)
 		return
 	}
 	if why := sn.noVariant(w, name, t); why != "" {
@@ -220,7 +220,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		recovered.Result, recovered.Reason, recovered.ReasonCause = member.Good.String(), "", nil
 		rep = &recovered
 	}
-	to, release := model.DescribeRelease(name, model.ReleaseByRef(name, t.Release)), model.DescribeRelease(name, rep.Release)
+	to, release := model.ReleaseByRef(name, t.Release).Describe(name), rep.Release.Describe(name)
 	gate := sn.describeGate(w, name)
 	var open uint64
 	if r := plans.OpenRollout(v); r != nil && r.Status != order.RollingOff && rep.Release.Ref().Digest == r.Release.Digest {

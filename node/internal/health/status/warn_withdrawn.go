@@ -176,7 +176,7 @@ func findAbandonedRelease(c *check) {
 			next = "to roll back: starling rollback --to " + component.Name + "/" + component.Active.Version + "; or " + next
 		}
 		c.holds(robot, r.Component, alertstate.Description{
-			Text: fmt.Sprintf("%s is still on %s %s from rollout %d, which did not complete; the active release is %s", robot, r.Component, r.Running, of.ID, model.DescribeRelease(r.Component, model.ReleaseByRef(r.Component, component.Active))),
+			Text: fmt.Sprintf("%s is still on %s %s from rollout %d, which did not complete; the active release is %s", robot, r.Component, r.Running, of.ID, model.ReleaseByRef(r.Component, component.Active).Describe(r.Component)),
 			Next: next, Over: leftRelease(robot, r),
 		})
 	})

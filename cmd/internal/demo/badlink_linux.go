@@ -1,4 +1,4 @@
-package badlink
+package demo
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parentNetnsEnv is the environment variable in which ReexecInNamespace passes the parent's network namespace
+// parentNetnsEnv is the environment variable in which reexecInNamespace passes the parent's network namespace
 // to the child. It holds the namespace instead of a boolean so that a stale value cannot make Open
 // modify the host's network.
 const parentNetnsEnv = "STARLING_BADLINK"
@@ -28,15 +28,15 @@ func currentNetns() string {
 	return name
 }
 
-// InNamespace reports whether this process runs in a network namespace created by ReexecInNamespace.
-func InNamespace() bool {
+// inNamespace reports whether this process runs in a network namespace created by reexecInNamespace.
+func inNamespace() bool {
 	from, now := os.Getenv(parentNetnsEnv), currentNetns()
 	return strings.HasPrefix(from, "net:") && now != "" && now != from
 }
 
-// ReexecInNamespace re-executes this program with the same arguments in a new network namespace, and returns
+// reexecInNamespace re-executes this program with the same arguments in a new network namespace, and returns
 // its exit code.
-func ReexecInNamespace(ctx context.Context) (int, error) {
+func reexecInNamespace(ctx context.Context) (int, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return 0, err
@@ -62,11 +62,11 @@ func ReexecInNamespace(ctx context.Context) (int, error) {
 	return 0, nil
 }
 
-// Open assigns addresses to the given number of members and connects them with the link l until ctx
-// ends. It fails outside a namespace created by ReexecInNamespace.
-func Open(ctx context.Context, members int, l Link) error {
-	if !InNamespace() || members > MaxMembers {
-		return fmt.Errorf("cannot emulate links for %d members: a private network namespace is required, and the limit is %d members", members, MaxMembers)
+// openBadLink assigns addresses to the given number of members and connects them with the link l until ctx
+// ends. It fails outside a namespace created by reexecInNamespace.
+func openBadLink(ctx context.Context, members int, l badLink) error {
+	if !inNamespace() || members > maxLinkMembers {
+		return fmt.Errorf("cannot emulate links for %d members: a private network namespace is required, and the limit is %d members", members, maxLinkMembers)
 	}
 	fd, err := unix.Open("/dev/net/tun", unix.O_RDWR|unix.O_CLOEXEC|unix.O_NONBLOCK, 0)
 	if err != nil {
@@ -84,9 +84,9 @@ func Open(ctx context.Context, members int, l Link) error {
 	var commands strings.Builder
 	commands.WriteString("link set lo up\nlink set air up\n")
 	for i := 1; i <= members; i++ {
-		fmt.Fprintf(&commands, "addr add %s/32 dev air\n", ListenAddr(i))
+		fmt.Fprintf(&commands, "addr add %s/32 dev air\n", listenAddr(i))
 	}
-	commands.WriteString("route add " + AdvertisedAddr(0) + "/24 dev air src " + ListenAddr(1) + "\n")
+	commands.WriteString("route add " + advertisedAddr(0) + "/24 dev air src " + listenAddr(1) + "\n")
 	ip := exec.CommandContext(ctx, "ip", "-batch", "-")
 	ip.Stdin = strings.NewReader(commands.String())
 	if out, err := ip.CombinedOutput(); err != nil {
@@ -98,7 +98,7 @@ func Open(ctx context.Context, members int, l Link) error {
 }
 
 // forward forwards packets until the device is closed.
-func forward(tun *os.File, l Link) {
+func forward(tun *os.File, l badLink) {
 	for {
 		p := make([]byte, 1<<16)
 		n, err := tun.Read(p)

@@ -1,5 +1,4 @@
-// Package deb extracts a file from a Debian package (deb(5)). It does not need dpkg.
-package deb
+package releasebuild
 
 import (
 	"archive/tar"
@@ -16,16 +15,18 @@ import (
 	"github.com/mikelolasagasti/xz"
 )
 
-// ErrNoFile is returned if the package does not contain the file.
-var ErrNoFile = errors.New("not in the package")
+// This file extracts a file from a Debian package (deb(5)). It does not need dpkg.
+
+// errNotInDeb is returned if the package does not contain the file.
+var errNotInDeb = errors.New("not in the package")
 
 const (
-	magic       = "!<arch>\n"
-	headerBytes = 60 // ar member header: name at bytes 0-15, size at bytes 48-57
+	debMagic       = "!<arch>\n"
+	debHeaderBytes = 60 // ar member header: name at bytes 0-15, size at bytes 48-57
 )
 
-// IsPackage reports whether the file at path starts like a Debian package.
-func IsPackage(path string) bool {
+// isDeb reports whether the file at path starts like a Debian package.
+func isDeb(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
@@ -34,24 +35,24 @@ func IsPackage(path string) bool {
 		return false
 	}
 	defer f.Close()
-	const want = magic + "debian-binary"
+	const want = debMagic + "debian-binary"
 	head := make([]byte, len(want))
 	_, err = io.ReadFull(f, head)
 	return err == nil && string(head) == want
 }
 
-// Extract copies one file from the Debian package pkg to the writer. name is the file's installed
+// extractFromDeb copies one file from the Debian package pkg to the writer. name is the file's installed
 // path, such as /usr/bin/starlingd. Extract reads the data archive up to its trailing checksum, so
 // a nil error means that the file is intact.
-func Extract(to io.Writer, pkg io.Reader, name string) error {
-	data, err := dataOf(pkg)
+func extractFromDeb(to io.Writer, pkg io.Reader, name string) error {
+	data, err := debData(pkg)
 	if err != nil {
 		return err
 	}
 	for files := tar.NewReader(data); ; {
 		h, err := files.Next()
 		if errors.Is(err, io.EOF) {
-			return fmt.Errorf("%s is %w", name, ErrNoFile)
+			return fmt.Errorf("%s is %w", name, errNotInDeb)
 		}
 		if err != nil {
 			return err
@@ -65,10 +66,10 @@ func Extract(to io.Writer, pkg io.Reader, name string) error {
 	}
 }
 
-// dataOf returns the decompressed data.tar member of a package.
-func dataOf(pkg io.Reader) (io.Reader, error) {
-	for skip := int64(len(magic)); ; {
-		var h [headerBytes]byte
+// debData returns the decompressed data.tar member of a package.
+func debData(pkg io.Reader) (io.Reader, error) {
+	for skip := int64(len(debMagic)); ; {
+		var h [debHeaderBytes]byte
 		_, err := io.CopyN(io.Discard, pkg, skip)
 		if err == nil {
 			_, err = io.ReadFull(pkg, h[:])

@@ -1,4 +1,4 @@
-package badlink
+package demo
 
 import (
 	"fmt"
@@ -15,7 +15,7 @@ import (
 
 // Over links with delay and loss, TCP delivers all data and UDP a part of it.
 func TestLink(t *testing.T) {
-	if !InNamespace() {
+	if !inNamespace() {
 		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLink$", "-test.v")
 		cmd.Env = append(os.Environ(), parentNetnsEnv+"="+currentNetns())
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
@@ -31,13 +31,13 @@ func TestLink(t *testing.T) {
 	}
 	for _, from := range []string{"", "1", currentNetns()} {
 		t.Setenv(parentNetnsEnv, from)
-		require.False(t, InNamespace(), "the network that somebody is in already is the machine's: %q", from)
+		require.False(t, inNamespace(), "the network that somebody is in already is the machine's: %q", from)
 	}
 	t.Setenv(parentNetnsEnv, "net:[1]")
 	const delay = 30 * time.Millisecond
-	require.NoError(t, Open(t.Context(), 3, Link{Delay: delay, Loss: 0.2}))
+	require.NoError(t, openBadLink(t.Context(), 3, badLink{Delay: delay, Loss: 0.2}))
 
-	l, err := net.Listen("tcp", ListenAddr(2)+":0")
+	l, err := net.Listen("tcp", listenAddr(2)+":0")
 	require.NoError(t, err)
 	go func() {
 		c, err := l.Accept()
@@ -47,17 +47,17 @@ func TestLink(t *testing.T) {
 		}
 	}()
 	began := time.Now()
-	c, err := net.Dial("tcp", net.JoinHostPort(AdvertisedAddr(2), strconv.Itoa(l.Addr().(*net.TCPAddr).Port)))
+	c, err := net.Dial("tcp", net.JoinHostPort(advertisedAddr(2), strconv.Itoa(l.Addr().(*net.TCPAddr).Port)))
 	require.NoError(t, err)
 	text := make([]byte, 100)
 	n, err := c.Read(text)
 	require.NoError(t, err)
-	require.Equal(t, "hello "+AdvertisedAddr(1), string(text[:n]))
+	require.Equal(t, "hello "+advertisedAddr(1), string(text[:n]))
 	require.GreaterOrEqual(t, time.Since(began), 2*delay)
 
-	in, err := net.ListenPacket("udp", ListenAddr(3)+":0")
+	in, err := net.ListenPacket("udp", listenAddr(3)+":0")
 	require.NoError(t, err)
-	out, err := net.Dial("udp", net.JoinHostPort(AdvertisedAddr(3), strconv.Itoa(in.LocalAddr().(*net.UDPAddr).Port)))
+	out, err := net.Dial("udp", net.JoinHostPort(advertisedAddr(3), strconv.Itoa(in.LocalAddr().(*net.UDPAddr).Port)))
 	require.NoError(t, err)
 	const sent = 400
 	for range sent {

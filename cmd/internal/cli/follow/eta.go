@@ -1,18 +1,19 @@
-// Package eta estimates the rate and the remaining time of a transfer from progress reports that
-// arrive at irregular intervals. It reads no clock: the caller supplies all times.
-package eta
+package follow
 
 import (
 	"math"
 	"time"
 )
 
+// This file estimates the rate and the remaining time of a transfer from progress reports that
+// arrive at irregular intervals. It reads no clock: the caller supplies all times.
+
 const (
-	// window is the period over which the rate is averaged. The last two samples always count,
+	// rateWindow is the period over which the rate is averaged. The last two samples always count,
 	// even if they are further apart.
-	window = 30 * time.Second
+	rateWindow = 30 * time.Second
 	// resolution is the accuracy of a report's time. It also bounds the number of samples, to
-	// window/resolution + 2.
+	// rateWindow/resolution + 2.
 	resolution = time.Second
 
 	// A transfer has stalled when it has not advanced for stallIntervals times its average
@@ -24,9 +25,9 @@ const (
 	firstStall = 100 * time.Second
 )
 
-// An Estimator follows one transfer. The unit of progress is the caller's choice. The zero value is
+// An estimator follows one transfer. The unit of progress is the caller's choice. The zero value is
 // ready to use.
-type Estimator struct {
+type estimator struct {
 	samples  []sample  // reports in which the transfer advanced, oldest first
 	done     int64     // progress in the newest report
 	advanced time.Time // when done last changed
@@ -38,8 +39,8 @@ type sample struct {
 	done int64
 }
 
-// An Estimate describes a transfer at one moment.
-type Estimate struct {
+// An estimate describes a transfer at one moment.
+type estimate struct {
 	// Rate is in units of progress per second; 0 if it is unknown or the transfer has stalled.
 	Rate float64
 	// Left is the remaining time in whole seconds; 0 if Rate is 0 or the transfer is overdue.
@@ -50,7 +51,7 @@ type Estimate struct {
 
 // Observe records the progress of the transfer (done) at the given time. The same report may be
 // observed repeatedly.
-func (e *Estimator) Observe(at time.Time, done int64) {
+func (e *estimator) Observe(at time.Time, done int64) {
 	if done == e.done && !e.reported.IsZero() {
 		if at.Sub(e.reported) > resolution {
 			e.reported = at
@@ -65,30 +66,30 @@ func (e *Estimator) Observe(at time.Time, done int64) {
 	if n := len(e.samples); done > 0 && (n == 0 || at.Sub(e.samples[n-1].at) >= resolution) {
 		e.samples = append(e.samples, sample{at, done})
 	}
-	for len(e.samples) > 2 && at.Sub(e.samples[1].at) >= window {
+	for len(e.samples) > 2 && at.Sub(e.samples[1].at) >= rateWindow {
 		e.samples = e.samples[1:]
 	}
 }
 
 // Estimate returns the estimated state of the transfer at the given time. total is the progress
 // value at which the transfer is complete.
-func (e *Estimator) Estimate(now time.Time, total int64) Estimate {
+func (e *estimator) Estimate(now time.Time, total int64) estimate {
 	if e.reported.IsZero() {
-		return Estimate{}
+		return estimate{}
 	}
 	if idle := now.Sub(e.advanced); idle > e.stallAfter() {
-		return Estimate{Stalled: idle}
+		return estimate{Stalled: idle}
 	}
 	if len(e.samples) < 2 || !e.reported.After(e.samples[0].at) {
-		return Estimate{}
+		return estimate{}
 	}
 	first := e.samples[0]
 	rate := float64(e.done-first.done) / e.reported.Sub(first.at).Seconds()
 	left := float64(total-e.done)/rate - now.Sub(e.reported).Seconds()
-	return Estimate{Rate: rate, Left: time.Duration(math.Ceil(max(left, 0))) * time.Second}
+	return estimate{Rate: rate, Left: time.Duration(math.Ceil(max(left, 0))) * time.Second}
 }
 
-func (e *Estimator) stallAfter() time.Duration {
+func (e *estimator) stallAfter() time.Duration {
 	n := len(e.samples)
 	if n < 2 {
 		return firstStall

@@ -1,4 +1,4 @@
-package deb
+package releasebuild
 
 import (
 	"bytes"
@@ -23,16 +23,16 @@ func TestPackagesAsDpkgMakesThem(t *testing.T) {
 	for _, packing := range []string{"none", "gzip", "xz", "zstd"} {
 		out, err := exec.Command("dpkg-deb", "--nocheck", "-Z"+packing, "--build", tree, file).CombinedOutput()
 		require.NoError(t, err, string(out))
-		require.True(t, IsPackage(file))
+		require.True(t, isDeb(file))
 		pkg, err := os.ReadFile(file)
 		require.NoError(t, err)
 		var got bytes.Buffer
-		require.NoError(t, Extract(&got, bytes.NewReader(pkg), "/usr/bin/a"), packing)
+		require.NoError(t, extractFromDeb(&got, bytes.NewReader(pkg), "/usr/bin/a"), packing)
 		require.Equal(t, "the program", got.String())
-		require.ErrorIs(t, Extract(&got, bytes.NewReader(pkg), "/usr/bin"), ErrNoFile)
+		require.ErrorIs(t, extractFromDeb(&got, bytes.NewReader(pkg), "/usr/bin"), errNotInDeb)
 		for cut := 0; packing != "none" && cut < len(pkg)-1; cut += 7 {
-			require.Error(t, Extract(io.Discard, bytes.NewReader(pkg[:cut]), "/usr/bin/a"), "%s, cut at %d", packing, cut)
+			require.Error(t, extractFromDeb(io.Discard, bytes.NewReader(pkg[:cut]), "/usr/bin/a"), "%s, cut at %d", packing, cut)
 		}
 	}
-	require.False(t, IsPackage(tree))
+	require.False(t, isDeb(tree))
 }
