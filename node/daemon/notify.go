@@ -113,7 +113,7 @@ func statusLine(s *node.Status) string {
 	}
 	if len(s.Warnings) > 0 {
 		w := s.Warnings[0]
-		if !strings.Contains(s.Summary, w.Text) {
+		if s.Joined && w.Code != "no_voters" && w.Code != "rollout_held" { // the summary has the text of these
 			parts = append(parts, w.Text)
 		}
 		parts = append(parts, "→ "+w.Next)

@@ -87,7 +87,7 @@ func (c *Env) Hint(format string, args ...any) {
 
 // HintFor prints the next step of an explanation, unless no action is needed.
 func (c *Env) HintFor(x *node.Explanation) {
-	if x.Next != "" && x.Next != "nothing" { // nodes of all versions send this word
+	if x.NextStep() != "" {
 		c.Hint("%s", x.Next)
 	}
 }

@@ -74,6 +74,9 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 		for _, w := range s.warnings() {
 			lines = append(lines, "")
 			lines = append(lines, st.wrap(yellow, "! ", w.Text, s.width, unlimited)...)
+			for _, effect := range w.Consequences {
+				lines = append(lines, st.wrap(plain, "  - ", effect.Text, s.width, unlimited)...)
+			}
 			lines = append(lines, st.wrap(bold, hintPrefix, w.Next, s.width, unlimited)...)
 		}
 	case p.err != nil:
@@ -86,11 +89,7 @@ func (s *screen) panelLines(p *panel) (lines []string) {
 		if p.answer.Until != "" {
 			details = append([]string{"waiting until " + p.answer.Until}, details...)
 		}
-		next := p.answer.Next
-		if next == "nothing" { // no action is needed
-			next = ""
-		}
-		add(p.answer.Text, details, next)
+		add(p.answer.Text, details, p.answer.NextStep())
 		lines = append(lines, st.wrap(faint, "", p.robot+" as seen by "+string(p.answer.SeenBy)+" at "+clock(p.answer.Time), s.width, unlimited)...)
 	}
 	return lines

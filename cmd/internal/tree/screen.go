@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
 )
@@ -90,9 +91,9 @@ func (s *screen) header() []string {
 }
 
 // warnings returns the warnings that the status text and the freeze banner do not already show.
-func (s *screen) warnings() []node.Warning {
-	return slices.DeleteFunc(slices.Clone(s.scene.Frame.Head.Warnings), func(w node.Warning) bool {
-		return w.Code == "halted" || w.Text == s.rollout.Text
+func (s *screen) warnings() []node.HealthProblem {
+	return slices.DeleteFunc(slices.Clone(s.scene.Frame.Head.Problems), func(w node.HealthProblem) bool {
+		return w.Code == "halted" || w.Code == "rollout_held" && s.rollout.StatusValue() == order.Held
 	})
 }
 
@@ -134,13 +135,10 @@ func (s *screen) verdict(most int) []string {
 }
 
 func (s *screen) next() string {
-	for _, w := range s.scene.Frame.Head.Warnings {
+	for _, w := range s.scene.Frame.Head.Problems {
 		if w.Code == "halted" {
 			return w.Next
 		}
-	}
-	if s.rollout.Next == "starling watch" { // the user is already running it
-		return ""
 	}
 	return s.rollout.Next
 }

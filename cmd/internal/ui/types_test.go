@@ -14,6 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -26,13 +28,20 @@ func TestTypesOfThePage(t *testing.T) {
 	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")
 	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", viewmodel.Done, viewmodel.Idle, viewmodel.Waiting, viewmodel.Busy, viewmodel.Failed, viewmodel.Offline)
 	fmt.Fprintf(&out, "\nexport const agentComponent = %q;\nexport const settingsComponent = %q;\n", manifest.AgentComponent, fleetconfig.Component)
+	fmt.Fprintf(&out, "\nexport type Health = %q | %q | %q | %q | %q | %q;\n", node.HealthFailing, node.HealthOffline, node.HealthWarning, node.HealthUnknown, node.HealthUpdating, node.HealthHealthy)
+	fmt.Fprintf(&out, "export type Verdict = %q | %q | %q | %q | %q;\n", node.VerdictHealthy, node.VerdictUpdating, node.VerdictResting, node.VerdictCaveat, node.VerdictProblem)
+	out.WriteString("\nexport const statusNames: Record<string, string> = {\n")
+	for s := range order.Superseded + 1 {
+		fmt.Fprintf(&out, "  %s: %q,\n", s, terms.Status(s.String()))
+	}
+	out.WriteString("};\n")
 	var todo []reflect.Type
 	seen := map[reflect.Type]bool{}
 	var name func(reflect.Type) string
 	name = func(of reflect.Type) string {
 		switch {
-		case of == reflect.TypeFor[viewmodel.Mark]():
-			return "Mark"
+		case of == reflect.TypeFor[viewmodel.Mark](), of == reflect.TypeFor[node.Health](), of == reflect.TypeFor[node.Verdict]():
+			return of.Name()
 		case of == reflect.TypeFor[time.Time]() || of.Kind() == reflect.String:
 			return "string"
 		case of.Kind() == reflect.Bool:
@@ -57,7 +66,7 @@ func TestTypesOfThePage(t *testing.T) {
 	}
 	for i := 0; i < len(todo); i++ {
 		fmt.Fprintf(&out, "\nexport interface %s {\n", todo[i].Name())
-		for f := range todo[i].Fields() {
+		for _, f := range reflect.VisibleFields(todo[i]) {
 			if key, omit, _ := strings.Cut(f.Tag.Get("json"), ","); key != "" && key != "-" {
 				fmt.Fprintf(&out, "  %s%s: %s;\n", key, "?"[:min(1, len(omit))], name(f.Type))
 			}

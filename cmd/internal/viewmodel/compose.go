@@ -17,9 +17,12 @@ type Responses struct {
 	Nodes    *node.Nodes
 	Releases *node.Releases
 	Rollouts *node.Rollouts
-	Explain  *node.Explanation       // explains the latest rollout
-	Courses  map[uint64]*node.Course // by rollout ID
-	Started  map[uint64]time.Time
+	Explain  *node.Explanation // explains the latest rollout
+	// explained is the step of that rollout when Explain was requested. It is zero if Explain is as new as
+	// Status.
+	explained rolloutStep
+	Courses   map[uint64]*node.Course // by rollout ID
+	Started   map[uint64]time.Time
 	// Own holds each member's view of itself. OwnErrors holds the error of the last such query, if it
 	// failed.
 	Own       map[string]*node.OwnView
@@ -46,18 +49,19 @@ func BuildFrame(l *Responses, before *Frame) *Frame {
 	for i := range s.Beside {
 		rollouts = append(rollouts, &s.Beside[i])
 	}
-	were := byName(before.Members)
+	were, health := byName(before.Members), node.Assess(s, l.Nodes.Nodes)
 	for i := range l.Nodes.Nodes {
 		if w := &l.Nodes.Nodes[i]; !w.Revoked {
 			was := were[string(w.ID)]
-			f.Members = append(f.Members, shared(l.member(w, rollouts, was), was))
+			f.Members = append(f.Members, shared(l.member(w, &health.Members[i], rollouts, was), was))
 		}
 	}
 	head := &Head{
 		Swarm: s.Swarm, SeenBy: string(s.Self.ID), Simulated: l.Simulated, Rebootstrapped: s.Order != nil && s.Order.Generation > 1, Frozen: s.Halted, FreezeReason: s.Halt,
-		Warnings: nonNil(s.Warnings), QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
+		QuorumOK: s.Quorum.OK, Quorum: cmp.Or(s.Quorum.Text, s.Text), Releases: releases(l.Releases), Rollouts: []Rollout{},
 		IntermittentPower: s.IntermittentPower,
 	}
+	head.setHealth(health)
 	members := byName(f.Members)
 	for _, r := range rollouts {
 		head.Rollouts = append(head.Rollouts, l.rollout(r, members, before))
@@ -72,7 +76,7 @@ func BuildFrame(l *Responses, before *Frame) *Frame {
 func MarkStale(f *Frame, now time.Time, why string) *Frame {
 	now = now.UTC().Truncate(time.Millisecond)
 	if f == nil {
-		f = &Frame{Time: now, Head: &Head{Warnings: []node.Warning{}, Releases: []Release{}, Rollouts: []Rollout{}}}
+		f = &Frame{Time: now, Head: &Head{Problems: []node.HealthProblem{}, Releases: []Release{}, Rollouts: []Rollout{}}}
 	}
 	head := *f.Head
 	if head.StaleReason == "" {
@@ -99,9 +103,9 @@ func releases(all *node.Releases) []Release {
 		case r.Rolling:
 			standing = "rolling out"
 		case r.Active:
-			standing = "active"
+			standing = activeRelease
 		case r.Quarantined:
-			standing = "blocked"
+			standing = blockedRelease
 		case r.Counter < active[r.Component]:
 			standing = "older"
 		}
@@ -128,13 +132,13 @@ func (l *Responses) past(current []Rollout) (out []PastRollout) {
 	return out
 }
 
-func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *Member) *Member {
+func (l *Responses) member(w *node.NodeView, health *node.MemberHealth, rollouts []*node.RolloutView, was *Member) *Member {
 	name := string(w.ID)
 	m := &Member{
 		Name: name, Index: int(w.Index), Robot: w.RoleValue() == member.Robot, Voter: w.Voter, Leader: w.Leader, Role: Role(w), Labels: w.Labels,
-		Presence: Presence(w), Link: Link(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
+		Link: Link(w), Programs: []Program{}, Own: l.Own[name], OwnError: l.OwnErrors[name],
 	}
-	if !w.Self && w.State != "unheard" {
+	if !w.Self && w.Presence() != node.PresenceNotSeen {
 		m.Since = ago(l.Nodes.Time, w.SinceSeconds)
 		if was != nil {
 			m.Since = steady(m.Since, was.Since)
@@ -142,7 +146,7 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 	}
 	for i := range w.Reports {
 		rep := &w.Reports[i]
-		m.Programs = append(m.Programs, l.program(name, rep, rolloutOf(rollouts, rep.Component), was.Program(rep.Component)))
+		m.Programs = append(m.Programs, l.program(health, rep, rolloutOf(rollouts, rep.Component), was.Program(rep.Component)))
 	}
 	if len(m.Programs) == 0 && m.Own != nil { // a non-voter receives no reports from other robots
 		m.Programs = l.ownPrograms(m.Own, rollouts)
@@ -168,14 +172,39 @@ func (l *Responses) member(w *node.NodeView, rollouts []*node.RolloutView, was *
 			}
 		}
 	}
-	if !w.Self && (w.Leaving || !w.Online()) {
+	if m.setHealth(health); m.Health == node.HealthOffline && health.Presence != node.PresenceNotResponding { // which is often brief
 		m.Mark, m.Text = Offline, "is "+m.Presence
 	}
 	return m
 }
 
+func (h *Head) setHealth(a *node.Assessment) {
+	h.Headline, h.Verdict, h.Problems = a.Headline, a.Verdict, a.Problems
+}
+
+// setHealth copies the assessment of a member whose programs are set.
+func (m *Member) setHealth(h *node.MemberHealth) {
+	m.Presence, m.Health, m.State, m.Detail = string(h.Presence), h.Health, h.State, h.Warning
+	p := m.Program(h.Component)
+	if h.Health == node.HealthHealthy { // only a pending or failed update is notable
+		p = nil
+		if i := slices.IndexFunc(m.Programs, func(p Program) bool { return p.Mark == Waiting || p.Mark == Failed }); i >= 0 {
+			p = &m.Programs[i]
+		}
+	}
+	switch {
+	case p != nil && len(m.Programs) > 1:
+		m.Detail = p.Component + ": " + p.Text
+	case p != nil:
+		m.Detail = p.Text
+	case h.Health == node.HealthUnknown:
+		m.Detail = m.Text
+	}
+}
+
 // program converts a robot's report to a Program. r is the component's rollout, or nil.
-func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
+func (l *Responses) program(health *node.MemberHealth, rep *node.ReportView, r *node.RolloutView, was *Program) Program {
+	robot := string(health.ID)
 	p := Program{
 		Component: rep.Component, Runs: version(rep.Running), Release: version(rep.Release), Phase: rep.Phase, Text: DescribeReport(rep), State: rep.Program,
 		ReportedAt: ago(l.Nodes.Time, rep.AgeSeconds), HealthySeconds: rep.HealthySeconds, Crashes: rep.Crashes, Failures: rep.Failures,
@@ -200,6 +229,7 @@ func (l *Responses) program(robot string, rep *node.ReportView, r *node.RolloutV
 	case rep.Program == member.ProgramStopped:
 		p.Mark = Waiting
 	case rep.ResultValue() == member.Failed && r != nil && p.Release != r.Release.String() && p.Release != p.Runs: // the failure was in an earlier rollout
+	case rep.ResultValue() == member.Failed && p.Release == p.Runs && health.Health == node.HealthHealthy: // the program has recovered
 	case rep.ResultValue() == member.Failed:
 		p.Mark = Failed
 	case rep.ResultValue() == member.Deferred:

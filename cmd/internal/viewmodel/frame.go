@@ -40,12 +40,16 @@ type Head struct {
 	StaleReason string    `json:"lost,omitempty"`
 	StaleSince  time.Time `json:"lost_at,omitzero"`
 
-	Frozen       bool           `json:"frozen"`
-	FreezeReason string         `json:"freeze_reason,omitempty"`
-	Warnings     []node.Warning `json:"warnings"`
-	QuorumOK     bool           `json:"quorum_ok"`
-	Quorum       string         `json:"quorum"` // a sentence that describes the quorum
-	Releases     []Release      `json:"releases"`
+	// Headline, Verdict and Problems are those of node.Assessment.
+	Headline string               `json:"headline"`
+	Verdict  node.Verdict         `json:"verdict"`
+	Problems []node.HealthProblem `json:"warnings"`
+
+	Frozen       bool      `json:"frozen"`
+	FreezeReason string    `json:"freeze_reason,omitempty"`
+	QuorumOK     bool      `json:"quorum_ok"`
+	Quorum       string    `json:"quorum"` // a sentence that describes the quorum
+	Releases     []Release `json:"releases"`
 	// IntermittentPower is true if a robot that is offline needs no attention.
 	IntermittentPower bool `json:"intermittent_power,omitempty"`
 	// Rollouts holds the latest rollout, followed by any concurrent ones.
@@ -73,6 +77,9 @@ type Release struct {
 	State string `json:"standing"`
 	Notes string `json:"notes,omitempty"`
 }
+
+// The states of releases that affect the health of robots.
+const activeRelease, blockedRelease = "active", "blocked"
 
 // A Rollout is the view model of one rollout.
 type Rollout struct {
@@ -103,6 +110,8 @@ type Rollout struct {
 	Stages   []Stage             `json:"stages"`
 	StagesBy string              `json:"stages_by,omitempty"`
 	Metrics  []node.CourseMetric `json:"metrics"`
+
+	step rolloutStep
 }
 
 // A Stage is one stage of a rollout.
@@ -138,6 +147,10 @@ type Member struct {
 	// down". Since is when it last changed.
 	Presence string    `json:"presence"`
 	Since    time.Time `json:"since,omitzero"`
+	// Health and State are those of node.MemberHealth. Detail gives the reason.
+	Health node.Health `json:"health,omitempty"`
+	State  string      `json:"state,omitempty"`
+	Detail string      `json:"detail,omitempty"`
 	// Link is the result of the function [Link], such as "relayed".
 	Link string `json:"link,omitempty"`
 	// Mark and Text describe the member's absence, or else the program that needs the most

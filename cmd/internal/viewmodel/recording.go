@@ -99,7 +99,7 @@ func Read(file io.Reader, take func(*Change) error) error {
 	if json.Unmarshal(bytes.TrimPrefix(lines.Bytes(), []byte("\ufeff")), &head) != nil || head.Schema != RecordingSchema {
 		return fmt.Errorf("%w: it does not begin with the schema %s", ErrNotRecording, RecordingSchema)
 	}
-	var f *Frame
+	var f, shown *Frame // as recorded, and as passed on
 	for n := 2; lines.Scan(); n++ {
 		if len(lines.Bytes()) == 0 {
 			continue
@@ -112,7 +112,16 @@ func Read(file io.Reader, take func(*Change) error) error {
 		if err != nil {
 			return fmt.Errorf("%w at line %d: %v", ErrTruncated, n, err)
 		}
-		f = c.Apply(f)
+		if f = c.Apply(f); f.Head.Verdict == "" && f.Head.SeenBy != "" { // recorded by an older build
+			before := shown
+			if shown = withAssessment(f, before); c.KeyFrame {
+				before = nil
+			}
+			assessed := Diff(before, shown)
+			c.Head, c.Members = assessed.Head, assessed.Members
+		} else {
+			shown = f
+		}
 		if err := take(c); err != nil {
 			return err
 		}

@@ -2,9 +2,7 @@ package viewmodel
 
 import (
 	"maps"
-	"regexp"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -28,7 +26,7 @@ var phasesWithImage = []string{
 func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, before *Frame) Rollout {
 	out := Rollout{
 		ID: r.ID, Component: r.Component, From: version(r.From), To: r.Release.String(), Plan: r.Plan, Status: r.Status, Final: r.Final,
-		Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text, Details: []string{}, Metrics: []node.CourseMetric{},
+		Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text, Details: []string{}, Metrics: []node.CourseMetric{}, step: stepOf(r),
 	}
 	was := before.Rollout(r.ID)
 	switch {
@@ -37,28 +35,35 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.StaleReason == "":
 		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID && (strings.Contains(x.Text, withoutProgress(r.Text)) || x.Code == "alarm") { // otherwise the explanation is stale
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (l.explained == rolloutStep{} || l.explained == out.step || x.Code == "alarm") { // otherwise the explanation is stale
 		out.Details, out.Next = nonNil(x.Details), x.Next
+		if x.Code == order.Running.String() && r.StageValue() != order.Sim && r.StageValue() != order.HIL {
+			out.Next = "" // the only step is to watch, which the viewer does
+		}
 	}
 	if n := r.Counts; n != nil {
 		out.Robots, out.Unknown = n.Robots-n.Apart, n.Unknown
 	}
+	updated := l.updated(r, members)
 	for _, m := range members {
-		if p := m.Program(r.Component); hasCommitted(p, out.To) {
+		if p := m.Program(r.Component); updated[m.Name] {
 			out.Run, out.Fetched = out.Run+1, out.Fetched+1
 		} else if p != nil && (p.Runs == out.To && p.PhaseValue() != member.Reverting || p.Release == out.To && slices.Contains(phasesWithImage, p.Phase)) {
 			out.Fetched++
 		}
 	}
+	if r.Updated == nil && r.Counts != nil && r.Counts.Unknown == 0 { // an older agent
+		out.Run = r.Counts.Committed
+	}
 	out.Unknown = min(out.Unknown, countUnknown(slices.Collect(maps.Keys(members)), members)) // a robot's own view may fill the gap
 	course := l.Courses[r.ID]
 	if course == nil {
-		out.Stages = []Stage{openStage(r, members)}
+		out.Stages = []Stage{openStage(r, members, updated)}
 		return out
 	}
 	out.StagesBy, out.Metrics, out.Stages = string(course.ToldBy), nonNil(course.Metrics), []Stage{}
 	for i := range course.Stages {
-		s := stage(r, course, i, members, l.Status.Time)
+		s := stage(r, course, i, members, updated, l.Status.Time)
 		if was != nil && i < len(was.Stages) && !s.SoakEnds.IsZero() {
 			s.SoakEnds = steady(s.SoakEnds, was.Stages[i].SoakEnds)
 		}
@@ -67,11 +72,18 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	return out
 }
 
-var progressSuffix = regexp.MustCompile(` \(\d+ of \d+ updated\)$`)
+// A rolloutStep is the state of a rollout without its progress. An explanation is valid for one step.
+type rolloutStep struct {
+	id                    uint64
+	status, stage, reason string
+	wave                  uint8
+	batch                 uint16
+	open, missing         int
+}
 
-// withoutProgress removes the count of updated robots from a rollout's text. The rest changes only
-// with the rollout's state, so an explanation stays valid as long as the rest is the same.
-func withoutProgress(text string) string { return progressSuffix.ReplaceAllString(text, "") }
+func stepOf(r *node.RolloutView) rolloutStep {
+	return rolloutStep{r.ID, r.Status, r.Stage, r.Reason, r.Wave, r.Batch, len(r.Open), len(r.Missing)}
+}
 
 func statusMark(status string) Mark {
 	switch status {
@@ -93,10 +105,25 @@ func hasCommitted(p *Program, version string) bool {
 	return p != nil && p.Runs == version && !p.State.NotRunning() && p.PhaseValue() != member.Trial && p.PhaseValue() != member.Reverting
 }
 
-// countCommitted counts the robots that have committed the release of r.
-func countCommitted(r *node.RolloutView, robots []string, members map[string]*Member) (n int) {
+// updated returns the set of robots that the node counts as updated. It infers the state only if the
+// node is an older agent, or has no report from the robot.
+func (l *Responses) updated(r *node.RolloutView, members map[string]*Member) map[string]bool {
+	out := map[string]bool{}
+	for i := range l.Nodes.Nodes {
+		if w := &l.Nodes.Nodes[i]; r.Updated == nil || len(w.Reports) == 0 {
+			p := members[string(w.ID)].Program(r.Component)
+			out[string(w.ID)] = hasCommitted(p, r.Release.String()) && p.Mark != Failed
+		}
+	}
+	for _, name := range r.Updated {
+		out[name] = true
+	}
+	return out
+}
+
+func countUpdated(robots []string, updated map[string]bool) (n int) {
 	for _, name := range robots {
-		if hasCommitted(members[name].Program(r.Component), r.Release.String()) {
+		if updated[name] {
 			n++
 		}
 	}
@@ -115,17 +142,17 @@ func countUnknown(names []string, members map[string]*Member) (n int) {
 
 // openStage builds the rollout's current stage from r alone. It is the fallback when no voter has
 // reported the full list of stages.
-func openStage(r *node.RolloutView, members map[string]*Member) Stage {
+func openStage(r *node.RolloutView, members map[string]*Member, updated map[string]bool) Stage {
 	return Stage{
 		Name: terms.Stage(r.Stage, r.Wave), Mark: statusMark(r.Status), Open: true,
-		Robots: nonNil(r.Opened), Run: countCommitted(r, r.Opened, members), Unknown: countUnknown(r.Opened, members), Batch: nonNil(r.Open),
+		Robots: nonNil(r.Opened), Run: countUpdated(r.Opened, updated), Unknown: countUnknown(r.Opened, members), Batch: nonNil(r.Open),
 	}
 }
 
-func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, now time.Time) Stage {
+func stage(r *node.RolloutView, course *node.Course, i int, members map[string]*Member, updated map[string]bool, now time.Time) Stage {
 	c := &course.Stages[i]
 	s := Stage{
-		Name: terms.Stage(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countCommitted(r, c.Robots, members), Unknown: countUnknown(c.Robots, members), Batch: []string{},
+		Name: terms.Stage(c.Stage, c.Wave), Mark: Idle, Robots: nonNil(c.Robots), Run: countUpdated(c.Robots, updated), Unknown: countUnknown(c.Robots, members), Batch: []string{},
 		All: c.StageValue() == order.Soak, Rule: describeGate(c, course.InUse), SoakSeconds: c.SoakSeconds,
 	}
 	ahead := slices.Index(stageOrder, c.Stage) - slices.Index(stageOrder, r.Stage)

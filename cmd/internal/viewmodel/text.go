@@ -1,7 +1,6 @@
 package viewmodel
 
 import (
-	"cmp"
 	"fmt"
 	"strings"
 	"time"
@@ -9,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -24,26 +22,6 @@ var phaseFormats = map[member.Phase]string{
 	member.Trial:     "has %s on trial",
 	member.Reverting: "is rolling back from %s",
 	member.Reverted:  "has rolled back from %s",
-}
-
-// Presence describes whether a member is online. The result fits after "NAME is".
-func Presence(w *node.NodeView) string {
-	switch {
-	case w.Revoked:
-		return "revoked"
-	case w.Self:
-		return "online"
-	case w.StateValue() == gossip.Left || w.Leaving:
-		return "shut down"
-	}
-	return cmp.Or(presenceNames[w.State], w.State)
-}
-
-var presenceNames = map[string]string{
-	gossip.Alive.String():   "online",
-	gossip.Suspect.String(): "possibly unreachable",
-	gossip.Dead.String():    "unreachable",
-	"unheard":               "not seen yet",
 }
 
 // Link describes how a member is connected, such as "relayed, metered". It returns "" for an
@@ -71,38 +49,6 @@ func Role(w *node.NodeView) string {
 	}
 	if w.Held {
 		text += ", update lock held"
-	}
-	return text
-}
-
-// DescribeState returns the STATE column of "node ls". Scripts match its values, so they must not
-// change. Other output uses [Presence].
-func DescribeState(w *node.NodeView) string {
-	switch {
-	case w.Revoked:
-		return "revoked"
-	case w.Self:
-		return "here"
-	case w.StateValue() == gossip.Left || w.Leaving:
-		return "switched off"
-	case w.State == "unheard":
-		return "not heard yet"
-	}
-	return w.State
-}
-
-// DescribeRole returns the ROLE column of "node ls". Scripts match its values, so they must not
-// change. Other output uses [Role].
-func DescribeRole(w *node.NodeView) string {
-	text := w.Role
-	switch {
-	case w.Leader:
-		text += ", leads"
-	case w.Voter:
-		text += ", decides"
-	}
-	if w.Held {
-		text += ", update lock closed"
 	}
 	return text
 }
@@ -147,7 +93,7 @@ func FormatRunning(running, unknown, robots int) string {
 	case unknown >= robots:
 		return "no reports yet"
 	}
-	return fmt.Sprintf("%d/%d updated, %d unknown", running, robots-unknown, unknown)
+	return fmt.Sprintf("%d/%d updated, %d unknown", running, robots, unknown)
 }
 
 // describeGate describes the conditions that a stage must meet before the rollout continues.

@@ -58,23 +58,22 @@ func (f *Frame) open() bool {
 // a rollout changes.
 func (w *Watcher) explain(ctx context.Context) error {
 	var last time.Time
-	var explained []string
+	var explained []any
 	for sleep(ctx, frameEvery/5) {
 		cl, f := w.current()
 		if cl == nil {
 			continue
 		}
-		var texts []string
+		state := []any{f.Head.SeenBy, f.Head.FreezeReason}
 		for _, r := range f.Head.Rollouts {
-			texts = append(texts, withoutProgress(r.Text))
+			state = append(state, r.step)
 		}
-		texts = append(texts, f.Head.SeenBy, f.Head.FreezeReason)
 		every := w.intervals().explain
 		if !f.open() {
 			every *= restFactor
 		}
-		if time.Since(last) >= every || !slices.Equal(texts, explained) {
-			last, explained = time.Now(), texts
+		if time.Since(last) >= every || !slices.Equal(state, explained) {
+			last, explained = time.Now(), state
 			w.explainOnce(ctx, cl, f)
 		}
 	}
@@ -121,10 +120,11 @@ func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
 		}
 	}
 	x, err := cl.Explain(ctx, "")
-	if err != nil {
-		x = nil
-	}
-	keep(func(l *Responses) { l.Explain = x })
+	keep(func(l *Responses) {
+		if l.Explain = nil; err == nil && len(f.Head.Rollouts) > 0 {
+			l.Explain, l.explained = x, f.Head.Rollouts[0].step
+		}
+	})
 }
 
 // poll queries members one at a time. It always picks the member whose query is most overdue.

@@ -2,9 +2,7 @@ package invariant
 
 import (
 	"slices"
-	"strings"
 	"time"
-	"unicode"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -64,6 +62,6 @@ func (c *Checker) isReportedUnhealthy(robot string) bool {
 // warnsOf reports whether a status has a warning about a robot.
 func warnsOf(s *node.Status, robot string) bool {
 	return slices.ContainsFunc(s.Warnings, func(w node.Warning) bool {
-		return slices.Contains(strings.FieldsFunc(w.Text, func(r rune) bool { return r != '-' && !unicode.IsLetter(r) && !unicode.IsDigit(r) }), robot)
+		return slices.Contains(w.Robots(), robot)
 	})
 }

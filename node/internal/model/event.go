@@ -25,7 +25,7 @@ type Event struct {
 	Kind   string    `json:"kind"` // "phase", "order", "leader", "joined", …
 	Member string    `json:"member,omitempty"`
 	Text   string    `json:"text"`
-	// Component, Release and Phase are set for kind "phase". Rollout, Status and Stage are set for
+	// Component, Release, Phase and Result are set for kind "phase". Rollout, Status and Stage are set for
 	// kind "order" if the event concerns a rollout.
 	Component string `json:"component,omitempty"`
 	Release   string `json:"release,omitempty"`
@@ -37,6 +37,8 @@ type Event struct {
 	Reason    string `json:"reason,omitempty"` // why the rollout has this status, or why updates are frozen
 	Result    string `json:"result,omitempty"` // for kind "phase": the update's result so far, such as "failed"
 	Frozen    bool   `json:"frozen,omitempty"` // for kind "halt": true for a freeze, and false for its end
+	// Key is the short form of Member's key. It is set for SignedTwiceEvent.
+	Key string `json:"key,omitempty"`
 	// Cause is the reason as a code with fields; see RolloutView.
 	Cause *cause.Cause `json:"cause,omitempty"`
 }

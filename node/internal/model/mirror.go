@@ -16,9 +16,6 @@ type Departure struct {
 	Missing []string `json:"missing"`
 }
 
-// MirrorDiskFull is the prefix of MirroredImage.Problem if the image does not fit on the disk.
-const MirrorDiskFull = "not enough disk space"
-
 // A MirroredImage is an image that a base station keeps for the robots.
 type MirroredImage struct {
 	Release ReleaseName `json:"release"`
@@ -29,6 +26,8 @@ type MirroredImage struct {
 	// Needed reports that the release is active or rolling out, and that the variant matches a robot.
 	Needed  bool   `json:"needed"`
 	Problem string `json:"problem,omitempty"` // why the download has failed; it is retried
+	// DiskFull reports that the download has failed because the image does not fit on the disk.
+	DiskFull bool `json:"disk_full,omitempty"`
 }
 
 // DescribeImage names a variant of a release, as in "app 1.2 (variant mk1)". The variant may be empty.

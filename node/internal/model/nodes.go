@@ -63,6 +63,38 @@ func (w *NodeView) Online() bool {
 	return w.StateValue() == gossip.Alive || w.StateValue() == gossip.Suspect
 }
 
+// A Presence is a member's connectivity, in the words that all output uses.
+type Presence string
+
+// The presences.
+const (
+	Online        Presence = "online"
+	NotResponding Presence = "not responding" // it missed a probe, and is soon online or offline
+	Offline       Presence = "offline"        // unreachable, without an announced shutdown
+	ShutDown      Presence = "shut down"
+	NotSeen       Presence = "not seen yet" // since the observing node started
+	Revoked       Presence = "revoked"
+)
+
+// Presence returns the member's connectivity. It fits after "NAME is".
+func (w *NodeView) Presence() Presence {
+	switch state := w.StateValue(); {
+	case w.Revoked:
+		return Revoked
+	case w.Self:
+		return Online
+	case w.Goodbye || w.Leaving || state == gossip.Left:
+		return ShutDown
+	case state == gossip.Alive:
+		return Online
+	case state == gossip.Suspect:
+		return NotResponding
+	case state == gossip.Dead:
+		return Offline
+	}
+	return NotSeen
+}
+
 // A ReportView is a robot's latest health report for one component.
 type ReportView struct {
 	Component      string       `json:"component"`
@@ -133,6 +165,15 @@ func ReportOf(w *NodeView, component string) *ReportView {
 // started or because it was stopped manually.
 func (r *ReportView) TrialWaits() bool {
 	return r.PhaseValue() == member.Trial && r.ResultValue() == member.Deferred && r.Cause().Code != cause.TrialResumed
+}
+
+// Updating reports whether the robot is working on an update or a rollback, and not waiting for its turn.
+func (r *ReportView) Updating() bool {
+	switch r.PhaseValue() {
+	case member.Fetching, member.Staging, member.Armed, member.Trial, member.Reverting:
+		return true
+	}
+	return false
 }
 
 // Runs reports whether the member has reported that it runs a release of a component.

@@ -31,7 +31,9 @@ type RolloutView struct {
 	// Missing lists the robots that are still pending after the rollout has ended. They do not run
 	// the completed release yet, or still run the rolled-back release. It is absent when unknown:
 	// before the rollout ends, and on nodes that do not receive all robots' reports.
-	Missing []string       `json:"missing,omitzero"`
+	Missing []string `json:"missing,omitzero"`
+	// Updated names the robots that Counts.Committed counts. Older agents omit it.
+	Updated []string       `json:"updated,omitzero"`
 	Counts  *RolloutCounts `json:"counts,omitempty"`
 }
 

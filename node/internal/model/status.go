@@ -76,6 +76,33 @@ type Warning struct {
 	Code string `json:"code"` // "halted", "alarm", "no_quorum", …
 	Text string `json:"text"` // one sentence
 	Next string `json:"next"` // the recommended next step
+	// About is absent if the warning is about this node or the whole swarm, and on older agents.
+	About *Subject `json:"about,omitempty"`
+}
+
+// A Subject names the members that a warning is about.
+type Subject struct {
+	Robots    []string `json:"robots"`
+	Component string   `json:"component,omitempty"` // absent if the warning is not about one component
+}
+
+// Robots returns the names of the members that the warning is about.
+func (w *Warning) Robots() []string {
+	if w.About == nil {
+		return nil
+	}
+	return w.About.Robots
+}
+
+// Covers reports whether s includes the subject other. It is false if either is nil.
+func (s *Subject) Covers(other *Subject) bool {
+	return s != nil && other != nil && (s.Component == "" || other.Component == "" || s.Component == other.Component) &&
+		!slices.ContainsFunc(other.Robots, func(name string) bool { return !slices.Contains(s.Robots, name) })
+}
+
+// Warns reports whether the status has a warning with one of the codes.
+func (s *Status) Warns(codes ...string) bool {
+	return slices.ContainsFunc(s.Warnings, func(w Warning) bool { return slices.Contains(codes, w.Code) })
 }
 
 // Self is this node's entry in the roster.
@@ -286,12 +313,23 @@ type Explanation struct {
 	Until string `json:"until,omitempty"`
 }
 
-// EnoughRobots is the prefix of Quorum.Text when enough robots have joined to bootstrap the swarm.
-const EnoughRobots = "enough robots have joined"
+// NoNextStep is the value of Explanation.Next if no action is needed.
+const NoNextStep = "nothing"
 
-// RelayedCannotVote is part of Quorum.Text when the swarm cannot bootstrap because too many of its
-// members are relayed.
-const RelayedCannotVote = "relayed members (behind NAT or a firewall, or metered) cannot vote"
+// NextStep returns Next, or "" if no action is needed.
+func (x *Explanation) NextStep() string {
+	if x.Next == NoNextStep {
+		return ""
+	}
+	return x.Next
+}
+
+// A BootstrapWait describes why a swarm has not bootstrapped yet.
+type BootstrapWait struct {
+	Text string
+	// Enough reports that enough robots have joined. Relayed reports that too many of them are relayed.
+	Enough, Relayed bool
+}
 
 // RejoinHint returns the next step for a machine that was revoked.
 func RejoinHint(operator bool) string {

@@ -291,7 +291,7 @@ func isUpdated(rep *node.ReportView) bool {
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
-		return "is " + viewmodel.Presence(n) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
+		return "is " + string(n.Presence()) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
 		return viewmodel.DescribeReport(rep)

@@ -20,9 +20,9 @@ func NewStatus(c *cli.Env) *cobra.Command {
 		Long: `Show the state of the swarm, as seen by this node.
 
 The first line tells whether the swarm is healthy. Each problem follows on a
-line that starts with "!", with a hint. The summary shows the robots, the
-voters, the active release and the latest rollout. On a robot, it also shows the
-robot's own programs and their logs.
+line that starts with "!", with a hint and with the warnings that it causes. The
+summary shows the robots, the voters, the active release and the latest rollout.
+On a robot, it also shows the robot's own programs and their logs.
 
 With --verbose, the summary also shows blocked releases, upload counters, rate
 limits, peer faults, TCP congestion control and the swarm state's version.`,

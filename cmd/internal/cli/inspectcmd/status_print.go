@@ -1,6 +1,7 @@
 package inspectcmd
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -15,29 +16,36 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
+var verdictColors = map[node.Verdict]string{node.VerdictHealthy: cli.Green, node.VerdictCaveat: cli.Yellow, node.VerdictProblem: cli.Red}
+
 // printStatus prints the headline, the problems and the summary. departure may be nil.
 func printStatus(c *cli.Env, s *node.Status, members []node.NodeView, departure *node.Departure) {
-	h := assess(s, members)
-	if text, color := h.headline(); color == "" {
-		c.Print("%s", text)
+	a := node.Assess(s, members)
+	if color := verdictColors[a.Verdict]; color == "" {
+		c.Print("%s", a.Headline)
 	} else {
-		c.Print("%s", c.Color(color, text))
+		c.Print("%s", c.Color(color, a.Headline))
 	}
-	if len(h.problems) > 0 {
+	if len(a.Problems) > 0 {
 		c.Print("")
 	}
-	for _, w := range h.problems {
-		if s.Swarm != "" && (w.Code == "not_joined" || w.Code == "not_ready") { // these texts have no subject
-			w.Text = "this node " + w.Text
+	for _, p := range a.Problems {
+		if s.Swarm != "" && (p.Code == "not_joined" || p.Code == "not_ready") { // these texts have no subject
+			p.Text = "this node " + p.Text
 		}
-		c.Print("%s %s", c.Color(cli.Yellow, "!"), w.Text)
-		if w.Next != "" && !c.Quiet {
-			c.Print("  hint: %s", w.Next)
+		c.Print("%s %s", c.Color(cli.Yellow, "!"), p.Text)
+		if p.Next != "" && !c.Quiet {
+			c.Print("  hint: %s", p.Next)
+		}
+		for _, w := range p.Consequences {
+			if c.Print("  related: %s", w.Text); w.Next != "" && c.Verbose {
+				c.Print("    hint: %s", w.Next)
+			}
 		}
 	}
 	rows := localRows(s)
 	if s.Joined {
-		rows = slices.Concat(swarmRows(h), rows, nodeRows(s, departure, c.Verbose))
+		rows = slices.Concat(swarmRows(s, members, a), rows, nodeRows(s, departure, c.Verbose))
 	}
 	if len(rows) > 0 {
 		c.Print("")
@@ -56,20 +64,39 @@ func labelled(label string, texts ...string) (rows [][]string) {
 }
 
 // swarmRows returns the rows about the swarm as a whole.
-func swarmRows(h *swarmHealth) [][]string {
-	s := h.status
-	robots := append([]string{fmt.Sprintf("%d of %d online", h.online, s.Members.Robots)}, h.absent...)
+func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]string {
+	var relayed, metered, stopped []string
+	for i := range members {
+		w := &members[i]
+		if a.Members[i].Presence != node.PresenceOnline || w.RoleValue() == member.Operator {
+			continue
+		}
+		if w.Relayed {
+			relayed = append(relayed, string(w.ID))
+		}
+		if w.Metered {
+			metered = append(metered, string(w.ID))
+		}
+		for _, r := range w.Reports {
+			if r.Program == member.ProgramStopped && !w.Self {
+				stopped = append(stopped, fmt.Sprintf("%s: %s %s", r.Component, w.ID, cmp.Or(r.DescribeProblem(), r.Describe())))
+			}
+		}
+	}
+	health := ""
+	if a.Verdict != node.VerdictHealthy {
+		health = a.DescribeHealth()
+	}
 	voters := s.Quorum.Text
-	if h.warns("no_voters") { // that warning has the same text
+	if s.Warns("no_voters") { // that warning has the same text
 		voters = "none yet"
 	}
 	remedy := ""
-	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && !s.Quorum.Fixed && !h.warns("no_quorum") {
+	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && !s.Quorum.Fixed && !s.Warns("no_quorum") {
 		remedy = "to ship without these voters, run: starling voters set laptop"
 	}
-	rows := slices.Concat(labelled("Robots", strings.Join(robots, "; ")), labelled("Relayed", nameList(h.relayed)), labelled("Metered", nameList(h.metered)),
+	rows := slices.Concat(labelled("Robots", a.DescribePresence()), labelled("Health", health), labelled("Relayed", nameList(relayed)), labelled("Metered", nameList(metered)),
 		labelled("Voters", voters, remedy), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
-	stopped := h.stopped
 	if more := len(stopped) - maxNamed; more > 0 {
 		stopped = append(stopped[:maxNamed:maxNamed], fmt.Sprintf("and %d more; see: starling node ls", more))
 	}
@@ -236,8 +263,8 @@ func describeMembers(m node.MemberCounts) string {
 	text := fmt.Sprintf("%d of %d online", m.Alive, m.Total)
 	for _, w := range []struct {
 		n     int
-		state presence
-	}{{m.Suspect, notResponding}, {m.Dead, offline}, {m.Left, shutDown}, {m.Unheard, notSeen}} {
+		state node.Presence
+	}{{m.Suspect, node.PresenceNotResponding}, {m.Dead, node.PresenceOffline}, {m.Left, node.PresenceShutDown}, {m.Unheard, node.PresenceNotSeen}} {
 		if w.n > 0 {
 			text += fmt.Sprintf(", %d %s", w.n, w.state)
 		}
@@ -301,3 +328,5 @@ func transferRows(t *node.Transfer) [][]string {
 	}
 	return append(labelled("Transfers", limits...), labelled("Faults", faults...)...)
 }
+
+func nameList(names []string) string { return human.JoinFirst(names, maxNamed, ", ") }

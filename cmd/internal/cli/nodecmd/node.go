@@ -1,6 +1,7 @@
 package nodecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -33,14 +35,25 @@ func nodeLs(c *cli.Env) *cobra.Command {
   starling node ls --json
   starling node ls --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return cli.Query(cmd.Context(), c, (*api.Client).Nodes, func(all *node.Nodes) { printNodes(c, all) })
-		},
+		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
+			all, err := cl.Nodes(cmd.Context())
+			if err != nil {
+				return err
+			}
+			s, err := cl.Status(cmd.Context())
+			if err != nil {
+				return err
+			}
+			return c.Result(all, func() { printNodes(c, s, all) })
+		}),
 	}
 }
 
-func printNodes(c *cli.Env, all *node.Nodes) {
-	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "REPORTED", "LABELS"}}
+// printNodes prints the members, sorted by name.
+func printNodes(c *cli.Env, s *node.Status, all *node.Nodes) {
+	slices.SortFunc(all.Nodes, func(a, b node.NodeView) int { return compareNames(string(a.ID), string(b.ID)) })
+	health := node.Assess(s, all.Nodes)
+	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "HEALTH", "REPORTED", "LABELS"}}
 	agents, links := []string{"AGENT"}, []string{"LINK"}
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
@@ -51,15 +64,17 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		for j, r := range w.Reports {
 			if r.Component == fleetconfig.Component {
 				if r.PhaseValue() != member.Committed && r.PhaseValue() != member.Idle && !r.Stale && !w.Revoked {
-					phase += " (settings: " + r.Phase + ")"
+					phase += " (settings: " + terms.Phase(r.Phase) + ")"
 				}
 			} else if j == 0 {
 				runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
-			} else if r.Program.Failing() && !r.Stale && !w.Revoked {
-				phase += fmt.Sprintf(" (%s: %s)", r.Component, r.Program)
 			}
 		}
-		rows = append(rows, []string{string(w.ID), viewmodel.DescribeState(w), viewmodel.DescribeRole(w), runs, phase, said, human.FormatLabels(w.Labels)})
+		h, state := &health.Members[i], "-"
+		if h.Presence == node.PresenceOnline { // otherwise the column STATE has the same word
+			state = cli.OrDash(h.State)
+		}
+		rows = append(rows, []string{string(w.ID), string(h.Presence), viewmodel.Role(w), runs, phase, state, said, human.FormatLabels(w.Labels)})
 		agents, links = append(agents, formatAgentRelease(w)), append(links, cli.OrDash(viewmodel.Link(w)))
 	}
 	for _, optional := range [][]string{agents, links} {
@@ -70,6 +85,7 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 		}
 	}
 	c.Table(rows)
+	shown := map[string]bool{} // robots may share a warning
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		for _, r := range w.Reports { // the table shows only the first component, and no causes
@@ -79,8 +95,21 @@ func printNodes(c *cli.Env, all *node.Nodes) {
 				c.Print("! %s: %s failed, and the robot %s: %s", w.ID, fleetconfig.DescribeVersion(r.Release.String()), r.Describe(), r.Why())
 			}
 		}
+		if text := health.Members[i].Warning; text != "" && !shown[text] {
+			shown[text] = true
+			c.Print("! %s", text)
+		}
+	}
+	if counts := health.DescribeHealth(); counts != "" {
+		c.Print("robots: %s", counts)
 	}
 	c.Print("as seen by %s", all.SeenBy)
+}
+
+// compareNames orders names alphabetically, and by the value of a final number: r2 precedes r10.
+func compareNames(a, b string) int {
+	stem := func(name string) string { return strings.TrimRight(name, "0123456789") }
+	return cmp.Or(cmp.Compare(stem(a), stem(b)), cmp.Compare(len(a), len(b)), cmp.Compare(a, b))
 }
 
 // settingsRolledBack reports whether r is about settings that have failed on the robot.
@@ -89,9 +118,9 @@ func settingsRolledBack(r *node.ReportView) bool {
 }
 
 // formatPhase returns a report's phase, with its progress if it has any. It adds a remark if the
-// installed release is not known to run well.
+// phase is outdated or suspended.
 func formatPhase(r *node.ReportView) string {
-	phase := r.Phase
+	phase := terms.Phase(r.Phase)
 	if r.PhaseValue() == member.Fetching {
 		phase += " " + cli.FormatPermille(int(r.Progress))
 	}
@@ -100,12 +129,6 @@ func formatPhase(r *node.ReportView) string {
 		return phase + " (last known)"
 	case r.TrialWaits():
 		return phase + " (not running)"
-	case r.Program.NotRunning():
-		return fmt.Sprintf("%s (not running: %s)", phase, r.Program)
-	case r.Program == member.ProgramUnhealthy:
-		return phase + " (unhealthy)"
-	case r.Program == member.ProgramUnknown:
-		return phase + " (program state unknown)"
 	}
 	return phase
 }
@@ -114,7 +137,7 @@ func formatPhase(r *node.ReportView) string {
 func formatAgentRelease(w *node.NodeView) string {
 	for _, r := range w.Reports {
 		if r.Component == manifest.AgentComponent && r.Running != nil {
-			return strings.TrimSuffix(r.Running.Version+" "+r.Phase, " committed")
+			return strings.TrimSuffix(r.Running.Version+" "+terms.Phase(r.Phase), " committed")
 		}
 	}
 	return "-"
@@ -163,8 +186,8 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 
 func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Links) {
 	rows := [][]string{
-		{"node", fmt.Sprintf("%s (%s), member index %d", w.ID, viewmodel.DescribeRole(w), w.Index)},
-		{"state", fmt.Sprintf("%s for %s, as seen by %s", viewmodel.DescribeState(w), human.FormatAge(w.SinceSeconds), x.SeenBy)},
+		{"node", fmt.Sprintf("%s (%s), member index %d", w.ID, viewmodel.Role(w), w.Index)},
+		{"state", fmt.Sprintf("%s for %s, as seen by %s", w.Presence(), human.FormatAge(w.SinceSeconds), x.SeenBy)},
 		{"labels", cli.OrDash(human.FormatLabels(w.Labels))},
 	}
 	if link := viewmodel.Link(w); link != "" {
@@ -196,9 +219,9 @@ func reportRows(r *node.ReportView) [][]string {
 	what := r.Describe()
 	phase, _, _ := strings.Cut(formatPhase(r), " (") // the remark is part of what
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
-		what += fmt.Sprintf("; %s is in phase %s", r.Release, phase)
+		what += fmt.Sprintf("; %s: %s", r.Release, phase)
 	} else {
-		what += ", phase " + phase
+		what += ", " + phase
 	}
 	if r.ResultValue() != member.Unknown && r.Result != "" {
 		what += ", result " + r.Result

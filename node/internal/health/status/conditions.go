@@ -172,7 +172,7 @@ var Conditions = []Condition{
 		Cause:  "The swarm is not bootstrapped yet.",
 		Remedy: "Add robots, or run `starling bootstrap` or `starling voters set laptop`. This is a normal step of the setup.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Order == nil, "no_voters", noVotersHint(c.status.Quorum.Text), "%s", c.status.Quorum.Text)
+			c.warn(c.View.Order == nil, "no_voters", noVotersHint(c.Bootstrap), "%s", c.status.Quorum.Text)
 		},
 	},
 	{

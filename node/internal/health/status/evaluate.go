@@ -38,7 +38,8 @@ type Input struct {
 type Finding struct {
 	alertstate.Condition
 	// shown reports that the finding needs no warning of its own, because another warning covers it.
-	shown bool
+	shown     bool
+	component string // the component that the finding is about, if any
 }
 
 // A Result holds the findings of an evaluation.
@@ -89,6 +90,11 @@ func Evaluate(in Input) *Result {
 			trackWarning(c)
 		}
 	}
+	for i := range c.Findings {
+		if f := &c.Findings[i]; f.shown { // otherwise its text becomes a warning, which Assess folds
+			nameRootCause(in.Status.Warnings, f)
+		}
+	}
 	return &c.Result
 }
 
@@ -116,24 +122,28 @@ func (r *Result) Warnings(active []alertstate.Alert) []model.Warning {
 // merge turns findings into warnings. Findings that differ only in their member share a warning.
 func merge(all []Finding) (out []model.Warning) {
 	type kind struct{ code, name string }
-	var first []*Finding
-	others := map[kind][]string{}
+	place := map[kind]int{}
+	var others [][]string // by index in out
 	for i := range all {
 		f := &all[i]
-		switch names, seen := others[kind{f.Code, f.Name}]; {
+		switch at, seen := place[kind{f.Code, f.Name}]; {
 		case f.shown:
 		case seen:
-			others[kind{f.Code, f.Name}] = append(names, f.Member)
+			others[at] = append(others[at], f.Member)
 		default:
-			first, others[kind{f.Code, f.Name}] = append(first, f), nil
+			w := model.Warning{Code: f.Code, Text: f.Text, Next: f.Next}
+			if f.Member != "" {
+				w.About = &model.Subject{Robots: []string{f.Member}, Component: f.component}
+			} else if len(f.Robots) > 0 || f.component != "" {
+				w.About = &model.Subject{Robots: append([]string{}, f.Robots...), Component: f.component}
+			}
+			place[kind{f.Code, f.Name}], out, others = len(out), append(out, w), append(others, nil)
 		}
 	}
-	for _, f := range first {
-		w := model.Warning{Code: f.Code, Text: f.Text, Next: f.Next}
-		if names := robotList(others[kind{f.Code, f.Name}]); names != "" {
-			w.Text += "; also affected: " + names
+	for i, names := range others {
+		if w := &out[i]; len(names) > 0 && w.About != nil {
+			w.Text, w.About.Robots = w.Text+"; also affected: "+robotList(names), slices.Concat(w.About.Robots, names)
 		}
-		out = append(out, w)
 	}
 	return out
 }
@@ -158,22 +168,17 @@ func (c *check) key(member, name string) alertstate.Key {
 // markUnknown records that an alert of the current rule can neither fire nor resolve at present.
 func (c *check) markUnknown(member, name string) { c.unknown[c.key(member, name)] = true }
 
-// warning returns the first status warning with the given code, or nil.
-func (c *check) warning(code string) *model.Warning {
-	if i := slices.IndexFunc(c.Status.Warnings, func(w model.Warning) bool { return w.Code == code }); i >= 0 {
-		return &c.Status.Warnings[i]
-	}
-	return nil
-}
-
 // fromWarning records a finding if the status has a warning of the condition being evaluated, and
 // reports whether it has. The parameter after adds to the condition's delay. The parameter over is
 // the message for the end of the alert; the default repeats the warning.
 func (c *check) fromWarning(member, name string, after time.Duration, over string) bool {
-	w := c.warning(c.condition.Code)
-	if w == nil {
+	i := slices.IndexFunc(c.Status.Warnings, func(w model.Warning) bool { // a member's own warnings have no subject
+		return w.Code == c.condition.Code && (member == "" || w.About == nil)
+	})
+	if i < 0 {
 		return false
 	}
+	w := &c.Status.Warnings[i]
 	text := w.Text
 	if member != "" {
 		text = member + ": " + text
@@ -215,10 +220,12 @@ type localCheck struct {
 	nodes   func() *model.Nodes
 }
 
-func (c *localCheck) warn(on bool, code, next, format string, args ...any) {
-	if on {
-		c.status.Warnings = append(c.status.Warnings, model.Warning{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
+func (c *localCheck) warn(on bool, code, next, format string, args ...any) added {
+	if !on {
+		return added{}
 	}
+	c.status.Warnings = append(c.status.Warnings, model.Warning{Code: code, Text: fmt.Sprintf(format, args...), Next: next})
+	return added{&c.status.Warnings[len(c.status.Warnings)-1]}
 }
 
 // warnings adds the warnings of all conditions to s, and returns them.

@@ -51,8 +51,7 @@ func explainAs(x *model.Explanation, code, next, format string, args ...any) {
 
 func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 	if v.Order == nil {
-		text := sn.Quorum().Text
-		explainAs(x, "no_voters", noVotersHint(text), "%s", text)
+		explainAs(x, "no_voters", noVotersHint(sn.Bootstrap), "%s", sn.Quorum().Text)
 		return
 	}
 	text := sn.rolloutText(v)
@@ -85,9 +84,9 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Explanation) {
 	switch {
 	case w.Revoked:
-		explainAs(x, "revoked", "nothing", "%s is revoked: other members refuse its connections", w.ID)
+		explainAs(x, "revoked", model.NoNextStep, "%s is revoked: other members refuse its connections", w.ID)
 	case w.RoleValue() != member.Robot:
-		explainAs(x, "no_payload", "nothing", "%s is %s and runs no program", w.ID, describeRole(w.Role))
+		explainAs(x, "no_payload", model.NoNextStep, "%s is %s and runs no program", w.ID, describeRole(w.Role))
 	case w.StateValue() == gossip.Left:
 		explainAs(x, "off", "switch on the robot; it then updates automatically", "%s was shut down %s ago", w.ID, seconds(w.SinceSeconds))
 	case w.Leaving:
@@ -99,8 +98,7 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 	case v.Halted || w.Halted:
 		explainAs(x, "halted", unfreezeHint, "updates are frozen on %s: %s", w.ID, v.HaltReason)
 	case v.Order == nil:
-		text := sn.Quorum().Text
-		explainAs(x, "no_voters", noVotersHint(text), "%s", text)
+		explainAs(x, "no_voters", noVotersHint(sn.Bootstrap), "%s", sn.Quorum().Text)
 	case w.TooOld:
 		explainAs(x, "too_old", "update Starling on "+string(w.ID), "%s keeps its current release: its version of Starling does not support feature level %d", w.ID, v.Order.Level)
 	default:
@@ -296,7 +294,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case phase == member.Armed:
 		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, release, because)
 	case t.Cause == rollout.Stay:
-		explainAs(x, "stays", "nothing", "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
+		explainAs(x, "stays", model.NoNextStep, "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
 		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, model.WithMemberNames(v, t.Reason))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":

@@ -34,7 +34,11 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	if t := sn.PlanLimits; t != nil {
 		out = append(out, t.Text)
 	}
-	out = appendConcurrent(out, sn.concurrent(v))
+	if sn.State == nil { // the details of a voter cover all rollouts
+		for _, b := range sn.concurrent(v) {
+			out = append(out, "concurrent: "+b.Text)
+		}
+	}
 	of := r.Opened
 	if missing, known := sn.pendingRobots(v, r); known {
 		of = missing
@@ -51,20 +55,6 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 	}
 	if more := len(way) - model.MaxNamed; more > 0 {
 		out = append(out, fmt.Sprintf("and %d more; to list all robots, run: starling node ls", more))
-	}
-	return out
-}
-
-// appendConcurrent appends a line to out for each concurrent rollout. If out already describes
-// concurrent rollouts, it is returned unchanged. In that case its lines came from a voter's
-// replicated state, which covers all rollouts.
-func appendConcurrent(out []string, beside []model.RolloutView) []string {
-	const begins = "concurrent: "
-	if slices.ContainsFunc(out, func(line string) bool { return strings.HasPrefix(line, begins) }) {
-		return out
-	}
-	for _, b := range beside {
-		out = append(out, begins+b.Text)
 	}
 	return out
 }

@@ -38,13 +38,12 @@ const (
 	missingComponentHint = "add the component to the robot's robot.yaml, or build the release with variants that exclude such robots"
 )
 
-// noVotersHint returns the next step for the user while the swarm is not bootstrapped yet. The
-// argument is the value of Quorum.Text.
-func noVotersHint(text string) string {
-	if strings.HasPrefix(text, model.EnoughRobots) {
+// noVotersHint returns the next step for the user while the swarm is not bootstrapped yet.
+func noVotersHint(wait model.BootstrapWait) string {
+	if wait.Enough {
 		return "keep the robots switched on and within range of the operator's laptop; to bootstrap without waiting, run: starling bootstrap"
 	}
-	if strings.Contains(text, model.RelayedCannotVote) {
+	if wait.Relayed {
 		return "add base stations or robots that accept connections, or connect the robots with a VPN; to start with fewer voters, run: starling bootstrap --voters N"
 	}
 	return "switch on offline robots, or add robots (starling invite, then starling join FILE on each); to start with fewer robots, run: starling bootstrap; if robots are rarely on together, run: starling voters set laptop"

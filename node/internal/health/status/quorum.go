@@ -16,7 +16,7 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	v, there := sn.View, sn.Members
 	q := model.Quorum{Voters: []model.Voter{}}
 	if v.Electorate == nil {
-		q.Text = sn.Bootstrap
+		q.Text = sn.Bootstrap.Text
 		return q
 	}
 	leader, known := sn.Leader, sn.LeaderKnown

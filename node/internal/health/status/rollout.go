@@ -28,18 +28,20 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
 		Reason: sn.withFullQuote(v, r.Component, why.Cause(), why.String()), Cause: why.Cause(),
-		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened), Counts: sn.countRollout(v, r),
+		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened),
 	}
+	view.Counts, view.Updated = sn.countRollout(v, r)
 	if missing, known := sn.pendingRobots(v, r); known {
 		view.Missing = model.MemberNames(v, missing)
 	}
 	return view
 }
 
-func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.RolloutCounts {
-	c := &model.RolloutCounts{SeenBy: v.ID, Opened: r.Opened.Count(), Open: r.Open.Count()}
+// countRollout counts the robots of a rollout by state, and names those that count as updated.
+func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) (c *model.RolloutCounts, updated []string) {
+	c, updated = &model.RolloutCounts{SeenBy: v.ID, Opened: r.Opened.Count(), Open: r.Open.Count()}, []string{}
 	if v.Roster == nil {
-		return c
+		return c, updated
 	}
 	only, _ := sn.participants(v, r)
 	for _, m := range v.Roster.Robots() {
@@ -65,6 +67,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 		case hasCommitted(&h, r) && h.Program().NotRunning():
 			c.NotRunning++
 		case hasCommitted(&h, r): // even while the robot is installing another release
+			updated = append(updated, string(m.ID))
 			if c.Committed++; !sn.isOnline(v, m.Index) {
 				c.Offline++
 			}
@@ -77,7 +80,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) *model.Roll
 			c.Fetching++
 		}
 	}
-	return c
+	return c, updated
 }
 
 // hasReported reports whether this node has a robot's report on any component.
@@ -160,22 +163,11 @@ func (sn *Snapshot) describeProgress(v *verified.View, r *order.Rollout) string 
 	if r.Status != order.Running || r.Stage < order.Canary || r.Reason != "" || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
 		return ""
 	}
-	only, known := sn.participants(v, r)
-	if !known {
+	if _, known := sn.participants(v, r); !known {
 		return ""
 	}
-	rel := sn.Release(r.Release.Digest)
-	updated, all := 0, 0
-	for _, m := range v.Roster.Robots() {
-		if len(only) > 0 && !only.Has(int(m.Index)) || rel != nil && rel.For(m.Labels) == nil {
-			continue
-		}
-		all++
-		if h, _, ok := sn.Health.Newest(m.Index, r.Component); ok && hasCommitted(&h, r) {
-			updated++
-		}
-	}
-	return fmt.Sprintf(" (%d of %d updated)", updated, all)
+	c, _ := sn.countRollout(v, r)
+	return fmt.Sprintf(" (%d of %d updated)", c.Committed, c.Robots-c.Apart)
 }
 
 // describeCompleted describes a completed rollout and its pending robots.

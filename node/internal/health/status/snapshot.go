@@ -44,7 +44,7 @@ type Snapshot struct {
 	// Selections are the partial rollouts with which robots may catch up, as far as this node knows.
 	Selections rollout.Selections
 	// Bootstrap describes what the swarm is waiting for while it has no voters.
-	Bootstrap string
+	Bootstrap model.BootstrapWait
 
 	Release func(manifest.Digest) *manifest.Release // nil if the document is not stored here
 	Served  func(image manifest.Digest) (artifacts.Stats, bool)
@@ -55,7 +55,7 @@ type Snapshot struct {
 	// Concurrent has one view for each other open rollout, as if the order named that rollout.
 	Concurrent []*verified.View
 	PlanLimits *model.PlanTransfer
-	// Config is nil without an active fleet configuration, and on other nodes than operators'.
+	// Config is nil without an active fleet configuration, and on robots.
 	Config *model.ConfigReview
 
 	HasComponents bool

@@ -315,7 +315,7 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 		}
 		return "the program has passed or failed its health check"
 	case "moving":
-		if other := sn.switchingVoter(v, w.Index); other != "" && strings.Contains(x.Text, oneAtATime) {
+		if other := sn.switchingVoter(v, w.Index); other != "" && takesTurns(v, w.Index) {
 			return other + " has passed or failed its health check"
 		}
 	}

@@ -104,7 +104,7 @@ func findBothFail(c *check) {
 				Text: fmt.Sprintf("both releases of %s fail on %s, so the cause is probably on the robot: %s failed (%s), and the previous release %s fails too (%s)",
 					r.Component, robot, r.Release, failed, r.Running, previous),
 				Next: c.retryHint(robot, r), Over: programRecovered(robot, r),
-			})
+			}).component = r.Component
 		} else if !programKnownGood(r) {
 			c.markUnknown(robot, name)
 		}
@@ -113,16 +113,20 @@ func findBothFail(c *check) {
 
 // programFailure returns the code of the condition that describes a failing program, or "".
 func programFailure(r *model.ReportView) string {
-	switch _, _, both := bothFail(r); {
-	case both || switching(r) || r.Program == member.ProgramStopped:
+	if _, _, both := bothFail(r); both || switching(r) {
 		return ""
-	case r.Component == fleetconfig.Component: // the program that fails has its own report
-		return ""
-	case r.Program == member.ProgramDown:
+	}
+	return programCode(failingState(r))
+}
+
+// programCode returns the code of the condition for the state of a failing program, or "".
+func programCode(s member.ProgramState) string {
+	switch s {
+	case member.ProgramDown:
 		return "program_down"
-	case r.Program == member.ProgramCrashLooping:
+	case member.ProgramCrashLooping:
 		return "keeps_ending"
-	case r.Program == member.ProgramUnhealthy || unhealthy(r):
+	case member.ProgramUnhealthy:
 		return "ill"
 	}
 	return ""
@@ -149,7 +153,7 @@ func findFailingProgram(c *check) {
 		default:
 			d.Text = withCause(program+" is unhealthy on "+robot, why)
 		}
-		c.holds(robot, r.Component, d)
+		c.holds(robot, r.Component, d).component = r.Component
 	})
 }
 
@@ -177,6 +181,6 @@ func findRobotRollback(c *check) {
 		default: // the swarm has given up the release too
 			return
 		}
-		c.holds(robot, r.Component, d)
+		c.holds(robot, r.Component, d).component = r.Component
 	})
 }

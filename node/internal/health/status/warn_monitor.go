@@ -205,11 +205,18 @@ func trackDiskError(c *check) {
 		switch code, why := c.diskError(w); {
 		case code == c.condition.Code:
 			id := string(w.ID)
-			c.holds(id, name, alertstate.Description{Text: id + ": " + why, Next: diskHint, Over: "the disk of " + id + " can store releases again"}).shown = c.warning(code) != nil
+			c.holds(id, name, alertstate.Description{Text: id + ": " + why, Next: diskHint, Over: "the disk of " + id + " can store releases again"}).shown = c.warnsOf(w, code)
 		case !w.Self && (!w.Online() || len(w.Reports) == 0):
 			c.markUnknown(string(w.ID), name)
 		}
 	}
+}
+
+// warnsOf reports whether the status has a warning with the given code about the member w.
+func (c *check) warnsOf(w *model.NodeView, code string) bool {
+	return slices.ContainsFunc(c.Status.Warnings, func(x model.Warning) bool {
+		return x.Code == code && (w.Self && x.About == nil || slices.Contains(x.Robots(), string(w.ID)))
+	})
 }
 
 // diskError returns the code and the text of the disk problem that blocks a member's work. Both are
@@ -217,7 +224,7 @@ func trackDiskError(c *check) {
 func (c *check) diskError(w *model.NodeView) (code, text string) {
 	if w.Self {
 		for _, x := range c.Status.Warnings {
-			if x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses" && strings.HasPrefix(x.Text, localWriteError) {
+			if x.About == nil && (x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses") {
 				return x.Code, x.Text
 			}
 		}

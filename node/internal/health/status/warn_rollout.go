@@ -61,8 +61,12 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < expectedWait(r, p)+stallAfter {
 		return // the soak time restarts after a power cut
 	}
+	var blockers []string
+	for _, x := range way {
+		blockers = append(blockers, string(x.Node))
+	}
 	next, why := stallReason(r, way, soak)
-	warn(next != "", "rollout_stands", next, "%s; no progress for %s%s", text, human.FormatDuration(still.Round(time.Minute)), why)
+	warn(next != "", "rollout_stands", next, "%s; no progress for %s%s", text, human.FormatDuration(still.Round(time.Minute)), why).about(blockers...)
 }
 
 // warnPending warns about online robots that are still pending long after the last rollout has
@@ -77,19 +81,19 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 	if r.Status == order.Finished && v.Now().Sub(sn.lastProgress(v.Order, &rollout.Plan{})) < stallAfter {
 		return
 	}
-	var why []string
+	var why, robots []string
 	next := ""
 	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, suspects(v, r, all().Nodes, missing)) {
 		switch x.Code {
 		case "off", "out_of_reach", "fetching", "trial", "reverting", "window":
 		case "failed", "window_unusable": // these have a warning of their own
 		default:
-			if why = append(why, x.Text); next == "" {
+			if why, robots = append(why, x.Text), append(robots, string(x.Node)); next == "" {
 				next = x.Next
 			}
 		}
 	}
-	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
+	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; ")).about(robots...)
 }
 
 // warnBatchBlocked warns about robots in the current batch that are offline or lack the component,
@@ -98,14 +102,14 @@ func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *roll
 	if r.Status != order.Running || r.Open.Count() == 0 {
 		return
 	}
-	var why []string
+	var why, robots []string
 	next := ""
 	for _, x := range sn.explainBlockers(v, r, p, all().Nodes, suspects(v, r, all().Nodes, r.Open)) {
 		if stallsBatch(&x) {
-			why, next = append(why, x.Text), x.Next
+			why, robots, next = append(why, x.Text), append(robots, string(x.Node)), x.Next
 		}
 	}
-	warn(len(why) > 0, "rollout_waits", next, "rollout %d (%s %s) is waiting: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; "))
+	warn(len(why) > 0, "rollout_waits", next, "rollout %d (%s %s) is waiting: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; ")).about(robots...)
 }
 
 // warnSoakStalled warns about robots that became unreachable before their soak time was over. The
@@ -128,7 +132,7 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 		}
 	}
 	warn(len(offline) > 0, "watch_waits", fmt.Sprintf("switch the robot on, or move it into network range; to roll back: starling rollout rollback %d", r.ID),
-		"the soak time is not advancing, because %s became unreachable without announcing a shutdown", robotList(offline))
+		"the soak time is not advancing, because %s became unreachable without announcing a shutdown", robotList(offline)).about(offline...)
 }
 
 // stallReason returns the next step for a stalled rollout and the cause of the stall. Both are

@@ -12,6 +12,9 @@ import (
 
 // applyHint returns the next step for a warning that a new version of the settings ends.
 func (c *localCheck) applyHint(hint string) string {
+	if !c.OperatorNode {
+		hint = "on the operator's laptop, " + hint
+	}
 	for _, r := range c.status.Open() {
 		if r.Component == fleetconfig.Component && r.StatusValue() != order.RollingOff {
 			return fmt.Sprintf("wait for rollout %d (%s); if this warning remains, %s", r.ID, fleetconfig.DescribeVersion(r.Release.String()), hint)
@@ -38,7 +41,7 @@ func warnExposedSecrets(c *localCheck) {
 	entries, names, robots := c.staleSecrets(func(s *fleetconfig.StaleSecret) []string { return s.Exposed })
 	if len(entries) > 0 {
 		c.warn(true, "secrets_exposed", c.applyHint("change each secret at the service that accepts it, then run: "+rotateCommand(c, entries[0])+" && starling config apply"),
-			"rotate the secrets that a revoked or replaced computer (%s) can still decrypt: %s", robotList(robots), robotList(names))
+			"rotate the secrets that a revoked or replaced computer (%s) can still decrypt: %s", robotList(robots), robotList(names)).about(robots...)
 	}
 }
 
@@ -62,7 +65,7 @@ func rotateCommand(c *localCheck, e *fleetconfig.Entry) string {
 func warnUnsealedSecrets(c *localCheck) {
 	if _, names, robots := c.staleSecrets(missingRobots); len(names) > 0 {
 		c.warn(true, "secrets_unsealed", c.applyHint("seal them: starling config apply"),
-			"these secrets are not sealed for %s, so the programs there lack them: %s", robotList(robots), robotList(names))
+			"these secrets are not sealed for %s, so the programs there lack them: %s", robotList(robots), robotList(names)).about(robots...)
 	}
 }
 
@@ -73,7 +76,7 @@ func warnOutdatedSettings(c *localCheck) {
 	_, _, named := c.staleSecrets(missingRobots) // that warning has the same remedy
 	robots := slices.DeleteFunc(slices.Clone(c.Config.Outdated), func(name string) bool { return slices.Contains(named, name) })
 	c.warn(len(robots) > 0, "settings_outdated", c.applyHint("run: starling config apply"),
-		"the settings on %s are those for an earlier name or earlier labels", robotList(robots))
+		"the settings on %s are those for an earlier name or earlier labels", robotList(robots)).about(robots...)
 }
 
 func warnUnreadSettings(c *localCheck) {

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -72,28 +71,28 @@ func findRolloutRollback(c *check) {
 				"), and correct the source file before the next starling config apply; this notice ends after 24 hours, or when the next version is rolled out"
 		}
 		c.holds("", id, alertstate.Description{
-			Text: withCause(text, c.rollbackReason(r, name)), Robots: failed,
+			Text: c.withRollbackReason(text, r), Robots: failed,
 			Next: next,
 			Over: "the rollback of " + name + " is no longer reported: a newer rollout has started, or 24 hours have passed",
-		})
+		}).component = r.Component
 	}
 }
 
-// rollbackReason returns the reason of the rollout with the given name, completed or marked as
-// shortened. The history has only shortened reasons. An alert takes the reason from the warning.
-func (c *check) rollbackReason(r *model.RolloutView, name string) string {
+// withRollbackReason appends the reason of a rollout to text, completed or marked as shortened. The
+// history has only shortened reasons, so an alert takes its whole text from the warning.
+func (c *check) withRollbackReason(text string, r *model.RolloutView) string {
 	if r == c.Status.Rollout {
-		return r.Reason
+		return withCause(text, r.Reason)
 	}
 	if sn := c.snapshot; sn != nil {
-		return sn.withFullQuote(sn.View, r.Component, r.Cause, r.Reason)
+		return withCause(text, sn.withFullQuote(sn.View, r.Component, r.Cause, r.Reason))
 	}
 	for _, w := range c.Status.Warnings {
-		if _, reason, ok := strings.Cut(w.Text, ": "); ok && w.Code == c.condition.Code && strings.HasPrefix(w.Text, name+" ") {
-			return reason
+		if w.Code == c.condition.Code && w.About != nil && w.About.Component == r.Component {
+			return w.Text
 		}
 	}
-	return r.Reason
+	return withCause(text, r.Reason)
 }
 
 // leftRelease returns the message for the end of an alert of the rule "withdrawn".
@@ -135,7 +134,7 @@ func findBlockedRelease(c *check) {
 		}
 		c.holds(robot, r.Component, alertstate.Description{
 			Text: fmt.Sprintf("%s is still on %s %s, which was rolled back and is blocked", robot, r.Component, r.Running), Next: next, Over: leftRelease(robot, r),
-		}).shown = ofLast && c.warning("rollout_missing") != nil
+		}).shown = ofLast && c.Status.Warns("rollout_missing")
 	})
 }
 

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"slices"
@@ -22,7 +23,17 @@ import (
 )
 
 // A warnFunc adds a warning if on is true. next is the step that a person should take.
-type warnFunc func(on bool, code, next, format string, args ...any)
+type warnFunc func(on bool, code, next, format string, args ...any) added
+
+// added is the result of a warnFunc. Its warning is nil if none was added.
+type added struct{ warning *model.Warning }
+
+// about sets the robots that the warning is about.
+func (a added) about(robots ...string) {
+	if a.warning != nil && len(robots) > 0 {
+		a.warning.About = &model.Subject{Robots: robots}
+	}
+}
 
 const (
 	// trustExpiryWarning is how long before the trust metadata expires a warning is shown.
@@ -33,9 +44,6 @@ const (
 	maxClockSkew = 10 * time.Minute
 	// firstReportGrace is how long an online robot may take to send its first report.
 	firstReportGrace = time.Minute
-	// localWriteError is the prefix that tells the warning about this machine's disk from those about
-	// robots, which have the same code.
-	localWriteError = "cannot write to "
 )
 
 func warnPorts(c *localCheck) {
@@ -122,7 +130,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 		}
 	}
 	slices.Sort(silent)
-	warn(len(silent) > 0, "runs_nothing", "to see the reason, run on the robot: sudo starling status", "these robots are online but send no health reports: %s", robotList(silent))
+	warn(len(silent) > 0, "runs_nothing", "to see the reason, run on the robot: sudo starling status", "these robots are online but send no health reports: %s", robotList(silent)).about(silent...)
 }
 
 // warnDisk warns about write errors and low disk space on this machine. If it watches the swarm, it
@@ -130,12 +138,12 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 	why := m.WriteError
 	warn(why != "", "disk_refuses", "free disk space; if the disk is read-only, run: sudo mount -o remount,rw DISK && sudo systemctl restart starlingd (replace a disk that turns read-only again)",
-		localWriteError+"%s: %s (installed programs keep running, but no release can be installed)", m.Dir, why)
+		"cannot write to %s: %s (installed programs keep running, but no release can be installed)", m.Dir, why)
 	if sn.watchesSwarm() {
 		for _, r := range sn.Health.All() {
 			why := r.Cause()
 			warn(why.Code == cause.DiskUnwritable && r.Component != fleetconfig.Component, "disk_refuses", "check the robot's disk; installed programs keep running, but no release can be installed",
-				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), why.Detail)
+				"the disk of %s is not writable: %s", sn.View.NameOf(r.Robot), why.Detail).about(sn.View.NameOf(r.Robot))
 		}
 	}
 	if m.ReserveUsed {
@@ -153,25 +161,25 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 // warnNoSpace warns about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
 	full, why := sn.robotsReporting(v, cause.NoDiskSpace, func(h *member.Health) bool { return h.Result == member.Deferred })
-	warn(full != "", "robot_full", freeSpaceHint, "not enough disk space for a release on %s", human.WithCause(full, why))
+	warn(len(full) > 0, "robot_full", freeSpaceHint, "not enough disk space for a release on %s", human.WithCause(robotList(full), why)).about(full...)
 }
 
 // warnImages warns about programs that add or modify files in their
 // release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
 	keeps, which := sn.robotsReporting(v, cause.FilesAdded, func(*member.Health) bool { return true })
-	warn(keeps != "", "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
-		"a program on %s writes files into its release directory (%s); the next release discards these files", keeps, which)
+	warn(len(keeps) > 0, "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
+		"a program on %s writes files into its release directory (%s); the next release discards these files", robotList(keeps), which).about(keeps...)
 	changed, what := sn.robotsReporting(v, cause.FilesModified, func(*member.Health) bool { return true })
-	warn(changed != "", "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
-		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", changed, what)
+	warn(len(changed) > 0, "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
+		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), what).about(changed...)
 }
 
 // robotsReporting returns the robots whose reports have the given code and satisfy counts, and the detail
 // of the first such report. Both results are empty unless this node watches the swarm.
-func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts func(*member.Health) bool) (robots, rest string) {
+func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts func(*member.Health) bool) (robots []string, rest string) {
 	if !sn.watchesSwarm() || v.Roster == nil {
-		return "", ""
+		return nil, ""
 	}
 	var names []string
 	for _, r := range sn.Health.All() {
@@ -184,7 +192,7 @@ func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts fu
 		}
 	}
 	slices.Sort(names)
-	return robotList(names), rest
+	return names, rest
 }
 
 // eventHints maps the kinds of events that cause a warning to the next step.
@@ -249,11 +257,11 @@ func (sn *Snapshot) equivocations(v *verified.View) []model.Event {
 // of that name.
 func stillAccused(r *member.Roster, e model.Event) bool {
 	m := r.ByID(member.ID(e.Member))
-	switch {
+	switch key := cmp.Or(e.Key, legacy.AccusedKey(e.Text)); {
 	case m == nil:
 		return false
-	case strings.HasSuffix(e.Text, ")"):
-		return strings.Contains(e.Text, m.Key.Short())
+	case key != "":
+		return key == m.Key.Short()
 	}
 	return model.RosterEntry(r, member.ID(model.FormerName(m.ID))) == nil
 }

@@ -57,7 +57,7 @@ func explainWindow(x *model.Explanation, robot member.ID, rep *model.ReportView)
 		explainAs(x, "window_unusable", hint, "%s", describeUnusableWindow(robot, rep))
 		return
 	}
-	explainAs(x, "window", "nothing", "%s is ready to activate %s and is %s", robot, rep.Release, rep.Why())
+	explainAs(x, "window", model.NoNextStep, "%s is ready to activate %s and is %s", robot, rep.Release, rep.Why())
 }
 
 func describeUnusableWindow(robot member.ID, rep *model.ReportView) string {

@@ -143,7 +143,7 @@ func (t *task) watch(ctx context.Context, in *inventory.Incoming) error {
 	for alive := time.Now(); async.Sleep(ctx, checkInterval); {
 		_, missing := in.Missing()
 		if missing < before {
-			t.update(func(s *state) { s.busy, s.problem = true, "" })
+			t.update(func(s *state) { s.busy, s.problem, s.diskFull = true, "", false })
 		}
 		if stats, _ := t.m.Transfer.Exchange.Stats(in.Digest()); missing < before || stats.Nowhere == 0 {
 			alive, before = time.Now(), missing

@@ -141,7 +141,7 @@ func (m *Mirror) View() (out []model.MirroredImage) {
 	for _, t := range m.tasks {
 		x := model.MirroredImage{Release: *model.ReleaseByRef(t.component, t.release), Variant: t.variant, Bytes: t.bytes, Needed: t.needed, Progress: 1000}
 		if !m.Images.Cache.Complete(t.image) {
-			x.Progress, x.Problem = t.progress, t.problem
+			x.Progress, x.Problem, x.DiskFull = t.progress, t.problem, t.diskFull
 		}
 		out = append(out, x)
 	}

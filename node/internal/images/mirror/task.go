@@ -39,6 +39,7 @@ type state struct {
 	missing  int64  // bytes that the running download lacks
 	progress uint16 // of the image, in per mille; at most 999
 	problem  string // why the last attempt failed for the image or its pack; cleared when data arrives
+	diskFull bool   // problem is a lack of disk space
 }
 
 func (t *task) update(change func(*state)) {
@@ -66,7 +67,9 @@ func (t *task) run(ctx context.Context) {
 		} else {
 			backoff = timing.Retry
 		}
-		t.update(func(s *state) { s.busy, s.missing, s.problem = false, 0, problem })
+		t.update(func(s *state) {
+			s.busy, s.missing, s.problem, s.diskFull = false, 0, problem, errors.Is(err, store.ErrFull)
+		})
 		t.m.turns.Wake()
 		if err != nil && !first && problem != reported { // the first attempt often precedes the first peer
 			t.m.Log.Warn("cannot download a release for the robots", "release", t.name(), "err", err)
@@ -94,9 +97,9 @@ func describe(err error) string {
 	case err == nil:
 		return ""
 	case errors.As(err, &full):
-		return fmt.Sprintf("%s: free %s more (%s are reserved)", model.MirrorDiskFull, human.FormatBytes(full.Lack()), human.FormatBytes(full.Reserve))
+		return fmt.Sprintf("not enough disk space: free %s more (%s are reserved)", human.FormatBytes(full.Lack()), human.FormatBytes(full.Reserve))
 	case errors.Is(err, store.ErrFull):
-		return model.MirrorDiskFull
+		return "not enough disk space"
 	case errors.Is(err, errNoSource), errors.Is(err, verified.ErrNoDocument):
 		return errNoSource.Error()
 	}

@@ -214,7 +214,7 @@ func baseline(s *trust.Set) []order.Component {
 
 // describeMissingVoters describes which machines must join or come online before the first
 // generation can start.
-func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) string {
+func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) (wait model.BootstrapWait) {
 	var off, relayed []string
 	may := 0
 	if v.Roster != nil {
@@ -237,25 +237,27 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 	founding = v.Self == cluster.Founder || (founding && first.State == gossip.Alive)
 	switch {
 	case on >= electorate.InitialVoters && !founding:
-		return fmt.Sprintf("%s created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", v.NameOf(cluster.Founder))
+		wait.Text = fmt.Sprintf("%s created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", v.NameOf(cluster.Founder))
 	case on >= electorate.InitialVoters:
-		return fmt.Sprintf("%s: waiting for %s to bootstrap the swarm; for details, run \"starling status\" on that node", model.EnoughRobots, v.NameOf(cluster.Founder))
+		wait.Enough, wait.Text = true, fmt.Sprintf("enough robots have joined: waiting for %s to bootstrap the swarm; for details, run \"starling status\" on that node", v.NameOf(cluster.Founder))
 	case may >= electorate.InitialVoters:
-		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote are online (%d of %d online); start %d of these robots: %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
+		wait.Text = fmt.Sprintf("the swarm bootstraps when %d robots that can vote are online (%d of %d online); start %d of these robots: %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
 	case len(relayed) > 0:
-		return fmt.Sprintf("the swarm bootstraps when %d robots or base stations that accept connections are online (%d so far); %s: %s",
-			electorate.InitialVoters, on, model.RelayedCannotVote, human.JoinFirst(relayed, model.MaxNamed, ", "))
+		wait.Relayed, wait.Text = true, fmt.Sprintf("the swarm bootstraps when %d robots or base stations that accept connections are online (%d so far); relayed members (behind NAT or a firewall, or metered) cannot vote: %s",
+			electorate.InitialVoters, on, human.JoinFirst(relayed, model.MaxNamed, ", "))
 	case len(off) > 0:
-		return fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined and are online (%d joined; offline: %s)", electorate.InitialVoters, may, strings.Join(off, ", "))
+		wait.Text = fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined and are online (%d joined; offline: %s)", electorate.InitialVoters, may, strings.Join(off, ", "))
+	default:
+		wait.Text = fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined (%d joined so far)", electorate.InitialVoters, may)
 	}
-	return fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined (%d joined so far)", electorate.InitialVoters, may)
+	return wait
 }
 
-// DescribeBootstrap returns a sentence that explains why the swarm has not bootstrapped yet.
-func (ad *Service) DescribeBootstrap(v *verified.View, members map[member.Index]gossip.Member) string {
+// DescribeBootstrap explains why the swarm has not bootstrapped yet.
+func (ad *Service) DescribeBootstrap(v *verified.View, members map[member.Index]gossip.Member) model.BootstrapWait {
 	if ad.Cluster.OperatorNode && v.Self == cluster.Founder && v.Roster != nil {
 		if text := ad.founding.describe(ad.founding.candidates(time.Now(), v, members)); text != "" {
-			return text
+			return model.BootstrapWait{Text: text, Enough: true}
 		}
 	}
 	return describeMissingVoters(v, members)

@@ -147,7 +147,7 @@ func (f *founding) describe(all []candidate) string {
 			waits = append(waits, c.seat.Server+" (no response yet)")
 		}
 	}
-	text := fmt.Sprintf("%s: the swarm bootstraps when %d of them have been online for %s", model.EnoughRobots, electorate.InitialVoters, f.steady)
+	text := fmt.Sprintf("enough robots have joined: the swarm bootstraps when %d of them have been online for %s", electorate.InitialVoters, f.steady)
 	if len(waits) > 0 {
 		text += "; waiting for " + strings.Join(human.Shorten(waits, model.MaxNamed), ", ")
 	}

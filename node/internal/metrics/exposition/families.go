@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/health/status"
 )
 
 // maxMetricAge is the age in seconds at which a metric's last value is omitted.
@@ -35,6 +36,9 @@ func (v *view) page() []byte {
 		p.swarm(s)
 		p.members(s, v.nodes)
 		p.rollouts(s)
+	}
+	if len(v.nodes) > 0 {
+		p.health(node.Assess(s, v.nodes))
 	}
 	p.components(s.Here)
 	p.alerts(v.alerts)
@@ -93,6 +97,15 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 	each(func(w *node.NodeView, on bool) bool {
 		return !on && !w.Goodbye && !(s.IntermittentPower && w.RoleValue() == member.Robot)
 	})
+}
+
+// health adds the assessment that "starling status" and the web page show.
+func (p *page) health(a *node.Assessment) {
+	p.one("problems", "Number of problems that starling status shows, without their consequences.", float64(len(a.Problems)))
+	p.family("robots", "Number of robots by their health, as seen by this node.")
+	for _, h := range status.Healths {
+		p.add(float64(len(a.Robots(h))), "health", string(h))
+	}
 }
 
 func (p *page) rollouts(s *node.Status) {

@@ -128,7 +128,7 @@ func (ac *accusations) record(a *accusation) error {
 	}
 	text := fmt.Sprintf("%s signed two conflicting swarm states with index %d: it is compromised, its disk has lost data, or two machines share its key (%s)", m.ID, s.Statement.Index, key.Short())
 	ac.Log.Error("a voter signed conflicting swarm states", "member", m.ID, "index", s.Statement.Index)
-	ac.History.Record(model.Event{Kind: model.SignedTwiceEvent, Member: string(m.ID), Text: text})
+	ac.History.Record(model.Event{Kind: model.SignedTwiceEvent, Member: string(m.ID), Key: key.Short(), Text: text})
 	return nil
 }
 

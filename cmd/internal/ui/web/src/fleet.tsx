@@ -2,11 +2,11 @@
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Frame } from "./frames";
-import { contactOf, type Fleet, type Group, groupNames, groups, needAttention, statusOf } from "./health";
+import { contactOf, type Fleet, groupNames, groups, statusOf } from "./health";
 import { type Choose, Next, Panel, type Shape, Sign } from "./parts";
 import { RobotsPanel } from "./robots";
 import { running } from "./rollout";
-import type { Rollout } from "./types";
+import type { Health, Rollout, Verdict } from "./types";
 import { ago, count } from "./words";
 
 interface Props {
@@ -20,7 +20,7 @@ interface Props {
 
 export function FleetView(p: Props) {
   const { frame, fleet } = p;
-  const [group, setGroup] = useState<Group | undefined>(undefined);
+  const [group, setGroup] = useState<Health | undefined>(undefined);
   const open = frame.head.rollouts.filter((r) => !r.final);
   const rollouts = open.length ? open : frame.head.rollouts.slice(0, 1);
   return (
@@ -44,19 +44,12 @@ export function FleetView(p: Props) {
   );
 }
 
-function verdict({ robots, counts, troubled }: Fleet): [Shape, string] {
-  if (robots.length === 0) return ["idle", "No robots have joined"];
-  if (troubled > 0) return [troubled > counts.warning ? "failed" : "warning", needAttention(troubled)];
-  if (counts.unknown > 0) return ["idle", `The health of ${count(counts.unknown, "robot")} is unknown`];
-  if (counts.updating > 0) return ["busy", `${count(counts.updating, "robot")} ${counts.updating === 1 ? "is" : "are"} updating`];
-  if (counts.offline === robots.length) return ["idle", "No robot is online"];
-  if (counts.offline > 0) return ["done", "All online robots are healthy"];
-  return ["done", robots.length === 1 ? "The robot is healthy" : `All ${robots.length} robots are healthy`];
-}
+const verdictMarks: Record<Verdict, Shape> = { healthy: "done", updating: "busy", resting: "idle", caveat: "warning", problem: "failed" };
 
-function Summary(p: { frame: Frame; fleet: Fleet; stale: boolean; group?: Group; setGroup: (group?: Group) => void }) {
+function Summary(p: { frame: Frame; fleet: Fleet; stale: boolean; group?: Health; setGroup: (group?: Health) => void }) {
   const { robots, counts } = p.fleet;
-  const [mark, text] = p.stale ? (["away", "The current health is unknown"] as const) : verdict(p.fleet);
+  const { headline, verdict } = p.frame.head;
+  const [mark, text]: [Shape, string] = p.stale ? ["away", "The current health is unknown"] : [verdictMarks[verdict] ?? "idle", headline];
   const order = [...groupNames].reverse();
   return (
     <Panel name="summary" title="Fleet health">

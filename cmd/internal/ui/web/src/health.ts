@@ -1,8 +1,8 @@
-// Derives the fleet view's values from a frame. It uses only fields that every recording has, and
-// returns undefined for a value that no member has reported.
+// Derives the fleet view's values from a frame, and returns undefined for a value that no member has
+// reported. The server assesses health; the page only counts and displays the result.
 import { median } from "./layout";
 import type { Shape } from "./parts";
-import { agentComponent, type Mark, type Member, type Program, type Release, type Rollout, settingsComponent } from "./types";
+import { agentComponent, type Health, type Member, type Program, type Rollout, settingsComponent } from "./types";
 import { count, statusName } from "./words";
 
 /** The health groups, from the most to the least urgent. */
@@ -13,66 +13,35 @@ export const groups = {
   unknown: { title: "Unknown", mark: "idle" },
   updating: { title: "Updating", mark: "busy" },
   healthy: { title: "Healthy", mark: "done" },
-} as const satisfies Record<string, { title: string; mark: Shape }>;
-export type Group = keyof typeof groups;
-export const groupNames = Object.keys(groups) as Group[];
-
-export interface Health {
-  group: Group;
-  name: string;
-  detail?: string;
-}
+} as const satisfies Record<Health, { title: string; mark: Shape }>;
+export const groupNames = Object.keys(groups) as Health[];
 
 /** Returns the user's programs. Starling itself and the robot's settings are reported alike. */
 export const programsOf = (m: Member): Program[] => m.programs.filter((p) => p.component !== agentComponent && p.component !== settingsComponent);
 
 export const settingsOf = (m: Member): string | undefined => m.programs.find((p) => p.component === settingsComponent)?.runs || undefined;
 
-function healthOf(m: Member, releases: Release[], intermittent: boolean): Health {
-  if (m.mark === "away" || (intermittent && m.presence !== "online")) return { group: "offline", name: m.presence };
-  const own = programsOf(m);
-  const inState = (...states: string[]) => own.find((p) => states.includes(p.state ?? "unknown"));
-  const marked = (mark: Mark) => m.programs.find((p) => p.mark === mark);
-  const because = (group: Group, name: string, p: Program): Health => ({ group, name, detail: (own.length === 1 && p === own[0] ? "" : p.component + ": ") + p.text });
-  let p: Program | undefined;
-  if ((p = inState("down", "crash-looping", "unhealthy"))) return because("failing", p.state!, p);
-  const failed = m.programs.filter((x) => x.mark === "failed");
-  if ((p = failed.find((x) => !x.release || x.release === x.runs))) return because("failing", "unhealthy", p);
-  // After a failed update, the robot runs its previous release. That is correct if the fleet was rolled back.
-  const blocked = (x: Program) => releases.some((r) => r.component === x.component && r.version === x.release && r.standing === "blocked");
-  if ((p = failed.find((x) => !blocked(x)))) return because("warning", "update failed", p);
-  if ((p = inState("stopped"))) return because("warning", "stopped", p);
-  if (m.presence !== "online") return { group: "warning", name: m.presence };
-  if ((p = marked("busy"))) return because("updating", "updating", p);
-  if ((p = inState("starting"))) return because("updating", "starting", p);
-  if ((p = inState("unknown"))) return because("unknown", "unknown", p);
-  if (own.length === 0) return { group: "unknown", name: "unknown", detail: m.programs.length ? "has reported no program" : m.text };
-  if (own.every((x) => x.state === "none")) return { group: "warning", name: "no release" };
-  if (!inState("running")) return because("unknown", "unknown", own[0]!); // a state of a later version
-  return (p = marked("waiting") ?? failed[0]) ? because("healthy", "healthy", p) : { group: "healthy", name: "healthy" };
-}
+export const healthOf = (m: Member): Health => (m.health && m.health in groups ? m.health : "unknown");
 
 export interface Fleet {
-  robots: { member: Member; health: Health }[];
-  counts: Record<Group, number>;
-  /** The number of robots that need attention. Nothing on the page is green unless it is 0. */
+  robots: Member[];
+  counts: Record<Health, number>;
+  /** Counts the failing and offline robots, and those with a warning. Nothing is green unless it is 0. */
   troubled: number;
 }
 
 /** With intermittent power, a robot that is offline needs no attention. */
-export function fleetOf(members: Member[], releases: Release[], intermittent: boolean): Fleet {
-  const robots = members.filter((m) => m.robot).map((member) => ({ member, health: healthOf(member, releases, intermittent) }));
+export function fleetOf(members: Member[], intermittent: boolean): Fleet {
+  const robots = members.filter((m) => m.robot);
   const counts = { failing: 0, offline: 0, warning: 0, unknown: 0, updating: 0, healthy: 0 };
-  for (const r of robots) counts[r.health.group]++;
+  for (const r of robots) counts[healthOf(r)]++;
   return { robots, counts, troubled: counts.failing + (intermittent ? 0 : counts.offline) + counts.warning };
 }
-
-export const needAttention = (n: number): string => `${count(n, "robot")} ${n === 1 ? "needs" : "need"} attention`;
 
 /** Returns the mark and the status text of a current rollout. */
 export function statusOf(r: Rollout, frozen: boolean, fleet: Fleet): { mark: Shape; text: string } {
   if (frozen && r.status === "running") return { mark: "waiting", text: "frozen" };
-  if (r.mark === "done" && fleet.troubled > 0) return { mark: "warning", text: `${statusName(r.status)}, but ${needAttention(fleet.troubled)}` };
+  if (r.mark === "done" && fleet.troubled > 0) return { mark: "warning", text: `${statusName(r.status)}, but ${count(fleet.troubled, "robot")} ${fleet.troubled === 1 ? "is" : "are"} not healthy` };
   return { mark: r.mark, text: statusName(r.status) };
 }
 

@@ -31,7 +31,7 @@ function Page() {
   const [chosen, choose] = useState<string | undefined>(undefined);
   const [view, show] = useView();
   const intermittent = frame?.head.intermittent_power ?? false;
-  const fleet = useMemo(() => fleetOf(frame?.members ?? [], frame?.head.releases ?? [], intermittent), [frame?.members, frame?.head.releases, intermittent]);
+  const fleet = useMemo(() => fleetOf(frame?.members ?? [], intermittent), [frame?.members, intermittent]);
   const [wish, setWish] = useState<{ action: Action; target: Target; turn: number }>();
   const act: Act = (action, target = {}) => setWish((before) => ({ action, target, turn: (before?.turn ?? 0) + 1 }));
   useEffect(() => {
@@ -158,6 +158,7 @@ function Warnings({ head }: { head: Head }) {
             <div>
               <p>{w.text}</p>
               <Next text={w.next} />
+              {w.consequences?.map((c) => <p class="faint">related: {c.text}</p>)}
             </div>
           </div>
         ))}

@@ -25,7 +25,7 @@ const Status = (p: { mark: Shape; text: string }) => (
 function Releases({ frame, fleet }: { frame: Frame; fleet: Fleet }) {
   // The node sorts releases by component, and then from the oldest to the newest.
   const all = [...frame.head.releases].reverse().sort((a, b) => a.component.localeCompare(b.component));
-  const installed = (r: Release) => fleet.robots.filter((x) => programOf(x.member, r.component)?.runs === r.version).length;
+  const installed = (r: Release) => fleet.robots.filter((x) => programOf(x, r.component)?.runs === r.version).length;
   return (
     <Panel name="list" title="Releases" source={all.length > 0 && "An offline robot counts for the release in its last report."}>
       {all.length === 0 ? (

@@ -1,9 +1,9 @@
 // The table of robots, with its filters and its sort order.
 import { useMemo, useState } from "preact/hooks";
 import { byName, type Frame, natural } from "./frames";
-import { batteryOf, contactOf, type Fleet, type Group, groupNames, groups, type Health, labelsOf, linkOf, programsOf, type Reading, settingsOf } from "./health";
+import { batteryOf, contactOf, type Fleet, groupNames, groups, healthOf, labelsOf, linkOf, programsOf, type Reading, settingsOf } from "./health";
 import { type Choose, Next, Panel, Sign } from "./parts";
-import type { Member } from "./types";
+import type { Health, Member } from "./types";
 import { ago, count } from "./words";
 
 // The number of rows that are shown until the user expands the table.
@@ -32,7 +32,7 @@ interface Robot {
 /** The sort key of each column. Unknown values are undefined, and come last in both directions. */
 const columns = {
   Robot: (r) => r.name,
-  Health: (r) => groupNames.indexOf(r.health.group),
+  Health: (r) => groupNames.indexOf(r.health),
   Version: (r) => r.versions.join() || undefined,
   Settings: (r) => r.settings,
   Labels: (r) => r.labels.join() || undefined,
@@ -48,11 +48,11 @@ function compare(a: string | number | undefined, b: string | number | undefined,
 }
 
 function describe(fleet: Fleet): Robot[] {
-  const several = new Set(fleet.robots.flatMap((r) => programsOf(r.member).map((p) => p.component))).size > 1;
-  return fleet.robots.map(({ member: m, health }) => ({
+  const several = new Set(fleet.robots.flatMap((m) => programsOf(m).map((p) => p.component))).size > 1;
+  return fleet.robots.map((m) => ({
     member: m,
     name: m.name,
-    health,
+    health: healthOf(m),
     versions: programsOf(m).flatMap((p) => (p.runs ? [several ? `${p.component} ${p.runs}` : p.runs] : [])),
     labels: labelsOf(m),
     settings: settingsOf(m),
@@ -63,12 +63,12 @@ function describe(fleet: Fleet): Robot[] {
 }
 
 function matches(r: Robot, words: string[]): boolean {
-  const text = [r.name, r.member.role, r.health.group, r.health.name, r.health.detail, ...r.versions, ...r.labels, ...r.member.programs.map((p) => p.pin)].join(" ").toLowerCase();
+  const text = [r.name, r.member.role, r.health, r.member.state, r.member.detail, ...r.versions, ...r.labels, ...r.member.programs.map((p) => p.pin)].join(" ").toLowerCase();
   // "healthy" must not find "unhealthy", and a complete label must not find a longer value.
-  return words.every((w) => (w === "healthy" ? r.health.group === w : /.=./.test(w) ? r.labels.some((l) => l.toLowerCase().split(" ")[0] === w) : text.includes(w)));
+  return words.every((w) => (w === "healthy" ? r.health === w : /.=./.test(w) ? r.labels.some((l) => l.toLowerCase().split(" ")[0] === w) : text.includes(w)));
 }
 
-export function RobotsPanel(p: { frame: Frame; fleet: Fleet; group?: Group; setGroup: (group?: Group) => void; choose: Choose }) {
+export function RobotsPanel(p: { frame: Frame; fleet: Fleet; group?: Health; setGroup: (group?: Health) => void; choose: Choose }) {
   const { now, head } = p.frame;
   const [query, setQuery] = useState("");
   const [version, setVersion] = useState("");
@@ -79,7 +79,7 @@ export function RobotsPanel(p: { frame: Frame; fleet: Fleet; group?: Group; setG
     const words = query.toLowerCase().split(/\s+/).filter(Boolean);
     const key = columns[sort.by];
     return robots
-      .filter((r) => (!p.group || r.health.group === p.group) && (!version || r.versions.includes(version)) && matches(r, words))
+      .filter((r) => (!p.group || r.health === p.group) && (!version || r.versions.includes(version)) && matches(r, words))
       .sort((a, b) => compare(key(a), key(b), sort.direction) || byName(a, b));
   }, [robots, query, version, p.group, sort]);
   const versions = new Map(version ? [[version, 0]] : []);
@@ -143,26 +143,26 @@ const Unknown = () => <span class="faint">unknown</span>;
 
 function Row({ robot: r, now, self, withSettings, choose }: { robot: Robot; now: number; self: boolean; withSettings: boolean; choose: Choose }) {
   const { member: m, health } = r;
-  const offline = health.group === "offline";
+  const offline = health === "offline";
   const age = (x?: Reading) => (x && (offline || now - x.time > freshMillis) ? ago(now, x.time) : "");
   const [batteryAge, linkAge] = [age(r.battery), age(r.link)];
   const contact = self ? "just now" : r.contact && ago(now, r.contact);
-  const { mark } = groups[health.group];
+  const { mark } = groups[health];
   const programs = programsOf(m);
   return useMemo(
     () => (
-      <tr class={"is-" + health.group}>
+      <tr class={"is-" + health}>
         <th scope="row">
-          <button class="name" onClick={() => choose(r.name)} aria-label={`${r.name}, ${health.name}`}>
+          <button class="name" onClick={() => choose(r.name)} aria-label={`${r.name}, ${m.state}`}>
             {r.name}
           </button>
           {m.voter && <span class="tag">{m.leader ? "leader" : "voter"}</span>}
         </th>
         <td class="health">
           <span class={"status " + mark}>
-            <Sign mark={mark} /> {health.name}
+            <Sign mark={mark} /> {m.state}
           </span>
-          {health.detail && <small class="clamped">{health.detail}</small>}
+          {m.detail && <small class="clamped">{m.detail}</small>}
         </td>
         <td data-name="Version">
           {r.versions.map((v) => <div>{v}</div>)}
@@ -183,7 +183,7 @@ function Row({ robot: r, now, self, withSettings, choose }: { robot: Robot; now:
         <td data-name="Last contact">{contact || <Unknown />}</td>
       </tr>
     ),
-    [m, health.name, r.versions.join(), withSettings, contact, batteryAge, linkAge],
+    [m, m.state, r.versions.join(), withSettings, contact, batteryAge, linkAge],
   );
 }
 

@@ -1,4 +1,5 @@
 // Formats numbers for display, in the same units as the command line.
+import { statusNames } from "./types";
 
 export function span(seconds: number): string {
   const s = Math.max(0, Math.round(seconds));
@@ -24,9 +25,6 @@ export function bytes(n: number): string {
 export const number = (n: number): string => String(Math.abs(n) >= 1000 ? Math.round(n) : Number(n.toPrecision(3)));
 
 export const count = (n: number, thing: string): string => `${n} ${thing}${n === 1 ? "" : "s"}`;
-
-// The same names as viewmodel.StatusName.
-const statusNames: Record<string, string> = { running: "in progress", reverting: "rolling back", done: "completed", reverted: "rolled back", superseded: "replaced" };
 
 /** Returns the display name of a rollout's status. */
 export const statusName = (status: string): string => statusNames[status] ?? status;
