@@ -230,7 +230,10 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.rollbacks.Spread, n.voter.RecordWithdrawals,
 	)
 	if c.OperatorNode {
-		start(n.admin.Run, n.packer.Run, n.reviewer.Run)
+		start(n.admin.Run, n.packer.Run)
+	}
+	if me := c.View().Me(); c.OperatorNode || me != nil && me.Role == member.Base {
+		start(n.reviewer.Run)
 	}
 	return nil
 }

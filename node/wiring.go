@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/health/receipts"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/images/maintenance"
 	"github.com/starling-swarm/starling/node/internal/images/mirror"
@@ -162,7 +163,7 @@ func (w *wiring) diagnostics() {
 	n.checker = &checkup.Checker{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Inspector: n.inspector, Prober: prober, Responder: w.responder, RelayState: n.relay.State, Log: log}
 	n.rollouts = &diagnostics.Rollouts{Cluster: c, RPC: n.rpc, Plans: w.plans, Replica: n.voter.Replica, Log: log}
 	n.reviewer = &robotconfig.Reviewer{Cluster: c, Fetch: n.transfer.FleetConfig, Changed: n.history.NotifyChange}
-	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc}
+	n.receipts = &receipts.Exchange{Cluster: c, RPC: n.rpc, OwnWarnings: func() []Warning { return status.OwnWarnings(n.Status()) }}
 	n.records = &diagnostics.Records{Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, History: n.history, Metrics: n.metrics, Log: log}
 }
 

@@ -42,7 +42,7 @@ func swarm(robots int) Scene {
 	}
 	f.Head = &viewmodel.Head{Swarm: "orchard.ab64ka", SeenBy: "laptop", Quorum: "4 of 4 voters online, leader r001", Rollouts: []viewmodel.Rollout{{
 		ID: 18, Component: "nav", From: "1.4.1", To: "1.4.2", Status: "running", Mark: viewmodel.Busy, Stages: stages,
-		Text: "Rollout 18 (nav 1.4.2): wave 1", Next: "starling watch", Details: []string{"the canaries have passed"},
+		Text: "Rollout 18 (nav 1.4.2): wave 1", Details: []string{"the canaries have passed"},
 		Robots: robots, Fetched: robots - 1, Run: (canaries + half) / 2,
 	}}}
 	return Scene{Frame: f, Rollout: 18}
@@ -82,7 +82,7 @@ func large() Scene {
 	for _, name := range []string{"r078", "r150", "r151"} {
 		goesAway(f, name)
 	}
-	f.Head.Warnings = []node.Warning{{Code: "disk_full", Text: "the disk of r033 was full a moment ago", Next: "starling rollout explain r033"}}
+	f.Head.Problems = []node.HealthProblem{{Warning: node.Warning{Code: "disk_full", Text: "the disk of r033 was full a moment ago", Next: "starling rollout explain r033"}}}
 	return s
 }
 
@@ -138,6 +138,6 @@ func hostile() Scene {
 	f.Member("r03").Name, r.Stages[1].Robots[1] = "ロボ\x1b[1m", "ロボ\x1b[1m"
 	r.To, r.Text, r.Next, r.Details, r.Stages[1].Rule = evil, evil, evil, []string{evil}, evil
 	f.Head.SeenBy, f.Head.Swarm, f.Head.Frozen, f.Head.FreezeReason, f.Head.Quorum = evil, evil, true, evil, evil
-	f.Head.Warnings = []node.Warning{{Text: evil + "!", Next: evil}}
+	f.Head.Problems = []node.HealthProblem{{Warning: node.Warning{Text: evil + "!", Next: evil}}}
 	return s
 }

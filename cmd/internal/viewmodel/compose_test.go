@@ -62,7 +62,7 @@ func TestMarksOfRobots(t *testing.T) {
 		"failed with it":         {with(says("1.0", "reverted", "1.1"), "failed"), "alive", Failed, "failed to update to 1.1 and runs 1.0"},
 		"failed with an earlier": {with(says("1.0", "reverted", "0.9"), "failed"), "alive", Idle, "failed to update to 0.9 and runs 1.0"},
 		"ill with its own":       {with(says("1.0", "committed", "1.0"), "failed"), "alive", Failed, "runs 1.0, which is unhealthy"},
-		"dead":                   {says("1.1", "committed", "1.1"), "dead", Offline, "is unreachable"},
+		"dead":                   {says("1.1", "committed", "1.1"), "dead", Offline, "is offline"},
 		"off":                    {says("1.1", "committed", "1.1"), "left", Offline, "is shut down"},
 	} {
 		l := lookAt(0, c.report)
@@ -104,9 +104,10 @@ func TestAnExplanationOfAnEarlierStepIsLeftOut(t *testing.T) {
 	l := lookAt(0)
 	l.Explain = &node.Explanation{Rollout: 2, Text: "it goes", Details: []string{"a is on trial"}}
 	require.Equal(t, []string{"a is on trial"}, BuildFrame(l, nil).Head.Rollouts[0].Details)
+	l.explained = stepOf(l.Status.Rollout)
 	l.Status.Rollout.Text = "it goes (2 of 6 updated)"
 	require.NotEmpty(t, BuildFrame(l, nil).Head.Rollouts[0].Details, "progress within a step keeps the explanation")
-	l.Status.Rollout.Text = "it is done"
+	l.Status.Rollout.Status = "done"
 	require.Empty(t, BuildFrame(l, nil).Head.Rollouts[0].Details)
 }
 
@@ -187,7 +188,7 @@ func TestOnlyRunningProgramsAreCounted(t *testing.T) {
 	l.Nodes.Nodes[2].Reports, l.Status.Rollout.Counts.Unknown = nil, 1
 	f := BuildFrame(l, nil)
 	r := f.Head.Rollouts[0]
-	require.Equal(t, "1/2 updated, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
+	require.Equal(t, "1/3 updated, 1 unknown", FormatRunning(r.Run, r.Unknown, r.Robots))
 	require.Equal(t, Failed, f.Members[1].Mark)
 	require.Equal(t, "has 1.1 installed, but the program is crash-looping: exit status 3", f.Members[1].Text)
 }

@@ -136,6 +136,7 @@ func TestStatusNamesEachBrokenRobotOnce(t *testing.T) {
 
 	const down = "app 1.1 is down on r3: r1 does not respond; also affected: r2"
 	s.warnThat("program_down", down)
+	s.Warnings[0].About = &node.Subject{Robots: []string{"r3", "r2"}, Component: "app"}
 	s.nodes[2].Reports = append(s.nodes[2].Reports, node.ReportView{Component: "maps", Program: member.ProgramUnhealthy})
 	require.Equal(t, []string{"! " + down, "! app is down on r1: no lidar", "! maps is unhealthy on r2"}, problems(s))
 
@@ -143,6 +144,8 @@ func TestStatusNamesEachBrokenRobotOnce(t *testing.T) {
 	s = healthySwarm()
 	s.nodes[1].State, s.nodes[2].State = "dead", "dead"
 	s.warnThat("silent", silent)
+	require.Equal(t, []string{"! r1, r2 are offline"}, problems(s), "an older agent names no robots")
+	s.Warnings[0].About = &node.Subject{Robots: []string{"r1"}}
 	require.Equal(t, []string{"! " + silent, "! r2 is offline"}, problems(s))
 }
 
@@ -168,6 +171,7 @@ func TestStatusLayout(t *testing.T) {
   hint: check the power and the network connection (starling doctor r3); for the last known state, run: starling node show r3
 
 Robots    2 of 3 online; offline: r3
+Health    1 offline, 2 healthy
 Voters    3 of 3 online
 Release   app 1.1 is active (previous: 1.0); 1 robot on 1.2
 Rollout   2 (app 1.2): canary

@@ -43,6 +43,9 @@ type pollResult struct {
 	known bool      // the robot responded; otherwise the metrics are empty
 	older bool      // the robot runs a version without metrics
 	status.Metrics
+	// warnings holds the member's warnings about itself, if hasWarnings.
+	warnings    []node.Warning
+	hasWarnings bool
 }
 
 // newPollResult builds the poll result for the response m. The parameter last is the result of the
@@ -66,7 +69,7 @@ func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResu
 	return out
 }
 
-// A poller requests metrics from one member at a time, always from the member with the oldest
+// A poller requests metrics and warnings from one member at a time, always from the member with the oldest
 // result.
 type poller struct {
 	every, pause time.Duration
@@ -74,21 +77,25 @@ type poller struct {
 	mu      sync.Mutex // guards the fields below
 	members []string   // members that are online and monitored
 	metered map[string]bool
+	online  map[string]int64 // seconds since each member came online
 	results map[string]pollResult
 }
 
 // setMembers sets the members to poll and returns their latest results. It discards the results of
 // all other members, so that a robot that comes back online is not evaluated on stale metrics.
-func (a *poller) setMembers(members []string, metered map[string]bool) map[string]pollResult {
+func (a *poller) setMembers(members []string, metered map[string]bool, online map[string]int64) map[string]pollResult {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	kept := make(map[string]pollResult, len(members))
 	for _, id := range members {
 		if x, ok := a.results[id]; ok {
+			if online[id] < a.online[id] && !metered[id] { // it may have restarted with another configuration
+				x.at = time.Time{}
+			}
 			kept[id] = x
 		}
 	}
-	a.members, a.metered, a.results = members, metered, kept
+	a.members, a.metered, a.online, a.results = members, metered, online, kept
 	return maps.Clone(kept)
 }
 
@@ -121,10 +128,18 @@ func (a *poller) run(ctx context.Context, n Node, failed func(id string, err err
 		if err != nil {
 			failed(id, err)
 		}
+		var warnings []node.Warning
+		warningsErr := err
+		if err == nil {
+			if warnings, warningsErr = n.AlertReceipts().Warnings(ctx, member.ID(id)); warningsErr != nil {
+				failed(id, warningsErr)
+			}
+		}
 		a.mu.Lock()
 		if err == nil {
 			x = newPollResult(x.at, m, a.results[id])
 		}
+		x.warnings, x.hasWarnings = status.WithTexts(warnings), warningsErr == nil
 		a.results[id] = x
 		a.mu.Unlock()
 	}

@@ -91,7 +91,7 @@ func TestDisk(t *testing.T) {
 			s.fails["r02"] = node.ErrNoMetrics
 			s.nodes[2].Reports = []node.ReportView{{Reason: "its disk takes nothing: read-only \x1b[2Jfile system"}}
 		})
-		s.warn(node.Warning{Code: "disk_refuses", Text: "the disk of r02 is not writable"})
+		s.warn(node.Warning{Code: "disk_refuses", Text: "the disk of r02 is not writable", About: &node.Subject{Robots: []string{"r02"}}})
 		s.start(config.Alerts{})
 		s.within(minute, "begun: the disk of r01 is 96% full; r02: the disk is not writable: read-only \\x1b[2Jfile system")
 		require.Equal(t, []string{"r02"}, s.Alerts().Older)

@@ -145,9 +145,9 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	return nil
 }
 
-// needsMetrics reports whether any enabled rule needs metrics.
+// needsMetrics reports whether any enabled rule needs to poll members.
 func (s *Service) needsMetrics() bool {
-	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" })
+	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" || r == "node" })
 }
 
 // step evaluates the rules once and sends the resulting notifications.
@@ -164,8 +164,9 @@ func (s *Service) step(ctx context.Context, n Node) {
 		Rules: s.rules, Swarm: c.Swarm, Ignore: c.Ignore, SilentFor: c.SilentFor, HeldFor: c.HeldFor, QuorumFor: c.QuorumFor,
 		DelayScale:   float64(c.QuietTime) / float64(config.Alerts{}.WithDefaults().QuietTime),
 		BatteryBelow: float64(c.BatteryBelow), DiskAbove: float64(c.DiskAbove),
-		Metrics: s.pollResults(ctx, n, in.Nodes, shown), Goodbyes: goodbyes,
+		Goodbyes: goodbyes,
 	}
+	in.Monitor.Metrics, in.Monitor.Warnings = s.pollResults(ctx, n, in.Status, in.Nodes, shown)
 	result := status.Evaluate(in)
 	var holding []alertstate.Condition
 	for i := range result.Findings {
@@ -198,24 +199,29 @@ func (s *Service) step(ctx context.Context, n Node) {
 	s.self.Store(in.Status)
 }
 
-// pollResults returns the latest metrics of the online members. It also updates the API document
-// given as shown, by listing the members whose metrics are not available.
-func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView, shown *api.Alerts) map[string]status.Metrics {
+// pollResults returns the latest metrics and warnings of the online members. Only a base station
+// polls laptops. It also updates the API document given as shown, by listing
+// the members whose metrics are not available.
+func (s *Service) pollResults(ctx context.Context, n Node, self *node.Status, nodes []node.NodeView, shown *api.Alerts) (map[string]status.Metrics, map[string][]node.Warning) {
 	if !s.needsMetrics() {
-		return nil
+		return nil, nil
 	}
 	var others []string
-	metered := map[string]bool{}
+	metered, online, laptops := map[string]bool{}, map[string]int64{}, map[string]bool{}
 	for i := range nodes {
-		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && w.RoleValue() != member.Operator && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
+		if w := &nodes[i]; s.cfg.Swarm && w.Online() && !w.Self && !w.Revoked && (w.RoleValue() != member.Operator || self.Self.RoleValue() == member.Base) && !slices.Contains(s.cfg.Ignore, string(w.ID)) {
 			others, metered[string(w.ID)] = append(others, string(w.ID)), w.Metered
+			online[string(w.ID)], laptops[string(w.ID)] = w.SinceSeconds, w.RoleValue() == member.Operator
 		}
 	}
-	all, out := s.poller.setMembers(others, metered), map[string]status.Metrics{}
+	all, out, warnings := s.poller.setMembers(others, metered, online), map[string]status.Metrics{}, map[string][]node.Warning{}
 	for _, id := range others {
+		if all[id].hasWarnings {
+			warnings[id] = all[id].warnings
+		}
 		if all[id].known {
 			out[id] = all[id].Metrics
-		} else {
+		} else if !laptops[id] {
 			shown.Unasked = append(shown.Unasked, id)
 		}
 		if all[id].older {
@@ -225,7 +231,7 @@ func (s *Service) pollResults(ctx context.Context, n Node, nodes []node.NodeView
 	if m, err := n.Metrics(ctx, "", false); err == nil { // on error, this node's own alerts stay unchanged
 		out[string(m.Node)] = newPollResult(time.Now(), m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery}).Metrics
 	}
-	return out
+	return out, warnings
 }
 
 func (s *Service) path() string { return filepath.Join(s.cfg.Dir, "alerts") }

@@ -31,6 +31,7 @@ type swarm struct {
 	order   *order.Order
 	metrics map[member.ID]node.MetricsView
 	fails   map[member.ID]error
+	own     map[member.ID][]node.Warning
 	asked   map[member.ID]int
 	told    []string
 	source  func(rule string) receipts.List // this node's receipts
@@ -156,6 +157,12 @@ func (s *swarm) Metrics(_ context.Context, id member.ID, _ bool) (*node.MetricsV
 	m := s.metrics[id]
 	m.Node = id
 	return &m, nil
+}
+
+func (s *swarm) Warnings(_ context.Context, id member.ID) ([]node.Warning, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.own[id], nil
 }
 
 // logTo is a log handler that captures alert messages.

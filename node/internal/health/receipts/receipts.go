@@ -1,5 +1,6 @@
 // Package receipts lets operators' nodes and base stations request from each other the list of alerts
-// that they have delivered. It only transports the receipts; package notifier interprets them.
+// that they have delivered. They also request each member's warnings about itself. The package
+// only transports both; package notifier interprets them.
 package receipts
 
 import (
@@ -58,18 +59,22 @@ type Peers interface {
 	Serve(func(rule string) List)
 	// Query requests a member's receipts for a rule.
 	Query(ctx context.Context, id member.ID, rule string) (List, error)
+	// Warnings requests a member's warnings about its own machine.
+	Warnings(ctx context.Context, id member.ID) ([]model.Warning, error)
 }
 
 // An Exchange implements Peers. It is safe for concurrent use.
 type Exchange struct {
 	Cluster *cluster.State
 	RPC     *rpc.Client
-	source  atomic.Pointer[func(rule string) List]
+	// OwnWarnings returns this node's warnings about its own machine.
+	OwnWarnings func() []model.Warning
+	source      atomic.Pointer[func(rule string) List]
 }
 
 // Protocols lists the protocols that the Exchange serves.
 func (x *Exchange) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{protocol.Serve(x.handle)}
+	return []rpc.Protocol{protocol.Serve(x.handle), {Name: warningsProtocol, Idempotent: true, Handler: x.handleWarnings}}
 }
 
 // Serve implements Peers.

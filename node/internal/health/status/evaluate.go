@@ -86,6 +86,9 @@ func Evaluate(in Input) *Result {
 			}
 		case c.condition.track != nil:
 			c.condition.track(c)
+		case c.condition.forwarded():
+			trackWarning(c)
+			trackMemberWarnings(c)
 		default:
 			trackWarning(c)
 		}

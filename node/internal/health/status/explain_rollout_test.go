@@ -49,13 +49,6 @@ func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
 	require.NotEmpty(t, describeBatchTimeout(nil, away))
 }
 
-func TestWhatIsOpenBesideIsSaidOnce(t *testing.T) {
-	beside := []model.RolloutView{{Text: "Rollout 10 (arm 2.0): canary, soaking"}}
-	require.Equal(t, []string{"concurrent: Rollout 10 (arm 2.0): canary, soaking"}, appendConcurrent(nil, beside))
-	voters := []string{"canary: waiting for r05 to finish updating", "concurrent: Rollout 10 (arm 2.0): canary, soaking"}
-	require.Equal(t, voters, appendConcurrent(voters, beside))
-}
-
 func TestWhatStaysIsSaidOnce(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1))
 	active, rolling := v.Order.Components[0].Active.Digest, v.Order.Rollout.Release.Digest

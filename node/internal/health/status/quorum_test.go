@@ -46,7 +46,7 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 			require.Contains(t, q.Text, c.text)
 		})
 	}
-	require.Contains(t, noVotersHint(model.EnoughRobots), "keep the robots switched on")
+	require.Contains(t, noVotersHint(model.BootstrapWait{Enough: true}), "keep the robots switched on")
 	require.Contains(t, noVotersHint("2 have joined"), "starling invite")
 }
 

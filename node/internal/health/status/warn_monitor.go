@@ -37,8 +37,9 @@ type Monitor struct {
 	DelayScale                    float64 // multiplies Condition.For
 	BatteryBelow, DiskAbove       float64 // in percent
 
-	Metrics  map[string]Metrics // by member; only those that have responded
-	Goodbyes map[string]bool    // offline members that announced their shutdown
+	Metrics  map[string]Metrics         // by member; only those that have responded
+	Warnings map[string][]model.Warning // likewise; see OwnWarnings
+	Goodbyes map[string]bool            // offline members that announced their shutdown
 }
 
 // Metrics holds the polled metrics of a member.
@@ -224,7 +225,7 @@ func (c *check) warnsOf(w *model.NodeView, code string) bool {
 func (c *check) diskError(w *model.NodeView) (code, text string) {
 	if w.Self {
 		for _, x := range c.Status.Warnings {
-			if x.About == nil && (x.Code == "disk_full" || x.Code == "disk_reserve" || x.Code == "disk_refuses") {
+			if x.About == nil && slices.Contains(localDiskCodes, x.Code) {
 				return x.Code, x.Text
 			}
 		}
@@ -236,6 +237,11 @@ func (c *check) diskError(w *model.NodeView) (code, text string) {
 			return "disk_refuses", "the disk is not writable: " + why.Detail
 		case why.Code == cause.NoDiskSpace && r.ResultValue() == member.Deferred:
 			return "robot_full", human.WithCause("not enough disk space for a release", why.Detail)
+		}
+	}
+	for _, code := range localDiskCodes {
+		if x, _ := c.memberWarning(w, code); x != nil {
+			return code, x.Text
 		}
 	}
 	return "", ""

@@ -49,7 +49,7 @@ func TestARelayedVoterIsAWarning(t *testing.T) {
 }
 
 func TestTheHintForTooFewReachableMembers(t *testing.T) {
-	require.Contains(t, noVotersHint("3 so far; "+model.RelayedCannotVote+": r3"), "starling bootstrap --voters N")
+	require.Contains(t, noVotersHint(model.BootstrapWait{Relayed: true}), "starling bootstrap --voters N")
 }
 
 func TestAMissingRelayReplacesTheWarningAlone(t *testing.T) {

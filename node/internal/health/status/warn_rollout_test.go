@@ -17,10 +17,11 @@ import (
 // warned collects warnings as text.
 type warned []string
 
-func (w *warned) warn(on bool, code, next, format string, args ...any) {
+func (w *warned) warn(on bool, code, next, format string, args ...any) added {
 	if on {
 		*w = append(*w, code+": "+fmt.Sprintf(format, args...)+" → "+next)
 	}
+	return added{}
 }
 
 // found returns the warnings that the condition with the given code finds on the robots.

@@ -143,21 +143,21 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 		names = append(names, s.Server)
 	}
 	require.Equal(t, []string{"r02", "r05", "base", "r08"}, names)
-	require.Contains(t, describeMissingVoters(v, there), "waiting for op to bootstrap the swarm")
+	require.Contains(t, describeMissingVoters(v, there).Text, "waiting for op to bootstrap the swarm")
 	other := &verified.View{Roster: r, Self: 4}
-	require.Contains(t, describeMissingVoters(other, there), "waiting for op to bootstrap the swarm")
+	require.Contains(t, describeMissingVoters(other, there).Text, "waiting for op to bootstrap the swarm")
 	delete(there, cluster.Founder)
-	require.Contains(t, describeMissingVoters(v, there), "waiting for op to bootstrap the swarm", "the founder itself")
-	require.Equal(t, "op created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", describeMissingVoters(other, there))
+	require.Contains(t, describeMissingVoters(v, there).Text, "waiting for op to bootstrap the swarm", "the founder itself")
+	require.Equal(t, "op created the swarm and must be online to bootstrap it; start that node, or run on another operator's laptop: starling bootstrap", describeMissingVoters(other, there).Text)
 
 	delete(there, 8)
 	delete(there, 9)
 	require.Len(t, founders(v, there, electorate.InitialVoters), 3)
-	require.Equal(t, "the swarm bootstraps when 4 robots that can vote are online (3 of 7 online); start 1 of these robots: off, left, r08, r09", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote are online (3 of 7 online); start 1 of these robots: off, left, r08, r09", describeMissingVoters(v, there).Text)
 	v.Roster = &member.Roster{Members: r.Members[:3]}
-	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined and are online (2 joined; offline: off)", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined and are online (2 joined; offline: off)", describeMissingVoters(v, there).Text)
 	v.Roster = &member.Roster{Members: r.Members[:1]}
-	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined (0 joined so far)", describeMissingVoters(v, there))
+	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined (0 joined so far)", describeMissingVoters(v, there).Text)
 }
 
 func TestARelayedRobotIsNoFounder(t *testing.T) {
@@ -170,7 +170,7 @@ func TestARelayedRobotIsNoFounder(t *testing.T) {
 	require.Empty(t, r.status())
 	require.Len(t, founders(r.v, r.there, electorate.InitialVoters), 3)
 	require.Equal(t, "the swarm bootstraps when 4 robots or base stations that accept connections are online (3 so far); "+
-		"relayed members (behind NAT or a firewall, or metered) cannot vote: r3", describeMissingVoters(r.v, r.there))
+		"relayed members (behind NAT or a firewall, or metered) cannot vote: r3", describeMissingVoters(r.v, r.there).Text)
 }
 
 // Two operators' nodes that are not connected yet must not both write a genesis.

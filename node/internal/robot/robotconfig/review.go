@@ -15,8 +15,8 @@ import (
 // reviewRetryDelay is the time between attempts to read the active version.
 const reviewRetryDelay = time.Minute
 
-// A Reviewer compares the active fleet configuration with the roster, on an operator's node. It reads
-// each version once, so that computing a status stays cheap.
+// A Reviewer compares the active fleet configuration with the roster, on an operator's node or a base
+// station. It reads each version once, so that computing a status stays cheap.
 type Reviewer struct {
 	Cluster *cluster.State
 	// Fetch returns the encoded document of a version. It may have to download it.

@@ -125,5 +125,5 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
 export function running(r: { run: number; robots: number; unknown?: number }): string {
   const unknown = r.unknown ?? 0;
   if (unknown > 0 && unknown >= r.robots) return "no reports yet";
-  return `${r.run} of ${count(r.robots - unknown, "robot")} updated` + (unknown > 0 ? `, ${unknown} unknown` : "");
+  return `${r.run} of ${count(r.robots, "robot")} updated` + (unknown > 0 ? `, ${unknown} unknown` : "");
 }
