@@ -25,7 +25,7 @@ var (
 )
 
 // causation lists which warnings can cause which others. The most fundamental causes come first, and
-// no cause is an effect of its own row or a later one.
+// no cause is an effect in its own row or a later one.
 var causation = []struct {
 	causes, effects []string
 	// anyRobot is set if the cause is about this node. Any other cause must name each robot that its

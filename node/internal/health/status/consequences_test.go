@@ -1,0 +1,44 @@
+package status
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/health/alertstate"
+	"github.com/starling-swarm/starling/node/internal/model"
+)
+
+func warningAbout(code string, robots ...string) model.Warning {
+	return model.Warning{Code: code, Text: code, Next: "fix " + code, About: &model.Subject{Robots: robots}}
+}
+
+func TestAReplacedRobotWithoutItsSecretIsOneProblem(t *testing.T) {
+	effects := []model.Warning{
+		warningAbout("rollout_missing", "r3"), warningAbout("program_down", "r3"), warningAbout("failed_active", "r3"), warningAbout("secrets_exposed", "r3"),
+	}
+	root, other := warningAbout("secrets_unsealed", "r3"), warningAbout("ill", "r1", "r3")
+	s := &model.Status{Joined: true, Swarm: "orchard", Order: &model.OrderView{}, Warnings: append(effects[:4:4], other, root)}
+	a := Assess(s, nil)
+	require.Equal(t, []HealthProblem{{root, effects}, {Warning: other}}, a.Problems, "r1 has its secrets")
+	require.Equal(t, "Swarm orchard needs attention: 2 problems", a.Headline)
+
+	f := Finding{Condition: alertstate.Condition{Key: alertstate.Key{Member: "r3"}, Description: alertstate.Description{Code: "program_down", Text: "down"}}}
+	nameRootCause(s.Warnings, &f)
+	require.Equal(t, []string{"down; probable cause: secrets_unsealed", root.Next}, []string{f.Text, f.Next})
+}
+
+// rootOf ends only if causation has no cycle.
+func TestCausationHasKnownCodesAndNoCycle(t *testing.T) {
+	causes := map[string]bool{}
+	for _, row := range causation {
+		for _, code := range row.causes {
+			require.True(t, code == offlineCode || ConditionOf(code) != nil, code)
+			causes[code] = true
+		}
+		for _, code := range row.effects {
+			require.NotNil(t, ConditionOf(code), code)
+			require.False(t, causes[code], code)
+		}
+	}
+}
