@@ -18,9 +18,9 @@ type Responses struct {
 	Releases *node.Releases
 	Rollouts *node.Rollouts
 	Explain  *node.Explanation // explains the latest rollout
-	// explained is the step of that rollout when Explain was requested. It is zero if Explain is as new as
+	// explained is the step of that rollout when Explain was requested. It is empty if Explain is as new as
 	// Status.
-	explained rolloutStep
+	explained string
 	Courses   map[uint64]*node.Course // by rollout ID
 	Started   map[uint64]time.Time
 	// Own holds each member's view of itself. OwnErrors holds the error of the last such query, if it

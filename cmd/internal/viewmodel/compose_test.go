@@ -79,6 +79,7 @@ func TestStagesAndTheirWatch(t *testing.T) {
 		return r
 	}
 	l := lookAt(10, well(500), well(20), well(40), says("1.0", "staged", "1.1"))
+	l.Status.Rollout.Counts.Committed = 3
 	course := &node.Course{ToldBy: "a", Stages: []node.CourseStage{
 		{Stage: "canary", Robots: []string{"a"}, SoakSeconds: 3600, ExposureSeconds: 5400},
 		{Stage: "wave", Wave: 1, Robots: []string{"b", "c"}, SoakSeconds: 60, MayFail: 1},

@@ -110,8 +110,9 @@ type Rollout struct {
 	Stages   []Stage             `json:"stages"`
 	StagesBy string              `json:"stages_by,omitempty"`
 	Metrics  []node.CourseMetric `json:"metrics"`
-
-	step rolloutStep
+	// Step changes with the state of the rollout, but not with its progress. An explanation is valid for
+	// one step.
+	Step string `json:"step,omitempty"`
 }
 
 // A Stage is one stage of a rollout.

@@ -1,6 +1,8 @@
 package viewmodel
 
 import (
+	"fmt"
+	"hash/crc32"
 	"maps"
 	"slices"
 	"time"
@@ -26,7 +28,7 @@ var phasesWithImage = []string{
 func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, before *Frame) Rollout {
 	out := Rollout{
 		ID: r.ID, Component: r.Component, From: version(r.From), To: r.Release.String(), Plan: r.Plan, Status: r.Status, Final: r.Final,
-		Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text, Details: []string{}, Metrics: []node.CourseMetric{}, step: stepOf(r),
+		Mark: statusMark(r.Status), Started: l.Started[r.ID].UTC(), Text: r.Text, Details: []string{}, Metrics: []node.CourseMetric{}, Step: stepOf(r),
 	}
 	was := before.Rollout(r.ID)
 	switch {
@@ -35,7 +37,7 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.StaleReason == "":
 		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID && (l.explained == rolloutStep{} || l.explained == out.step || x.Code == "alarm") { // otherwise the explanation is stale
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (l.explained == "" || l.explained == out.Step || x.Code == "alarm") { // otherwise the explanation is stale
 		out.Details, out.Next = nonNil(x.Details), x.Next
 		if x.Code == order.Running.String() && r.StageValue() != order.Sim && r.StageValue() != order.HIL {
 			out.Next = "" // the only step is to watch, which the viewer does
@@ -72,17 +74,8 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	return out
 }
 
-// A rolloutStep is the state of a rollout without its progress. An explanation is valid for one step.
-type rolloutStep struct {
-	id                    uint64
-	status, stage, reason string
-	wave                  uint8
-	batch                 uint16
-	open, missing         int
-}
-
-func stepOf(r *node.RolloutView) rolloutStep {
-	return rolloutStep{r.ID, r.Status, r.Stage, r.Reason, r.Wave, r.Batch, len(r.Open), len(r.Missing)}
+func stepOf(r *node.RolloutView) string {
+	return fmt.Sprint([]any{r.ID, r.Status, r.Stage, r.Wave, r.Batch, len(r.Open), len(r.Missing), crc32.ChecksumIEEE([]byte(r.Reason))})
 }
 
 func statusMark(status string) Mark {

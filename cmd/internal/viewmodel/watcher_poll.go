@@ -58,15 +58,15 @@ func (f *Frame) open() bool {
 // a rollout changes.
 func (w *Watcher) explain(ctx context.Context) error {
 	var last time.Time
-	var explained []any
+	var explained []string
 	for sleep(ctx, frameEvery/5) {
 		cl, f := w.current()
 		if cl == nil {
 			continue
 		}
-		state := []any{f.Head.SeenBy, f.Head.FreezeReason}
+		state := []string{f.Head.SeenBy, f.Head.FreezeReason}
 		for _, r := range f.Head.Rollouts {
-			state = append(state, r.step)
+			state = append(state, r.Step)
 		}
 		every := w.intervals().explain
 		if !f.open() {
@@ -122,7 +122,7 @@ func (w *Watcher) explainOnce(ctx context.Context, cl *api.Client, f *Frame) {
 	x, err := cl.Explain(ctx, "")
 	keep(func(l *Responses) {
 		if l.Explain = nil; err == nil && len(f.Head.Rollouts) > 0 {
-			l.Explain, l.explained = x, f.Head.Rollouts[0].step
+			l.Explain, l.explained = x, f.Head.Rollouts[0].Step
 		}
 	})
 }

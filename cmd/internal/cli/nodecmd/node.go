@@ -35,12 +35,12 @@ func nodeLs(c *cli.Env) *cobra.Command {
   starling node ls --json
   starling node ls --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
-		RunE: c.WithClient(func(cmd *cobra.Command, cl *api.Client, _ []string) error {
-			all, err := cl.Nodes(cmd.Context())
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
+			all, err := cl.Nodes(ctx)
 			if err != nil {
 				return err
 			}
-			s, err := cl.Status(cmd.Context())
+			s, err := cl.Status(ctx)
 			if err != nil {
 				return err
 			}

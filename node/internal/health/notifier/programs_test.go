@@ -215,7 +215,7 @@ func TestAlertsAreWarnings(t *testing.T) {
 		s.within(minute, "begun: expired", "begun: the battery of r01 is at 5%; the battery of r02 is at 5%")
 		var shown node.Status
 		s.AddWarnings(&shown)
-		require.Equal(t, []node.Warning{{Code: "battery_low", Text: "the battery of r01 is at 5%; also affected: r02", Next: "charge the robot"}}, shown.Warnings)
+		require.Equal(t, []node.Warning{{Code: "battery_low", Text: "the battery of r01 is at 5%; also affected: r02", Next: "charge the robot", About: &node.Subject{Robots: []string{"r01", "r02"}}}}, shown.Warnings)
 	})
 }
 
@@ -228,7 +228,7 @@ func TestThresholdWithoutAValue(t *testing.T) {
 		s.within(2*minute, "begun: "+text)
 		var shown node.Status
 		s.AddWarnings(&shown)
-		require.Equal(t, []node.Warning{{Code: "metrics_missing", Text: text, Next: "starling metrics r01"}}, shown.Warnings)
+		require.Equal(t, []node.Warning{{Code: "metrics_missing", Text: text, Next: "starling metrics r01", About: &node.Subject{Robots: []string{"r01"}}}}, shown.Warnings)
 		s.measure("r01", "motor", 20)
 		s.set("left", 1)
 		s.within(hour)

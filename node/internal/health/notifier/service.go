@@ -145,9 +145,10 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	return nil
 }
 
-// needsMetrics reports whether any enabled rule needs to poll members.
+// needsMetrics reports whether any enabled rule needs metrics. Otherwise no member is polled, not even
+// for its warnings.
 func (s *Service) needsMetrics() bool {
-	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" || r == "node" })
+	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" })
 }
 
 // step evaluates the rules once and sends the resulting notifications.

@@ -31,7 +31,6 @@ type swarm struct {
 	order   *order.Order
 	metrics map[member.ID]node.MetricsView
 	fails   map[member.ID]error
-	own     map[member.ID][]node.Warning
 	asked   map[member.ID]int
 	told    []string
 	source  func(rule string) receipts.List // this node's receipts
@@ -159,11 +158,7 @@ func (s *swarm) Metrics(_ context.Context, id member.ID, _ bool) (*node.MetricsV
 	return &m, nil
 }
 
-func (s *swarm) Warnings(_ context.Context, id member.ID) ([]node.Warning, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.own[id], nil
-}
+func (s *swarm) Warnings(context.Context, member.ID) ([]node.Warning, error) { return nil, nil }
 
 // logTo is a log handler that captures alert messages.
 type logTo struct {

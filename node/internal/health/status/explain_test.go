@@ -143,13 +143,13 @@ func TestCountsSayWhoWasHeard(t *testing.T) {
 		}
 		n.Health.Merge(h, nil)
 	}
-	require.Equal(t, model.RolloutCounts{SeenBy: "op", Robots: 2, Opened: 2, Open: 2, Unknown: 2}, *n.countRollout(v, v.Order.Rollout))
+	require.Equal(t, model.RolloutCounts{SeenBy: "op", Robots: 2, Opened: 2, Open: 2, Unknown: 2}, *n.rolloutOf(v).Counts)
 	say(1, member.Fetching, member.Unknown, false)
 	say(2, member.Trial, member.Unknown, true)
-	c := n.countRollout(v, v.Order.Rollout)
+	c, _ := n.countRollout(v, v.Order.Rollout)
 	require.Equal(t, []int{2, 1, 1, 0, 0}, []int{c.Heard, c.Fetching, c.Switching, c.Committed, c.Failed})
 	say(1, member.Committed, member.Good, true)
 	say(2, member.Reverted, member.Failed, false)
-	c = n.countRollout(v, v.Order.Rollout)
+	c, _ = n.countRollout(v, v.Order.Rollout)
 	require.Equal(t, []int{2, 0, 0, 1, 1}, []int{c.Heard, c.Fetching, c.Switching, c.Committed, c.Failed})
 }

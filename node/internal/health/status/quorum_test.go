@@ -47,7 +47,7 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 		})
 	}
 	require.Contains(t, noVotersHint(model.BootstrapWait{Enough: true}), "keep the robots switched on")
-	require.Contains(t, noVotersHint("2 have joined"), "starling invite")
+	require.Contains(t, noVotersHint(model.BootstrapWait{}), "starling invite")
 }
 
 // A robot without a network connection does not suggest that it was revoked.

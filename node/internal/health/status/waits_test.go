@@ -134,7 +134,7 @@ func TestInstalledIsNotRunning(t *testing.T) {
 	f := newFleet(order.Finished, order.Done)
 	f.View.Order.Components[0].Active = clustertest.Ref("1.1.0", 2)
 	counts := func() []int {
-		c := f.countRollout(f.View, f.View.Order.Rollout)
+		c, _ := f.countRollout(f.View, f.View.Order.Rollout)
 		return []int{c.Committed, c.Offline, c.NotRunning, c.Unknown}
 	}
 	looping := committedOn(release11)

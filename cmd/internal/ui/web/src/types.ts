@@ -5,6 +5,20 @@ export type Mark = "done" | "idle" | "waiting" | "busy" | "failed" | "away";
 export const agentComponent = "agent";
 export const settingsComponent = "fleet-config";
 
+export type Health = "failing" | "offline" | "warning" | "unknown" | "updating" | "healthy";
+export type Verdict = "healthy" | "updating" | "resting" | "caveat" | "problem";
+
+export const statusNames: Record<string, string> = {
+  running: "in progress",
+  held: "held",
+  reverting: "rolling back",
+  done: "completed",
+  reverted: "rolled back",
+  aborted: "aborted",
+  expired: "expired",
+  superseded: "replaced",
+};
+
 export interface Hello {
   recording?: string;
   from: string;
@@ -58,6 +72,7 @@ export interface Problem {
   code: string;
   reason: string;
   next: string;
+  cause?: Cause;
 }
 
 export interface Explanation {
@@ -97,9 +112,11 @@ export interface Head {
   anew?: boolean;
   lost?: string;
   lost_at?: string;
+  headline: string;
+  verdict: Verdict;
+  warnings: HealthProblem[];
   frozen: boolean;
   freeze_reason?: string;
-  warnings: Warning[];
   quorum_ok: boolean;
   quorum: string;
   releases: Release[];
@@ -118,6 +135,9 @@ export interface Member {
   labels: Record<string, string> | null;
   presence: string;
   since?: string;
+  health?: Health;
+  state?: string;
+  detail?: string;
   link?: string;
   mark: Mark;
   text: string;
@@ -150,6 +170,21 @@ export interface Point {
   metrics?: Record<string, Groups> | null;
 }
 
+export interface Cause {
+  code: string;
+  robots?: string[];
+  release?: string;
+  duration_ns?: number;
+  count?: number;
+  total?: number;
+  components?: string[];
+  command?: string;
+  retry?: string;
+  shortened?: boolean;
+  counter?: number;
+  detail?: string;
+}
+
 export interface MetricView {
   name: string;
   value: number;
@@ -173,10 +208,12 @@ export interface Log {
   failed?: boolean;
 }
 
-export interface Warning {
+export interface HealthProblem {
   code: string;
   text: string;
   next: string;
+  about?: Subject;
+  consequences?: Warning[];
 }
 
 export interface Release {
@@ -272,6 +309,18 @@ export interface Line {
   text: string;
   unix_ms?: number;
   gap?: boolean;
+}
+
+export interface Subject {
+  robots: string[];
+  component?: string;
+}
+
+export interface Warning {
+  code: string;
+  text: string;
+  next: string;
+  about?: Subject;
 }
 
 export interface Stage {

@@ -49,7 +49,7 @@ const four = (third) => [
 
 test("a healthy fleet is green, and its laptops and base stations are set apart", async () => {
   const page = await play("healthy.rec", four({ app: { release: "1.4.3", phase: "reverted", mark: "failed", text: "failed to update to 1.4.3" } }));
-  await sees(panel(page, "Fleet health"), "All 4 robots are healthy");
+  await sees(panel(page, "Fleet health"), "Swarm orchard is healthy: 4 of 4 robots online");
   assert.ok((await green(page)) > 0);
   await sees(row(page, "r3"), "failed to update to 1.4.3"); // which was rolled back, so nothing is left to do
   assert.deepEqual(await cells(page, "r2"), ["healthy", "1.5.0", "12", "model=mk2site=north", "11%", "86 ms", "10 s ago"]);
@@ -65,15 +65,15 @@ test("a healthy fleet is green, and its laptops and base stations are set apart"
 
 test("nothing is green while a robot is offline, failing or stopped", async () => {
   const stopped = { mark: "waiting", state: "stopped", text: "has 1.5.0 installed, but the program is stopped" };
-  for (const [name, third] of Object.entries({ unreachable: offline, "crash-looping": { app: crashing }, stopped: { app: stopped } })) {
+  for (const [name, third] of Object.entries({ offline, "crash-looping": { app: crashing }, stopped: { app: stopped } })) {
     const page = await play(name + ".rec", four(third));
-    await sees(panel(page, "Fleet health"), "1 robot needs attention");
+    await sees(panel(page, "Fleet health"), name === "stopped" ? "program stopped on r3" : "needs attention: 1 problem");
     await startsWith(page, ["r3", "r1"]);
     await button(page, `r3, ${name}`).waitFor();
-    await sees(panel(page, "Latest rollout"), "completed, but 1 robot needs attention");
+    await sees(panel(page, "Latest rollout"), "completed, but 1 robot is not healthy");
     assert.equal(await green(page), 0, name);
     if (third === offline) {
-      assert.deepEqual(await cells(page, "r3"), ["unreachable", "1.5.0 last known", "none", "model=mk1site=south", "57% 48 min ago", "unknown", "48 min ago"]);
+      assert.deepEqual(await cells(page, "r3"), ["offline", "1.5.0 last known", "none", "model=mk1site=south", "57% 48 min ago", "unknown", "48 min ago"]);
       await photograph(page, "fleet-4");
       for (const [view, title] of Object.entries({ Rollout: "Rollout 7", "Map and timeline": "Swarm", Releases: "Rollouts" })) {
         await show(page, view);
@@ -97,7 +97,7 @@ test("200 robots are summarised, filtered and sorted", async () => {
   const rollout = { ...completed(200), status: "running", final: false, mark: "busy", run: 87, unknown: 1, text: "Rollout 7 (app 1.5.0): wave 2, updating 6 robots (87 of 200 updated)" };
   const page = await play("many.rec", twoHundred(), { rollouts: [rollout] });
   const [summary, robots] = [panel(page, "Fleet health"), panel(page, "Robots")];
-  await sees(summary, "4 robots need attention");
+  await sees(summary, "needs attention: 2 problems");
   for (const tile of ["189 Healthy", "6 Updating", "1 Unknown", "1 Warning", "2 Offline", "1 Failing"]) await button(summary, tile).waitFor();
   await startsWith(page, ["r017", "r120", "r163", "r131", "r200", "r089"]);
   assert.deepEqual(await cells(page, "r200"), ["unknown has not reported to laptop", "unknown", "model=mk2site=north", "unknown", "unknown", "unknown"]);
@@ -140,7 +140,7 @@ test("200 robots are summarised, filtered and sorted", async () => {
 
 test("a recording from before program states and past rollouts opens, and claims no health", async () => {
   const page = await play("old.rec", [robot("r1", { app: { state: undefined }, labels: null })], { past: undefined });
-  await sees(panel(page, "Fleet health"), "The health of 1 robot is unknown");
+  await sees(panel(page, "Fleet health"), "program state unknown on r1");
   await show(page, "Releases");
   await button(panel(page, "Rollouts"), "7: app 1.5.0").click();
   await panel(page, "Rollout 7").waitFor();

@@ -238,7 +238,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   await show(page, "Fleet");
   await sees(panel(page, "Fleet health"), /no quorum: \d of \d voters reachable/);
   assert.equal((await status()).quorum.ok, false);
-  await sees(panel(page, "Fleet health"), /robots need attention/);
+  await sees(panel(page, "Fleet health"), /needs attention/);
   await button(page, "Freeze updates").click();
   const halt = page.getByRole("dialog", { name: "Freeze all updates" });
   await halt.getByLabel("Passphrase").fill(passphrase);
