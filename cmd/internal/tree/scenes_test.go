@@ -93,7 +93,7 @@ func held() Scene {
 	r.Status, r.Mark, r.Stages[1].Mark = "held", viewmodel.Waiting, viewmodel.Waiting
 	r.Text = "Rollout 18 (nav 1.4.2): held in wave 1: r007 and r079 failed (1 allowed)"
 	h.Frozen, h.FreezeReason = true, "smoke in hall 2"
-	h.Warnings = append(h.Warnings, node.Warning{Code: "halted", Text: "updates are frozen", Next: "when it is safe: starling freeze --clear"})
+	h.Problems = append(h.Problems, node.HealthProblem{Warning: node.Warning{Code: "halted", Text: "updates are frozen", Next: "when it is safe: starling freeze --clear"}})
 	s.Frame = viewmodel.MarkStale(s.Frame, noon.Add(14*time.Second), "the agent does not respond")
 	return s
 }

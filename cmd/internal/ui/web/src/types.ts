@@ -243,6 +243,7 @@ export interface Rollout {
   stages: Stage[];
   stages_by?: string;
   metrics: CourseMetric[];
+  step?: string;
 }
 
 export interface PastRollout {
