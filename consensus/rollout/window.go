@@ -53,7 +53,11 @@ func (s *State) windowState(h *member.Health) (blocked, opensLater bool) {
 	if s.Level < WindowLevel || h.Phase != member.Staged || h.Release != s.Rollout.Plan.Release.Digest {
 		return false, false
 	}
-	return legacy.ReportedWindow(h.Reason)
+	if s.Level < IntermittentLevel { // released voters read the text
+		return legacy.ReportedWindow(h.Reason)
+	}
+	code := h.Cause().Code
+	return code.BlockedByWindow(), code == cause.OutsideWindow
 }
 
 // noteWindow updates the sets OutsideWindow and UnusableWindow from a report.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -76,6 +77,16 @@ func windowLog(t *testing.T) *rig {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage, "the stage does not wait for an unusable window")
 	g.idle(hours + 1200)
 	return g
+}
+
+func TestWindowOfAReportComesFromItsCodeAtTheNewestLevel(t *testing.T) {
+	h := member.Health{Phase: member.Staged}
+	h.SetCause(cause.Text("x"))
+	h.Reason = ReasonWindowClosed
+	for level, want := range map[uint]bool{WindowLevel: true, IntermittentLevel: false} {
+		blocked, _ := (&State{Level: level, Rollout: &Rollout{}}).windowState(&h)
+		require.Equal(t, want, blocked, level)
+	}
 }
 
 func TestPlanWindow(t *testing.T) { require.Equal(t, order.Expired, windowLog(t).state.Rollout.Status) }
