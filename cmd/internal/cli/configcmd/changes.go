@@ -126,7 +126,7 @@ func printChanges(c *cli.Env, changes []Change) {
 		scope, value := fleetconfig.Scope{Robot: first.Robot, Labels: first.Labels, Component: first.Component}.String(), first.values(c.Verbose)
 		shortened = shortened || len(group) > 1 || value != first.values(true)
 		if len(group) > 1 {
-			scope = strings.Replace(scope, "robot "+first.Robot, cli.Plural(len(group), "robot"), 1)
+			scope = strings.Replace(scope, "robot "+first.Robot, human.Count(len(group), "robot"), 1)
 			if slices.ContainsFunc(group, func(o Change) bool { return o.values(true) != first.values(true) }) {
 				last := &group[len(group)-1]
 				value = fmt.Sprintf("%s: %s, %s: %s, …, %s: %s", first.Robot, value, group[1].Robot, group[1].values(false), last.Robot, last.values(false))

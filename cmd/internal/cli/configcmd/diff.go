@@ -194,7 +194,7 @@ func (p *proposal) removals() []string {
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("this REMOVES %s that the swarm has: %s", cli.Plural(len(names), "value"),
+	return []string{fmt.Sprintf("this REMOVES %s that the swarm has: %s", human.Count(len(names), "value"),
 		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), maxNames, ", "))}
 }
 
@@ -214,7 +214,7 @@ func (p *proposal) print(c *cli.Env) {
 	}
 	list := func(label string, robots []string) {
 		if len(robots) > 0 {
-			c.Print("%s %s: %s", label, cli.Plural(len(robots), "robot"), human.JoinFirst(robots, maxNames, " "))
+			c.Print("%s %s: %s", label, human.Count(len(robots), "robot"), human.JoinFirst(robots, maxNames, " "))
 		}
 	}
 	list("Adds", p.Joined)

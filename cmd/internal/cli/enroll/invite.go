@@ -144,7 +144,7 @@ func PrintInvite(c *cli.Env, i *Invitation) {
 	if i.base {
 		machine = "base station"
 	}
-	say("%s lets %s join swarm %s until %s", what, cli.Plural(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
+	say("%s lets %s join swarm %s until %s", what, human.Count(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
 	if i.Text != "" {
 		say("hint: on the %s, run: sudo starling join %s --service", machine, how)

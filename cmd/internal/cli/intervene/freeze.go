@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
@@ -87,9 +88,9 @@ func PrintFreeze(c *cli.Env, out *node.Halting) {
 	if !out.Halted {
 		word = "Freeze cleared"
 	}
-	c.Print("%s: confirmed by %s: %s", word, cli.Plural(len(out.Told), "member"), strings.Join(out.Told, " "))
+	c.Print("%s: confirmed by %s: %s", word, human.Count(len(out.Told), "member"), strings.Join(out.Told, " "))
 	if len(out.Unheard) > 0 {
-		c.Print("NOT CONFIRMED by %s: %s\nOther members will forward the command when they can reach them.", cli.Plural(len(out.Unheard), "member"), strings.Join(out.Unheard, " "))
+		c.Print("NOT CONFIRMED by %s: %s\nOther members will forward the command when they can reach them.", human.Count(len(out.Unheard), "member"), strings.Join(out.Unheard, " "))
 	}
 	if out.Halted {
 		c.Print("Motors and programs KEEP RUNNING. Only updates are stopped.")

@@ -61,7 +61,7 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 // noteDelivery states which members have received a rollback without a quorum.
 func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
 	const maxNames = 12
-	c.Note("No quorum: the rollback was sent directly to %s. The voters record it when they have a quorum.", cli.Plural(len(d.Received), "member"))
+	c.Note("No quorum: the rollback was sent directly to %s. The voters record it when they have a quorum.", human.Count(len(d.Received), "member"))
 	if len(d.Offline) > 0 {
 		c.Note("Offline: %s. They roll back when they reach a member that has the rollback.", human.JoinFirst(d.Offline, maxNames, ", "))
 	}
@@ -117,7 +117,7 @@ func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component 
 		noteRolledBack(c, was.Version)
 		return nil
 	}
-	c.Note("%s is still running on %s: %s", was.Version, cli.Plural(len(left), "robot"), strings.Join(left, ", "))
+	c.Note("%s is still running on %s: %s", was.Version, human.Count(len(left), "robot"), strings.Join(left, ", "))
 	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
 	return problem.Outcome{Code: api.Missing}
 }

@@ -92,7 +92,7 @@ func (p *Plan) heading(v *operator.Operator) string {
 	if len(p.Release.Variants) > 1 {
 		size = "up to " + size
 	}
-	text := fmt.Sprintf("%s %s → %s (%s) on %s", p.Plan.Component, from, p.Plan.Release.Version, size, cli.Plural(p.Preview.Robots, "robot"))
+	text := fmt.Sprintf("%s %s → %s (%s) on %s", p.Plan.Component, from, p.Plan.Release.Version, size, human.Count(p.Preview.Robots, "robot"))
 	if p.Preview.Robots > 1 {
 		text += ", " + formatConcurrency(p.Preview)
 	}
@@ -126,7 +126,7 @@ func (p *Plan) stageRows(v *operator.Operator, verbose bool) [][]string {
 			onFail = "roll back"
 		}
 		if s.Limit > 0 && s.Stage != order.HIL {
-			onFail += fmt.Sprintf(" (tolerates %s)", cli.Plural(s.Limit, "failure"))
+			onFail += fmt.Sprintf(" (tolerates %s)", human.Count(s.Limit, "failure"))
 		}
 		rows = append(rows, []string{terms.Stage(s.Stage.String(), s.Wave), robots, soak, onFail, fmt.Sprint(s.Batches), human.FormatDuration(s.Opens)})
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
@@ -194,7 +195,7 @@ func printRecovery(c *cli.Env, v *operator.Operator, r *RecoverResult) {
 	if len(r.Away) > 0 {
 		rows = append(rows, []string{"offline", away, cli.JoinIDs(r.Away)})
 	}
-	quorum := fmt.Sprintf("quorum: %d of %s", order.Quorum(len(r.Deciding)), cli.Plural(len(r.Deciding), "voter"))
+	quorum := fmt.Sprintf("quorum: %d of %s", order.Quorum(len(r.Deciding)), human.Count(len(r.Deciding), "voter"))
 	c.Table(append(rows, []string{"new voters", quorum, cli.JoinIDs(r.Deciding)}))
 	for _, o := range v.Status.Open() {
 		c.Print("The recovery will %s.", keychange.DescribeEnd(v, o))

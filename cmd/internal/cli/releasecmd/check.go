@@ -49,7 +49,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Fl
 	return cli.Verdict(c, out, out.Good, api.Failed, func() {
 		printFindings(c, out.Findings)
 		if out.Good {
-			c.Print("ready to build: %s, %s", cli.Plural(out.Paths, "path"), human.FormatBytes(out.Bytes))
+			c.Print("ready to build: %s, %s", human.Count(out.Paths, "path"), human.FormatBytes(out.Bytes))
 			if len(args) == 1 {
 				c.Hint("starling release build %s%s --version V", human.ShellQuote(args[0]), o.ImageArguments())
 			}

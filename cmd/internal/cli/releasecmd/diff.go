@@ -283,7 +283,7 @@ func printDiff(c *cli.Env, d *DiffResult) {
 		}
 		c.Table(rows)
 		if v.More > 0 {
-			c.Print("  and %s", cli.Plural(v.More, "more file"))
+			c.Print("  and %s", human.Count(v.More, "more file"))
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (x *ExportResult) check(ctx context.Context) func(path string) error {
 		x.Release = cli.NameOf(rel)
 		x.Text = fmt.Sprintf("exported %s %s to %s (%s, signed under trust root %s)", rel.Component, rel.Version, x.File, human.FormatBytes(x.Bytes), root.Short())
 		if x.Packs > 0 {
-			x.Text += " with " + cli.Plural(x.Packs, "delta pack")
+			x.Text += " with " + human.Count(x.Packs, "delta pack")
 		}
 		return nil
 	}

@@ -103,7 +103,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 		if out.Good {
 			c.Print("The script passed. To use it, set \"driver: exec\" and \"script: %s\" in robot.yaml", script)
 		} else if untried > 0 {
-			c.Print("skipped %s after an earlier failure", cli.Plural(untried, "check"))
+			c.Print("skipped %s after an earlier failure", human.Count(untried, "check"))
 		}
 	})
 }

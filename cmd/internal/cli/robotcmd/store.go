@@ -47,7 +47,7 @@ func storeLs(c *cli.Env) *cobra.Command {
 				if len(s.Images) > 0 {
 					c.Table(rows)
 				}
-				c.Print("%s (%s); free disk space: %s of %s", cli.Plural(len(s.Images), "image"), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
+				c.Print("%s (%s); free disk space: %s of %s", human.Count(len(s.Images), "image"), human.FormatBytes(sum), human.FormatBytes(s.Free), human.FormatBytes(s.Disk))
 				printReleaseFiles(c, s.Files)
 			})
 		},

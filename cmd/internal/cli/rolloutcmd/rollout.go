@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -43,7 +44,7 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), statusName(r), cli.OrDash(formatStage(r)), formatReason(r)})
 				}
 				c.Table(rows)
-				c.Print("%s known to %s", cli.Plural(len(all.Rollouts), "rollout"), all.SeenBy)
+				c.Print("%s known to %s", human.Count(len(all.Rollouts), "rollout"), all.SeenBy)
 			})
 		},
 	}

@@ -70,7 +70,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
-			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, cli.Plural(p.Preview.Robots, "robot")))
+			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, human.Count(p.Preview.Robots, "robot")))
 		},
 		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0)) },
 		NoPacks: s.noPacks,

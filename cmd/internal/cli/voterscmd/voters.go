@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -66,11 +67,11 @@ func printVoters(c *cli.Env, q *node.Quorum, nodes []node.NodeView) {
 	}
 	switch {
 	case q.OK:
-		c.Print("Quorum: yes (%d of %s online, %d needed)", q.Alive, cli.Plural(len(q.Voters), "voter"), q.Need)
+		c.Print("Quorum: yes (%d of %s online, %d needed)", q.Alive, human.Count(len(q.Voters), "voter"), q.Need)
 	case len(q.Voters) == 0:
 		c.Print("No voters yet: %s", q.Text)
 	default:
-		c.Print("Quorum: no (%d of %s online, %d needed)", q.Alive, cli.Plural(len(q.Voters), "voter"), q.Need)
+		c.Print("Quorum: no (%d of %s online, %d needed)", q.Alive, human.Count(len(q.Voters), "voter"), q.Need)
 	}
 	if !q.OK {
 		c.Hint("switch on the missing voters, or choose others on the operator's laptop: starling voters set laptop")
