@@ -87,7 +87,8 @@ func (pm *Permits) requestPlace(ctx context.Context, v *verified.View, rollback 
 	return noAck{errors.Join(errs...)}
 }
 
-// requestQueued is like requestAck, but lets the voter queue this robot if no place is free.
+// requestQueued is like requestAck, but lets the voter queue this robot if no place is free, and
+// receives the code of a refusal.
 func (pm *Permits) requestQueued(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
 	response, err := pm.callArm(ctx, v, to, voter.QueueProtocol, sealed.Encode())
 	switch {
@@ -98,7 +99,7 @@ func (pm *Permits) requestQueued(ctx context.Context, v *verified.View, to order
 	case len(response) == 0:
 		return errors.New("the voter's response is empty")
 	}
-	err = pm.checkAck(ctx, v, to, sealed, response[1:])
+	err = pm.checkAck(ctx, v, to, sealed, response[0], response[1:])
 	if response[0] == voter.Queued && errors.Is(err, errSwitchRefused) {
 		return queuedError{err}
 	}

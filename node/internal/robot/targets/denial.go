@@ -1,6 +1,7 @@
 package targets
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -8,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
 
 // These errors delay a switch in ways that health reports tell apart.
@@ -28,14 +30,16 @@ type unreachableVoter struct{ error }
 func (e unreachableVoter) Error() string { return "cannot connect" }
 func (e unreachableVoter) Unwrap() error { return e.error }
 
-// refusalError converts the reason in a voter's signed response.
-func refusalError(reason string) error {
-	refusal := errors.New(reason)
-	switch c, _ := legacy.ParseTurn(reason); c.Code {
-	case cause.AwaitsVoter:
-		refusal = voterTurn{errors.New(c.Detail)}
-	case cause.AwaitsOtherRobots:
-		refusal = noPlace{errors.New(c.Detail)}
+// refusalError converts a voter's refusal. code is the first byte of a response of voter.QueueProtocol,
+// or 0. Only the reason identifies the refusals of older voters.
+func refusalError(code byte, reason string) error {
+	c, _ := legacy.ParseTurn(reason)
+	refusal := errors.New(cmp.Or(c.Detail, reason))
+	switch {
+	case code == voter.LockHeld, code == 0 && c.Code == cause.AwaitsVoter:
+		refusal = voterTurn{refusal}
+	case code == voter.Queued, code == 0 && c.Code == cause.AwaitsOtherRobots:
+		refusal = noPlace{refusal}
 	}
 	return fmt.Errorf("%w: %w", errSwitchRefused, refusal)
 }

@@ -117,7 +117,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 				return err
 			}
 		}
-		if catchUp && !needsLock {
+		if catchUp || needsLock {
 			return pm.requestQueued(ctx, v, to, sealed)
 		}
 		return pm.requestAck(ctx, v, to, sealed)
@@ -193,11 +193,11 @@ func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Vo
 	if err != nil {
 		return err
 	}
-	return pm.checkAck(ctx, v, to, sealed, response)
+	return pm.checkAck(ctx, v, to, sealed, 0, response)
 }
 
 // checkAck returns nil if a voter's response permits the switch that sealed requests.
-func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope, response []byte) error {
+func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope, code byte, response []byte) error {
 	ack, err := order.OpenAck(response, v.Swarm, to, sealed.Digest())
 	if err != nil {
 		return err
@@ -214,7 +214,7 @@ func (pm *Permits) checkAck(ctx context.Context, v *verified.View, to order.Vote
 	case at.Before(v.Pointer()):
 		return fmt.Errorf("the voter has %w", errBehind)
 	}
-	return refusalError(ack.Reason)
+	return refusalError(code, ack.Reason)
 }
 
 // callArm sends the request to a voter. A request to this node bypasses the network.

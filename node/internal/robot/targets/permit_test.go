@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
 
 func TestCatchUpsStayWithOneVoterUntilItRefuses(t *testing.T) {
@@ -125,9 +126,11 @@ func TestRefusalsOfVotersHaveCodes(t *testing.T) {
 	} {
 		n, v := newPermits(t), clustertest.FourVoters(0)
 		n.Cluster.Keeper.SetView(*v)
-		err := n.requestPlace(t.Context(), v, false, func(order.Voter) error { return refusalError(refusal) })
+		err := n.requestPlace(t.Context(), v, false, func(order.Voter) error { return refusalError(0, refusal) })
 		require.Equal(t, &want, denial(err))
 	}
+	require.Equal(t, cause.AwaitsVoter, denial(refusalError(voter.LockHeld, "in other words")).Cause.Code)
+	require.Equal(t, cause.AwaitsOtherRobots, denial(refusalError(voter.Queued, "in other words")).Cause.Code)
 }
 
 // An unreachable voter causes a delay, so the earlier acknowledgements are requested again.

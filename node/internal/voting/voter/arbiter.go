@@ -64,61 +64,74 @@ func (ab *arbiter) acknowledge(ctx context.Context, peer envelope.Key, request [
 		response = []byte{0}
 	}
 	if upToDate && !ab.isUnlogged(v, a) { // otherwise Index stays 0, so the robot treats this voter as behind and retries
-		why, needsPlace := ab.armRefusal(v, a)
-		if needsPlace {
-			if why = ab.grantCatchUp(v, a, queue); why != "" && queue {
-				response[0] = Queued
-			}
+		why, needs := ab.armRefusal(v, a)
+		var code byte
+		switch needs {
+		case needsPlace:
+			why, code = ab.grantCatchUp(v, a, queue), Queued
+		case needsLock:
+			why, code = ab.grantLock(v, a), LockHeld
+		}
+		if why != "" && queue {
+			response[0] = code
 		}
 		ack.OK, ack.Index, ack.Reason = why == "", v.Order.Index, human.Clip(why, member.MaxReason)
 	}
 	return append(response, ack.Seal(v.Swarm).Sign(ab.Cluster.PrivateKey).Encode()...), nil
 }
 
-// armRefusal returns the reason why the robot may not switch, or "". If needsPlace is true, the
-// robot may switch only if grantCatchUp has a place for it.
-func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, needsPlace bool) {
+// A grant is the last condition for a switch that is otherwise permitted.
+type grant uint8
+
+const (
+	noGrant    grant = iota
+	needsPlace       // see grantCatchUp
+	needsLock        // see grantLock
+)
+
+// armRefusal returns the reason why the robot may not switch, or else the grant that it still needs.
+func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, needs grant) {
 	at := order.Pointer{Generation: a.Generation, Index: a.Index}
 	switch {
 	case v.Halted && !planted.Is("ignore-halt") && !ab.rollsBack(v, a.Robot, a.Component):
-		return "frozen: " + v.HaltReason, false
+		return "frozen: " + v.HaltReason, noGrant
 	case v.Alarm != "":
-		return "updates are suspended: conflicting swarm states", false
+		return "updates are suspended: conflicting swarm states", noGrant
 	case at.Before(v.Pointer()):
-		return "the robot's swarm state is outdated", false
+		return "the robot's swarm state is outdated", noGrant
 	case v.Pointer().Before(at):
-		return "the voter's swarm state is outdated", false
+		return "the voter's swarm state is outdated", noGrant
 	case a.Order != v.Certified().Digest():
-		return "the swarm states differ", false
+		return "the swarm states differ", noGrant
 	case v.Order.Quarantined(a.Release):
-		return "the release is blocked", false
+		return "the release is blocked", noGrant
 	}
 	if r := v.Order.Rollout; r != nil && r.Release.Digest == a.Release && !r.Status.Final() {
 		if r.Status != order.Running || (!r.Open.Has(int(a.Robot)) && !planted.Is("any-batch")) {
-			return "the robot's batch is not in progress", false
+			return "the robot's batch is not in progress", noGrant
 		}
 		if why := ab.groupRefusal(v, a.Robot); why != "" {
-			return why, false
+			return why, noGrant
 		}
-		return ab.grantLock(v, a), false
+		return "", needsLock
 	}
 	c := v.Order.Component(a.Component)
 	if c == nil {
-		return "the swarm has no such component", false
+		return "the swarm has no such component", noGrant
 	}
 	leadsTo := func(goal manifest.Ref) bool {
 		return goal.Digest == a.Release || ab.Cluster.Releases.Intermediate(v, goal, a.Release, ab.Documents.Want)
 	}
 	if selected, ok := ab.Selections().For(v.Order, a.Robot, a.Component); !(ok && leadsTo(selected)) && !leadsTo(c.Active) {
-		return "the release is neither active nor on a known upgrade path", false
+		return "the release is neither active nor on a known upgrade path", noGrant
 	}
 	if a.Empty { // nothing is running yet, so the switch interrupts nothing
-		return ab.majorityRollbackRefusal(v, a), false
+		return ab.majorityRollbackRefusal(v, a), noGrant
 	}
 	if NeedsLock(v, a.Robot, a.Empty) {
-		return ab.grantLock(v, a), false
+		return "", needsLock
 	}
-	return "", true
+	return "", needsPlace
 }
 
 // majorityRollbackRefusal decides whether a robot that runs no release yet may install the active

@@ -190,3 +190,24 @@ func TestATrialOfAnEarlierBootDoesNotBlockVoters(t *testing.T) {
 		require.Empty(t, n.grantLock(v, request))
 	})
 }
+
+func TestARefusedLockHasACode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		release := manifest.Ref{Version: "1.1", Counter: 2, Digest: manifest.Sum([]byte("1.1"))}
+		n, v, robot := newVoter(t).arbiter, clustertest.FourVoters(1), clustertest.NewKey(t)
+		v.Swarm, v.Key = "s", n.Cluster.Key()
+		v.Order.Electorate.Voters[0].Key, v.Roster.Members[2].Key = n.Cluster.Key(), envelope.KeyOf(robot)
+		v.Order.Index, v.Order.Rollout = 7, &order.Rollout{Component: "app", Status: order.Running, Open: []byte{1 << 2}, Release: release}
+		n.Cluster.Keeper.SetView(*v)
+		time.Sleep(electionHeartbeats * n.Cluster.Timing.Heartbeat) // the voter stops waiting for a leader
+		code := func() byte {
+			a := &order.Armed{Format: order.ArmFormat, Robot: 2, Index: 7, Order: v.Order.Digest(), Component: "app", Release: release.Digest}
+			response, err := n.handleQueue(t.Context(), envelope.KeyOf(robot), a.Seal("s").Sign(robot).Encode())
+			require.NoError(t, err)
+			return response[0]
+		}
+		require.Zero(t, code())
+		n.voterLock.grant(lockHolder{3, "app"}, 1)
+		require.EqualValues(t, LockHeld, code())
+	})
+}

@@ -43,10 +43,14 @@ const (
 	accuseProtocol = "/starling/accuse/1"
 	// ArmProtocol carries a robot's request for permission to switch.
 	ArmProtocol = "/starling/arm/1"
-	// QueueProtocol is like ArmProtocol, for a switch outside a batch. The response starts with one
-	// more byte, which is Queued if the voter will call WakeProtocol when a place is free.
+	// QueueProtocol is like ArmProtocol, for a switch that needs a place or the voter lock. The response
+	// starts with one more byte: Queued, LockHeld or 0.
 	QueueProtocol = "/starling/arm/2"
-	Queued        = 1
+	// Queued means that no place is free, and that the voter will call WakeProtocol when one is.
+	Queued = 1
+	// LockHeld means that another voter is switching. Older voters send 0 instead, and older robots
+	// treat it like 0.
+	LockHeld = 2
 	// WakeProtocol notifies a queued robot that it should repeat its request. The request is the byte
 	// wakeFormat, and the response is empty.
 	WakeProtocol = "/starling/wake/1"
