@@ -2172,25 +2172,25 @@ components:
           type: string
         component:
           type: string
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         release:
           type: string
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         digest:
           type: string
         phase:
           type: string
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         rollout:
           type: integer
           format: int64
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         status:
           type: string
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         stage:
           type: string
-          description: '`component`, `release` and `phase` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
+          description: '`component`, `release`, `phase` and `result` are set for kind "phase". `rollout`, `status` and `stage` are set for kind "order" if the event concerns a rollout.'
         reason:
           type: string
           description: why the rollout has this status, or why updates are frozen
@@ -2200,6 +2200,9 @@ components:
         frozen:
           type: boolean
           description: 'for kind "halt": true for a freeze, and false for its end'
+        key:
+          type: string
+          description: '`key` is the short form of `member`''s key. It is set for SignedTwiceEvent.'
         cause:
           $ref: '#/components/schemas/Cause'
           description: '`cause` is the reason as a code with fields; see RolloutView.'
@@ -2824,6 +2827,9 @@ components:
         problem:
           type: string
           description: why the download has failed; it is retried
+        disk_full:
+          type: boolean
+          description: '`disk_full` reports that the download has failed because the image does not fit on the disk.'
     NodeDocument:
       type: object
       description: A NodeDocument is the response that describes one member.
@@ -3759,8 +3765,14 @@ components:
           items:
             type: string
           description: '`missing` lists the robots that are still pending after the rollout has ended. They do not run the completed release yet, or still run the rolled-back release. It is absent when unknown: before the rollout ends, and on nodes that do not receive all robots'' reports.'
+        updated:
+          type: array
+          items:
+            type: string
+          description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
         counts:
           $ref: '#/components/schemas/RolloutCounts'
+          description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
         details:
           type: array
           items:
@@ -3820,8 +3832,14 @@ components:
           items:
             type: string
           description: '`missing` lists the robots that are still pending after the rollout has ended. They do not run the completed release yet, or still run the rolled-back release. It is absent when unknown: before the rollout ends, and on nodes that do not receive all robots'' reports.'
+        updated:
+          type: array
+          items:
+            type: string
+          description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
         counts:
           $ref: '#/components/schemas/RolloutCounts'
+          description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
     Rollouts:
       type: object
       description: Rollouts lists the rollouts that this node knows, newest first.
@@ -4115,6 +4133,18 @@ components:
         needed:
           type: string
           description: '`needed` explains why the image is needed. If it is empty, the image may be garbage collected.'
+    Subject:
+      type: object
+      description: A Subject names the members that a warning is about.
+      required: [robots]
+      properties:
+        robots:
+          type: array
+          items:
+            type: string
+        component:
+          type: string
+          description: absent if the warning is not about one component
     SwarmComponent:
       type: object
       description: A SwarmComponent holds the releases that the swarm has selected for one component.
@@ -4359,6 +4389,9 @@ components:
         next:
           type: string
           description: the recommended next step
+        about:
+          $ref: '#/components/schemas/Subject'
+          description: '`about` is absent if the warning is about this node or the whole swarm, and on older agents.'
     Work:
       type: object
       description: A Work is a running operation that a client waits for, and whose duration depends on the size of an image.
