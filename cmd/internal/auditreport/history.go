@@ -175,20 +175,13 @@ func (s *history) decision(e entry) {
 	}
 }
 
-func because(reason string) string {
-	if reason == "" {
-		return ""
-	}
-	return ": " + reason
-}
-
 func (s *history) started(e entry, start *rollout.Start) error {
 	if start == nil {
 		return fmt.Errorf("the decision is empty")
 	}
 	p, digest, by, err := s.plan(e, start.Plan)
 	if err == nil && p.Component == s.component {
-		s.add(e, "signed plan "+digest.Short(), "%s starts the rollout of %s%s", names(by), p.Release.Version, because(p.Reason))
+		s.add(e, "signed plan "+digest.Short(), "%s starts the rollout of %s%s", names(by), p.Release.Version, human.WithCause("", p.Reason))
 	}
 	return err
 }
@@ -209,7 +202,7 @@ func (s *history) intent(e entry, data []byte) error {
 	if !in.To.IsZero() {
 		what += ", target release " + in.To.Version
 	}
-	s.add(e, "signed command "+sealed.Digest().Short(), "%s requests %s%s", names(by), what, because(in.Reason))
+	s.add(e, "signed command "+sealed.Digest().Short(), "%s requests %s%s", names(by), what, human.WithCause("", in.Reason))
 	return nil
 }
 
@@ -221,7 +214,7 @@ func (s *history) withdrawal(e entry, data []byte, state string) error {
 		err = sealed.Open(rollout.WithdrawalFormat, &w)
 	}
 	if err == nil && w.Component == s.component && len(w.Releases) > 0 {
-		s.add(e, "signed command "+sealed.Digest().Short(), "%s rolls back %s without a quorum (%s)%s", names(by), w.Releases[0].Version, state, because(w.Reason))
+		s.add(e, "signed command "+sealed.Digest().Short(), "%s rolls back %s without a quorum (%s)%s", names(by), w.Releases[0].Version, state, human.WithCause("", w.Reason))
 	}
 	return err
 }
@@ -234,7 +227,7 @@ func (s *history) tested(e entry, data []byte) error {
 	}
 	if rel, _ := s.release(r.Release); err == nil && rel != nil && rel.Component == s.component {
 		verdict := map[bool]string{true: "passed", false: "failed"}[r.Passed]
-		s.add(e, "result signed by "+names(by), "%s of release %s (run by %s) %s, %d of %d runs failed%s", terms.Stage(r.Stage.String(), 0), rel.Version, r.By, verdict, r.Failed, r.Runs, because(r.Summary))
+		s.add(e, "result signed by "+names(by), "%s of release %s (run by %s) %s, %d of %d runs failed%s", terms.Stage(r.Stage.String(), 0), rel.Version, r.By, verdict, r.Failed, r.Runs, human.WithCause("", r.Summary))
 	}
 	return err
 }

@@ -24,14 +24,6 @@ import (
 // FormatDay formats the local date of t.
 func FormatDay(t time.Time) string { return t.Local().Format(time.DateOnly) }
 
-// Plural formats a number and a noun, such as "1 day" or "2 days".
-func Plural(n int, what string) string {
-	if n != 1 {
-		what += "s"
-	}
-	return fmt.Sprint(n, " ", what)
-}
-
 // DidYouMean returns a suggestion to append to an error, or "" if no name is similar.
 func DidYouMean(name string, names []string) string {
 	if near := human.Nearest(name, names); near != "" {
@@ -173,7 +165,7 @@ func FormatCounts(n *node.RolloutCounts) string {
 	if robots > 0 && (n.Heard == 0 || n.Unknown == robots) {
 		return fmt.Sprintf("progress unknown: %s has not received reports from the robots yet", n.SeenBy)
 	}
-	text := fmt.Sprintf("%d of %s updated", n.Committed, Plural(robots, "robot"))
+	text := fmt.Sprintf("%d of %s updated", n.Committed, human.Count(robots, "robot"))
 	if n.Offline > 0 {
 		text += fmt.Sprintf(" (%d of them offline, as last reported)", n.Offline)
 	}
@@ -185,7 +177,7 @@ func FormatCounts(n *node.RolloutCounts) string {
 			text += fmt.Sprintf(", %d %s", w.n, w.name)
 		}
 	}
-	return text + fmt.Sprintf("; as seen by %s (%s, the oldest from %s ago)", n.SeenBy, Plural(n.Heard, "report"), human.FormatAge(n.OldestSeconds))
+	return text + fmt.Sprintf("; as seen by %s (%s, the oldest from %s ago)", n.SeenBy, human.Count(n.Heard, "report"), human.FormatAge(n.OldestSeconds))
 }
 
 // FormatWait describes a wait, with its expected end if it has one.

@@ -254,9 +254,9 @@ func printDependencies(c *cli.Env, x *Change, most int) {
 	var files []string
 	for _, f := range x.Now.Locks {
 		if n := len(f.Unpinned); n > 0 {
-			files = append(files, fmt.Sprintf("%s (%s, %d not pinned)", f.Path, cli.Plural(len(f.Packages), "package"), n))
+			files = append(files, fmt.Sprintf("%s (%s, %d not pinned)", f.Path, human.Count(len(f.Packages), "package"), n))
 		} else if f.Error == "" {
-			files = append(files, fmt.Sprintf("%s (%s)", f.Path, cli.Plural(len(f.Packages), "package")))
+			files = append(files, fmt.Sprintf("%s (%s)", f.Path, human.Count(len(f.Packages), "package")))
 		}
 	}
 	if len(files) == 0 {

@@ -78,7 +78,7 @@ func (r *drillRun) freeze(ctx context.Context) error {
 			}
 		}
 	}
-	r.observe(on > 0 && took <= r.limit, "%s online; members that confirmed the freeze within %s: %s", cli.Plural(on, "robot"), took, strings.Join(out.Told, " "))
+	r.observe(on > 0 && took <= r.limit, "%s online; members that confirmed the freeze within %s: %s", human.Count(on, "robot"), took, strings.Join(out.Told, " "))
 	t.Counter, t.Halted = t.Counter+1, false
 	if _, err = r.c.SendFreeze(ctx, t.Seal().Sign(r.key).Encode()); err != nil {
 		r.observe(false, "UPDATES ARE STILL FROZEN: cannot clear the freeze: %s. Check with: starling status", problem.Of(err).Reason)

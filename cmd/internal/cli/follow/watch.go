@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -213,10 +214,10 @@ func (w *Watcher) showRollout(at string, s *node.Status, r *node.RolloutView) {
 			line += viewmodel.FormatRunning(n.Committed, n.Unknown, n.Robots-n.Apart)
 		}
 		if n.NotRunning > 0 {
-			line += fmt.Sprintf("; program not running on %s", cli.Plural(n.NotRunning, "robot"))
+			line += fmt.Sprintf("; program not running on %s", human.Count(n.NotRunning, "robot"))
 		}
 		if n.Failed > 0 && (w.c.JSON || r.Code() != cause.RolloutGateFailed && r.Code() != cause.RolloutRollbackBlocked) { // those reasons have the count
-			line += fmt.Sprintf("; %s failed", cli.Plural(n.Failed, "robot"))
+			line += fmt.Sprintf("; %s failed", human.Count(n.Failed, "robot"))
 		}
 	}
 	if line == w.line {

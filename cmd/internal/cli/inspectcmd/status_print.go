@@ -133,7 +133,7 @@ func describeReleases(s *node.Status) (lines []string) {
 		}
 		for _, o := range s.Others {
 			if o.Component == comp.Name {
-				text += fmt.Sprintf("; %s on %s", cli.Plural(o.Robots, "robot"), &o.Release)
+				text += fmt.Sprintf("; %s on %s", human.Count(o.Robots, "robot"), &o.Release)
 			}
 		}
 		lines = append(lines, text)
@@ -298,10 +298,10 @@ func describeSeeds(s *node.Status) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("%s %s (%s, %s): %.2f copies uploaded in the %s since this node started, %s downloading%s",
 			seed.Release.Component, &seed.Release, seed.Variant, human.FormatBytes(seed.Bytes), seed.SentRatio,
-			human.FormatAge(int64(s.Time.Sub(seed.Since).Seconds())), cli.Plural(seed.Takers, "member"), elsewhere))
+			human.FormatAge(int64(s.Time.Sub(seed.Since).Seconds())), human.Count(seed.Takers, "member"), elsewhere))
 	}
 	if idle > 0 {
-		lines = append(lines, cli.Plural(idle, "inactive image")+" (listed by starling status --json)")
+		lines = append(lines, human.Count(idle, "inactive image")+" (listed by starling status --json)")
 	}
 	return lines
 }
@@ -324,7 +324,7 @@ func transferRows(t *node.Transfer) [][]string {
 		if f.Kind == "stalled" || f.Kind == "flood" {
 			continue // normal when robots drive away or many join at once; --json has the counts
 		}
-		faults = append(faults, fmt.Sprintf("%s: %s since this node started; latest: %s", f.Member, cli.Plural(int(f.Count), f.Kind+" fault"), f.Text))
+		faults = append(faults, fmt.Sprintf("%s: %s since this node started; latest: %s", f.Member, human.Count(int(f.Count), f.Kind+" fault"), f.Text))
 	}
 	return append(labelled("Transfers", limits...), labelled("Faults", faults...)...)
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/update"
@@ -44,7 +44,7 @@ func describeActiveSettings(comp node.SwarmComponent, others []node.RunsOn) stri
 		text += fmt.Sprintf(" (previous: %s)", comp.Previous)
 	}
 	for _, o := range others {
-		switch robots := cli.Plural(o.Robots, "robot"); {
+		switch robots := human.Count(o.Robots, "robot"); {
 		case o.Component != comp.Name:
 		case o.Release.Digest != update.Packaged.Digest:
 			text += fmt.Sprintf("; %s on version %s", robots, &o.Release)

@@ -228,7 +228,7 @@ func reportRows(r *node.ReportView) [][]string {
 	}
 	rows := [][]string{
 		{r.Component, fmt.Sprintf("%s; reported %s ago", what, human.FormatAge(r.AgeSeconds))},
-		{"", fmt.Sprintf("healthy for %s; since the node started: %s, %s", human.FormatAge(int64(r.HealthySeconds)), cli.Plural(int(r.Crashes), "unexpected exit"), cli.Plural(int(r.Failures), "failed probe"))},
+		{"", fmt.Sprintf("healthy for %s; since the node started: %s, %s", human.FormatAge(int64(r.HealthySeconds)), human.Count(int(r.Crashes), "unexpected exit"), human.Count(int(r.Failures), "failed probe"))},
 	}
 	if r.Component == fleetconfig.Component {
 		rows = rows[:1] // it has no program

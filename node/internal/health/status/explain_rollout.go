@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -110,7 +111,7 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 	for _, s := range short[:min(len(short), model.MaxNamed)] {
 		names = append(names, fmt.Sprintf("%s: %s so far", s.name, seconds(int64(s.healthy))))
 	}
-	text := fmt.Sprintf("%s: %d of %s healthy for %s", soakName(r.Stage), len(run)-len(short), robotCount(len(run)), seconds(int64(g.SoakSeconds)))
+	text := fmt.Sprintf("%s: %d of %s healthy for %s", soakName(r.Stage), len(run)-len(short), human.Count(len(run), "robot"), seconds(int64(g.SoakSeconds)))
 	if len(names) > 0 {
 		text += " (" + strings.Join(names, ", ") + ")"
 	}

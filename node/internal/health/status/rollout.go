@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -183,7 +184,7 @@ func (sn *Snapshot) describeCompleted(v *verified.View, pending member.Set) stri
 		}
 		names = append(names, name)
 	}
-	return fmt.Sprintf("completed with %s pending (%s)", robotCount(len(names)), nameList(names))
+	return fmt.Sprintf("completed with %s pending (%s)", human.Count(len(names), "robot"), nameList(names))
 }
 
 // describeNotRolledBack names the robots that still have a rolled-back release, or returns "".
@@ -204,15 +205,7 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 		}
 		names = append(names, name)
 	}
-	return fmt.Sprintf("; %s is still %s on %s (%s)", r.Release.Version, state, robotCount(len(names)), nameList(names))
-}
-
-// robotCount returns "1 robot" or "n robots".
-func robotCount(n int) string {
-	if n == 1 {
-		return "1 robot"
-	}
-	return fmt.Sprintf("%d robots", n)
+	return fmt.Sprintf("; %s is still %s on %s (%s)", r.Release.Version, state, human.Count(len(names), "robot"), nameList(names))
 }
 
 func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
@@ -43,14 +44,6 @@ func (c *check) retryHint(robot string, r *model.ReportView) string {
 		return repairHint(member.ID(robot), open) + "; if a value is at fault, " + model.FixHint(r.Component)
 	}
 	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
-}
-
-// withCause appends a cause to a sentence, if it is known.
-func withCause(text, cause string) string {
-	if cause == "" {
-		return text
-	}
-	return text + ": " + cause
 }
 
 // unhealthy reports whether the robot's running release has failed and is not being rolled back.
@@ -146,12 +139,12 @@ func findFailingProgram(c *check) {
 		d := alertstate.Description{Next: unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
 		switch c.condition.Code {
 		case "program_down":
-			d.Text, d.Next = withCause(program+" is down on "+robot, why), "find the cause with: starling logs "+robot
+			d.Text, d.Next = human.WithCause(program+" is down on "+robot, why), "find the cause with: starling logs "+robot
 		case "keeps_ending":
-			d.Text = withCause(program+" is crash-looping on "+robot, why)
+			d.Text = human.WithCause(program+" is crash-looping on "+robot, why)
 			d.Next = fmt.Sprintf("find the cause with: starling logs %s; for the next step, run: starling rollout explain %[1]s", robot)
 		default:
-			d.Text = withCause(program+" is unhealthy on "+robot, why)
+			d.Text = human.WithCause(program+" is unhealthy on "+robot, why)
 		}
 		c.holds(robot, r.Component, d).component = r.Component
 	})

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
@@ -82,17 +83,17 @@ func findRolloutRollback(c *check) {
 // history has only shortened reasons, so an alert takes its whole text from the warning.
 func (c *check) withRollbackReason(text string, r *model.RolloutView) string {
 	if r == c.Status.Rollout {
-		return withCause(text, r.Reason)
+		return human.WithCause(text, r.Reason)
 	}
 	if sn := c.snapshot; sn != nil {
-		return withCause(text, sn.withFullQuote(sn.View, r.Component, r.Cause, r.Reason))
+		return human.WithCause(text, sn.withFullQuote(sn.View, r.Component, r.Cause, r.Reason))
 	}
 	for _, w := range c.Status.Warnings {
 		if w.Code == c.condition.Code && w.About != nil && w.About.Component == r.Component {
 			return w.Text
 		}
 	}
-	return withCause(text, r.Reason)
+	return human.WithCause(text, r.Reason)
 }
 
 // leftRelease returns the message for the end of an alert of the rule "withdrawn".
