@@ -185,6 +185,7 @@ func (w *World) holds() bool {
 // reasonContains reports whether the reason of a rollout contains text, either as the replicated
 // log stores it or as reports display it.
 func (w *World) reasonContains(r *order.Rollout, text string) bool {
+	// search by a user: the keys "holds" and "says" of a scenario
 	return strings.Contains(r.Reason, text) || strings.Contains(w.nameRobots(r.Reason), text)
 }
 

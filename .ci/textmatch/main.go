@@ -4,7 +4,8 @@
 //
 // Logic must read codes and fields (package cause). Only package legacy knows the texts of released
 // builds. The output of another program or library sometimes has no code. Such a line, or the line
-// above it, needs a comment that starts with "// external text: " and names the source.
+// above it, needs a comment that starts with "// external text: " and names the source. A search
+// for words that a user has entered needs "// search by a user: ".
 //
 // The check reads syntax only. It recognizes a message by the name of its field, method or variable,
 // and follows assignments within a function.
@@ -24,12 +25,11 @@ import (
 	"strings"
 )
 
-const (
-	legacyPackage = "artifacts/legacy"
-	exemption     = "// external text: "
-)
+const legacyPackage = "artifacts/legacy"
 
 var (
+	exemption = regexp.MustCompile(`// (external text|search by a user): \S`)
+
 	// messageField matches the fields and methods that hold a message, and messageVariable the variables.
 	messageField    = regexp.MustCompile(`(Reason|Hint|Message|Cause)$|^(Text|Next|Error|Summary|Detail|Problem|Why|Explain|reason|hint|cause|why)$`)
 	messageVariable = regexp.MustCompile(`^(reason|hint|cause|why|sentence)$`)
@@ -91,7 +91,7 @@ func checkFile(name, source string) (found []string, _ error) {
 		variables := messages{}
 		ast.Inspect(declaration, func(n ast.Node) bool {
 			if variables.visit(n) {
-				if at := positions.Position(n.Pos()).Line; !strings.Contains(lines[at-1]+lines[at], exemption) {
+				if at := positions.Position(n.Pos()).Line; !exemption.MatchString(lines[at-1] + lines[at]) {
 					found = append(found, fmt.Sprintf("%s:%d: %s", name, at, strings.TrimSpace(lines[at])))
 				}
 			}

@@ -40,6 +40,7 @@ func Decode(data []byte) (File, error) {
 		}
 		f.Text = out.String()
 	}
+	// external text: the first line of a spreadsheet's CSV file
 	if m := separatorLine.FindStringSubmatch(f.Text); m != nil {
 		f.Text, f.Separators = f.Text[len(m[0])-1:], m[1]
 	}

@@ -108,11 +108,16 @@ func (c *Env) Table(rows [][]string) {
 	}
 }
 
+// PrintsToTerminal reports whether standard output is a terminal.
+func (c *Env) PrintsToTerminal() bool {
+	f, ok := c.Out.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
 // Color colors text if the output is a terminal. The meaning must not depend on the color.
 func (c *Env) Color(code, text string) plain.Safe {
 	text = human.Printable(text)
-	f, ok := c.Out.(*os.File)
-	if c.NoColor || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" || !ok || !term.IsTerminal(int(f.Fd())) {
+	if c.NoColor || os.Getenv("NO_COLOR") != "" || os.Getenv("TERM") == "dumb" || !c.PrintsToTerminal() {
 		return plain.Safe(text)
 	}
 	return plain.Safe("\x1b[" + code + "m" + text + "\x1b[0m")

@@ -223,6 +223,7 @@ func (h *History) Search(query string, until time.Time, limit int) (found []Even
 	for _, e := range slices.Backward(h.events[:end]) {
 		if len(words) > 0 {
 			text := strings.ToLower(e.Text + " " + e.Member + " " + e.Kind + " " + string(e.Mark))
+			// search by a user: the page's search box
 			if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) }) {
 				continue
 			}

@@ -110,7 +110,8 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		if r.StatusValue() != order.Reverted { // the text of a rollback names the robots that still have the release
 			counts = cli.FormatCounts(r.Counts)
 		}
-		rows = append(rows, labelled("Rollout", strings.TrimPrefix(r.Text, "Rollout "), counts)...)
+		label, text, _ := strings.Cut(r.Text, " ") // the first word goes in the column of labels
+		rows = append(rows, labelled(label, text, counts)...)
 	}
 	var waits []string
 	for _, w := range s.Waits {

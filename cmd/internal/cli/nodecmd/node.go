@@ -16,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
-	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -44,13 +43,13 @@ func nodeLs(c *cli.Env) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return c.Result(all, func() { printNodes(c, s, all) })
+			return c.Result(all, func() { printNodes(c, vocabularyOf(c), s, all) })
 		}),
 	}
 }
 
 // printNodes prints the members, sorted by name.
-func printNodes(c *cli.Env, s *node.Status, all *node.Nodes) {
+func printNodes(c *cli.Env, words vocabulary, s *node.Status, all *node.Nodes) {
 	slices.SortFunc(all.Nodes, func(a, b node.NodeView) int { return compareNames(string(a.ID), string(b.ID)) })
 	health := node.Assess(s, all.Nodes)
 	rows := [][]string{{"NODE", "STATE", "ROLE", "RUNS", "PHASE", "HEALTH", "REPORTED", "LABELS"}}
@@ -64,18 +63,18 @@ func printNodes(c *cli.Env, s *node.Status, all *node.Nodes) {
 		for j, r := range w.Reports {
 			if r.Component == fleetconfig.Component {
 				if r.PhaseValue() != member.Committed && r.PhaseValue() != member.Idle && !r.Stale && !w.Revoked {
-					phase += " (settings: " + terms.Phase(r.Phase) + ")"
+					phase += " (settings: " + words.phase(r.Phase) + ")"
 				}
 			} else if j == 0 {
-				runs, phase, said = r.Running.String(), formatPhase(&r), human.FormatAge(r.AgeSeconds)+" ago"
+				runs, phase, said = r.Running.String(), formatPhase(words, &r), human.FormatAge(r.AgeSeconds)+" ago"
 			}
 		}
 		h, state := &health.Members[i], "-"
-		if h.Presence == node.PresenceOnline { // otherwise the column STATE has the same word
+		if h.Presence == node.PresenceOnline { // otherwise the column STATE shows the problem
 			state = cli.OrDash(h.State)
 		}
-		rows = append(rows, []string{string(w.ID), string(h.Presence), viewmodel.Role(w), runs, phase, state, said, human.FormatLabels(w.Labels)})
-		agents, links = append(agents, formatAgentRelease(w)), append(links, cli.OrDash(viewmodel.Link(w)))
+		rows = append(rows, []string{string(w.ID), words.state(w), words.role(w), runs, phase, state, said, human.FormatLabels(w.Labels)})
+		agents, links = append(agents, formatAgentRelease(words, w)), append(links, cli.OrDash(viewmodel.Link(w)))
 	}
 	for _, optional := range [][]string{agents, links} {
 		if slices.ContainsFunc(optional[1:], func(a string) bool { return a != "-" }) {
@@ -119,8 +118,8 @@ func settingsRolledBack(r *node.ReportView) bool {
 
 // formatPhase returns a report's phase, with its progress if it has any. It adds a remark if the
 // phase is outdated or suspended.
-func formatPhase(r *node.ReportView) string {
-	phase := terms.Phase(r.Phase)
+func formatPhase(words vocabulary, r *node.ReportView) string {
+	phase := words.phase(r.Phase)
 	if r.PhaseValue() == member.Fetching {
 		phase += " " + cli.FormatPermille(int(r.Progress))
 	}
@@ -130,14 +129,14 @@ func formatPhase(r *node.ReportView) string {
 	case r.TrialWaits():
 		return phase + " (not running)"
 	}
-	return phase
+	return phase + words.remark(r)
 }
 
 // formatAgentRelease returns the release of Starling itself that a member runs, or "-".
-func formatAgentRelease(w *node.NodeView) string {
+func formatAgentRelease(words vocabulary, w *node.NodeView) string {
 	for _, r := range w.Reports {
 		if r.Component == manifest.AgentComponent && r.Running != nil {
-			return strings.TrimSuffix(r.Running.Version+" "+terms.Phase(r.Phase), " committed")
+			return strings.TrimSuffix(r.Running.Version+" "+words.phase(r.Phase), " committed")
 		}
 	}
 	return "-"
@@ -217,7 +216,7 @@ func printNode(c *cli.Env, w *node.NodeView, x *node.Explanation, links *node.Li
 // reportRows returns the table rows for a robot's report on one component.
 func reportRows(r *node.ReportView) [][]string {
 	what := r.Describe()
-	phase, _, _ := strings.Cut(formatPhase(r), " (") // the remark is part of what
+	phase, _, _ := strings.Cut(formatPhase(forPeople, r), " (") // the remark is part of what
 	if r.Release != nil && (r.Running == nil || r.Release.Digest != r.Running.Digest) {
 		what += fmt.Sprintf("; %s: %s", r.Release, phase)
 	} else {

@@ -20,7 +20,7 @@ func TestPhaseWords(t *testing.T) {
 		"on trial (not running)": {Phase: "trial", Result: "deferred", Reason: "systemd says 217"},
 		"ready":                  {Phase: "staged", Result: "deferred", Reason: "disk full"},
 	} {
-		require.Equal(t, want, formatPhase(&r))
+		require.Equal(t, want, formatPhase(forPeople, &r))
 	}
 }
 
@@ -46,7 +46,7 @@ func TestListShowsSettingsThatFailed(t *testing.T) {
 		Component: fleetconfig.Component, Running: v2, Release: &node.ReleaseName{Version: "3"}, Phase: "reverted", Result: "failed", Reason: "app: no such map",
 	}
 	var out bytes.Buffer
-	printNodes(&cli.Env{Out: &out}, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{
+	printNodes(&cli.Env{Out: &out}, forPeople, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{
 		{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{{Component: "app", Running: v1, Release: v1, Phase: "committed"}, settings}},
 	}})
 	require.Regexp(t, `1.0 +committed \(settings: rolled back\)`, out.String())
@@ -59,7 +59,7 @@ func TestListShowsAProgramThatDoesNotRun(t *testing.T) {
 	report := node.ReportView{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramDown, ProgramCause: "exit status 3"}
 	stale := node.ReportView{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramRunning, Stale: true}
 	var out bytes.Buffer
-	printNodes(&cli.Env{Out: &out}, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{
+	printNodes(&cli.Env{Out: &out}, forPeople, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{
 		{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{report}},
 		{ID: "r2", Role: "robot", State: "dead", Reports: []node.ReportView{stale}},
 		{ID: "r3", Role: "robot", State: "unheard"},
@@ -71,7 +71,7 @@ func TestListShowsAProgramThatDoesNotRun(t *testing.T) {
 func TestListShowsAFailingSecondComponent(t *testing.T) {
 	v1 := &node.ReleaseName{Version: "1.0"}
 	var out bytes.Buffer
-	printNodes(&cli.Env{Out: &out}, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{
+	printNodes(&cli.Env{Out: &out}, forPeople, &node.Status{}, &node.Nodes{Nodes: []node.NodeView{{ID: "r1", Role: "robot", State: "alive", Reports: []node.ReportView{
 		{Component: "app", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramRunning},
 		{Component: "arm", Running: v1, Release: v1, Phase: "committed", Program: member.ProgramCrashLooping},
 	}}}})
@@ -81,10 +81,24 @@ func TestListShowsAFailingSecondComponent(t *testing.T) {
 func TestRelayedMembersAreMarked(t *testing.T) {
 	var out bytes.Buffer
 	all := []node.NodeView{{ID: "r1", Role: "robot", State: "alive"}, {ID: "r2", Role: "robot", State: "alive", Relayed: true, Metered: true}}
-	printNodes(&cli.Env{Out: &out}, &node.Status{}, &node.Nodes{Nodes: all[:1]})
+	printNodes(&cli.Env{Out: &out}, forPeople, &node.Status{}, &node.Nodes{Nodes: all[:1]})
 	require.NotContains(t, out.String(), "LINK")
-	printNodes(&cli.Env{Out: &out}, &node.Status{}, &node.Nodes{Nodes: all})
+	printNodes(&cli.Env{Out: &out}, forPeople, &node.Status{}, &node.Nodes{Nodes: all})
 	require.Regexp(t, `LINK +LABELS\nr1 +online .* - *\nr2 +online .* relayed, metered`, out.String())
 	printNode(&cli.Env{Out: &out}, &all[1], &node.Explanation{Next: "nothing"}, nil)
 	require.Regexp(t, `\nlink +relayed, metered\n`, out.String())
+}
+
+// In a pipe, the table has the values that scripts for released builds match.
+func TestPipedListKeepsTheReleasedValues(t *testing.T) {
+	var out strings.Builder
+	c := &cli.Env{Out: &out}
+	all := &node.Nodes{Nodes: []node.NodeView{{ID: "r1", Role: "robot", State: "alive", Voter: true, Reports: []node.ReportView{
+		{Component: "app", Phase: "reverted", Program: "down"},
+	}}}}
+	printNodes(c, vocabularyOf(c), &node.Status{}, all)
+	require.Regexp(t, `r1 +alive +robot, decides .* reverted \(not running: down\) `, out.String())
+	out.Reset()
+	printNodes(c, forPeople, &node.Status{}, all)
+	require.Regexp(t, `r1 +online +robot, voter .* rolled back `, out.String())
 }

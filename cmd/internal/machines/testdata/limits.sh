@@ -29,7 +29,7 @@ tried() {
   echo "$2" >settings.yaml
   shift 2
   if ship "$@" --settings settings.yaml --version $version; then exit 1; fi
-  await lists ' 1 +rolled back'
+  await lists ' 1 +reverted'
   await pgrep --full '^sleep infinity'
   [ "$(pgrep --exact starlingd)" = "$node" ]
   echo "RESULT $what: $(starling status --json --addr unix:/var/lib/starling/api.sock | grep -o '"last_exit": *"[^"]*')"

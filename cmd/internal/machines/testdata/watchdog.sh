@@ -18,8 +18,8 @@ if [ -e resets ]; then
   systemctl start starlingd
   await pgrep --full '^sleep infinity'
   laptop agent 2>agent.log &
-  await lists ' 1 +rolled back'
-  echo "RESULT after $(wc -l <resets) resets: $(lists rolled back)"
+  await lists ' 1 +reverted'
+  echo "RESULT after $(wc -l <resets) resets: $(lists reverted)"
   exit
 fi
 : >resets

@@ -104,6 +104,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 			why = ""
 		}
 		if path := req.URL.Path; len(path) > 1 {
+			// external text: the webhook's response, which may repeat the secret path
 			why = strings.ReplaceAll(why, path, "/…")
 		}
 		why = human.Clip(redact(why, req.URL), maxErrorBody)
