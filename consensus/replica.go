@@ -312,3 +312,26 @@ func notify(c chan struct{}) {
 	default: // a signal is already pending
 	}
 }
+
+// Current reports whether this voter has applied an entry of the current Raft term. Such a voter
+// has all earlier decisions, including entries that were still uncertified when all voters shut
+// down.
+func (r *Replica) Current() bool {
+	e := r.engine.Load()
+	if e == nil {
+		return false
+	}
+	s := e.raft.Stats()
+	return s["last_log_term"] == s["term"] && s["applied_index"] == s["last_log_index"]
+}
+
+// Ping checks that Raft's main goroutine is responsive, in any Raft state. It returns ctx's error
+// if ctx ends first, and nil if the replica is not running.
+func (r *Replica) Ping(ctx context.Context) error {
+	e := r.engine.Load()
+	if e == nil {
+		return nil
+	}
+	_ = e.await(ctx, e.raft.VerifyLeader()) // "not the leader" also proves responsiveness
+	return ctx.Err()
+}

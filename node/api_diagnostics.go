@@ -6,6 +6,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
+	"github.com/starling-swarm/starling/node/internal/health/receipts"
+	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
 )
 
 // Audit returns one page of a member's audit records. An operator's node may query any member;
@@ -82,3 +84,43 @@ func (n *Node) Record(values map[string]float64) error { return n.metrics.Record
 func (n *Node) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
 	return n.inspector.Room(ctx, rel)
 }
+
+// The results of Node.Checkup and Node.Delivery, and their parts.
+type (
+	Checkup        = checkup.Checkup
+	CheckupMachine = checkup.Machine
+	CheckupMember  = checkup.Member
+	CheckupPath    = checkup.Path
+	CheckupPorts   = checkup.Ports
+	CheckupResult  = checkup.Result
+	Delivery       = checkup.Delivery
+)
+
+// The schemas of Checkup and Delivery, and the values of CheckupResult.
+const (
+	CheckupSchema  = checkup.Schema
+	DeliverySchema = checkup.DeliverySchema
+
+	CheckupOK          = checkup.OK
+	CheckupTimeout     = checkup.Timeout
+	CheckupRefused     = checkup.Refused
+	CheckupNoRoute     = checkup.NoRoute
+	CheckupWrongKey    = checkup.WrongKey
+	CheckupUnsupported = checkup.Unsupported
+	CheckupRateLimited = checkup.RateLimited
+)
+
+// Checkup measures this machine's clock, disk and container engine, and the ports, MTU, link and clock
+// offset between this node and a member. An empty id selects a sample of members. It takes up to a few
+// dial timeouts. Errors wrap ErrNotReady or ErrNoMember.
+func (n *Node) Checkup(ctx context.Context, id member.ID) (*Checkup, error) {
+	return n.checker.Check(ctx, id)
+}
+
+// Delivery checks whether any online member can download images from this node. Errors wrap
+// ErrNotReady.
+func (n *Node) Delivery(ctx context.Context) (*Delivery, error) { return n.checker.Delivery(ctx) }
+
+// AlertReceipts returns the node's access to the lists of alerts that other members have delivered.
+// Package daemon uses it to avoid duplicate alerts; other programs do not need it.
+func (n *Node) AlertReceipts() receipts.Peers { return n.receipts }

@@ -2,6 +2,9 @@ package node
 
 import (
 	"context"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/model"
 )
 
 // Gate returns the state of a component's update lock. The name may be empty if the robot has only
@@ -34,4 +37,81 @@ func (n *Node) SetConditions(q ConditionsRequest) (*Conditions, error) {
 // "restart" returns when the program runs again and passes its probes.
 func (n *Node) SetProgram(ctx context.Context, q ProgramRequest) (*ComponentView, error) {
 	return n.programs.SetProgram(ctx, q)
+}
+
+type (
+	// ProgramTicket lets an operator send one command to a robot within the next few seconds.
+	ProgramTicket = model.ProgramTicket
+	// ProgramResult is the result of a remote restart, stop or start.
+	ProgramResult = model.ProgramResult
+)
+
+// The schemas of ProgramTicket and ProgramResult.
+const (
+	ProgramTicketSchema = model.ProgramTicketSchema
+	ProgramResultSchema = model.ProgramResultSchema
+)
+
+// ProgramTicket requests the ticket for a control.Command from a robot. An empty component selects
+// the robot's only component. It works only on an operator's node. Errors wrap ErrNotReady,
+// ErrNoMember, ErrNotOperator, ErrRequest, ErrNotSpoken or ErrNoAnswer.
+func (n *Node) ProgramTicket(ctx context.Context, id member.ID, component string) (*ProgramTicket, error) {
+	return n.commander.Ticket(ctx, id, component)
+}
+
+// ControlProgram sends a signed control.Command to a robot, and waits for the result. A refusal or a
+// failure on the robot is a result and not an error. If ctx ends first, the robot continues.
+func (n *Node) ControlProgram(ctx context.Context, id member.ID, signed []byte) (*ProgramResult, error) {
+	return n.commander.Send(ctx, id, signed)
+}
+
+type (
+	// RetryStatus lists a robot's components, each with the state of a retry of its active release.
+	RetryStatus = model.RetryStatus
+	// RetryComponent is one entry of a RetryStatus.
+	RetryComponent = model.RetryComponent
+	// RetryState describes whether a component can be retried, or how its retry is going.
+	RetryState = model.RetryState
+)
+
+// RetrySchema is the schema of RetryStatus.
+const RetrySchema = model.RetrySchema
+
+// The states of a retry.
+const (
+	RetryFailed   = model.RetryFailed   // the release has failed on the robot, and can be retried
+	RetryUpdating = model.RetryUpdating // the robot is preparing the release, or runs it on trial
+	RetryWaiting  = model.RetryWaiting  // the update cannot proceed yet, and continues by itself
+	RetryCurrent  = model.RetryCurrent  // the robot has committed the active release
+	RetryRefused  = model.RetryRefused  // the robot may not switch to the release
+)
+
+// Retry makes a robot try the active release again after it has failed there. An empty component
+// selects all components that have failed. The retry is a normal update with a full trial, and Retry
+// returns once it has begun. An operator's node may name any robot; other nodes only themselves.
+// Errors wrap ErrNotReady, ErrNoMember, ErrNotOperator, ErrRequest, ErrNotSpoken or ErrNoAnswer.
+func (n *Node) Retry(ctx context.Context, id member.ID, component string) (*RetryStatus, error) {
+	return n.retrier.Retry(ctx, id, component)
+}
+
+// RetryStatus is like Retry, but only requests the robot's state.
+func (n *Node) RetryStatus(ctx context.Context, id member.ID, component string) (*RetryStatus, error) {
+	return n.retrier.Status(ctx, id, component)
+}
+
+type (
+	// Variables lists the variables of a robot's programs and their sources.
+	Variables = model.Variables
+	// ProgramVariables is one entry of Variables.
+	ProgramVariables = model.ProgramVariables
+)
+
+// VariablesSchema is the schema of Variables.
+const VariablesSchema = model.VariablesSchema
+
+// Variables returns the variables of a robot's programs, and where each comes from. It never returns the
+// value of a secret. An empty id selects this machine, and only an operator's node may name another.
+// Errors wrap ErrNotReady, ErrNoMember, ErrNotOperator, ErrRequest, ErrNotSpoken or ErrNoAnswer.
+func (n *Node) Variables(ctx context.Context, id member.ID) (*Variables, error) {
+	return n.settings.Variables(ctx, id)
 }

@@ -213,3 +213,18 @@ type (
 	// A PendingRollback is a rollback that the voters have yet to record.
 	PendingRollback = model.PendingRollback
 )
+
+// InterfaceNetwork is an optional extension of Network that describes the machine's interfaces.
+type (
+	Interface        = network.Interface
+	InterfaceKind    = network.InterfaceKind
+	InterfaceNetwork = network.InterfaceNetwork
+)
+
+// The values of InterfaceKind.
+const (
+	InterfaceCellular = network.InterfaceCellular
+	InterfaceTunnel   = network.InterfaceTunnel
+	InterfaceWired    = network.InterfaceWired
+	InterfaceWireless = network.InterfaceWireless
+)

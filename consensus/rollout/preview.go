@@ -3,6 +3,8 @@ package rollout
 import (
 	"errors"
 	"fmt"
+	"math"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -232,4 +234,114 @@ func (p *Preview) warnWindow(plan *Plan) {
 		p.Warnings = append(p.Warnings, fmt.Sprintf("the plan may expire too early: the last robots update after at least %s, and the plan expires after %s, so a missed update window can end the rollout; increase --expires",
 			approxDuration(last), approxDuration(life)))
 	}
+}
+
+// detectionNotes describes the faults that the most important gates detect with 95 % probability.
+// It covers the canary gate and the final soak. If the second-to-last wave detects much rarer
+// faults than the canaries, that wave is covered too.
+func (p *Preview) detectionNotes() []string {
+	var out []string
+	found := 1000 // lowest failure rate mentioned so far, in per mille
+	for i, st := range p.Stages {
+		n := st.Robots.Count()
+		if st.Limit >= n {
+			continue // the gate cannot fail; warn reports that
+		}
+		last := i+2 < len(p.Stages) && p.Stages[i+2].Stage == order.Soak // before the last wave
+		switch share := Bound(st.Limit, n); {
+		case n < p.Robots && (st.Stage == order.Canary || st.Stage == order.Wave && last && share <= found/2):
+			found = share
+			out = append(out, st.detectionNote(percent(share)+"%"))
+		case st.Stage == order.Soak && st.Soak > 0: // covers all robots, so no share applies
+			out = append(out, st.detectionNote(""))
+		}
+	}
+	return out
+}
+
+// detectionNote returns a sentence such as "canary: 1 robot soaking for 20h can detect faults that
+// affect 95% of robots, or that occur every 6h40m on a robot; rarer faults can pass". The argument is
+// the share of affected robots, here "95%". If the stage has a soak time, it may be empty.
+func (st *StagePreview) detectionNote(share string) string {
+	n := st.Robots.Count()
+	robots := human.Count(n, "robot")
+	var faults []string
+	if share != "" {
+		faults = append(faults, "that affect "+share+" of robots")
+	}
+	if each := max(st.Soak, st.Exposure/time.Duration(n)); each > 0 {
+		robots += " soaking for " + approxDuration(each)
+		faults = append(faults, "that occur every "+approxDuration(detectableMTBF(st.Limit, time.Duration(n)*each))+" on a robot")
+	}
+	return fmt.Sprintf("%s: %s can detect faults %s; rarer faults can pass", stageDisplayName(st.Stage, st.Wave), robots, strings.Join(faults, ", or "))
+}
+
+// approxDuration formats d to about two significant digits: 45s, 30m, 6h40m, 32h, 12 days.
+func approxDuration(d time.Duration) string {
+	const day = 24 * time.Hour
+	switch {
+	case d >= 3*day:
+		return fmt.Sprintf("%d days", d.Round(day)/day)
+	case d >= 10*time.Hour:
+		d = d.Round(time.Hour)
+	case d >= time.Hour:
+		d = d.Round(10 * time.Minute)
+	case d >= 2*time.Minute:
+		d = d.Round(time.Minute)
+	default:
+		d = d.Round(time.Second)
+	}
+	return human.FormatDuration(d)
+}
+
+// Bound returns the highest failure rate that is consistent with the given number of failures among
+// n robots. The rate is in per mille, rounded up. It is the one-sided 95 % Clopper-Pearson bound: 0
+// failures among 5 robots give 451, and n = 0 gives 1000. The result is for display only, so
+// floating-point differences between machines do not matter.
+func Bound(failed, n int) int {
+	if n <= 0 || failed >= n || failed < 0 {
+		return 1000
+	}
+	return min(1000, int(math.Ceil(rate(failed, n)*1000-1e-9)))
+}
+
+// rate solves P(X <= failed | n, rate) = 0.05 by bisection. The probability falls as rate rises.
+func rate(failed, n int) float64 {
+	low, high := 0.0, 1.0
+	for range 60 {
+		if mid := (low + high) / 2; binomialCDF(failed, n, mid) > 0.05 {
+			low = mid
+		} else {
+			high = mid
+		}
+	}
+	return high
+}
+
+// intervals is the number of short intervals into which detectableMTBF divides the total soak time.
+// Each interval is treated as one binomial trial, with at most one failure.
+const intervals = 1_000_000
+
+// detectableMTBF returns the longest mean time between failures (MTBF) of one robot that a soak
+// detects with 95 % probability. The argument failed is the number of failures that are tolerated,
+// so detection requires at least one more. The argument watched is the sum of the soak times of all
+// robots. If no failure is tolerated, the result is a third of that sum (the statistical rule of
+// three).
+func detectableMTBF(failed int, watched time.Duration) time.Duration {
+	return time.Duration(float64(watched) / (rate(failed, intervals) * intervals))
+}
+
+// binomialCDF returns the probability of at most k failures among n robots that each fail with
+// probability p, 0 < p < 1.
+func binomialCDF(k, n int, p float64) float64 {
+	sum := 0.0
+	for i := 0; i <= k; i++ {
+		sum += math.Exp(logChoose(n, i) + float64(i)*math.Log(p) + float64(n-i)*math.Log1p(-p))
+	}
+	return sum
+}
+
+func logChoose(n, k int) float64 {
+	lg := func(x int) float64 { v, _ := math.Lgamma(float64(x) + 1); return v }
+	return lg(n) - lg(k) - lg(n-k)
 }

@@ -3,7 +3,10 @@ package daemon
 import (
 	"fmt"
 	"maps"
+	"os"
+	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
@@ -23,4 +26,24 @@ func configWarnings(c *config.Config) (all []string) {
 		}
 	}
 	return append(all, alertWarnings(c)...)
+}
+
+// missingProbes returns a warning for each probe command that the installed release should contain
+// but does not.
+func missingProbes(c *config.Config) (notes []string) {
+	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
+		slot := placeOf(name, c.Components[name].Dir).current
+		if c.Base || c.Components[name].Driver == "exec" || !exists(slot) { // a driver script has no link "current"
+			continue
+		}
+		for _, p := range c.Components[name].Probes {
+			if len(p.Exec) == 0 || !strings.Contains(p.Exec[0], "/") || filepath.IsAbs(p.Exec[0]) {
+				continue
+			}
+			if _, err := os.Stat(filepath.Join(slot, p.Exec[0])); err != nil {
+				notes = append(notes, fmt.Sprintf("warning: components.%s: probe %q: the installed release does not contain %s; a new release without this file is rolled back", name, p.Name, p.Exec[0]))
+			}
+		}
+	}
+	return notes
 }

@@ -1,8 +1,14 @@
 package operator
 
 import (
+	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -112,6 +118,222 @@ func robotsIgnoringPins(pinned member.Set, all *node.Nodes) (out member.Set) {
 	for i := range all.Nodes {
 		if w := &all.Nodes[i]; pinned.Has(int(w.Index)) && MayIgnorePins(w) {
 			out = out.With(int(w.Index))
+		}
+	}
+	return out
+}
+
+// DeliveryWarning returns a warning if members are online and none of those checked can download a
+// release from the local node. Otherwise it returns "".
+func (v *Operator) DeliveryWarning(ctx context.Context) (string, error) {
+	d, err := v.Client.Delivery(ctx)
+	if err != nil || d.Problem == "" {
+		return "", err
+	}
+	return "no member that was checked can download the release from this machine: " + d.Problem + "; for the remedy, run: starling doctor", nil
+}
+
+// queryDiskSpace queries whether the robots have enough disk space for the release. It sends the
+// query only once per draft.
+func (p *Draft) queryDiskSpace(ctx context.Context, v *Operator) error {
+	if p.diskSpace.Schema == "" {
+		room, err := v.Client.Room(ctx, p.Release)
+		if err != nil {
+			return err
+		}
+		p.diskSpace = *room
+	}
+	return nil
+}
+
+// markFullDisks marks robots without enough disk space as unready, so that they update last.
+func (p *Draft) markFullDisks(v *Operator) {
+	for _, r := range p.diskSpace.Robots {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 {
+			p.unready = p.unready.With(int(m.Index))
+		}
+	}
+}
+
+// diskSpaceWarning returns a warning that names the plan's robots without enough disk space, and
+// the remedy. It returns "" if there are none.
+func (p *Draft) diskSpaceWarning(v *Operator) string {
+	var full []string
+	var lack int64
+	reserved := false // a robot would have enough space without its configured reserve
+	awaited := false  // other robots must switch at the same time as an affected robot
+	for _, r := range p.diskSpace.Robots {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.includes(int(m.Index)) {
+			full = append(full, string(r.ID))
+			lack, reserved = max(lack, r.LackBytes), reserved || r.LackBytes < r.ReserveBytes
+			awaited = awaited || p.Plan.Choice.Together.Has(int(m.Index))
+		}
+	}
+	if len(full) == 0 {
+		return ""
+	}
+	slices.Sort(full)
+	lacks, then := "needs", "the rollout continues without this robot"
+	if len(full) > 1 {
+		lacks, then = "need up to", "the rollout continues without these robots"
+	}
+	switch {
+	case len(full) == p.Preview.Robots:
+		then = "no robot can update"
+	case awaited:
+		then = fmt.Sprintf("the robots of --together wait for up to %s (--install-deadline)", human.FormatDuration(time.Duration(p.Plan.InstallDeadlineSeconds)*time.Second))
+	}
+	next := "free disk space there (try starling store gc)"
+	if reserved {
+		next += " or lower the reserve setting in robot.yaml"
+	}
+	return fmt.Sprintf("not enough disk space for %s on %s (%s %s more): %s; until then, %s",
+		p.Release.Version, human.JoinFirst(full, 8, " "), lacks, human.FormatBytes(lack), next, then)
+}
+
+// includes reports whether the robot with index i takes part in the plan.
+func (p *Draft) includes(i int) bool {
+	return slices.ContainsFunc(p.Preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
+}
+
+// knownMetrics holds the robots that responded to a metrics query, and the names of all their
+// metrics.
+type knownMetrics struct{ robots, names []string }
+
+// lacks returns the plan's metrics that none of the robots has.
+func (m *knownMetrics) lacks(p *rollout.Plan) []rollout.Watch {
+	return slices.DeleteFunc(slices.Clone(p.Metrics), func(w rollout.Watch) bool { return slices.Contains(m.names, w.Name) })
+}
+
+// metricsQueryTimeout limits the total duration of the metrics queries. maxMetricsQueries limits
+// the number of robots whose responses are collected.
+const metricsQueryTimeout, maxMetricsQueries = 3 * time.Second, 8
+
+// queryMetrics queries robots until every metric of the plan has been found. It is not an error if
+// no robot responds; the draft then has no warnings about metrics.
+func (p *Draft) queryMetrics(ctx context.Context, v *Operator) {
+	if p.measured != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, metricsQueryTimeout)
+	defer cancel()
+	m := &knownMetrics{}
+	for _, name := range v.Roster.Names(participants(p.Preview)) {
+		if len(m.lacks(p.Plan)) == 0 || len(m.robots) == maxMetricsQueries || ctx.Err() != nil {
+			return
+		}
+		if answer, err := v.Client.Metrics(ctx, member.ID(name), false); err == nil {
+			p.measured, m.robots = m, append(m.robots, name)
+			for _, metric := range answer.Metrics {
+				m.names = append(m.names, metric.Name)
+			}
+		}
+	}
+}
+
+// metricWarnings returns a warning for each watched metric that the queried robots do not have. The
+// usual cause is a typo.
+func (p *Draft) metricWarnings() (out []string) {
+	if p.measured == nil {
+		return nil
+	}
+	for _, w := range p.measured.lacks(p.Plan) {
+		hint := ""
+		if near := human.Nearest(w.Name, p.measured.names); near != "" {
+			hint = "; did you mean " + near + "?"
+		}
+		out = append(out, fmt.Sprintf("metric %s was not found on the queried robots (%s), so the rollout will be held unless the release adds this metric%s",
+			w.Name, strings.Join(p.measured.robots, " "), hint))
+	}
+	return out
+}
+
+// maxFactWarnings is the maximum number of separate warnings about robots that differ from the
+// canaries. Further robots are summarized in one warning.
+const maxFactWarnings = 3
+
+// queryRobots queries disk space and system facts, and checks that robots can download from this node.
+// It does so concurrently, so that unreachable robots cause only one timeout.
+func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
+	var g errgroup.Group
+	g.Go(func() error { return p.queryDiskSpace(ctx, v) })
+	if p.facts == nil {
+		g.Go(func() (err error) {
+			p.Undeliverable, err = v.DeliveryWarning(ctx)
+			return err
+		})
+		g.Go(func() (err error) {
+			p.facts, err = v.Client.Facts(ctx)
+			return err
+		})
+	}
+	return g.Wait()
+}
+
+// factWarnings warns about robots in the waves that differ from every canary in their system facts.
+func (p *Draft) factWarnings(v *Operator) []string {
+	var later []string
+	for _, s := range p.Preview.Stages {
+		if s.Stage == order.Wave {
+			later = append(later, v.Roster.Names(s.Robots)...)
+		}
+	}
+	if p.facts == nil {
+		return nil
+	}
+	return factMismatchWarnings(p.facts, v.Roster.Names(p.Preview.Canaries), later)
+}
+
+// factMismatchWarnings compares each of the other robots with its most similar canary, and returns
+// one warning per distinct set of differences. Robots that have not reported their facts are
+// ignored.
+func factMismatchWarnings(facts *node.Facts, canaries, others []string) (out []string) {
+	of := func(name string) map[string]string { return facts.Robots[member.ID(name)] }
+	silent := slices.DeleteFunc(slices.Clone(canaries), func(name string) bool { return of(name) != nil })
+	canaries = slices.DeleteFunc(slices.Sorted(slices.Values(canaries)), func(name string) bool { return of(name) == nil })
+	var ways []string
+	robots := map[string][]string{} // keyed by the description of the differences
+	for _, name := range slices.Sorted(slices.Values(others)) {
+		var least []string
+		for i, canary := range canaries {
+			if d := factDifferences(of(name), of(canary), canary); i == 0 || len(d) < len(least) {
+				least = d
+			}
+		}
+		if way := strings.Join(least, "; "); way != "" {
+			if robots[way] = append(robots[way], name); len(robots[way]) == 1 {
+				ways = append(ways, way)
+			}
+		}
+	}
+	heard := ""
+	if len(silent) > 0 {
+		heard = fmt.Sprintf(" that responded (%s did not)", human.JoinFirst(silent, 4, " "))
+	}
+	var rest []string
+	for i, way := range ways {
+		verb, which := "differ", "one of these robots"
+		if len(robots[way]) == 1 {
+			verb, which = "differs", "this robot"
+		}
+		if i < maxFactWarnings {
+			out = append(out, fmt.Sprintf("%s %s from every canary%s: %s; consider adding %s to --canary", human.JoinFirst(robots[way], 8, " "), verb, heard, way, which))
+		} else {
+			rest = append(rest, robots[way]...)
+		}
+	}
+	if len(rest) > 0 {
+		out = append(out, fmt.Sprintf("more robots differ from every canary: %s; to see the system facts, run: starling metrics %s", human.JoinFirst(rest, 8, " "), rest[0]))
+	}
+	return out
+}
+
+// factDifferences describes the facts for which a robot and a canary report different values. It
+// ignores facts that only one of them reports. The last argument is the canary's name.
+func factDifferences(robot, canary map[string]string, name string) (out []string) {
+	for _, fact := range slices.Sorted(maps.Keys(robot)) {
+		if theirs, known := canary[fact]; known && theirs != robot[fact] {
+			out = append(out, fmt.Sprintf("%s is %q, but %q on %s", fact, robot[fact], theirs, name))
 		}
 	}
 	return out

@@ -2,12 +2,14 @@ package model
 
 import (
 	"fmt"
+	"regexp"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/control"
 )
 
 // ProgramState is the state of a component's program. Package member defines the values, because
@@ -86,4 +88,106 @@ func (r *ReportView) DescribeProblem() string {
 		return human.WithCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
 	return human.WithCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
+}
+
+// unitCommand matches a command that only starts one systemd unit.
+var unitCommand = regexp.MustCompile(`^systemctl start \w[\w.@:-]*$`)
+
+const startProgram = "starling program start"
+
+// StartCommand returns the command with which an operator starts a program of a robot. The parameter
+// sole is true if the robot has no other program.
+func StartCommand(robot, component string, sole bool) string {
+	if sole {
+		return startProgram + " " + robot
+	}
+	return startProgram + " " + robot + " --component " + component
+}
+
+// DeriveStopCommand replaces the command in a cause that a robot has reported. Operators copy that
+// command into their shells, so the robot's text only selects among commands that start the reported
+// component on that robot.
+func DeriveStopCommand(c cause.Cause, robot, component string) cause.Cause {
+	switch {
+	case c.Command == "":
+		return c
+	case component == fleetconfig.Component: // the report on the program has the command
+		c.Command = ""
+	case c.Code == cause.StoppedRemotely:
+		c.Command = StartCommand(robot, component, c.Command == StartCommand(robot, component, true))
+	case c.Shortened || c.Command != startProgram && !unitCommand.MatchString(c.Command): // only the robot knows its unit
+		c.Command = startProgram + " " + component
+	}
+	c.Shortened = false
+	return c
+}
+
+// DescribeStop returns the words after "stopped" for a manual stop, for a reader who is not at the
+// robot. A cause from another member must have passed DeriveStopCommand.
+func DescribeStop(c cause.Cause) string {
+	how, run := "remotely "+c.Detail, "run: "
+	if c.Code == cause.StoppedLocally {
+		how, run = human.WithCause("by hand", c.Detail), "run on the robot: sudo "
+	}
+	if c.Command == "" {
+		return how
+	}
+	return how + "; to start it, " + run + c.Command
+}
+
+// The schemas of ProgramTicket and ProgramResult.
+const (
+	ProgramTicketSchema = "starling.program-ticket/v1"
+	ProgramResultSchema = "starling.program-result/v1"
+)
+
+// A ProgramTicket lets an operator send one command to a robot within the next few seconds.
+type ProgramTicket struct {
+	Schema    string `json:"schema"`
+	Component string `json:"component"`
+	Ticket    string `json:"ticket"`
+}
+
+// A ProgramResult is the result of a remote restart, stop or start.
+type ProgramResult struct {
+	Schema    string          `json:"schema"`
+	Node      string          `json:"node"`
+	Component string          `json:"component"`
+	Action    control.Action  `json:"action"`  // restart, stop or start
+	Outcome   control.Outcome `json:"outcome"` // done, refused or failed
+	Text      string          `json:"text"`
+	Next      string          `json:"next"` // suggested next step; may be empty
+}
+
+// RetrySchema is the schema of RetryStatus.
+const RetrySchema = "starling.retry/v1"
+
+// A RetryState describes whether a component can be retried, or how its retry is going.
+type RetryState string
+
+// The states of a retry.
+const (
+	RetryFailed   RetryState = "failed"   // the release has failed on the robot, and can be retried
+	RetryUpdating RetryState = "updating" // the robot is preparing the release, or runs it on trial
+	RetryWaiting  RetryState = "waiting"  // the update cannot proceed yet, and continues by itself
+	RetryCurrent  RetryState = "current"  // the robot has committed the active release
+	RetryRefused  RetryState = "refused"  // the robot may not switch to the release
+)
+
+// A RetryStatus lists the components of a robot, each with the state of a retry of its active release.
+type RetryStatus struct {
+	Schema     string           `json:"schema"`
+	Node       string           `json:"node"`
+	Components []RetryComponent `json:"components"`
+}
+
+// A RetryComponent is the state of a retry of one component's active release.
+type RetryComponent struct {
+	Component string     `cbor:"0,keyasint" json:"component"`
+	State     RetryState `cbor:"1,keyasint" json:"state"`    // failed, updating, waiting, current or refused
+	Accepted  bool       `cbor:"2,keyasint" json:"accepted"` // this request has started a retry
+	Release   string     `cbor:"3,keyasint" json:"release"`  // the version that State refers to
+	Phase     string     `cbor:"4,keyasint" json:"phase"`    // the phase of the robot's update
+	Reason    string     `cbor:"5,keyasint" json:"reason"`   // the cause of a failure, a wait or a refusal
+	Next      string     `cbor:"6,keyasint" json:"next"`     // suggested next step; may be empty
 }

@@ -3,12 +3,18 @@ package reports
 import (
 	"context"
 	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"sync"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
@@ -91,4 +97,102 @@ func (rs *Service) relayTo(ctx context.Context, to envelope.Key, r *Message) err
 		}
 	}
 	return nil
+}
+
+// A Relay queues the reports that a voter must forward: the newest of each robot and component.
+// Only new reports of members are added, so the roster and member.MaxComponents bound its size.
+type Relay struct {
+	Waiting chan struct{} // signals that reports are queued; capacity 1
+	Urgent  chan struct{} // signals that a queued report is not routine; capacity 1
+
+	mu     sync.Mutex        // guards the fields below
+	sealed [][]byte          // in order of arrival
+	at     map[reportKey]int // index into sealed
+}
+
+// A reportKey identifies one component of a robot.
+type reportKey struct {
+	robot     member.Index
+	component string
+}
+
+// NewRelay returns an empty Relay.
+func NewRelay() *Relay {
+	return &Relay{Waiting: make(chan struct{}, 1), Urgent: make(chan struct{}, 1), at: map[reportKey]int{}}
+}
+
+// Add queues a report. It replaces a queued report of the same robot and component.
+func (p *Relay) Add(h *member.Health, sealed []byte, routine bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !routine {
+		async.Signal(p.Urgent)
+	}
+	of := reportKey{h.Robot, h.Component}
+	if i, has := p.at[of]; has {
+		p.sealed[i] = sealed
+		return
+	}
+	p.at[of] = len(p.sealed)
+	p.sealed = append(p.sealed, sealed)
+	async.Signal(p.Waiting)
+}
+
+// Take removes all queued reports and returns them as messages.
+func (p *Relay) Take() []*Message {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	var out []*Message
+	for batch := range slices.Chunk(p.sealed, MaxTogether) {
+		out = append(out, &Message{Format: Format, Sealed: batch})
+	}
+	p.sealed, p.at = nil, map[reportKey]int{}
+	select {
+	case <-p.Urgent:
+	default:
+	}
+	return out
+}
+
+// Repeats reports whether h merely repeats the earlier report, which is the first argument. This is
+// the case if the robot is not updating, and h differs only in its sequence number, its metrics and
+// a longer healthy time. A new state of the program is never a repeat.
+func Repeats(before, h member.Health) bool {
+	if h.Phase != member.Committed && h.Phase != member.Idle || h.Healthy < before.Healthy || h.Program() != before.Program() {
+		return false
+	}
+	h.Sequence, h.Healthy, h.Metrics = before.Sequence, before.Healthy, before.Metrics
+	return reflect.DeepEqual(before, h)
+}
+
+const (
+	// MaxBytes bounds one pushed health report.
+	MaxBytes = 512
+	// MaxTogether limits the reports in one Message.
+	MaxTogether = 64
+	Format      = 1 // the format version of a Message
+	// MaxMessageBytes bounds a Message.
+	MaxMessageBytes = MaxTogether*(MaxBytes+3) + 16
+)
+
+// A Message carries signed health reports: either the sender's own report, or a batch that a voter
+// forwards.
+type Message struct {
+	Format uint     `cbor:"0,keyasint"`
+	Sealed [][]byte `cbor:"1,keyasint"`
+}
+
+// Encode returns the wire form of r.
+func (r *Message) Encode() []byte { return canonical.Encode(r) }
+
+// DecodeMessage decodes a Message and checks the number of reports. It does not verify them.
+func DecodeMessage(data []byte) (*Message, error) {
+	var r Message
+	if err := canonical.DecodeFormat(data, MaxMessageBytes, "reports", Format, &r); err != nil {
+		return nil, err
+	}
+	if len(r.Sealed) == 0 || len(r.Sealed) > MaxTogether {
+		return nil, fmt.Errorf("node: %d reports in one message, expected 1 to %d", len(r.Sealed), MaxTogether)
+	}
+	return &r, nil
 }

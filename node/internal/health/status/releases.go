@@ -1,7 +1,13 @@
 package status
 
 import (
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // Releases lists the releases in the trust metadata.
@@ -35,6 +41,71 @@ func (sn *Snapshot) Releases() *model.Releases {
 			}
 		}
 		out.Releases = append(out.Releases, w)
+	}
+	return out
+}
+
+// Seeds returns the images of listed releases that this node serves. An image that many releases
+// share appears under the newest of them, and under those that the order names.
+func (sn *Snapshot) Seeds(v *verified.View) []model.Seed {
+	if v.Trust == nil || sn.Seeded == nil {
+		return []model.Seed{}
+	}
+	seeded, elsewhere := sn.Seeded(v), sn.runElsewhere(v)
+	out := make([]model.Seed, 0, len(seeded))
+	for _, l := range seeded {
+		rel := sn.Release(l.Ref.Digest)
+		if rel == nil {
+			continue
+		}
+		for _, variant := range rel.Variants {
+			s, held := sn.Served(variant.Manifest)
+			if !held {
+				continue
+			}
+			whole, runs := elsewhere[releaseVariant{l.Ref.Digest, variant.Name}]
+			seed := model.Seed{
+				Release: *model.ReleaseByRef(l.Component, l.Ref), Variant: variant.Name, Image: variant.Manifest, Bytes: s.Bytes,
+				SentBytes: s.SentBytes, Takers: s.Takers, SafeToLeave: whole || s.Safe && !runs, Since: sn.Started.UTC().Truncate(time.Second),
+			}
+			if s.Bytes > 0 {
+				seed.SentRatio = float64(s.SentBytes) / float64(s.Bytes)
+			}
+			out = append(out, seed)
+		}
+	}
+	return out
+}
+
+// A releaseVariant identifies one variant of a release.
+type releaseVariant struct {
+	release manifest.Digest
+	variant string
+}
+
+// runElsewhere returns the variants that other reachable robots run. The value is true if at least
+// one of those robots has an unmodified image. Such a robot can serve every piece of the image, so
+// the variant is available even if this node has uploaded little since it started.
+func (sn *Snapshot) runElsewhere(v *verified.View) map[releaseVariant]bool {
+	out, releases := map[releaseVariant]bool{}, map[manifest.Digest]*manifest.Release{}
+	for _, r := range sn.Health.All() {
+		g, heard := sn.Members[r.Robot]
+		m := v.Roster.At(r.Robot)
+		if r.Robot == v.Self || !heard || g.State > gossip.Suspect || m == nil || m.Revoked {
+			continue
+		}
+		rel, known := releases[r.Running]
+		if !known {
+			rel = sn.Release(r.Running)
+			releases[r.Running] = rel
+		}
+		if rel == nil {
+			continue
+		}
+		if variant := rel.For(m.Labels); variant != nil {
+			key := releaseVariant{r.Running, variant.Name}
+			out[key] = out[key] || r.Cause().Code != cause.FilesModified
+		}
 	}
 	return out
 }

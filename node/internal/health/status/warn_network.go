@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -110,4 +111,17 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 	}
 	slices.Sort(names)
 	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
+}
+
+// warnRelayedVoters warns about voters that are online only through relays.
+func warnRelayedVoters(c *localCheck) {
+	var names []string
+	for _, w := range c.status.Quorum.Voters {
+		if g := c.Members[w.Index]; g.Relayed && g.State <= gossip.Suspect {
+			names = append(names, string(w.ID))
+		}
+	}
+	c.warn(len(names) > 0, "voter_relayed",
+		"a robot or base station that accepts connections replaces such a voter within 5 to 10 minutes; if there is none, add one, or return the voter to the network of the other voters",
+		"these voters are online only through relays, so decisions depend on those relays: %s", robotList(names))
 }

@@ -5,14 +5,21 @@ package maintenance
 import (
 	"context"
 	"log/slog"
+	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // Images offers the operations on the images that a node stores. node.Config describes the settings.
@@ -49,4 +56,111 @@ func (im *Images) Ping(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+// needs returns the reasons for keeping releases.
+func (im *Images) needs(v *verified.View) *inventory.Needs {
+	var concurrent []*order.Rollout
+	for _, w := range im.Plans.ConcurrentViews(v) {
+		concurrent = append(concurrent, w.Order.Rollout)
+	}
+	return im.Cache.Needs(v, im.Cluster.Releases, concurrent)
+}
+
+// Seeded returns the signed releases that describe the served images; see inventory.Cache.Seeded.
+func (im *Images) Seeded(v *verified.View) []trust.Listed {
+	return im.Cache.Seeded(v, im.Cluster.Releases)
+}
+
+// MarkInUse sets InUse for each release in the list, and returns the list.
+func (im *Images) MarkInUse(list *model.Releases) *model.Releases {
+	if v := im.Cluster.ReadyView(); v != nil {
+		needs := im.needs(v)
+		for i, r := range list.Releases {
+			list.Releases[i].InUse = needs.InUse(r.Component, r.Digest)
+		}
+	}
+	return list
+}
+
+// DocumentsInUse returns the documents of a kind that belong to a served image or to a release in
+// use. Without this protection, the releases of a frequently updated component would evict the
+// documents of a rarely updated one, and its image could not be served after a restart.
+func (im *Images) DocumentsInUse(k join.DocumentKind) map[manifest.Digest]bool {
+	if k != join.ManifestDocument && k != join.ReleaseDocument && k != join.ProvenanceDocument {
+		return nil
+	}
+	inUse := map[manifest.Digest]bool{} // of all three kinds, whose digests differ
+	var releases []manifest.Digest
+	if v := im.Cluster.ReadyView(); v != nil {
+		releases = slices.Collect(im.needs(v).Releases())
+	}
+	for _, image := range im.Cache.Held() {
+		inUse[image] = true
+		if with := im.Cluster.Releases.WithImage(image); len(with) > 0 {
+			releases = append(releases, with[len(with)-1].Ref.Digest)
+		}
+	}
+	for _, d := range releases {
+		inUse[d] = true
+		if rel := im.Cluster.Releases.Get(d); rel != nil {
+			inUse[rel.Provenance] = true
+			for _, variant := range rel.Variants {
+				inUse[variant.Manifest] = true
+			}
+		}
+	}
+	return inUse
+}
+
+// A Work is a running operation that a client waits for, and whose duration depends on the size of
+// an image.
+type Work struct {
+	Kind  string `json:"kind"` // "import", "pack" or "verify"
+	Name  string `json:"name"` // the file, or the releases, as in "1.4.2 to 1.5.0"; empty for verify
+	Done  int64  `json:"done_bytes"`
+	Total int64  `json:"total_bytes"` // 0 if not yet known
+}
+
+// Works lists the long operations that are running on this node.
+type Works struct {
+	Schema string `json:"schema"`
+	Works  []Work `json:"works"`
+}
+
+// operations tracks the running operations. The zero value is ready to use, and it is safe for
+// concurrent use.
+type operations struct {
+	mu  sync.Mutex // guards all and its elements
+	all []*Work
+}
+
+// begin adds an operation to the list of running operations. The returned function progress updates
+// the operation's byte counts, and the returned function end removes the operation from the list.
+func (l *operations) begin(kind, name string) (progress func(done, total int64), end func()) {
+	w := &Work{Kind: kind, Name: name}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.all = append(l.all, w)
+	progress = func(done, total int64) {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		w.Done, w.Total = done, total
+	}
+	return progress, func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		l.all = slices.DeleteFunc(l.all, func(o *Work) bool { return o == w })
+	}
+}
+
+// Works returns the running operations, oldest first.
+func (im *Images) Works() *Works {
+	im.operations.mu.Lock()
+	defer im.operations.mu.Unlock()
+	out := &Works{Schema: model.WorksSchema, Works: []Work{}}
+	for _, w := range im.operations.all {
+		out.Works = append(out.Works, *w)
+	}
+	return out
 }

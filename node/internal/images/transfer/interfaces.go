@@ -78,3 +78,8 @@ func (w *interfaceFilter) allow(local net.Addr) error {
 	}
 	return errors.Join(fmt.Errorf("%w: %s is not an address of %s", errInterface, at.Addr(), strings.Join(w.names, " or ")), errors.Join(errs...))
 }
+
+// AllowsAddress reports whether transfer.interfaces lets images use a local IP address.
+func (ts *Service) AllowsAddress(local netip.Addr) bool {
+	return ts.interfaces.allow(net.TCPAddrFromAddrPort(netip.AddrPortFrom(local, 0))) == nil
+}

@@ -4,9 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -129,4 +132,151 @@ func (s *state) carryOver(v *verified.View) (out []audit.Record) {
 	}
 	clear(s.requested)
 	return append(out, rest...)
+}
+
+// Each robot's records are rate-limited to a burst of reportBurst and then one per reportEvery. A
+// stolen or crash-looping robot therefore cannot push the other robots' records out of the log.
+const reportBurst, reportEvery = 128, 5 * time.Minute
+
+// A robot is the recorded state of one robot.
+type robot struct {
+	boot     uint64 // boot number of its latest report
+	key      envelope.Key
+	reports  []member.Health // the latest recorded report for each component
+	lastSeen time.Time       // time of its last report; zero while it is silent
+	limiter                  // for its reports and its presence
+	thinned  bool
+	receipts receiptLog
+}
+
+// A limiter applies the rate limit to one kind of records of one robot.
+type limiter struct {
+	refilledAt time.Time // when a full burst is allowed again
+}
+
+func reportName(h *member.Health) string { return strconv.Itoa(int(h.Robot)) + "/" + h.Component }
+
+func (s *state) robot(i member.Index) *robot {
+	for len(s.robots) <= int(i) {
+		s.robots = append(s.robots, &robot{})
+	}
+	return s.robots[i]
+}
+
+// robotOf returns the recorded state of the robot with roster index i. It first resets that state
+// if the index now belongs to a different key.
+func (s *state) robotOf(i member.Index, v *verified.View) *robot {
+	b := s.robot(i)
+	if key := v.KeyOf(i); key != b.key {
+		for j := range b.reports {
+			delete(s.current, subject{audit.Switch, reportName(&b.reports[j])})
+			delete(s.current, subject{audit.Report, reportName(&b.reports[j])})
+		}
+		delete(s.current, subject{audit.Presence, strconv.Itoa(int(i))})
+		*b = robot{key: key}
+	}
+	return b
+}
+
+// last returns the robot's latest report for a component. If the component is new, last adds and
+// returns a report in which only the component name is set. If the robot already has too many
+// components, last returns nil instead.
+func (b *robot) last(component string) *member.Health {
+	for i := range b.reports {
+		if b.reports[i].Component == component {
+			return &b.reports[i]
+		}
+	}
+	if len(b.reports) == member.MaxComponents {
+		return nil
+	}
+	b.reports = append(b.reports, member.Health{Component: component})
+	return &b.reports[len(b.reports)-1]
+}
+
+// restoreReport loads a report from the log. The report was verified before it was recorded.
+func (s *state) restoreReport(sealed []byte) {
+	var h member.Health
+	e, err := envelope.Decode(sealed, envelope.Health)
+	if err != nil || e.Open(member.HealthFormat, &h) != nil {
+		return // the robot's next report is then recorded as new
+	}
+	b := s.robot(h.Robot)
+	if key, _ := e.Signer(); key != b.key {
+		*b = robot{key: key}
+	}
+	if last := b.last(h.Component); last != nil {
+		*last = h
+	}
+}
+
+// differs reports whether two reports differ enough for the newer one to be recorded. A change
+// between the phases that prepare a switch (Fetching through Armed) does not count as a difference.
+func differs(a, b *member.Health) bool {
+	prepares := func(p member.Phase) bool { return p >= member.Fetching && p <= member.Armed }
+	return a.Running != b.Running || a.Release != b.Release || a.Result != b.Result || a.Boot != b.Boot || a.Crashes != b.Crashes ||
+		a.Leaving != b.Leaving || stateChanged(a.Program(), b.Program()) || a.Phase != b.Phase && !(prepares(a.Phase) && prepares(b.Phase))
+}
+
+// stateChanged reports whether a program has begun or ceased to fail or to be stopped.
+func stateChanged(a, b member.ProgramState) bool {
+	return a != b && (a.Failing() || a.NotRunning() || b.Failing() || b.NotRunning())
+}
+
+func (s *state) contact(at time.Time, i member.Index, c audit.Contact) {
+	s.record(audit.Presence, at, strconv.Itoa(int(i)), canonical.Encode(c))
+}
+
+// allow reports whether the rate limit permits another record, and counts the record if so.
+func (b *limiter) allow(now time.Time) bool {
+	switch owed := b.refilledAt.Sub(now); {
+	case owed < 0 || owed > 2*reportBurst*reportEvery: // the second case means that the clock was set back
+		b.refilledAt = now
+	case owed > (reportBurst-1)*reportEvery:
+		return false
+	}
+	b.refilledAt = b.refilledAt.Add(reportEvery)
+	return true
+}
+
+func (s *state) report(e event) {
+	h := e.health
+	b := s.robotOf(h.Robot, e.view)
+	last := b.last(h.Component)
+	if last == nil || h.Sequence <= last.Sequence {
+		return
+	}
+	if h.Boot != b.boot && !b.lastSeen.IsZero() && b.allow(e.at) { // the robot has restarted, so record the outage however short
+		s.contact(e.at, h.Robot, audit.Contact{Silent: true, Last: b.lastSeen.UnixMilli(), Thinned: b.thinned})
+		b.lastSeen = time.Time{}
+	}
+	b.boot = h.Boot
+	thinned := b.thinned && e.at.Before(b.refilledAt)
+	if first := last.Sequence == 0; first || differs(last, h) {
+		if b.allow(e.at) {
+			kind := audit.Report
+			if first || last.Running != h.Running {
+				kind = audit.Switch
+			}
+			s.record(kind, e.at, reportName(h), e.data)
+			*last = *h
+		} else {
+			thinned = true
+		}
+	}
+	if b.lastSeen.IsZero() || thinned != b.thinned {
+		s.contact(e.at, h.Robot, audit.Contact{Thinned: thinned})
+	}
+	b.lastSeen, b.thinned = e.at, thinned
+}
+
+// recordSilences records the robots that have stopped reporting.
+func (r *Recorder) recordSilences(now time.Time) {
+	for i, b := range r.robots {
+		over := now.Sub(b.lastSeen) - r.cfg.Silence
+		if !b.lastSeen.IsZero() && over > 0 && (r.cfg.ExtraSilence == nil || over > r.cfg.ExtraSilence(member.Index(i))) {
+			r.contact(now, member.Index(i), audit.Contact{Silent: true, Last: b.lastSeen.UnixMilli(), Thinned: b.thinned})
+			b.lastSeen = time.Time{}
+		}
+	}
 }

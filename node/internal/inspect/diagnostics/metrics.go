@@ -6,10 +6,16 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -142,4 +148,167 @@ func (mt *Metrics) SavePeriodically(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// MetricsSchema is the schema of MetricsView.
+const MetricsSchema = "starling.metrics/v1"
+
+var (
+	ErrNoMetrics      = errors.New("the node runs an older version of Starling without metrics")
+	ErrMetricsUnheard = errors.New("the node did not respond")
+)
+
+// MetricsView holds the metrics that a machine reports about itself. Times use the requester's
+// clock.
+//
+// The daemon's built-in metrics are cpu_percent, memory_percent, disk_percent, disk_free_bytes,
+// temperature_celsius, battery_percent and program_restarts. A metric is absent if the machine
+// cannot measure it.
+type MetricsView struct {
+	Schema  string       `json:"schema"`
+	Node    member.ID    `json:"node"`
+	Time    time.Time    `json:"time"`
+	Metrics []MetricView `json:"metrics"` // sorted by name
+	// Facts holds system information that rarely changes: "system", "kernel", "drivers",
+	// "firmware", "hardware".
+	Facts map[string]string `json:"facts"`
+	// Breached lists the thresholds that are currently breached, and Failing the sources that
+	// produce no values.
+	Breached []MetricTrouble `json:"breached"`
+	Failing  []MetricTrouble `json:"failing"`
+}
+
+// MetricView holds the newest value of one metric, regardless of its age.
+type MetricView struct {
+	Name       string     `json:"name"`
+	Value      float64    `json:"value"`
+	AgeSeconds int64      `json:"age_seconds"`
+	Day        *MetricDay `json:"day,omitempty"` // present if it was requested and there are values
+}
+
+// MetricDay summarises the last 24 hours of a metric, to seven significant digits.
+type MetricDay struct {
+	Count  int64   `json:"count"` // the number of values
+	Min    float32 `json:"min"`
+	Median float32 `json:"median"`
+	Max    float32 `json:"max"`
+	// Hours holds the median of each hour, oldest first. An hour without values is nil.
+	Hours []*float32 `json:"hours"`
+}
+
+// MetricTrouble is a breached threshold or a failing metric source. Its Name stays the same while
+// the problem lasts, so it can be used to identify the problem.
+type MetricTrouble struct {
+	Name  string    `json:"name"`
+	Words string    `json:"words"`
+	Since time.Time `json:"since"`
+}
+
+// Metric returns the metric with the given name.
+func (v *MetricsView) Metric(name string) (MetricView, bool) {
+	for _, m := range v.Metrics {
+		if m.Name == name {
+			return m, true
+		}
+	}
+	return MetricView{}, false
+}
+
+// View returns a member's metrics. An empty id selects this machine, which can be queried at any
+// time after OpenMetrics. If the parameter day is set, the result also covers the last 24 hours.
+// Otherwise the response is only a few hundred bytes. Errors wrap model.ErrNotReady,
+// model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
+func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
+	detail := measure.Now
+	if day {
+		detail = measure.LastDay
+	}
+	if id == "" || id == mt.Cluster.ID() {
+		return viewMetrics(mt.Cluster.ID(), mt.Board.Report(time.Now(), detail)), nil
+	}
+	m, err := mt.RPC.Member(id)
+	if err != nil {
+		return nil, err
+	}
+	r, err := mt.requestMetrics(ctx, m.Key, detail)
+	if err != nil {
+		return nil, fmt.Errorf("cannot get the metrics of %s: %w", id, err)
+	}
+	return viewMetrics(id, r), nil
+}
+
+func (mt *Metrics) requestMetrics(ctx context.Context, to envelope.Key, d measure.Detail) (*measure.Report, error) {
+	if to == mt.Cluster.Key() {
+		return mt.Board.Report(time.Now(), d), nil
+	}
+	data, err := mt.RPC.Call(ctx, to, measure.Protocol, measure.EncodeRequest(d), measure.MaxReportBytes)
+	switch {
+	case errors.Is(err, p2p.ErrRefused):
+		return nil, ErrNoMetrics
+	case err != nil && ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		mt.Log.Debug("cannot fetch metrics", "peer", to.Short(), "err", err)
+		if errors.Is(err, rpc.ErrRateLimited) {
+			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, rpc.ErrRateLimited)
+		}
+		return nil, ErrMetricsUnheard
+	}
+	return measure.ParseReport(data)
+}
+
+// handleQuery responds with this machine's metrics.
+func (mt *Metrics) handleQuery(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	d, err := measure.ParseRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	return mt.Board.Report(time.Now(), d).Encode(), nil
+}
+
+func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
+	now := time.Now().UTC()
+	troubles := func(list []measure.Problem) []MetricTrouble {
+		out := []MetricTrouble{}
+		for _, t := range list {
+			out = append(out, MetricTrouble{t.Name, t.Text, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
+		}
+		return out
+	}
+	out := &MetricsView{
+		Schema: MetricsSchema, Node: id, Time: now, Metrics: []MetricView{}, Facts: map[string]string{},
+		Breached: troubles(r.Breaches), Failing: troubles(r.Faults),
+	}
+	maps.Copy(out.Facts, r.Facts)
+	for _, v := range r.Values {
+		m := MetricView{Name: v.Name, Value: v.Value, AgeSeconds: int64(v.Age)}
+		if d := v.Day; d != nil {
+			m.Day = &MetricDay{Count: int64(d.Count), Min: d.Min, Median: d.Median, Max: d.Max, Hours: d.Hours[:]}
+		}
+		out.Metrics = append(out.Metrics, m)
+	}
+	return out
+}
+
+// handleSample responds with a signed sample of the metrics that a rollout's plan names.
+func (mt *Metrics) handleSample(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	var q voter.SampleRequest
+	if err := canonical.DecodeFormat(request, voter.MaxQuestionBytes, "question", rollout.SampleFormat, &q); err != nil {
+		return nil, err
+	}
+	v := mt.Cluster.View()
+	p, err := mt.Documents.Plan(ctx, v, q.Question.Plan)
+	if err != nil {
+		return nil, err
+	}
+	m := rollout.Sample{Format: rollout.SampleFormat, Robot: v.Self, Question: q.Question, Measures: make([]rollout.Measure, len(p.Metrics))}
+	if r, err := mt.Programs.Find(p.Component); err == nil { // without the component, the sample stays empty
+		now := time.Now()
+		since := mt.Series.RunningSince(now, p.Component)
+		m.Running, m.RanSeconds = r.Status().Running.Digest, uint32(min(max(0, now.Sub(since).Seconds()), math.MaxUint32))
+		for i, w := range p.Metrics {
+			m.Measures[i] = mt.Series.Measure(w.Name, now, since, time.Duration(q.Question.Seconds)*time.Second, m.Running == p.Release.Digest)
+		}
+	}
+	return m.Seal(v.Swarm).Sign(mt.Cluster.PrivateKey).Encode(), nil
 }

@@ -6,9 +6,12 @@ package netif
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -108,4 +111,61 @@ func poll(ctx context.Context, changed func()) {
 			changed()
 		}
 	}
+}
+
+// A Kind is the type of link behind a network interface. The zero value means unknown.
+type Kind string
+
+// The kinds of interfaces.
+const (
+	Wired    Kind = "wired"
+	Wireless Kind = "wireless"
+	Tunnel   Kind = "tunnel"
+	Cellular Kind = "cellular"
+)
+
+// kindOf classifies an interface. device is the kernel's device type (DEVTYPE in sysfs), "ethernet"
+// for a Linux interface without one, or "" if the system does not report it.
+func kindOf(name string, flags net.Flags, device string) Kind {
+	switch {
+	case device == "wlan" || device == "batadv" || hasPrefix(name, "wl"):
+		return Wireless
+	case device == "wwan" || device == "ppp" || hasPrefix(name, "ww", "rmnet"): // before tunnels: modems are point-to-point too
+		return Cellular
+	case device == "wireguard" || flags&net.FlagPointToPoint != 0 || hasPrefix(name, "zt"): // ZeroTier emulates Ethernet
+		return Tunnel
+	case device == "" || device == "bridge" || isVirtual(name): // a bridge may include a radio
+		return ""
+	}
+	return Wired
+}
+
+func hasPrefix(name string, prefixes ...string) bool {
+	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(name, p) })
+}
+
+const (
+	maxHosts     = 4
+	maxHostBytes = 253 // RFC 1035, 2.3.4
+)
+
+// hostName matches a DNS name whose last label is not a number.
+var hostName = regexp.MustCompile(`^([A-Za-z0-9_-]{1,63}\.)*[A-Za-z][A-Za-z0-9_-]{0,62}\.?$`)
+
+// CheckHosts checks a list of further addresses of a machine: DNS names or IP addresses without ports.
+func CheckHosts(hosts []string) error {
+	if len(hosts) > maxHosts {
+		return fmt.Errorf("%d addresses: expected at most %d", len(hosts), maxHosts)
+	}
+	for _, h := range hosts {
+		ip, err := netip.ParseAddr(h)
+		if err == nil && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() || len(h) <= maxHostBytes && hostName.MatchString(h) {
+			continue
+		}
+		if _, port, split := net.SplitHostPort(h); split == nil && port != "" && port[0] != '/' {
+			return fmt.Errorf("%.80q: remove the port; other members use the ports on which this node listens", h)
+		}
+		return fmt.Errorf("%.80q: expected a DNS name or an IP address, such as base.example.org", h)
+	}
+	return nil
 }

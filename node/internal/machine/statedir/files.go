@@ -1,12 +1,14 @@
 package statedir
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
 
@@ -58,4 +60,88 @@ func Remove(path string) error {
 		return err
 	}
 	return nil
+}
+
+// copySuffix is the suffix of backup copies.
+const copySuffix = ".copy"
+
+// A vitalFile is an essential file that no other member can provide. It has a backup copy.
+type vitalFile struct {
+	name  string
+	other string // the file whose backup must be current for this file's backup to be used
+	check func([]byte) error
+}
+
+var vitalFiles = []vitalFile{
+	{"key", "membership", func(data []byte) error { _, err := openKey(data); return err }},
+	{"membership", "key", func(data []byte) error { _, err := openMembership(data); return err }},
+}
+
+// vital reads one of the files in vitalFiles, which have backups. If the file is unusable, vital
+// reads the backup instead. If the file has not been created yet, the error wraps fs.ErrNotExist.
+func (d Dir) vital(name string) ([]byte, error) {
+	for _, f := range vitalFiles {
+		if f.name == name {
+			return d.readVital(f)
+		}
+	}
+	panic("statedir: no vital file " + name)
+}
+
+func (d Dir) readVital(f vitalFile) ([]byte, error) {
+	data, err := os.ReadFile(d.Path(f.name))
+	if err == nil {
+		err = f.check(data)
+	}
+	if err == nil || errors.Is(err, canonical.ErrFuture) {
+		return data, err
+	}
+	// Use a backup only if the other file matches its own. Otherwise it may be left over from an
+	// earlier membership.
+	if !d.matchesBackup(f.other) {
+		return nil, err
+	}
+	copied, bad := os.ReadFile(d.Path(f.name + copySuffix))
+	if bad == nil {
+		bad = f.check(copied)
+	}
+	if bad != nil {
+		return nil, err
+	}
+	return copied, nil
+}
+
+// matchesBackup reports whether a file and its backup have the same contents.
+func (d Dir) matchesBackup(name string) bool {
+	a, err := os.ReadFile(d.Path(name))
+	b, bad := os.ReadFile(d.Path(name + copySuffix))
+	return err == nil && bad == nil && bytes.Equal(a, b)
+}
+
+// Repair restores damaged vital files from their backups and creates missing backups. It returns the
+// names of the damaged files and any write errors.
+func (d Dir) Repair() (damaged []string, err error) {
+	var found [][]byte // parallel to vitalFiles; nil if unreadable, which the file's user reports
+	for _, f := range vitalFiles {
+		data, bad := d.readVital(f)
+		if bad != nil {
+			data = nil
+		}
+		found = append(found, data)
+	}
+	for i, f := range vitalFiles {
+		if found[i] == nil || d.matchesBackup(f.name) {
+			continue
+		}
+		was, bad := os.ReadFile(d.Path(f.name))
+		if !bytes.Equal(was, found[i]) {
+			damaged = append(damaged, f.name)
+			if bad == nil {
+				err = errors.Join(err, os.Rename(d.Path(f.name), d.Path(f.name+".damaged")))
+			}
+			err = errors.Join(err, durable.WriteFile(d.Path(f.name), found[i], 0o600))
+		}
+		err = errors.Join(err, durable.WriteFile(d.Path(f.name+copySuffix), found[i], 0o600))
+	}
+	return damaged, err
 }

@@ -1,12 +1,15 @@
 package statedir
 
 import (
+	"bytes"
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
+	"os"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
@@ -105,4 +108,56 @@ func (d Dir) SaveMembership(m Membership) error {
 		return err
 	}
 	return Save(d.Path("membership")+copySuffix, m)
+}
+
+// The genesis has a backup. An operator's laptop that lost it while the robots were offline would
+// bootstrap the same generation again, and every robot would suspend updates.
+
+// SaveGenesis writes the genesis and then its backup.
+func (d Dir) SaveGenesis(data []byte) error {
+	if err := durable.WriteVital(d.Path("genesis"), data, 0o600); err != nil {
+		return err
+	}
+	return durable.WriteVital(d.Path("genesis"+copySuffix), data, 0o600)
+}
+
+// Genesis returns the stored genesis or its backup, or nil if there is none. It repairs a copy that
+// is missing, damaged or outdated after a power cut.
+func (d Dir) Genesis() ([]byte, error) {
+	read := func(name string) ([]byte, error) {
+		data, err := ReadOptional(d.Path(name))
+		if err == nil && data != nil {
+			_, err = envelope.Decode(data, envelope.Genesis)
+		}
+		return data, err
+	}
+	data, err := read("genesis")
+	copied, bad := read("genesis" + copySuffix)
+	switch {
+	case err == nil && data != nil:
+		if bad != nil || !bytes.Equal(data, copied) {
+			return data, d.SaveGenesis(data)
+		}
+		return data, nil
+	case bad == nil && copied != nil:
+		return copied, d.SaveGenesis(copied)
+	}
+	return nil, err
+}
+
+// Roster returns the last roster that the node has verified. It does not verify the roster again.
+func (d Dir) Roster() (*member.Roster, error) {
+	data, err := os.ReadFile(d.Path("roster"))
+	if err != nil {
+		return nil, fmt.Errorf("read the member list: %w", err)
+	}
+	var r member.Roster
+	e, err := envelope.Decode(data, envelope.Roster)
+	if err == nil {
+		err = e.Open(member.RosterFormat, &r)
+	}
+	if err = cmp.Or(err, r.Check()); err != nil {
+		return nil, fmt.Errorf("read the member list: %w", err)
+	}
+	return &r, nil
 }

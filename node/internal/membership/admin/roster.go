@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -191,4 +192,127 @@ func nextRoster(r *member.Roster) *member.Roster {
 	next := *r
 	next.Members = append([]member.Member(nil), r.Members...)
 	return &next
+}
+
+// A roster has member.MaxMembers slots. A generation's decisions refer to members by slot index, so
+// a revoked member keeps its slot until the next generation starts. Its JoinedAt is then set to 0,
+// and the slot can be reused.
+
+// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member. The
+// first slot is never reused, because its labels hold the choices of package policy.
+func isFreeSlot(m *member.Member) bool { return m.Revoked && m.JoinedAt == 0 && m.Index != 0 }
+
+// allocateSlot finds a free position (slot) in a draft roster, clears that position and returns its
+// index. It returns false if the roster is full.
+func allocateSlot(r *member.Roster) (member.Index, bool) {
+	for i := range r.Members {
+		if isFreeSlot(&r.Members[i]) {
+			r.Members[i] = member.Member{Index: member.Index(i)}
+			return member.Index(i), true
+		}
+	}
+	if len(r.Members) >= member.MaxMembers {
+		return 0, false
+	}
+	r.Members = append(r.Members, member.Member{Index: member.Index(len(r.Members))})
+	return member.Index(len(r.Members) - 1), true
+}
+
+// freeSlots makes the roster positions (slots) of revoked members available for reuse. Call it only
+// right after a new generation has started.
+func (ad *Service) freeSlots(ctx context.Context, v *verified.View) error {
+	next, freed := nextRoster(v.Roster), false
+	for i := range next.Members {
+		if m := &next.Members[i]; m.Revoked && m.JoinedAt != 0 && !v.Electorate.Has(m.Index) {
+			m.JoinedAt, freed = 0, true
+		}
+	}
+	if !freed {
+		return nil
+	}
+	return ad.SignRoster(ctx, v, next)
+}
+
+// slotsLeft returns how many members can still join in this generation.
+func slotsLeft(r *member.Roster) int {
+	left := member.MaxMembers - len(r.Members)
+	for i := range r.Members {
+		if isFreeSlot(&r.Members[i]) {
+			left++
+		}
+	}
+	return left
+}
+
+// SetIntermittentPower signs a roster that states whether the robots' power is cut routinely.
+func (ad *Service) SetIntermittentPower(ctx context.Context, intermittent bool) error {
+	isSet := func(r *member.Roster) bool { return policy.Of(r).IntermittentPower == intermittent }
+	return ad.changeRoster(ctx, func() error {
+		return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+			if isSet(v.Roster) {
+				return nil
+			}
+			next, p := nextRoster(v.Roster), policy.Of(v.Roster)
+			p.IntermittentPower = intermittent
+			p.Store(next.Members)
+			if err := ad.SignRoster(ctx, v, next); err != nil {
+				return err
+			}
+			text := "the power of the robots was declared continuous"
+			if intermittent {
+				text = "the power of the robots was declared intermittent"
+			}
+			ad.History.Record(model.Event{Kind: "power", Text: text})
+			return nil
+		})
+	}, isSet)
+}
+
+const (
+	// RenameProtocol carries a member's request for a new name. The response is the assigned name.
+	RenameProtocol = "/starling/rename/1"
+	// MaxNameBytes limits the size of the request and the response.
+	MaxNameBytes = 32
+)
+
+// HasName reports whether id equals name, or is name followed by the numeric suffix that a member
+// gets when its requested name is already taken.
+func HasName(id member.ID, name string) bool {
+	return string(id) == name || regexp.MustCompile(`^`+regexp.QuoteMeta(human.Clip(name, 27))+`-\d+$`).MatchString(string(id))
+}
+
+// handleRename renames the requesting member. The caller has already checked that peer is a member.
+func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	id, err := ad.rename(ctx, peer, string(request))
+	return []byte(id), err
+}
+
+// rename signs a roster in which the member with the given key has the given name. If the name is
+// taken, it adds a numeric suffix.
+func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
+	if !manifest.ValidName(name) {
+		return "", fmt.Errorf("%w: invalid name %q", model.ErrRequest, name)
+	}
+	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+		m := v.Roster.ByKey(key)
+		if m == nil {
+			return fmt.Errorf("%w: %s", model.ErrNoMember, key.Short())
+		}
+		if id = m.ID; HasName(id, name) {
+			return nil
+		}
+		if stays, err := ad.Book.Overruled(key, name); stays || err != nil { // older builds request it even after replacing a member
+			return err
+		}
+		next := nextRoster(v.Roster)
+		id = freeName(v.Roster, name)
+		next.Members[m.Index].ID = id
+		if err := ad.SignRoster(ctx, v, next); err != nil {
+			return err
+		}
+		ad.Log.Info("member renamed", "member", id, "before", m.ID)
+		ad.History.Record(model.Event{Kind: "renamed", Member: string(id), Text: fmt.Sprintf("%s was renamed to %s", m.ID, id)})
+		return nil
+	})
+	return id, err
 }

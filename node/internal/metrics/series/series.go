@@ -15,12 +15,16 @@ package series
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"math"
+	"os"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -204,4 +208,108 @@ func (s *Store) RunningSince(now time.Time, component string) time.Time {
 		return time.Unix(r.Since, 0)
 	}
 	return time.Time{}
+}
+
+// Measure returns the two medians of a metric that a rollout compares. The parameter since is the
+// time at which the running release started. The current median covers the most recent period of
+// length span, excluding any time before the release started. If onTrial is set, the baseline
+// median covers the week before the release started. Otherwise it covers the week before the
+// current median's period.
+//
+// An infrequent metric, such as one value per trip, may have no value in the most recent period.
+// The current median then covers the values since the release started, going back at most a day.
+func (s *Store) Measure(name string, now, since time.Time, span time.Duration, onTrial bool) rollout.Measure {
+	median := func(from, to time.Time) *rollout.Value {
+		if m, ok := Median(s.Between(name, from, to)); ok {
+			return new(rollout.ValueOf(m))
+		}
+		return nil
+	}
+	var m rollout.Measure
+	var from time.Time
+	for _, back := range []time.Duration{span, max(span, day*time.Second)} {
+		if from = now.Add(-back); from.Before(since) {
+			from = since
+		}
+		if m.Now = median(from, now); m.Now != nil {
+			break
+		}
+	}
+	if onTrial {
+		from = since
+	}
+	m.Before = median(from.Add(-rollout.Week*time.Second), from.Add(-time.Second))
+	return m
+}
+
+const (
+	format = 1
+	// MaxFileBytes limits the file, which holds the encoded contents followed by their digest.
+	MaxFileBytes = 2 << 20
+)
+
+// Open loads the file that Save wrote. On error it still returns a usable, empty Store.
+func Open(path string) (*Store, error) {
+	s := &Store{path: path, data: contents{Format: format, Series: map[string]*series{}, Runs: map[string]run{}}}
+	data, err := os.ReadFile(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return s, nil
+	}
+	if err != nil {
+		return s, err
+	}
+	kept, err := decode(data)
+	if err != nil {
+		return s, fmt.Errorf("read %s: %w", path, err)
+	}
+	s.data = kept
+	for _, x := range kept.Series {
+		if at := time.Unix(x.At, 0); s.last.IsZero() || at.After(s.last) {
+			s.last = at
+		}
+	}
+	return s, nil
+}
+
+func decode(data []byte) (c contents, err error) {
+	body := data[:max(0, len(data)-manifest.DigestBytes)]
+	if sum := manifest.Sum(body); string(sum[:]) != string(data[len(body):]) {
+		return c, errors.New("the file is damaged: checksum mismatch")
+	}
+	if err := canonical.DecodeFormat(body, MaxFileBytes, "metrics", format, &c); err != nil {
+		return c, err
+	}
+	for name, x := range c.Series {
+		if rollout.CheckMetricName(name) != nil || x == nil || slices.ContainsFunc(x.Points, func(p Point) bool { return p.Count == 0 }) {
+			return c, fmt.Errorf("%w: series %.64q", canonical.ErrMalformed, name)
+		}
+	}
+	return c, nil
+}
+
+// Save writes the series to disk if they have changed. It must not be called concurrently with
+// itself.
+func (s *Store) Save(now time.Time) error {
+	s.mu.Lock()
+	if !s.dirty {
+		s.mu.Unlock()
+		return nil
+	}
+	at := s.adjustClock(now)
+	for name, x := range s.data.Series {
+		if x.Points = downsample(x.Points, at, s.boundaries()); len(x.Points) == 0 {
+			delete(s.data.Series, name)
+		}
+	}
+	data := canonical.Encode(s.data)
+	s.dirty = false
+	s.mu.Unlock()
+	sum := manifest.Sum(data)
+	err := durable.WriteFile(s.path, append(data, sum[:]...), 0o600)
+	if err != nil {
+		s.mu.Lock()
+		s.dirty = true
+		s.mu.Unlock()
+	}
+	return err
 }

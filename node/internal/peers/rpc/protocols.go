@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -96,4 +98,99 @@ func (rc *Client) hasRelayedOperator(v *verified.View) bool {
 	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
 		return m.Role == member.Operator && len(rc.Cluster.Gossip.Relays(m.Index)) > 0
 	})
+}
+
+// Apart from images and documents, only outgoing requests wait for the rate limiter, in
+// paceRequest. Responses are only charged to it: they are short, their work is already done, and a
+// peer that gets no response sends the request again.
+
+// Charge deducts control traffic from the bandwidth that images and requests may use.
+func (rc *Client) Charge(bytes int) {
+	// The Control class never waits, so Wait cannot fail.
+	_ = rc.Limiter.Wait(context.Background(), pace.Control, bytes)
+}
+
+// ErrRateLimited means that a request was not sent, because the rate limit would have delayed it
+// past its deadline.
+var ErrRateLimited = errors.New("node: request not sent: the rate limit transfer.max_rate.control is exhausted")
+
+// paceRequest waits until the rate limit allows a request of the given size.
+func (rc *Client) paceRequest(ctx context.Context, bytes int) error {
+	err := rc.Limiter.Wait(ctx, pace.Talk, bytes)
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		return fmt.Errorf("%w: %w", ErrRateLimited, err)
+	}
+	return err
+}
+
+// paced wraps a handler so that the document rate limit applies to its responses. The wrapper
+// handles one request per member at a time, so that a member with many requests does not delay
+// other members.
+func (rc *Client) paced(answer Handler) Handler {
+	return rc.documentSlots.Serialize(func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+		data, err := answer(ctx, peer, request)
+		if err == nil {
+			err = rc.Limiter.Wait(ctx, pace.Manifest, len(data))
+		}
+		return data, err
+	})
+}
+
+// Slots limits each member to one request at a time. The zero value is ready to use, and it is safe
+// for concurrent use.
+type Slots struct {
+	mu     sync.Mutex // guards byPeer; not held while waiting
+	byPeer map[envelope.Key]*slot
+}
+
+// A slot serialises the requests of one member.
+type slot struct {
+	busy  chan struct{} // capacity 1; full while a request is being handled
+	users int           // running and waiting requests; the slot is deleted at zero
+}
+
+// Acquire waits until no other caller holds the slot (a per-member lock) of member k, and takes it.
+// The returned function releases the slot. The only possible error is ctx.Err().
+func (a *Slots) Acquire(ctx context.Context, k envelope.Key) (done func(), err error) {
+	a.mu.Lock()
+	if a.byPeer == nil {
+		a.byPeer = map[envelope.Key]*slot{}
+	}
+	m := a.byPeer[k]
+	if m == nil {
+		m = &slot{busy: make(chan struct{}, 1)}
+		a.byPeer[k] = m
+	}
+	m.users++
+	a.mu.Unlock()
+	select {
+	case m.busy <- struct{}{}:
+		return func() {
+			<-m.busy
+			a.release(k, m)
+		}, nil
+	case <-ctx.Done():
+		a.release(k, m)
+		return nil, ctx.Err()
+	}
+}
+
+// Serialize returns a handler that holds the peer's slot while it calls h.
+func (a *Slots) Serialize(h Handler) Handler {
+	return func(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+		done, err := a.Acquire(ctx, peer)
+		if err != nil {
+			return nil, err
+		}
+		defer done()
+		return h(ctx, peer, request)
+	}
+}
+
+func (a *Slots) release(k envelope.Key, m *slot) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if m.users--; m.users == 0 {
+		delete(a.byPeer, k)
+	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -69,4 +70,13 @@ func heldOf(img *store.Image) selfreport.Held {
 		return selfreport.Held{}
 	}
 	return selfreport.Held{Have: img.Have(), Pieces: len(img.Manifest().Pieces())}
+}
+
+// Logs returns the locations of the program's output, the current one first. It returns nil if the
+// driver does not provide them.
+func (r *Runner) Logs() []install.Log {
+	if l, ok := r.cfg.Installer.(install.Logging); ok {
+		return l.Logs()
+	}
+	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"log/slog"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -223,4 +224,15 @@ func (sv *Service) Awaited(v *verified.View) bool {
 	}
 	s := r.Status()
 	return s.Running == update.Packaged && !s.HasFailed(c.Active.Digest)
+}
+
+// The exits, stops and health of the built-in component are those of the programs, whose own components
+// record and count them.
+
+func (observer) RecordExit(string, install.Exit) {}
+
+func (o observer) RecordEvent(name, kind, text string) {
+	if !strings.HasPrefix(kind, "payload-") {
+		o.History.RecordEvent(name, kind, text)
+	}
 }

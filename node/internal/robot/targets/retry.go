@@ -1,17 +1,23 @@
 package targets
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -170,4 +176,135 @@ func (rt *Retrier) respond(ctx context.Context, name, reason string) *retryRespo
 	}
 	a.sanitize()
 	return a
+}
+
+// retryState describes whether a component can be retried, or how its retry is going. In state
+// RetryFailed it also returns the release to retry.
+func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.RetryComponent, manifest.Digest) {
+	v, s := ho.Cluster.View(), r.Status()
+	q := retryQuery{v: v, s: &s, frozen: v.Frozen() && !r.MustRollBack(v)}
+	if g := r.Lock(); !g.Open {
+		q.lock = cmp.Or(g.Reason, "no reason given")
+	}
+	if open := ho.Plans.RolloutFor(s.Release.Digest); open != nil && !open.Status.Final() {
+		q.rollout = open.ID
+	}
+	var err error
+	if q.target, err = ho.Wanted(ctx, v, r.Name(), s.Released()); err != nil {
+		q.target = update.Unwanted{Reason: err.Error()}
+	}
+	c := q.state()
+	c.Component, c.Phase = r.Name(), s.Phase.String()
+	w, _ := q.target.(update.Wanted)
+	return c, w.Release.Digest
+}
+
+// A retryQuery holds the facts that determine the retry state of one component.
+type retryQuery struct {
+	v       *verified.View
+	s       *component.Snapshot
+	target  update.Event // what the order implies, regardless of a freeze
+	frozen  bool         // a freeze prevents the switch
+	lock    string       // why the update lock is closed; empty if it is open
+	rollout uint64       // the open rollout of the release that the robot reports on, or 0
+}
+
+func refuse(release manifest.Ref, next, format string, args ...any) model.RetryComponent {
+	return model.RetryComponent{State: model.RetryRefused, Release: release.Version, Reason: fmt.Sprintf(format, args...), Next: next}
+}
+
+func (q *retryQuery) state() model.RetryComponent {
+	s := q.s
+	w, wanted := q.target.(update.Wanted)
+	if q.v.Order == nil {
+		return refuse(manifest.Ref{}, "starling status", "the swarm has not been bootstrapped")
+	}
+	if s.Release != s.Committed && s.HasFailed(s.Release.Digest) && (!wanted || w.Kind == update.Rollout) {
+		if c, ok := q.failedInactive(); ok {
+			return c
+		}
+	}
+	switch {
+	case !wanted:
+		return q.withoutTarget()
+	case w.Kind == update.Rollout:
+		return refuse(w.Release, "starling rollout watch", "the robot is taking part in rollout %d", w.Rollout)
+	case w.Variant == nil:
+		return refuse(w.Release, "starling rollout explain "+string(q.v.ID), "%s", cmp.Or(cause.DescribeRobot(w.WaitCause()), "the release has no variant for this robot"))
+	case s.Phase == member.Trial && s.Stopped == "":
+		return model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
+	case q.frozen:
+		return refuse(w.Release, "when it is safe, run: starling freeze --clear", "%s%s%s", component.FrozenPrefix, q.v.HaltReason, q.v.Alarm)
+	}
+	c := model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
+	if updating := s.Phase >= member.Fetching && s.Phase <= member.Trial; !updating && s.HasFailed(w.Release.Digest) {
+		c.State, c.Reason = model.RetryFailed, cause.DescribeRobot(s.Cause)
+		c.Next = fmt.Sprintf("find the cause with: starling logs %[1]s; after repairing the robot: starling node retry %[1]s", q.v.ID)
+	} else if c.Reason = q.waitReason(&w); c.Reason != "" {
+		c.State, c.Next = model.RetryWaiting, "the robot continues automatically; to check, run: starling rollout explain "+string(q.v.ID)
+	}
+	return c
+}
+
+// failedInactive explains why a failed release cannot be retried, if it is not the active release.
+func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
+	failed, o := q.s.Release, q.v.Order
+	switch active := o.Component(q.s.Component); {
+	case o.Quarantined(failed.Digest):
+		next := "ship a corrected release: starling ship PATH --version V"
+		if q.s.Component == fleetconfig.Component {
+			next = model.FixHint(q.s.Component)
+		}
+		return refuse(failed, next, "the release was rolled back and is blocked"), true
+	case q.rollout != 0:
+		return refuse(failed, "retry once the rollout has completed; to see why it is waiting, run: starling rollout explain",
+			"rollout %d is still in progress, and this failure counts toward its failure limit", q.rollout), true
+	case active != nil && active.Active == q.s.Committed && failed.Counter > active.Active.Counter:
+		return refuse(failed, fmt.Sprintf("starling rollout start %s/%s --only %s", q.s.Component, failed.Version, q.v.ID),
+			"only the active release can be retried, and that is %s", active.Active.Version), true
+	}
+	return c, false
+}
+
+// withoutTarget describes a component that the order does not move to another release.
+func (q *retryQuery) withoutTarget() model.RetryComponent {
+	s, v := q.s, q.v
+	var active manifest.Ref
+	if c := v.Order.Component(s.Component); c != nil {
+		active = c.Active
+	}
+	if active.IsZero() {
+		return refuse(active, "starling release ls", "the component has no active release")
+	}
+	if active.Digest == s.Committed.Digest {
+		c := model.RetryComponent{State: model.RetryCurrent, Release: active.Version, Next: "starling node show " + string(v.ID)}
+		if s.Program.Failing() && s.Component != fleetconfig.Component {
+			c.Reason, c.Next = fmt.Sprintf("its program is %s: %s", s.Program, s.ProgramCause), "starling logs "+string(v.ID)
+		}
+		return c
+	}
+	if p, ok := plans.Pinned(v, v.Me(), s.Component, s.Released().Digest); ok {
+		return refuse(active, fmt.Sprintf("starling pin %s --component %s --clear", v.ID, s.Component), "the robot is %s", p)
+	}
+	u, _ := q.target.(update.Unwanted)
+	return refuse(active, "starling rollout explain "+string(v.ID), "the robot keeps %s: %s", s.Committed.Version, cmp.Or(u.Reason, "it is rolling back"))
+}
+
+// waitReason returns why the update to w cannot proceed without a change from outside, or "".
+func (q *retryQuery) waitReason(w *update.Wanted) string {
+	switch s := q.s; {
+	case s.Stopped != "":
+		return "the program is not running: " + cause.DescribeRobot(s.StopCause)
+	case q.lock != "":
+		return "the update lock is locked: " + q.lock
+	case s.Cause.Code.BlockedByWindow():
+		return cause.DescribeRobot(s.Cause)
+	case w.Waits != "":
+		return cause.DescribeRobot(w.WaitCause())
+	case !w.MayArm:
+		return "a rollback is in progress"
+	case s.Result == member.Deferred && s.Cause.Code != cause.AwaitsOtherRobots:
+		return cause.DescribeRobot(s.Cause)
+	}
+	return ""
 }

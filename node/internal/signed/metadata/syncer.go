@@ -3,14 +3,21 @@
 package metadata
 
 import (
+	"context"
 	"log/slog"
+	"math/rand/v2"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -53,4 +60,75 @@ func (sy *Syncer) AdmitGossip(i member.Index, _ string) bool {
 		async.Signal(sy.newcomer)
 	}
 	return v.Roster != nil && v.Roster.At(i) != nil
+}
+
+// fewAddresses is the number of addresses in a reply to a member that is up to date.
+const fewAddresses = 4
+
+// handlePull responds with the metadata that the requester lacks.
+func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	q, err := join.DecodeMetaRequest(request)
+	if err != nil {
+		return nil, err
+	}
+	v := sy.Cluster.View()
+	r := join.MetaReply{Format: join.MetaFormat}
+	if v.Trust != nil && v.Trust.Ref().Digest != q.Trust {
+		r.Trust = v.Trust.Bundle().Encode()
+	}
+	if v.RosterRef.Digest != q.Roster {
+		r.Roster = v.SealedRoster
+	}
+	if v.Order != nil {
+		AddOrders(v, q, &r)
+	}
+	if v.HaltCounter > q.Halt {
+		r.Halt = v.SealedHalt
+	}
+	if v.GossipKey > q.Gossip {
+		r.GossipKeys, r.GossipKey = v.KeysFor(q.Gossip), v.GossipKey
+	}
+	most := join.MaxAddresses
+	if r.Roster == nil && r.Order == nil { // an up-to-date member learns address changes from gossip
+		most = fewAddresses
+	}
+	r.Addresses = sy.addresses(v, most)
+	return canonical.Encode(r), nil
+}
+
+// AddOrders adds to a reply the genesis and the orders of v that the requester lacks.
+func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
+	if v.GenesisRef != q.Genesis {
+		r.Genesis = v.SealedGenesis
+		q.Voters = 0
+	}
+	lacks := order.ChangesAfter(v.Chain, q.Voters)
+	r.Chain = verified.EncodeProofs(lacks[:min(len(lacks), order.MaxChain)]...)
+	if len(lacks) > order.MaxChain {
+		return // the requester cannot verify the newest order yet, and requests the next changes
+	}
+	if planted.Is("far-behind") && v.Pointer().Index > q.Order.Index+8 {
+		return
+	}
+	if v.Proven.Certificate != nil && (q.Order.Before(v.Pointer()) || v.GenesisRef != q.Genesis) {
+		r.Order = verified.EncodeProofs(v.Proven)
+	}
+}
+
+// addresses returns this node's address, followed by the addresses of random other members. The
+// parameter most limits the total number.
+func (sy *Syncer) addresses(v *verified.View, most int) []join.Address {
+	out := []join.Address{}
+	if self, ok := sy.Discovery.Self(v); ok {
+		out = append(out, self)
+	}
+	all := sy.Discovery.Book.All()
+	for ; len(all) > 0 && len(out) < most; all = all[1:] {
+		i := rand.IntN(len(all))
+		all[0], all[i] = all[i], all[0]
+		if a := all[0]; v.Roster != nil && v.Roster.At(a.Member) != nil {
+			out = append(out, a)
+		}
+	}
+	return out
 }

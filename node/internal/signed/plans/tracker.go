@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -157,6 +158,51 @@ func OpenRollout(v *verified.View) *order.Rollout {
 	}
 	if r := v.Order.Rollout; r.Status == order.Running || r.Status == order.Held {
 		return r
+	}
+	return nil
+}
+
+// Pinned returns the pin that keeps a member on its running release, and reports whether such a pin
+// exists. An invalid or expired pin label is ignored.
+func Pinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) (member.Pin, bool) {
+	if m == nil || v.Trust == nil || runs.IsZero() {
+		return member.Pin{}, false
+	}
+	p, err := member.ParsePin(m.Labels[member.PinLabel(component)])
+	if err != nil || (!p.Until.IsZero() && v.Now().After(p.Until)) {
+		return member.Pin{}, false
+	}
+	l, ok := v.Trust.Release(component, p.Version)
+	return p, ok && l.Ref.Digest == runs
+}
+
+// InOpenBatch reports whether the open batch allows this robot to switch to a release.
+func InOpenBatch(v *verified.View, release manifest.Ref) bool {
+	r := v.Order.Rollout
+	return r != nil && r.Release.Digest == release.Digest && r.Open.Has(int(v.Self))
+}
+
+// CompletesSoak reports whether an increase of a robot's healthy time reaches a threshold of the
+// stage gate g. The last two parameters are the old and the new healthy time, in seconds. One
+// threshold is the gate's soak time. The other is the gate's required total healthy time divided by
+// the number of robots. If g is nil, CompletesSoak returns false.
+func CompletesSoak(g *rollout.Gate, robots int, from, to uint32) bool {
+	if g == nil {
+		return false
+	}
+	passes := func(mark uint64) bool { return uint64(from) < mark && mark <= uint64(to) }
+	return passes(uint64(g.SoakSeconds)) || passes((g.ExposureSeconds+uint64(robots)-1)/uint64(robots))
+}
+
+// GateOf returns the gate of a stage, or nil if the stage has none.
+func GateOf(p *rollout.Plan, stage order.Stage) *rollout.Gate {
+	switch stage {
+	case order.Canary:
+		return &p.CanaryGate
+	case order.Wave:
+		return &p.WaveGate
+	case order.Soak:
+		return &p.SoakGate
 	}
 	return nil
 }

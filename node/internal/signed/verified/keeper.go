@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -284,4 +285,84 @@ func (k *Keeper) acceptHalt(r *join.MetaReply, _ bool) error {
 		return err
 	}
 	return nil
+}
+
+// Read verifies the documents in r against each other and the initial root, and stores nothing. The
+// returned view has trust metadata and a roster. If r has a genesis, the view also has orders. The
+// freeze token and the gossip keys are not verified.
+func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) {
+	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, GossipKey: r.GossipKey}
+	b, err := trust.DecodeBundle(r.Trust)
+	if err != nil {
+		return nil, err
+	}
+	if v.Trust, err = trust.Open(root, b, nil, time.Time{}); err != nil {
+		return nil, fmt.Errorf("trust metadata rejected: %w", err)
+	}
+	roster, e, err := member.OpenRoster(r.Roster, swarm, v.Roles().Roster)
+	if err != nil {
+		return nil, fmt.Errorf("member list rejected: %w", err)
+	}
+	v.Roster, v.RosterRef = roster, order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
+	if len(r.Genesis) == 0 {
+		return v, nil
+	}
+	if v.Genesis, e, err = order.OpenGenesis(r.Genesis, swarm, v.Roles().Genesis); err != nil {
+		return nil, fmt.Errorf("bootstrap document rejected: %w", err)
+	}
+	v.SealedGenesis = r.Genesis
+	k := Keeper{ledger: order.NewLedger(v.Genesis, e)}
+	if err := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
+		return nil, err
+	}
+	v.Order, v.Electorate = k.ledger.Newest().Order, k.ledger.Electorate()
+	return v, nil
+}
+
+// recoverFromStore restores lost trust metadata and a lost roster from the document store. This is
+// needed because there may be no other member to provide them, for example on a laptop before the
+// first robot joins. r holds the other stored documents.
+func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
+	if k.state.Trust == nil {
+		r.Trust = newestOf(k.docs, join.TrustDocument, func(data []byte) uint64 {
+			if b, err := trust.DecodeBundle(data); err == nil {
+				if s, err := trust.Open(k.state.Root, b, nil, time.Time{}); err == nil {
+					return s.Ref().Timestamp
+				}
+			}
+			return 0
+		})
+		if err := k.Apply(r, false); err != nil || k.state.Trust == nil {
+			return err
+		}
+	}
+	if k.state.Roster == nil {
+		r.Roster = newestOf(k.docs, join.RosterDocument, func(data []byte) uint64 {
+			roster, _, err := member.OpenRoster(data, k.state.Swarm, k.state.Trust.Roles().Roster)
+			if err != nil {
+				return 0
+			}
+			return roster.Epoch
+		})
+		return k.Apply(r, false)
+	}
+	return nil
+}
+
+// newestOf returns the stored document of the given kind that has the highest version. The given
+// function extracts a document's version, and returns 0 for an invalid document.
+func newestOf(d Documents, kind join.DocumentKind, version func([]byte) uint64) (best []byte) {
+	all, err := d.All(kind)
+	if err != nil {
+		return nil // the node then requests the document from other members
+	}
+	var newest uint64
+	for _, g := range all {
+		if data, err := d.Get(kind, g); err == nil {
+			if n := version(data); n > newest {
+				best, newest = data, n
+			}
+		}
+	}
+	return best
 }

@@ -1,6 +1,8 @@
 package verified
 
 import (
+	"errors"
+	"fmt"
 	"strconv"
 	"time"
 
@@ -184,4 +186,64 @@ func (v *View) Generation() uint32 {
 // first.
 func (v *View) MayPropose() bool {
 	return v.Trust.Ref() == v.Order.Trust || (v.undecided && v.base == v.Order.Trust.Digest)
+}
+
+// ErrClock is returned when an operator's node refuses to sign because its clock is implausible.
+// Set the clock, or confirm the date by renewing the trust metadata.
+var ErrClock = errors.New("node: this machine's clock appears to be wrong")
+
+// MaxIdleTime is the longest time that a swarm is assumed to be idle. A clock that is further ahead
+// of the last signed time needs a user's confirmation.
+const MaxIdleTime = 366 * 24 * time.Hour
+
+// CheckClock returns an error if the local clock is more than MaxIdleTime ahead of the newest time
+// in the swarm's signed documents. If this node signed a document with such a wrong time, robots
+// without a reliable clock would adopt that time.
+func (v *View) CheckClock() error {
+	now, known := time.Now(), v.TimeFloor()
+	if known.IsZero() || now.Sub(known) <= MaxIdleTime {
+		return nil
+	}
+	return fmt.Errorf("%w: the clock shows %s, but the swarm's newest signed document is dated %s", ErrClock, now.Format(time.DateOnly), known.Format(time.DateOnly))
+}
+
+// NextGenesis returns the genesis that starts the next generation. It increments the rollout count,
+// so that operator commands for earlier rollouts cannot be replayed.
+func (v *View) NextGenesis(voters []order.Voter, reason string) *order.Genesis {
+	o := v.Order
+	return &order.Genesis{
+		Format: order.GenesisFormat, Reason: reason, Roles: v.Trust.Roles(), After: v.Pointer(),
+		Order: order.Order{
+			Format: order.Format, Swarm: v.Swarm, Generation: o.Generation + 1, Level: o.Level, Time: v.genesisTime().Unix(),
+			Electorate: order.Electorate{Version: 1, Voters: voters}, Roster: v.RosterRef, Trust: v.Trust.Ref(),
+			Components: o.Components, Quarantine: o.Quarantine, Halt: max(v.HaltCounter, o.Halt), Rollouts: o.Rollouts + 1,
+		},
+	}
+}
+
+// A keyIndex speeds up finding a member by key, which every incoming stream requires.
+type keyIndex struct {
+	roster *member.Roster
+	first  []byte // the first byte of each member's key
+}
+
+func indexKeys(r *member.Roster) keyIndex {
+	if r == nil {
+		return keyIndex{}
+	}
+	x := keyIndex{r, make([]byte, len(r.Members))}
+	for i := range r.Members {
+		x.first[i] = r.Members[i].Key[0]
+	}
+	return x
+}
+
+// find is equivalent to the roster's ByKey.
+func (x keyIndex) find(k envelope.Key) *member.Member {
+	for i, first := range x.first {
+		if m := &x.roster.Members[i]; first == k[0] && m.Key == k && !m.Revoked {
+			return m
+		}
+	}
+	return nil
 }

@@ -1,0 +1,160 @@
+package maintenance
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// An Import is the result of importing a .star file.
+type Import struct {
+	Release *manifest.Release
+	Packs   int     // the number of the file's delta packs that are stored and served
+	Refused []error // why the other packs were refused; robots download chunks instead
+	Text    string
+}
+
+// addPacks appends a summary of the packs to i.Text.
+func (i *Import) addPacks() {
+	if i.Packs > 0 {
+		i.Text += fmt.Sprintf("; delta packs imported: %d", i.Packs)
+	}
+	if len(i.Refused) > 0 {
+		i.Text += fmt.Sprintf("; delta packs rejected: %d (%v), so robots download the changed chunks instead", len(i.Refused), i.Refused[0])
+	}
+}
+
+// Import stores the images of a .star file and serves them to other members. It also adopts the
+// file's trust metadata if that is newer than this node's. Data that the node already has is not
+// read again. Import works on every node, and nearby robots then download the release from that
+// node.
+//
+// Delta packs are imported before the images, so that robots find them as soon as they can
+// download. If disk space may be too short for the images, the packs are imported afterwards. Packs
+// with an unknown signer are tried again after the file's trust metadata is adopted.
+func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
+	if !im.Cluster.IsReady() {
+		return nil, model.ErrNotReady
+	}
+	done, err := im.Cache.Lock(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer done()
+	b, err := bundle.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	rel := b.Release()
+	progress, end := im.operations.begin("import", path)
+	defer end()
+	var before, total int64 // bytes of the variants imported so far, and of all variants
+	for _, v := range rel.Variants {
+		total += int64(v.Bytes)
+	}
+	if room, err := im.Cache.SpaceNeeded(b); err != nil {
+		return nil, errors.Join(err, b.Close())
+	} else if store.Admit(im.Cluster.Dir.Path("images"), room, im.ReserveBytes) == nil {
+		im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
+	}
+	for _, v := range rel.Variants {
+		img, err := b.Image(v.Manifest)
+		if err == nil {
+			err = im.Cache.Import(ctx, img, func(done int64) { progress(before+done, total) })
+			before += int64(v.Bytes)
+		}
+		if err != nil {
+			return nil, errors.Join(fmt.Errorf("import %s%s: %w", rel.Describe(), human.VariantSuffix(v.Name), err), b.Close())
+		}
+	}
+	if _, err := im.Cluster.Docs.Put(join.ReleaseDocument, b.ReleaseBytes()); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	if _, err := im.Cluster.Docs.Put(join.ProvenanceDocument, b.ProvenanceBytes()); err != nil {
+		return nil, errors.Join(err, b.Close())
+	}
+	if md := b.Metadata(); len(md) > 0 {
+		offer := im.Cluster.Keeper.Offer
+		if im.Cluster.OperatorNode {
+			offer = im.Cluster.Keeper.OfferLocal
+		}
+		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.isSuperseded(err, b.ReleaseBytes()) {
+			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
+		}
+	}
+	out := &Import{Release: rel, Text: rel.Describe() + " is imported, and robots can now download it from this machine"}
+	out.Packs, out.Refused = im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
+	out.addPacks()
+	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)
+	if len(out.Refused) > 0 {
+		im.Log.Warn("ignoring delta packs", "release", rel.Describe(), "err", errors.Join(out.Refused...))
+	}
+	im.History.Record(model.Event{Kind: "imported", Release: rel.Version, Text: out.Text})
+	return out, b.Close()
+}
+
+// isSuperseded reports whether err is harmless for an import. Two conditions must hold. First, err
+// means that the bundle's trust metadata is older than this node's or has forked from it. Second,
+// this node's own metadata lists the release.
+func (im *Images) isSuperseded(err error, release []byte) bool {
+	if !errors.Is(err, trust.ErrRollback) && !errors.Is(err, trust.ErrFork) {
+		return false
+	}
+	_, err = im.Cluster.View().Trust.VerifyRelease(release)
+	return err == nil
+}
+
+// An Exporting is a release that is being exported as a bundle. The caller must close it.
+type Exporting struct {
+	*bundle.Export
+	held *inventory.Export
+}
+
+// Export creates a bundle of a release from the images in the slots and the cache. The bundle
+// includes this node's trust metadata, so it is self-contained. The release's provenance is fetched
+// from other members if necessary. If packs is true, the bundle also includes the local delta packs
+// that lead to the release. Starling versions that do not support packs reject a bundle that
+// contains them.
+//
+// Errors wrap model.ErrNoRelease, model.ErrNoImage or verified.ErrNoDocument. model.ErrNoImage
+// means that a variant's image is missing; a robot has only the image of its own variant. If the
+// trust metadata does not list the release, the error wraps the error from that check.
+func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
+	v := im.Cluster.ReadyView()
+	if v == nil || v.Trust == nil {
+		return nil, model.ErrNotReady
+	}
+	rel, err := im.releaseNamed(component, version)
+	if err != nil {
+		return nil, err
+	}
+	doc := rel.Encode()
+	if _, err := v.Trust.VerifyRelease(doc); err != nil {
+		return nil, fmt.Errorf("export %s: %w", releaseName(rel), err)
+	}
+	provenance, err := im.Documents.Get(ctx, join.ProvenanceDocument, rel.Provenance)
+	if err != nil {
+		return nil, fmt.Errorf("export %s: cannot get the release's provenance, because no member that imported it is reachable: %w", releaseName(rel), err)
+	}
+	held, err := im.Cache.OpenExport(ctx, v, rel, packs)
+	if err != nil {
+		return nil, err
+	}
+	out, err := bundle.NewExport(doc, provenance, v.Trust.Bundle().Encode(), held.Images, held.Packs)
+	if err != nil {
+		return nil, errors.Join(err, held.Close())
+	}
+	return &Exporting{out, held}, nil
+}
+
+// Close releases the images.
+func (e *Exporting) Close() error { return e.held.Close() }

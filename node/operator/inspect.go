@@ -1,0 +1,327 @@
+package operator
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"os/exec"
+	"path"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/machine/launchers"
+)
+
+// inspectCommand checks the command that robots will run. If the variant has no command, it looks
+// for a file named "run" in the image and records that file in v as the command. The first result
+// holds warnings about the image. The second holds warnings about dependencies on the robot's
+// system, and is complete only if the parameter all is true.
+func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
+	if e := found.File("run"); len(v.Run) == 0 && e != nil && e.Kind == manifest.File {
+		v.Run = []string{"run"}
+	}
+	if len(v.Run) == 0 {
+		w := bundle.Warning{Name: "the release" + human.VariantSuffix(v.Name), What: "has no command to run, so each robot's configuration must set \"run\", \"unit\", or \"driver: data\" (for files without a program)", Advice: "specify a command with --run COMMAND"}
+		if at := findByBaseName(found, "run"); strings.Count(at, "/") == 1 {
+			w.What, w.Advice = "has no command to run, and the file named \"run\" is in a subdirectory", "use --run "+human.ShellQuote(at)
+		}
+		if slices.ContainsFunc(manifest.ComposeFiles, func(name string) bool { return found.File(name) != nil }) && !bundle.IsArchive(v.Path) {
+			w.What, w.Advice = "has a compose file, but no command to run", "use --driver compose to ship the container images and run the compose file on robots"
+		}
+		if found.Container {
+			w.What, w.Advice = "is a container image, but has no command to run", "use --driver container to run it with podman or docker, or --run COMMAND to run one of its programs without a container"
+		}
+		return []bundle.Warning{w}, nil
+	}
+	run, platform := v.Run[0], v.Match[member.PlatformLabel]
+	switch {
+	case filepath.IsAbs(run):
+	case strings.Contains(run, "/") || found.File(run) != nil:
+		if odd = found.Runs(run, platform); len(odd) == 0 {
+			odd, system = systemDependencies(found, run, platform, all)
+		}
+	default: // the command is looked up in the robot's PATH
+		if _, err := exec.LookPath(run); err == nil || !all {
+			break
+		}
+		w := bundle.Warning{Name: run, What: "is the command to run, but was not found in the image or in this machine's PATH", Advice: "make sure that it is installed on all robots"}
+		if at := findByBaseName(found, run); at != "" {
+			w.What, w.Advice, w.Fails = "is the command to run, but is in another directory of the image", "use --run "+human.ShellQuote(at), true
+		}
+		system = append(system, w)
+	}
+	return append(odd, found.Activates(v.Run)...), system
+}
+
+// findByBaseName returns the path of the least deeply nested file with this name, or "" if the
+// image has none.
+func findByBaseName(found *bundle.Found, name string) (at string) {
+	for i := range found.Entries {
+		e := &found.Entries[i]
+		if e.Kind == manifest.File && path.Base(e.Path) == name && (at == "" || strings.Count(e.Path, "/") < strings.Count(at, "/")) {
+			at = e.Path
+		}
+	}
+	return at
+}
+
+// colconMark is a file that colcon writes into the install tree of every workspace.
+const colconMark = ".colcon_install_layout"
+
+// wrapForColcon wraps run in a shell that first sources setup.sh, if the image is a colcon
+// workspace. It overrides the prefix, because setup.sh contains the build path, which differs from
+// the path on robots.
+func wrapForColcon(found *bundle.Found, run []string) []string {
+	has := func(name string) bool {
+		e := found.File(name)
+		return e != nil && e.Kind == manifest.File
+	}
+	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a "run" script sets up its own environment
+		return run
+	}
+	return append([]string{"sh", "-c", `COLCON_CURRENT_PREFIX="$STARLING_SLOT"; . "$STARLING_SLOT/setup.sh" && exec "$@"`, "setup.sh"}, run...)
+}
+
+// maxImageDocument limits how much of a container image's manifest or configuration is read.
+const maxImageDocument = 1 << 20
+
+// inspectProbes warns if a variant would count as healthy without evidence.
+func inspectProbes(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning) {
+	s, _ := manifest.ParseSettings(v.Settings) // empty, or checked by inspectSettings
+	for _, p := range s.Probes {
+		if s.Beside && len(p.Exec) == 0 {
+			odd = append(odd, bundle.Warning{Name: "probe " + p.Name, What: "may be satisfied by the previous container, which keeps running during a blue-green update (setting \"beside\")",
+				Advice: "use an exec probe, which runs in the new container"})
+		}
+	}
+	run, probed := v.Run, len(s.Probes) > 0
+	if v.Driver == manifest.ContainerDriver {
+		image := imageConfigOf(found)
+		if len(run) == 0 {
+			run = slices.Concat(image.Entrypoint, image.Cmd)
+		}
+		probed = probed || len(image.Healthcheck.Test) > 1 // a single word is "NONE"
+	}
+	if l := launchers.Find(run, found); l.Name != "" && !probed {
+		odd = append(odd, bundle.Warning{Name: l.Name, What: "keeps running when a program that it started dies, and the release has no probe to detect that",
+			Advice: "add a probe to " + SettingsFiles[0] + ", unless robot.yaml has one on every robot"})
+	}
+	return odd
+}
+
+// imageConfig is the part of a container image's configuration that inspectProbes needs.
+type imageConfig struct {
+	Entrypoint, Cmd []string
+	Healthcheck     struct{ Test []string }
+}
+
+// imageConfigOf returns the zero value if the configuration cannot be read.
+func imageConfigOf(found *bundle.Found) imageConfig {
+	decode := func(name string, into any) bool {
+		in, err := found.Open(name)
+		if err != nil {
+			return false
+		}
+		defer in.Close() //nolint:errcheck // open for reading only
+		return json.NewDecoder(io.LimitReader(in, maxImageDocument)).Decode(into) == nil
+	}
+	var images []struct{ Config string }
+	var file struct{ Config imageConfig }
+	if !decode("manifest.json", &images) || len(images) == 0 || !decode(images[0].Config, &file) {
+		return imageConfig{}
+	}
+	return file.Config
+}
+
+// SettingsFiles are the default names of the file that holds a release's settings.
+var SettingsFiles = []string{"starling-release.yaml", "starling-release.yml"}
+
+// inspectSettings returns warnings about settings of a variant that will not work as intended.
+func inspectSettings(found *bundle.Found, v *bundle.VariantSpec) (odd []bundle.Warning, err error) {
+	if v.Settings == nil {
+		for _, name := range SettingsFiles {
+			if found.File(name) != nil && bundle.IsArchive(v.Path) {
+				odd = append(odd, bundle.Warning{Name: v.Path + ":" + name, What: "is ignored because it is inside an archive", Advice: "extract the file and pass it with --settings " + human.ShellQuote(name), Fails: true})
+			}
+		}
+		return odd, nil
+	}
+	s, err := manifest.ParseSettings(v.Settings)
+	for _, name := range slices.Sorted(maps.Keys(s.Env)) {
+		if ref := install.Unexpanded(s.Env[name]); ref != "" {
+			odd = append(odd, bundle.Warning{Name: "env " + name, What: "contains " + ref + ", which is passed to the program unexpanded", Advice: "use the literal value; only Starling's own variables, such as $STARLING_DATA and $STARLING_ROBOT, are expanded"})
+		}
+	}
+	for _, p := range ProbeCommands(v) {
+		if len(p.Exec) == 0 || path.IsAbs(p.Exec[0]) || v.Driver == manifest.ContainerDriver {
+			continue
+		}
+		w := bundle.Warning{Name: p.Exec[0], Fails: true}
+		switch e, inRelease := found.File(w.Name), strings.Contains(w.Name, "/"); {
+		case inRelease && e == nil:
+			w.What, w.Advice = "is not in the release", "add the file to the release, or use the absolute path of a program on the robot"
+		case inRelease && e.Mode&0o100 == 0:
+			w.What, w.Advice = "is not executable", "chmod +x "+human.ShellQuote(w.Name)
+		case !inRelease && e != nil && e.Kind == manifest.File:
+			w.What, w.Advice = "is looked up in the robot's PATH", "to run the file in the release, write ./"+w.Name
+		default:
+			continue
+		}
+		w.What = "is the command of " + p.Name + ", but " + w.What
+		odd = append(odd, w)
+	}
+	return odd, err
+}
+
+// ProbeCommands returns the commands of a variant's probes and metric sources, each with a
+// descriptive name.
+func ProbeCommands(v *bundle.VariantSpec) (all []manifest.Probe) {
+	s, _ := manifest.ParseSettings(v.Settings) // both are empty or were encoded by this program
+	m, _ := manifest.ParseMeasure(v.Measure)
+	for _, p := range s.Probes {
+		all = append(all, manifest.Probe{Name: "probe " + p.Name, Exec: p.Exec})
+	}
+	for _, x := range m.Sources {
+		all = append(all, manifest.Probe{Name: "source " + x.Name, Exec: x.Exec})
+	}
+	return all
+}
+
+// hostLibraries lists the shared libraries that are installed on this machine.
+type hostLibraries struct {
+	libraries map[string]string // paths by name; nil if unknown
+}
+
+// loadHostLibraries reads the dynamic loader's cache and the directories in LD_LIBRARY_PATH.
+func loadHostLibraries() hostLibraries {
+	m := hostLibraries{}
+	ldconfig := "/sbin/ldconfig" // /sbin is not in most users' PATH
+	if found, err := exec.LookPath("ldconfig"); err == nil {
+		ldconfig = found
+	}
+	out, err := exec.Command(ldconfig, "-p").Output()
+	if err != nil {
+		return m
+	}
+	m.libraries = map[string]string{}
+	for line := range strings.Lines(string(out)) { // "	libssl.so.3 (libc6,x86-64) => /lib/x86_64-linux-gnu/libssl.so.3"
+		if name, at, is := strings.Cut(strings.TrimSpace(line), " => "); is {
+			name, _, _ = strings.Cut(name, " ")
+			m.libraries[name] = at
+		}
+	}
+	for _, dir := range filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")) {
+		files, err := os.ReadDir(dir)
+		if err != nil {
+			continue // the loader also ignores unreadable directories
+		}
+		for _, f := range files {
+			m.libraries[f.Name()] = filepath.Join(dir, f.Name())
+		}
+	}
+	return m
+}
+
+// lacks reports whether the library is known to be missing on this machine.
+func (m hostLibraries) lacks(library string) bool {
+	return m.libraries != nil && m.libraries[library] == ""
+}
+
+// packages returns the Debian packages that provide the libraries on this machine, as far as dpkg
+// knows them.
+func (m hostLibraries) packages(libraries []string) []string {
+	args := []string{"-S"}
+	for _, name := range libraries {
+		if m.libraries[name] != "" {
+			args = append(args, "*/"+name) // the cache may list /lib where dpkg lists /usr/lib
+		}
+	}
+	if len(args) == 1 {
+		return nil
+	}
+	found, _ := exec.Command("dpkg-query", args...).Output() // fails if any library belongs to no package, but still prints the others
+	var out []string
+	for line := range strings.Lines(string(found)) { // "zlib1g:amd64: /lib/x86_64-linux-gnu/libz.so.1"
+		if of, _, is := strings.Cut(line, ":"); is && !slices.Contains(out, of) {
+			out = append(out, of)
+		}
+	}
+	slices.Sort(out)
+	return out
+}
+
+// usualInterpreters are installed on almost every robot.
+var usualInterpreters = []string{"sh", "bash", "dash", "env", "perl", "python3"}
+
+// systemDependencies checks what a command and the image's other programs require from the robot's
+// system. The first result lists problems that will prevent the command from running. The second
+// lists what robots must provide, and is complete only if the parameter all is true.
+func systemDependencies(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
+	program := found.Program(command)
+	here := runtime.GOOS + "/" + runtime.GOARCH
+	if program.Platform != "" && program.Platform != here && platform == "" {
+		needs = append(needs, bundle.Warning{Name: found.Name(command), What: "is built for " + program.Platform + ", and cannot run on other platforms",
+			Advice: "if the swarm has other platforms, add a variant for each: --variant NAME=PATH,platform=" + program.Platform})
+	}
+	if by := cmp.Or(program.Looks, program.Interpreter); by != "" {
+		at, err := exec.LookPath(by)
+		switch {
+		case err != nil:
+			fails = append(fails, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + strconv.Quote(by) + ", which is not installed on this machine", Fails: true,
+				Advice: "install the interpreter here and on all robots, or add it to the image and start the program with it"})
+		case !slices.Contains(usualInterpreters, path.Base(by)) && all:
+			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + strconv.Quote(by) + " on the robot", Advice: "make sure that it is installed on all robots; on this machine it is " + at})
+		}
+	}
+	own, others := found.Libraries(command)
+	if len(own)+len(others) == 0 {
+		return fails, needs
+	}
+	machine := loadHostLibraries()
+	if program.Platform != "" && !program.RunsOn(here) {
+		machine = hostLibraries{} // this machine's libraries are for another platform
+	}
+	var names []string
+	by := ""
+	for _, l := range own {
+		switch {
+		case l.At != "" && machine.libraries[l.Name] == "":
+			beside, err := filepath.Rel(path.Dir(command), path.Dir(l.At))
+			if err != nil { // not expected: both paths are inside the image
+				beside = path.Dir(l.At)
+			}
+			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, but cannot find the copy at %s in the image", l.Name, l.At), Fails: true,
+				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
+		case machine.lacks(l.Name):
+			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, which is neither in the image nor on this machine", l.Name), Fails: true,
+				Advice: "add the library to the image next to the program, or install it on all robots"})
+		default:
+			names, by = append(names, l.Name), cmp.Or(by, l.By)
+		}
+	}
+	for _, l := range others {
+		names, by = append(names, l.Name), cmp.Or(by, l.By)
+	}
+	if len(names) == 0 || !all {
+		return fails, needs
+	}
+	advice := "install them on all robots, or add them to the image"
+	if packages := machine.packages(names); len(packages) > 0 {
+		advice = "install them on all robots: sudo apt install " + strings.Join(packages, " ")
+	}
+	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
+}
+
+// shownLibraries is the maximum number of library names in one warning.
+const shownLibraries = 12
