@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -172,15 +171,6 @@ func (r *ReportView) TrialWaits() bool {
 	return r.PhaseValue() == member.Trial && r.ResultValue() == member.Deferred && r.Cause().Code != cause.TrialResumed
 }
 
-// Updating reports whether the robot is working on an update or a rollback, and not waiting for its turn.
-func (r *ReportView) Updating() bool {
-	switch r.PhaseValue() {
-	case member.Fetching, member.Staging, member.Armed, member.Trial, member.Reverting:
-		return true
-	}
-	return false
-}
-
 // Runs reports whether the member has reported that it runs a release of a component.
 func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 	return slices.ContainsFunc(w.Reports, func(r ReportView) bool {
@@ -197,12 +187,6 @@ func (r *ReportView) LacksNeed() bool {
 
 // MaxNamed is the maximum number of robots that one message lists by name.
 const MaxNamed = 8
-
-// WithMemberNames takes a message from package rollout and replaces the member indexes in it with
-// member names.
-func WithMemberNames(v *verified.View, sentence string) string {
-	return order.NameRobots(sentence, v.Roster)
-}
 
 // MemberNames returns the names of the members in s.
 func MemberNames(v *verified.View, s member.Set) []string {

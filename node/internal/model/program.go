@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 
@@ -36,17 +37,6 @@ func (c *ComponentView) Why() string { return cause.DescribeRobot(c.Cause()) }
 // Stop returns Stopped as a cause.
 func (c *ComponentView) Stop() cause.Cause { return causeOrLegacy(c.StopCause, c.Stopped) }
 
-// Stop returns the manual stop of the program, or the zero Cause if there is none or it is unknown.
-func (r *ReportView) Stop() cause.Cause {
-	switch {
-	case r.StopCause != nil:
-		return *r.StopCause
-	case r.Program == member.ProgramStopped:
-		return legacy.ParseStop(r.ProgramCause)
-	}
-	return cause.Cause{}
-}
-
 func describeProgram(component string, installed *ReleaseName, s ProgramState, stale bool) string {
 	switch {
 	case component == fleetconfig.Component:
@@ -75,8 +65,9 @@ func (r *ReportView) DescribeProblem() string {
 		return ""
 	}
 	if r.ResultValue() != member.Failed || r.Release == nil || r.Release.Digest == r.Running.Digest {
-		if stop := r.Stop(); stop.Command != "" && r.Program == member.ProgramStopped {
-			return r.Describe() + " " + DescribeStop(stop)
+		stop := cmp.Or(r.StopCause, new(legacy.ParseStop(r.ProgramCause))) // older agents send only the text
+		if stop.Command != "" && r.Program == member.ProgramStopped {
+			return r.Describe() + " " + DescribeStop(*stop)
 		}
 		return human.WithCause(r.Describe(), r.ProgramCause)
 	}

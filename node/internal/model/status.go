@@ -94,12 +94,6 @@ func (w *Warning) Robots() []string {
 	return w.About.Robots
 }
 
-// Covers reports whether s includes the subject other. It is false if either is nil.
-func (s *Subject) Covers(other *Subject) bool {
-	return s != nil && other != nil && (s.Component == "" || other.Component == "" || s.Component == other.Component) &&
-		!slices.ContainsFunc(other.Robots, func(name string) bool { return !slices.Contains(s.Robots, name) })
-}
-
 // Warns reports whether the status has a warning with one of the codes.
 func (s *Status) Warns(codes ...string) bool {
 	return slices.ContainsFunc(s.Warnings, func(w Warning) bool { return slices.Contains(codes, w.Code) })

@@ -144,9 +144,9 @@ func (x *Exchange) handleWarnings(_ context.Context, peer envelope.Key, _ []byte
 
 // Warnings implements Peers.
 func (x *Exchange) Warnings(ctx context.Context, id member.ID) (out []model.Warning, err error) {
-	m := x.Cluster.View().Roster.ByID(id)
-	if m == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	m, err := x.RPC.Member(id)
+	if err != nil {
+		return nil, err
 	}
 	var l warningList
 	data, err := x.RPC.Call(ctx, m.Key, warningsProtocol, nil, maxWarningsBytes)

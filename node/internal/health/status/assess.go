@@ -386,7 +386,7 @@ func assessReport(s *model.Status, r *model.ReportView) (health Health, state, c
 		return HealthWarning, string(r.Program), "program stopped on"
 	case phase == member.Trial:
 		return HealthUpdating, string(HealthUpdating), "health check in progress on"
-	case r.Updating():
+	case updating(r):
 		return HealthUpdating, string(HealthUpdating), "update in progress on"
 	case r.Program == member.ProgramStarting:
 		return HealthUpdating, string(r.Program), "program starting on"
@@ -396,4 +396,13 @@ func assessReport(s *model.Status, r *model.ReportView) (health Health, state, c
 		return HealthWarning, "no release", "no release of " + r.Component + " is installed on"
 	}
 	return HealthUnknown, string(HealthUnknown), "program state unknown on" // or a state of a newer build
+}
+
+// updating reports whether the robot is working on an update or a rollback, and not waiting for its turn.
+func updating(r *model.ReportView) bool {
+	switch r.PhaseValue() {
+	case member.Fetching, member.Staging, member.Armed, member.Trial, member.Reverting:
+		return true
+	}
+	return false
 }

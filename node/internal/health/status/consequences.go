@@ -53,7 +53,7 @@ func causeOf(all []model.Warning, w *model.Warning) int {
 			continue
 		}
 		i := slices.IndexFunc(all, func(c model.Warning) bool {
-			return slices.Contains(row.causes, c.Code) && (row.anyRobot || c.About.Covers(w.About))
+			return slices.Contains(row.causes, c.Code) && (row.anyRobot || covers(c.About, w.About))
 		})
 		if i >= 0 {
 			return i
@@ -96,4 +96,10 @@ func nameRootCause(all []model.Warning, f *Finding) {
 		root := &all[rootOf(all, i)]
 		f.Text, f.Next = human.OneLine(f.Text+"; probable cause: "+root.Text, maxAlertText), human.OneLine(root.Next, maxAlertText)
 	}
+}
+
+// covers reports whether s includes the subject other. It is false if either is nil.
+func covers(s, other *model.Subject) bool {
+	return s != nil && other != nil && (s.Component == "" || other.Component == "" || s.Component == other.Component) &&
+		!slices.ContainsFunc(other.Robots, func(name string) bool { return !slices.Contains(s.Robots, name) })
 }

@@ -296,11 +296,11 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", model.NoNextStep, "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.May == rollout.MayFetch:
-		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, model.WithMemberNames(v, t.Reason))
+		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, order.NameRobots(t.Reason, v.Roster))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":
 		explainAs(x, "moving", wait, "%s is waiting to update to %s: %s, and %s is updating now", w.ID, to, oneAtATime, sn.switchingVoter(v, w.Index))
 	default:
-		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, rep.Phase, model.WithMemberNames(v, t.Reason), because)
+		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, rep.Phase, order.NameRobots(t.Reason, v.Roster), because)
 	}
 }
 

@@ -69,7 +69,7 @@ func (sn *Snapshot) voterDetails(v *verified.View) []string {
 	}
 	for i, line := range sn.State.ExplainState() {
 		if i > 0 { // the first line repeats rollout.Explain
-			out = append(out, sn.withFullQuote(v, v.Order.Rollout.Component, v.Order.Rollout.Why(v.Roster).Cause(), model.WithMemberNames(v, line)))
+			out = append(out, sn.withFullQuote(v, v.Order.Rollout.Component, v.Order.Rollout.Why(v.Roster).Cause(), order.NameRobots(line, v.Roster)))
 		}
 	}
 	return out

@@ -40,7 +40,7 @@ const (
 	packServed  = "the delta pack is signed and served by this node"
 )
 
-// PackLogMessages gives the log message for each Pack.Text. Log messages never change their wording.
+// PackLogMessages gives the log message for each Pack.Text.
 var PackLogMessages = map[string]string{
 	packExists:  "the delta pack already exists",
 	packUseless: "no delta pack created: it would save too little",

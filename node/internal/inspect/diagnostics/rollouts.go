@@ -149,7 +149,7 @@ func viewCourse(v *verified.View, by member.ID, id uint64, c *rollout.Course) *C
 		out.Stages = append(out.Stages, CourseStage{s.Stage.String(), s.Wave, model.MemberNames(v, s.Robots), int(s.MayFail), s.SoakSeconds, s.ExposureSeconds})
 	}
 	for _, m := range c.Metrics {
-		out.Metrics = append(out.Metrics, CourseMetric{m.Watch.Name, m.Watch.LimitPermille, human.OneLine(model.WithMemberNames(v, m.Finding), maxFindingBytes), m.Holds})
+		out.Metrics = append(out.Metrics, CourseMetric{m.Watch.Name, m.Watch.LimitPermille, human.OneLine(order.NameRobots(m.Finding, v.Roster), maxFindingBytes), m.Holds})
 	}
 	return out
 }
@@ -257,7 +257,7 @@ func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	}
 	out := c.Explain(p)
 	for i := range out {
-		out[i] = model.WithMemberNames(v, out[i])
+		out[i] = order.NameRobots(out[i], v.Roster)
 	}
 	return out
 }
