@@ -5,8 +5,6 @@
 // that released builds send and store.
 package cause
 
-import "time"
-
 // A Code identifies a kind of cause. Codes are stored and sent, so their values never change. A
 // reader must accept codes that it does not know, because a newer build may have sent them.
 type Code string
@@ -17,10 +15,8 @@ const Other Code = "other"
 // A Cause is a code and its fields. Each code documents the fields that it uses. The zero value
 // means that there is no cause.
 type Cause struct {
-	Code     Code          `json:"code"`
-	Robots   []string      `json:"robots,omitempty"`
-	Release  string        `json:"release,omitempty"`
-	Duration time.Duration `json:"duration_ns,omitempty"`
+	Code   Code     `json:"code"`
+	Robots []string `json:"robots,omitempty"`
 	// Count is a number of things, out of Total.
 	Count      int      `json:"count,omitempty"`
 	Total      int      `json:"total,omitempty"`

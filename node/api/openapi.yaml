@@ -1697,11 +1697,6 @@ components:
           type: array
           items:
             type: string
-        release:
-          type: string
-        duration_ns:
-          type: integer
-          format: int64
         count:
           type: integer
           description: '`count` is a number of things, out of `total`.'

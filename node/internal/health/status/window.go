@@ -12,11 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-const (
-	untilWindowOpens = "the update window opens"
-	// opensAt precedes the time in rollout.WindowReason.
-	opensAt = ", opens at "
-)
+const untilWindowOpens = "the update window opens"
 
 // waitsForWindow reports whether a rollout waits for the window of its plan or of its robots.
 func waitsForWindow(r *order.Rollout) bool {

@@ -173,8 +173,6 @@ export interface Point {
 export interface Cause {
   code: string;
   robots?: string[];
-  release?: string;
-  duration_ns?: number;
   count?: number;
   total?: number;
   components?: string[];
