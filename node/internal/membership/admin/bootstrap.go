@@ -41,7 +41,7 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 		case voters < 1 || voters > order.MaxVoters:
 			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
-		seats, err := ad.chooseVoters(v, voters)
+		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
 			return err
 		}
@@ -104,7 +104,7 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 		case voters < 1 || voters > order.MaxVoters:
 			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
-		seats, err := ad.chooseVoters(v, voters)
+		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
 			return err
 		}
@@ -123,8 +123,7 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 // chooseVoters returns the voters for a manual bootstrap. It chooses the first eligible robots in
 // the roster that are online. If they are too few and also fewer than electorate.InitialVoters, it
 // adds this node, unless this node is relayed.
-func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, error) {
-	members := ad.Cluster.Members()
+func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, voters int) ([]order.Voter, error) {
 	seats := founders(v, members, voters)
 	if me := v.Me(); me != nil && !members[me.Index].Relayed && len(seats) < min(voters, electorate.InitialVoters) {
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})
@@ -134,7 +133,7 @@ func (ad *Service) chooseVoters(v *verified.View, voters int) ([]order.Voter, er
 		if members[v.Self].Relayed {
 			self = "and this node cannot vote because it is relayed"
 		}
-		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", model.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members))
+		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", model.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members).Text)
 	}
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil

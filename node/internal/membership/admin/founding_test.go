@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
@@ -158,6 +159,15 @@ func TestFoundersAreRobotsThatAreOn(t *testing.T) {
 	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined and are online (2 joined; offline: off)", describeMissingVoters(v, there).Text)
 	v.Roster = &member.Roster{Members: r.Members[:1]}
 	require.Equal(t, "the swarm bootstraps when 4 robots that can vote have joined (0 joined so far)", describeMissingVoters(v, there).Text)
+}
+
+func TestBootstrapWithTooFewVotersNamesTheMissingRobots(t *testing.T) {
+	r := newFoundingRun()
+	r.set(3, gossip.Dead)
+	r.set(4, gossip.Dead)
+	_, err := chooseVoters(r.v, r.there, 4)
+	require.ErrorIs(t, err, model.ErrRequest)
+	require.Regexp(t, `including this node; the swarm bootstraps when .*: r3, r4$`, err.Error())
 }
 
 func TestARelayedRobotIsNoFounder(t *testing.T) {
