@@ -14,9 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// parentNetnsEnv is the environment variable in which reexecInNamespace passes the parent's network namespace
-// to the child. It holds the namespace instead of a boolean so that a stale value cannot make Open
-// modify the host's network.
+// parentNetnsEnv is the environment variable in which reexecInNamespace passes the parent's network
+// namespace to the child. It holds the namespace instead of a boolean so that a stale value cannot
+// make openBadLink modify the host's network.
 const parentNetnsEnv = "STARLING_BADLINK"
 
 // currentNetns returns the process's network namespace, such as "net:[4026531840]".

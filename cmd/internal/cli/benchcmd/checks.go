@@ -181,7 +181,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		instead := "; or remove the robot from the bench: starling node label " + id + " role="
 		switch runs := drill.ReportOf(all, id, b.component).Running.Ref(); {
 		case n.StateValue() != gossip.Alive:
-			return problem.New(api.Refused, "bring the robot online"+instead, "bench robot %s is %s", id, string(n.Presence()))
+			return problem.New(api.Refused, "bring the robot online"+instead, "bench robot %s is %s", id, n.Presence())
 		case n.Labels[member.PinLabel(b.component)] != "":
 			return problem.New(api.Refused, "unpin the robot: starling pin "+id+" --clear"+instead, "bench robot %s is pinned", id)
 		case n.Held:

@@ -36,6 +36,7 @@ type JoinResult struct {
 	Pending string `json:"pending,omitempty"`
 }
 
+// JoinedSchema is the schema of a JoinResult.
 const JoinedSchema = "starling.join/v1"
 
 // Join joins the swarm with the invite i. It runs a node that manages no components, and returns

@@ -19,7 +19,7 @@ import (
 
 // ReadInvite reads the invite that a command's arguments specify. The arguments are the path of a file, a
 // text invite, or "-" for standard input. A shell may have split a text invite into several
-// arguments. For a file, Read also returns the path.
+// arguments. For a file, ReadInvite also returns the path.
 func ReadInvite(c *cli.Env, args []string) (i *join.Invite, file string, err error) {
 	if len(args) == 1 && args[0] == "-" {
 		i, err = pastedInvite(c)

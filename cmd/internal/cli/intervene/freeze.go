@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
+// CheckFreezeReason returns an error if the reason of a freeze is too long.
 func CheckFreezeReason(reason string) error {
 	if len(reason) > 100 {
 		return problem.Usage(fmt.Sprintf("--reason is too long: %d bytes, the limit is 100", len(reason)))

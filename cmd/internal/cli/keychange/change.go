@@ -80,7 +80,7 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 	return a, nil
 }
 
-// Edit begins a change, and calls Edit.
+// Edit begins a change, applies edit to the swarm's keys, and proposes the result.
 func Edit(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
 	a, err := Begin(ctx, c, stolen)
 	if err != nil {

@@ -59,7 +59,6 @@ func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
 
 // ExplainOutdated turns trust.ErrDraft into an error that names the last publisher of the metadata.
 // It returns other errors unchanged.
-// ExplainOutdated explains the error of a draft that does not match the current trust metadata.
 func ExplainOutdated(err error, now *trust.Set) error {
 	if !errors.Is(err, trust.ErrDraft) {
 		return err

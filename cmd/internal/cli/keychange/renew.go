@@ -28,6 +28,7 @@ type RenewResult struct {
 // ownerRenewalWindow is how long before its expiry the owner-signed metadata is renewed.
 const ownerRenewalWindow = 60 * 24 * time.Hour
 
+// Renew extends the validity of the trust metadata. today is the value of --today, and may be empty.
 func Renew(ctx context.Context, c *cli.Env, today string) error {
 	now := time.Now()
 	if today != "" {

@@ -42,7 +42,7 @@ func isDeb(path string) bool {
 }
 
 // extractFromDeb copies one file from the Debian package pkg to the writer. name is the file's installed
-// path, such as /usr/bin/starlingd. Extract reads the data archive up to its trailing checksum, so
+// path, such as /usr/bin/starlingd. It reads the data archive up to its trailing checksum, so
 // a nil error means that the file is intact.
 func extractFromDeb(to io.Writer, pkg io.Reader, name string) error {
 	data, err := debData(pkg)

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// WriteExitCodes writes the table of exit codes.
-func WriteExitCodes(w io.Writer) {
+// writeExitCodes writes the table of exit codes.
+func writeExitCodes(w io.Writer) {
 	for _, i := range api.Codes() {
 		fmt.Fprintf(w, "  %3d   %-14s %s\n", i.Exit, i.Code, i.Meaning)
 	}
@@ -26,7 +26,7 @@ func WriteExitCodes(w io.Writer) {
 // exitCodesCommand returns the help topic "exit-codes", which is not runnable.
 func exitCodesCommand() *cobra.Command {
 	var table strings.Builder
-	WriteExitCodes(&table)
+	writeExitCodes(&table)
 	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: "Every command exits with one of these codes:\n\n" + table.String()}
 }
 

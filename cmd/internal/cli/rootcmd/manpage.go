@@ -42,7 +42,7 @@ func manPage(cmd *cobra.Command, date string) string {
 		return p.String()
 	}
 	var codes strings.Builder
-	WriteExitCodes(&codes)
+	writeExitCodes(&codes)
 	p.WriteString(".SH EXIT STATUS\n")
 	p.verbatim(strings.TrimRight(codes.String(), "\n"))
 	p.WriteString(".SH SEE ALSO\n.BR starlingd (8)\n")

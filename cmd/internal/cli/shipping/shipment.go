@@ -120,7 +120,7 @@ func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Outp
 func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, now time.Time) error {
 	rel, file := s.Release, s.File
 	if s.prebuilt {
-		if published, err := IsPublished(ctx, v, rel, now); err != nil {
+		if published, err := isPublished(ctx, v, rel, now); err != nil {
 			return err
 		} else if published {
 			return importFile(ctx, c, file.Path)

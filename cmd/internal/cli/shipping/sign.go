@@ -82,7 +82,8 @@ func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string,
 	if err != nil {
 		return nil, err
 	}
-	if l, ok := set.Release(rel.Component, rel.Version); ok && l.Ref == rel.Ref() && set.Expires().Sub(now) < renewWithin {
+	l, listed := set.Release(rel.Component, rel.Version)
+	if listed = listed && l.Ref == rel.Ref(); listed && set.Expires().Sub(now) < renewWithin {
 		operator, err := c.Keys().Open(h, trust.RoleOperator)
 		if err != nil {
 			return nil, err
@@ -91,7 +92,7 @@ func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string,
 	}
 	if alone, err := cosign.SignsAlone(c, h, set); err != nil {
 		return nil, err
-	} else if l, ok := set.Release(rel.Component, rel.Version); !alone && ok && l.Ref == rel.Ref() {
+	} else if !alone && listed {
 		return base, nil
 	} else if !alone {
 		return cosign.CollectRelease(ctx, c, h, set, file, rel, now)
@@ -108,9 +109,9 @@ func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string,
 	return trust.Publish(base, []*manifest.Release{rel}, signers, now)
 }
 
-// IsPublished reports whether the swarm already has an owner's signature on rel that needs no
+// isPublished reports whether the swarm already has an owner's signature on rel that needs no
 // renewal. If so, shipping rel needs neither the owner's key nor write access to the release file.
-func IsPublished(ctx context.Context, v *operator.Operator, rel *manifest.Release, now time.Time) (bool, error) {
+func isPublished(ctx context.Context, v *operator.Operator, rel *manifest.Release, now time.Time) (bool, error) {
 	l, ok := v.Trust.Release(rel.Component, rel.Version)
 	if !ok || l.Ref != rel.Ref() || v.Trust.Expires().Sub(now) < renewWithin {
 		return false, nil
