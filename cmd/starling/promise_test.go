@@ -3,6 +3,7 @@ package main
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -93,7 +94,7 @@ func TestKeys(t *testing.T) {
 
 // commandDirs returns the directories of the packages that implement the commands.
 func commandDirs(t *testing.T) []string {
-	groups, err := filepath.Glob("../internal/cli/*/doc.go")
+	groups, err := filepath.Glob("../internal/cli/*/*.go")
 	require.NoError(t, err)
 	require.NotEmpty(t, groups)
 	dirs := []string{".", "../../node/operator"}
@@ -103,5 +104,5 @@ func commandDirs(t *testing.T) []string {
 	for _, file := range groups {
 		dirs = append(dirs, filepath.Dir(file))
 	}
-	return dirs
+	return slices.Compact(dirs)
 }
