@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -204,7 +205,7 @@ func (c *checker) faultNode(path string, f *Fault) {
 	case (f.Behave != nil || f.OutOfMemory != nil || f.StopProgram != nil || f.HoldLock != nil) && c.noRobot(f.Pick):
 		c.fail(path, "this fault applies only to robots, but %q is not a robot", f.Pick.String())
 	case len(f.Race) > len(c.s.Operators):
-		c.fail(path, "%d commands for %d operator%s: a race has at most one command per operator", len(f.Race), len(c.s.Operators), strings.Repeat("s", len(c.s.Operators)-1))
+		c.fail(path, "%d commands for %s: a race has at most one command per operator", len(f.Race), human.Count(len(c.s.Operators), "operator"))
 	}
 }
 
