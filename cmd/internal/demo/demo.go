@@ -14,7 +14,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
 )
 
 // demoTimeout ends a demo that hangs.
@@ -51,15 +50,14 @@ func Run(ctx context.Context, o Options, out, errOut io.Writer) (err error) {
 	defer release()
 	ctx, stop := context.WithTimeoutCause(ctx, demoTimeout, fmt.Errorf("the demo did not finish within %s", demoTimeout))
 	defer stop()
-	dir, err := safefile.TempDir("starling-demo-")
-	if err != nil {
-		return fmt.Errorf("create a directory for the demo: %w", err)
-	}
 	lines := out
 	if o.JSON {
 		lines = errOut
 	}
-	d := &demo{o: o, dir: dir, out: lines, onWriteError: cancel, began: time.Now(), robots: map[string]*demoRobot{}}
+	d := &demo{o: o, out: lines, onWriteError: cancel, began: time.Now()}
+	if err := d.open("starling-demo-", "the demo"); err != nil {
+		return err
+	}
 	defer func() {
 		if o.Keep && err == nil {
 			return

@@ -28,8 +28,8 @@ func (d *demo) shipWorse(ctx context.Context) error {
 	d.printf("Shipped release 1.2.1, which raises the robots' path error from %s m to %s m", demoPathError, demoWorse)
 	d.printf("The rollout compares this metric between the canaries and the other robots (--metrics path_error_m)")
 	status := func() string {
-		if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2.1" {
-			return s.Rollout.Status
+		if r := d.rollout("1.2.1"); r != nil {
+			return r.Status
 		}
 		return order.Running.String()
 	}

@@ -1,9 +1,10 @@
 package demo
 
 import (
+	"cmp"
 	"context"
+	"crypto/rand"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
@@ -35,10 +36,6 @@ const demoSettings = "measure: {every: 500ms, sources: [{name: path_error_m, fil
 
 // play runs the whole scenario, from creating the swarm to printing the summary.
 func (d *demo) play(ctx context.Context) error {
-	var err error
-	if d.self, err = os.Executable(); err != nil {
-		return fmt.Errorf("find the starling executable: %w", err)
-	}
 	d.summary = Summary{Schema: "starling.demo/v1", Robots: d.o.Robots}
 	for _, act := range []func(context.Context) error{d.createSwarm, d.shipGood, d.shipBad, d.shipWorse, d.summarize} {
 		if err := act(ctx); err != nil {
@@ -71,9 +68,8 @@ func (d *demo) createSwarm(ctx context.Context) error {
 			return err
 		}
 	}
-	news := make(chan struct{}, 1)
 	for i := range d.o.Robots {
-		if err := d.startRobot(ctx, demoRobotName(i), demoModels[i%2], news); err != nil {
+		if err := d.startRobot(ctx, demoRobotName(i), demoModels[i%2]); err != nil {
 			return err
 		}
 	}
@@ -93,7 +89,7 @@ func (d *demo) createSwarm(ctx context.Context) error {
 // publish builds a release with one variant per model, signs it, and imports it into the operator's
 // node for robots to download.
 func (d *demo) publish(ctx context.Context, version, fault string) error {
-	args := []string{"release", "build", "--version", version, "--run", "run", "-o", d.star(version)}
+	args := []string{"--run", "run"}
 	if prev := d.active(); prev != "" {
 		args = append(args, "--fallback", prev)
 	}
@@ -104,17 +100,19 @@ func (d *demo) publish(ctx context.Context, version, fault string) error {
 		}
 		args = append(args, "--variant", fmt.Sprintf("%s=%s,model=%s", m, src, m))
 	}
-	if _, err := d.run(ctx, args...); err != nil {
-		return err
-	}
-	if _, err := d.run(ctx, "release", "sign", d.star(version)); err != nil {
-		return err
-	}
-	_, err := d.run(ctx, "release", "import", d.star(version))
-	return err
+	return d.buildAndImport(ctx, version, args)
 }
 
-func (d *demo) star(version string) string { return filepath.Join(d.dir, "app-"+version+".star") }
+// buildAndImport builds a release with the given further arguments, signs it and imports it.
+func (d *demo) buildAndImport(ctx context.Context, version string, args []string) error {
+	star := filepath.Join(d.dir, "app-"+version+".star")
+	for _, args := range [][]string{append([]string{"release", "build", "--version", version, "-o", star}, args...), {"release", "sign", star}, {"release", "import", star}} {
+		if _, err := d.run(ctx, args...); err != nil {
+			return err
+		}
+	}
+	return nil
+}
 
 func writeProgram(dir, version, model, fault string) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -128,10 +126,7 @@ func writeProgram(dir, version, model, fault string) error {
 		return err
 	}
 	ballast := make([]byte, programBytes)
-	r := rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64()))
-	for i := range ballast {
-		ballast[i] = byte(r.Uint32())
-	}
+	rand.Read(ballast)
 	return os.WriteFile(filepath.Join(dir, "model.bin"), ballast, 0o644)
 }
 
@@ -144,14 +139,12 @@ func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("waiting until %s: %w", what, context.Cause(ctx))
-		case <-d.anyRobot().changed:
+		case <-d.changed:
 		case <-tick.C:
 		}
 	}
 	return nil
 }
-
-func (d *demo) anyRobot() *demoRobot { return d.robots[d.order[0]] }
 
 // count returns how many robots report that they run this version and have committed it.
 func (d *demo) count(version string) int {
@@ -169,6 +162,14 @@ func (d *demo) count(version string) int {
 func (d *demo) newest() *node.Status {
 	if r := d.newestRobot(); r != nil {
 		return r.latest()
+	}
+	return nil
+}
+
+// rollout returns the latest rollout if it is of the given version, and otherwise nil.
+func (d *demo) rollout(version string) *node.RolloutView {
+	if s := d.newest(); s != nil && s.Rollout != nil && s.Rollout.Release.Version == version {
+		return s.Rollout
 	}
 	return nil
 }
@@ -233,14 +234,10 @@ func (d *demo) shipGood(ctx context.Context) error {
 		if m.err == nil {
 			m.inject(ctx)
 		}
-		s := d.newest()
-		over := s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.1" && s.Rollout.Final
-		return m.err != nil || (over && s.Rollout.StatusValue() != order.Finished) || (over && !m.leaderless && d.count("1.1") == d.o.Robots)
+		r := d.rollout("1.1")
+		return m.err != nil || r != nil && r.Final && (r.StatusValue() != order.Finished || !m.leaderless && d.count("1.1") == d.o.Robots)
 	})
-	if err == nil {
-		err = m.err
-	}
-	if err != nil {
+	if err := cmp.Or(err, m.err); err != nil {
 		return err
 	}
 	d.summary.ShipSeconds = time.Since(began).Seconds()
@@ -251,8 +248,8 @@ func (d *demo) shipGood(ctx context.Context) error {
 
 // printRollout prints the progress of a rollout if it has changed.
 func (d *demo) printRollout(version string) {
-	s := d.newest()
-	if s == nil || s.Rollout == nil || s.Rollout.Release.Version != version {
+	r := d.rollout(version)
+	if r == nil {
 		return
 	}
 	permille, fetching, back := 0, 0, 0
@@ -269,7 +266,6 @@ func (d *demo) printRollout(version string) {
 			back++
 		}
 	}
-	r := s.Rollout
 	state := terms.Status(r.Status)
 	if r.StatusValue() == order.Running {
 		state = terms.Stage(r.Stage, r.Wave)
@@ -306,8 +302,8 @@ func (d *demo) shipBad(ctx context.Context) error {
 	d.printf("Shipped release 1.2, which fails its health check two seconds after it starts")
 	err := d.until(ctx, "1.2 is rolled back", func() bool {
 		d.printRollout("1.2")
-		s := d.newest()
-		return s != nil && s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.Final && d.count("1.1") == d.o.Robots
+		r := d.rollout("1.2")
+		return r != nil && r.Final && d.count("1.1") == d.o.Robots
 	})
 	if err != nil {
 		return err

@@ -111,11 +111,7 @@ func (d *demo) fetchRecords(ctx context.Context, r *demoRobot) (records, error) 
 // gather fills in the summary from the robots' records.
 func (d *demo) gather(all map[string]records) {
 	d.summary.Running = map[string]string{}
-	type reign struct {
-		name string
-		at   int64
-	}
-	var reigns []reign
+	var elections []demoPhase
 	for name, rec := range all {
 		if here := rec.status.Here; len(here) > 0 && here[0].Running != nil {
 			d.summary.Running[name] = here[0].Running.Version + " " + here[0].Running.Digest.Short()
@@ -125,19 +121,20 @@ func (d *demo) gather(all map[string]records) {
 				d.summary.Phases = append(d.summary.Phases, demoPhase{e.Time.Sub(d.began).Seconds(), name, e.Phase})
 			}
 			if e.Kind == "leader" {
-				reigns = append(reigns, reign{name, e.Time.UnixNano()})
+				elections = append(elections, demoPhase{Seconds: e.Time.Sub(d.began).Seconds(), Robot: name})
 			}
 			if e.Kind == "phase" && e.Release == "1.2" && ran(e.Phase) && !slices.Contains(d.summary.TouchedByBad, name) {
 				d.summary.TouchedByBad = append(d.summary.TouchedByBad, name)
 			}
 		}
 	}
-	slices.SortFunc(d.summary.Phases, func(a, b demoPhase) int {
+	byTime := func(a, b demoPhase) int {
 		return cmp.Or(cmp.Compare(a.Seconds, b.Seconds), cmp.Compare(a.Robot, b.Robot))
-	})
-	slices.SortFunc(reigns, func(a, b reign) int { return int(a.at - b.at) })
-	for _, r := range reigns {
-		d.summary.Leaders = append(d.summary.Leaders, r.name)
+	}
+	slices.SortFunc(d.summary.Phases, byTime)
+	slices.SortFunc(elections, byTime)
+	for _, e := range elections {
+		d.summary.Leaders = append(d.summary.Leaders, e.Robot)
 	}
 	d.summary.Leaders = slices.Compact(d.summary.Leaders)
 	slices.Sort(d.summary.TouchedByBad)
@@ -155,32 +152,29 @@ func (d *demo) check(all map[string]records) {
 		d.summary.Facts = append(d.summary.Facts, demoFact{what, held, fmt.Sprintf(seen, args...)})
 	}
 	s := d.rolledBack
-	digests, took := map[string]int{}, 0
+	bad := cmp.Or(s.Rollout, &node.RolloutView{Status: "none", Stage: "none"})
+	digests, took, on11 := map[string]bool{}, 0, 0
 	for _, name := range d.order {
-		digests[d.summary.Running[name]]++
+		runs := d.summary.Running[name]
+		if digests[runs] = true; strings.HasPrefix(runs, "1.1 ") {
+			on11++
+		}
 		if slices.ContainsFunc(all[name].events, func(e node.Event) bool {
 			return e.Kind == "phase" && e.Release == "1.1" && e.PhaseValue() == member.Committed
 		}) {
 			took++
 		}
 	}
-	on11 := 0
-	for what, n := range digests {
-		if strings.HasPrefix(what, "1.1 ") {
-			on11 += n
-		}
-	}
 	fact(took == d.o.Robots, "every robot installed 1.1 and passed its health check", "%d of %d robots", took, d.o.Robots)
 	fact(on11 == d.o.Robots && len(digests) == 1, "every robot now runs 1.1, with the same digest", "%s", strings.Join(slices.Sorted(maps.Keys(digests)), ", "))
 	fact(len(d.summary.Killed) == 3, "the operator's node, a downloading robot and the leader were killed", "%s", strings.Join(d.summary.Killed, ", "))
 	fact(len(d.summary.Leaders) >= 2, "a new leader was elected", "%s", strings.Join(d.summary.Leaders, " → "))
-	fact(s.Rollout != nil && s.Rollout.Release.Version == "1.2" && s.Rollout.StatusValue() == order.Reverted, "1.2 was rolled back automatically", "status: %s", terms.Status(statusOf(s)))
-	fact(s.Rollout != nil && s.Rollout.StageValue() == order.Canary, "the rollout of 1.2 stopped before the first wave", "stage: %s", terms.Stage(stageOf(s), 0))
-	canaries := d.canaries()
-	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, canaries), "only canaries ran 1.2",
-		"ran on %s; canaries: %s", strings.Join(d.summary.TouchedByBad, ", "), strings.Join(canaries, ", "))
+	fact(bad.Release.Version == "1.2" && bad.StatusValue() == order.Reverted, "1.2 was rolled back automatically", "status: %s", terms.Status(bad.Status))
+	fact(bad.StageValue() == order.Canary, "the rollout of 1.2 stopped before the first wave", "stage: %s", terms.Stage(bad.Stage, 0))
+	fact(len(d.summary.TouchedByBad) > 0 && subset(d.summary.TouchedByBad, bad.Opened), "only canaries ran 1.2",
+		"ran on %s; canaries: %s", strings.Join(d.summary.TouchedByBad, ", "), strings.Join(bad.Opened, ", "))
 	fact(slices.ContainsFunc(s.Quarantine, func(r node.ReleaseName) bool { return r.Version == "1.2" }), "1.2 is blocked from further rollouts", "blocked releases: %d", len(s.Quarantine))
-	fact(d.summary.Explain != "" && s.Rollout != nil && s.Rollout.Code() == cause.RolloutGateFailed, `"starling rollout explain" gives the cause of the rollback`, "see step 3")
+	fact(d.summary.Explain != "" && bad.Code() == cause.RolloutGateFailed, `"starling rollout explain" gives the cause of the rollback`, "see step 3")
 	d.checkWorse(all, fact)
 	for i, model := range demoModels {
 		if ratio, ok := d.summary.SeedSent[model]; ok {
@@ -188,29 +182,6 @@ func (d *demo) check(all map[string]records) {
 			fact(ratio < 2, "the operator's node uploaded the "+model+" image of 1.1 less than twice", "%.2f copies for %d robots", ratio, robots)
 		}
 	}
-}
-
-func statusOf(s *node.Status) string {
-	if s.Rollout == nil {
-		return "none"
-	}
-	return s.Rollout.Status
-}
-
-func stageOf(s *node.Status) string {
-	if s.Rollout == nil {
-		return "none"
-	}
-	return s.Rollout.Stage
-}
-
-// canaries returns the robots that were allowed to switch to 1.2.
-func (d *demo) canaries() []string {
-	s := d.rolledBack
-	if s.Rollout == nil {
-		return nil
-	}
-	return s.Rollout.Opened
 }
 
 func subset(a, b []string) bool {

@@ -44,7 +44,8 @@ type demo struct {
 
 	operator *process
 	robots   map[string]*demoRobot
-	order    []string // robot names, in the order of their start
+	order    []string      // robot names, in the order of their start
+	changed  chan struct{} // signals a new status of any robot; has capacity 1
 
 	printing   sync.Mutex // serializes output and guards lastLine
 	lastLine   string
@@ -56,12 +57,12 @@ type demo struct {
 
 // A demoRobot is one robot's process and the latest status from its API.
 type demoRobot struct {
-	name, model string
+	name string
 	*process
 
 	mu      sync.Mutex
 	status  *node.Status
-	changed chan struct{} // signals a new status; has capacity 1 and is shared by all robots
+	changed chan struct{} // the channel demo.changed
 }
 
 func (r *demoRobot) latest() *node.Status {
@@ -77,6 +78,18 @@ func (r *demoRobot) app() node.ComponentView {
 		return node.ComponentView{}
 	}
 	return s.Here[0]
+}
+
+// open prepares an empty swarm, in a new directory whose name starts with prefix.
+func (d *demo) open(prefix, purpose string) (err error) {
+	d.robots, d.changed = map[string]*demoRobot{}, make(chan struct{}, 1)
+	if d.self, err = os.Executable(); err != nil {
+		return fmt.Errorf("find the starling executable: %w", err)
+	}
+	if d.dir, err = safefile.TempDir(prefix); err != nil {
+		return fmt.Errorf("create a directory for %s: %w", purpose, err)
+	}
+	return nil
 }
 
 func (d *demo) home() string { return filepath.Join(d.dir, "home") }
@@ -216,14 +229,14 @@ components:
 `
 
 // startRobot writes a robot's configuration and starts it.
-func (d *demo) startRobot(ctx context.Context, name, model string, news chan struct{}) error {
+func (d *demo) startRobot(ctx context.Context, name, model string) error {
 	text := fmt.Sprintf(robotConfig, config.Word(filepath.Join(d.dir, name, "state")), config.Word(name), config.Word(filepath.Join(d.dir, "invite-"+model)))
-	return d.startRobotWith(ctx, name, model, text, news)
+	return d.startRobotWith(ctx, name, text)
 }
 
 // startRobotWith starts a robot with the configuration in text. Its "dir" must be the subdirectory
 // "state" of the robot's directory.
-func (d *demo) startRobotWith(ctx context.Context, name, model, text string, news chan struct{}) error {
+func (d *demo) startRobotWith(ctx context.Context, name, text string) error {
 	dir := filepath.Join(d.dir, name)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -232,7 +245,7 @@ func (d *demo) startRobotWith(ctx context.Context, name, model, text string, new
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		return err
 	}
-	r := &demoRobot{name: name, model: model, changed: news, process: &process{
+	r := &demoRobot{name: name, changed: d.changed, process: &process{
 		args: []string{"agent", "--config", file}, log: filepath.Join(dir, "log"), socket: filepath.Join(dir, "state", "api.sock"),
 	}}
 	d.robots[name] = r
@@ -392,11 +405,14 @@ func (d *demo) showLogs(w io.Writer) {
 		logs = append(logs, filepath.Join(d.dir, name, "log"))
 	}
 	for _, path := range logs {
-		data, err := os.ReadFile(path)
-		if err != nil {
-			continue
+		if data, err := os.ReadFile(path); err == nil {
+			printTail(w, path, data, 8)
 		}
-		lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-		fmt.Fprintf(w, "--- %s\n%s\n", path, plain.Lines(strings.Join(lines[max(0, len(lines)-8):], "\n")))
 	}
+}
+
+// printTail prints a title and the last n lines of a log.
+func printTail(w io.Writer, title string, log []byte, n int) {
+	lines := strings.Split(strings.TrimSpace(string(log)), "\n")
+	fmt.Fprintf(w, "--- %s\n%s\n", title, plain.Lines(strings.Join(lines[max(0, len(lines)-n):], "\n")))
 }

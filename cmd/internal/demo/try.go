@@ -16,9 +16,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
@@ -88,7 +86,7 @@ func (o *TryOptions) Try(ctx context.Context, path string, check func(context.Co
 	run := func(robots int, update bool) (*trial, error) {
 		own := *o
 		own.Robots = robots
-		t := &trial{o: &own, impaired: bad, demo: &demo{o: Options{Robots: robots}, out: out, onWriteError: cancel, began: began, robots: map[string]*demoRobot{}}}
+		t := &trial{o: &own, impaired: bad, demo: &demo{o: Options{Robots: robots}, out: out, onWriteError: cancel, began: began}}
 		return t, t.play(ctx, path, update)
 	}
 	t, err := run(o.Robots, true)
@@ -136,8 +134,8 @@ type trial struct {
 
 // play runs the program, updates it if requested, and removes the swarm.
 func (t *trial) play(ctx context.Context, path string, update bool) (err error) {
-	if t.dir, err = safefile.TempDir("starling-try-"); err != nil {
-		return fmt.Errorf("create a directory for the robots: %w", err)
+	if err := t.open("starling-try-", "the robots"); err != nil {
+		return err
 	}
 	if err = t.runScenario(ctx, path, update); err != nil {
 		if len(t.order) == 0 {
@@ -149,10 +147,6 @@ func (t *trial) play(ctx context.Context, path string, update bool) (err error) 
 }
 
 func (t *trial) runScenario(ctx context.Context, path string, update bool) error {
-	var err error
-	if t.self, err = os.Executable(); err != nil {
-		return fmt.Errorf("find the starling executable: %w", err)
-	}
 	ctx, cancel := context.WithTimeoutCause(ctx, 2*t.o.Soak+10*time.Minute, errors.New("timed out"))
 	defer cancel()
 	if err := t.createSwarm(ctx, path); err != nil || !update {
@@ -179,10 +173,9 @@ func (t *trial) createSwarm(ctx context.Context, path string) error {
 	if _, err := t.run(ctx, "invite", "--uses", strconv.Itoa(t.o.Robots), "-o", filepath.Join(t.dir, "invite")); err != nil {
 		return err
 	}
-	news := make(chan struct{}, 1)
 	for i := range t.o.Robots {
-		name := fmt.Sprintf("r%02d", i+1)
-		if err := t.startRobotWith(ctx, name, "", t.config(name, i+2), news); err != nil {
+		name := demoRobotName(i)
+		if err := t.startRobotWith(ctx, name, t.config(name, i+2)); err != nil {
 			return err
 		}
 	}
@@ -213,19 +206,14 @@ func (t *trial) config(name string, member int) string {
 }
 
 func (t *trial) ship(ctx context.Context, path, version string) error {
-	args := []string{"release", "build", path, "--version", version, "-o", t.star(version)}
+	args := []string{path}
 	if t.o.Command != "" {
 		args = append(args, "--run", t.o.Command)
 	}
 	if t.o.FollowLinks {
 		args = append(args, "--follow-links")
 	}
-	for _, args := range [][]string{args, {"release", "sign", t.star(version)}, {"release", "import", t.star(version)}} {
-		if _, err := t.demo.run(ctx, args...); err != nil {
-			return err
-		}
-	}
-	return nil
+	return t.buildAndImport(ctx, version, args)
 }
 
 // trialMark is the file that the update adds to the program's directory. Robots do not restart a
@@ -325,14 +313,10 @@ func (t *trial) printPhases(version string) {
 func (t *trial) printLogTails(w io.Writer) {
 	for _, name := range t.order {
 		data, err := os.ReadFile(filepath.Join(t.dir, name, "state", "slots", "app", "log"))
-		if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 {
-			continue
-		}
-		if err != nil {
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			fmt.Fprintf(w, "--- %s: %v\n", name, err)
-			continue
+		} else if len(data) > 0 {
+			printTail(w, name, data, 10)
 		}
-		lines := strings.Split(strings.TrimSpace(string(data)), "\n")
-		fmt.Fprintf(w, "--- %s\n%s\n", name, plain.Lines(strings.Join(lines[max(0, len(lines)-10):], "\n")))
 	}
 }
