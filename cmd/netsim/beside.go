@@ -181,39 +181,26 @@ const demoCanaries = 2
 // since the first download started.
 func measure(all []phase) (t times) {
 	slices.SortStableFunc(all, func(a, b phase) int { return cmp.Compare(a.Seconds, b.Seconds) })
-	first := map[string]map[string]bool{} // phases already seen, by phase and robot
-	comes := func(p phase, to string) int {
-		if first[to] == nil {
-			first[to] = map[string]bool{}
-		}
-		if first[to][p.Robot] {
-			return 0
-		}
-		first[to][p.Robot] = true
-		return len(first[to])
-	}
+	entered := map[string]map[string]bool{} // the robots that have entered each phase
 	began := -1.0
 	for _, p := range all {
 		if began < 0 && p.Phase == member.Fetching.String() {
 			began = p.Seconds
 		}
-		at := p.Seconds - began
-		switch p.Phase {
-		case member.Staging.String():
-			if comes(p, p.Phase) > 0 {
-				t.Fetched = at
-			}
-		case member.Trial.String():
-			if comes(p, p.Phase) == demoCanaries+1 {
-				t.WaveBegins = at
-			}
-		case member.Committed.String():
-			switch n := comes(p, p.Phase); {
-			case n == demoCanaries:
+		if entered[p.Phase] == nil {
+			entered[p.Phase] = map[string]bool{}
+		} else if entered[p.Phase][p.Robot] {
+			continue
+		}
+		entered[p.Phase][p.Robot] = true
+		switch at, n := p.Seconds-began, len(entered[p.Phase]); {
+		case p.Phase == member.Staging.String():
+			t.Fetched = at
+		case p.Phase == member.Trial.String() && n == demoCanaries+1:
+			t.WaveBegins = at
+		case p.Phase == member.Committed.String():
+			if t.Committed = at; n == demoCanaries {
 				t.Canaries = at
-				t.Committed = at
-			case n > 0:
-				t.Committed = at
 			}
 		}
 	}

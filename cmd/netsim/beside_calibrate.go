@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -181,7 +182,7 @@ func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 			if p.Seconds != 0 && odd(p.Seconds) { // 0 occurs in logs with whole seconds
 				return nil, fmt.Errorf("run %d: invalid time %g: expected seconds since the ship command", i+1, p.Seconds)
 			}
-			if !isPhase(p.Phase) {
+			if int(terms.Parse[member.Phase](p.Phase)) >= member.Phases {
 				return nil, fmt.Errorf("run %d: unknown phase %q", i+1, p.Phase)
 			}
 		}
@@ -192,15 +193,6 @@ func (m *measured) milestones() (runs [][numMilestones]float64, err error) {
 		runs = append(runs, at)
 	}
 	return runs, nil
-}
-
-func isPhase(name string) bool {
-	for p := range member.Phases {
-		if member.Phase(p).String() == name {
-			return true
-		}
-	}
-	return false
 }
 
 // moreRuns limits the additional simulations that are run to match measured.Starts.

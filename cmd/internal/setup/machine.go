@@ -2,6 +2,7 @@ package setup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -110,10 +111,7 @@ func systemTool(ctx context.Context, name string, args ...string) (string, error
 		if ctx.Err() != nil {
 			return "", ctx.Err()
 		}
-		words := strings.Join(strings.Fields(stderr.String()), " ")
-		if words == "" {
-			words = err.Error()
-		}
+		words := cmp.Or(strings.Join(strings.Fields(stderr.String()), " "), err.Error())
 		return "", fmt.Errorf("%s %s: %s", name, strings.Join(args, " "), words)
 	}
 	return stdout.String(), nil

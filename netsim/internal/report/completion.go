@@ -3,7 +3,8 @@ package report
 import (
 	"maps"
 	"slices"
-	"strings"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // A Completion gives the times at which a release reached the robots that it targets.
@@ -99,11 +100,8 @@ func lastOf(robots map[string]bool, at map[string]float64) *float64 {
 	return last
 }
 
-// component returns the component part of a release name, or "" for the default component.
+// component returns the component of a release name.
 func component(release string) string {
-	c, _, named := strings.Cut(release, "/")
-	if !named {
-		return ""
-	}
+	c, _ := scenario.Ref(release).Split()
 	return c
 }

@@ -36,11 +36,12 @@ func (x *RolloutResult) batchWindow(robot string) (from, until float64) {
 	return from, until
 }
 
-// switchedAt returns when each robot first activated the release of a rollout.
-func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
+// firstSwitches returns when each robot first activated or committed the release of a rollout. did is
+// Activated or Committed.
+func (r *Report) firstSwitches(x *RolloutResult, did string) map[string]float64 {
 	at := map[string]float64{}
 	for _, s := range slices.Backward(r.Switches) {
-		if s.Did == Activated && s.Release == x.Release && s.At >= x.began() {
+		if s.Did == did && s.Release == x.Release && s.At >= x.began() {
 			at[s.Robot] = s.At
 		}
 	}
@@ -52,7 +53,7 @@ func (r *Report) switchedAt(x *RolloutResult) map[string]float64 {
 // arguments are ignored.
 func (r *Report) enoughTime(x *RolloutResult, but ...string) time.Duration {
 	longest := 1.0
-	for robot, at := range r.switchedAt(x) {
+	for robot, at := range r.firstSwitches(x, Activated) {
 		if from, _ := x.batchWindow(robot); from > 0 && !slices.Contains(but, robot) {
 			longest = max(longest, at-from)
 		}

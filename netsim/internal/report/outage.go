@@ -47,10 +47,7 @@ func (x *RolloutResult) notableDelay() float64 {
 // names of those robots. A robot counts only if it was still offline when its batch closed. If the
 // total is below notableDelay, the results are 0 and nil.
 func (r *Report) waitedForOffline(x *RolloutResult) (waited float64, robots []string) {
-	committed, off := map[string]float64{}, map[string]bool{}
-	for _, s := range r.firstCommits(x) {
-		committed[s.Robot] = s.At
-	}
+	committed, off := r.firstSwitches(x, Committed), map[string]bool{}
 	for i := 1; i < len(x.Steps); i++ {
 		step, until := x.Steps[i-1], x.Steps[i].At
 		from, absent := step.At, []string(nil)

@@ -75,10 +75,7 @@ type Switch struct {
 // restarted returns the robots whose node restarted between the operator's command and their
 // commit. It computes RolloutResult.Restarted.
 func (r *Report) restarted(x *RolloutResult, f Facts) (names []string) {
-	committed, operators := map[string]float64{}, f.Scenario.Who(scenario.Term{Key: scenario.Operators})
-	for _, s := range r.firstCommits(x) {
-		committed[s.Robot] = s.At
-	}
+	committed, operators := r.firstSwitches(x, Committed), f.Scenario.Who(scenario.Term{Key: scenario.Operators})
 	for _, n := range f.Notes {
 		at, has := committed[n.Machine]
 		if n.Kind == "boot" && n.At.Seconds() >= x.began() && (!has || n.At.Seconds() <= at) && !slices.Contains(operators, n.Machine) {

@@ -111,20 +111,15 @@ type Finish struct {
 // least one run.
 func (s *Series) Spread() (list []Finish) {
 	took := map[string][]float64{}
-	var names []string
 	for _, r := range s.Runs {
 		for _, c := range r.Completion {
 			if c.Last == nil || c.Shipped == nil {
 				continue
 			}
-			if took[c.Release] == nil {
-				names = append(names, c.Release)
-			}
 			took[c.Release] = append(took[c.Release], *c.Last-*c.Shipped)
 		}
 	}
-	slices.Sort(names)
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(took)) {
 		t := took[name]
 		slices.Sort(t)
 		at := func(share int) float64 { return t[(share*len(t)+99)/100-1] }

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
-	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 // answers summarizes each rollout: whether and when it completed, which robots lack the release,
@@ -111,8 +110,7 @@ func (r *Report) rollbackSummary(x *RolloutResult) []string {
 	stop := slices.IndexFunc(x.Steps, func(s Step) bool { return s.Status != statusRunning })
 	on, back := map[string]bool{}, 0.0
 	for _, s := range r.Switches {
-		component, _ := scenario.Ref(s.Release).Split()
-		if of, _ := scenario.Ref(x.Release).Split(); component != of || s.At < x.began() {
+		if component(s.Release) != component(x.Release) || s.At < x.began() {
 			continue
 		}
 		if s.Release == x.Release {

@@ -1,6 +1,7 @@
 package report
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -227,12 +228,7 @@ func (r *Report) textBehind(b *strings.Builder) {
 	}
 }
 
-func orNothing(s string) string {
-	if s == "" {
-		return "nothing"
-	}
-	return s
-}
+func orNothing(s string) string { return cmp.Or(s, "nothing") }
 
 // formatSince formats the time elapsed from its second argument to its first. It returns "-" if the
 // first is nil. If the second is nil, it formats the first unchanged.
