@@ -253,3 +253,85 @@ func (v *server) dropCanceled() (pieces []uint32) {
 	}
 	return pieces
 }
+
+// unackedPiece is a piece that was written to a stream but not yet acknowledged by the receiver.
+type unackedPiece struct {
+	piece uint32
+	bytes int
+	began time.Time
+	end   func() // releases the piece's send slot
+}
+
+// awaitAck keeps the send slot of a piece occupied until the receiver acknowledges the piece. A
+// send slot is the permission to upload one piece; see sendSlots. The number of slots that one
+// receiver can occupy is bounded by its limit on outstanding requests, even if the receiver never
+// sends acknowledgements.
+func (v *server) awaitAck(p unackedPiece) {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if len(v.unacked) >= maxRequests(v.s)-schedule.PerPeer {
+		p.end()
+		return
+	}
+	v.unacked = append(v.unacked, p)
+}
+
+// ackPieces releases the send slots of acknowledged pieces and updates the upload rate. The rate is
+// based on acknowledgements because timing the write would only measure the socket buffer.
+func (v *server) ackPieces(pieces []uint32) {
+	now := time.Now()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.unacked = slices.DeleteFunc(v.unacked, func(p unackedPiece) bool {
+		if !slices.Contains(pieces, p.piece) {
+			return false
+		}
+		p.end()
+		v.x.rates.sent(v.peer, p.bytes, min(now.Sub(p.began), now.Sub(v.acked)))
+		v.acked = now
+		return true
+	})
+}
+
+// releaseSlots releases all send slots of a stream that has ended.
+func (v *server) releaseSlots() {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	for _, s := range v.unacked {
+		s.end()
+	}
+	v.unacked = nil
+}
+
+// Two members that download the same image from each other use one stream per direction. On one
+// stream this node learns which pieces the peer has, and on the other it announces its own. It does
+// not announce pieces that the peer already has. In a well-connected swarm that halves the
+// announcements, each of which wakes the receiver.
+
+// setHolds records which pieces peer p has. p is a member that this node downloads from. A nil
+// bitmap means that the session has ended and p's pieces are unknown. This node does not announce
+// pieces that p already has. If the set shrinks, setHolds therefore wakes the server that uploads
+// to p, so that the server announces the omitted pieces.
+func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
+	h.mu.Lock()
+	fewer := h.holds[p].Minus(holds).Count() > 0
+	if holds == nil {
+		delete(h.holds, p)
+	} else {
+		h.holds[p] = holds.Clone()
+	}
+	v := h.downloaders[p]
+	h.mu.Unlock()
+	if fewer && v != nil {
+		notify(v.wake)
+	}
+}
+
+// piecesToAnnounce returns the pieces to announce to peer p. The bitmap named here holds the pieces
+// that this node can offer, and the bitmap named told holds the pieces already announced to p. The
+// result omits the pieces that p already has, except for pieces that were already announced.
+func (h *servedImage) piecesToAnnounce(p schedule.Peer, here, told manifest.Bitmap) manifest.Bitmap {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return here.Minus(h.holds[p].Minus(told))
+}

@@ -2,9 +2,16 @@ package netsim
 
 import (
 	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
 
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node/install"
 )
 
 // eachPayload calls f for each payload of the named robots. f runs with the robot's clock.
@@ -57,3 +64,48 @@ func (w *World) stopProgram(ctx context.Context, _ *scenario.Fault, names []stri
 }
 
 func (p *payload) stoppedByHand() bool { return p.Stopping(context.Background()) }
+
+// newLock returns the update lock of a program, or nil if no fault of the scenario holds locks. The
+// lock outlives the node, like that of a program that renews its hold.
+func (w *World) newLock(p *payload) (*install.Gate, error) {
+	if !slices.ContainsFunc(w.scenario.Faults, func(f scenario.Fault) bool { return f.HoldLock != nil }) {
+		return nil, nil
+	}
+	dir := filepath.Join(w.dir, "src", "locks", p.r.name)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return nil, err
+	}
+	return install.NewGate(install.GateHold, filepath.Join(dir, p.component))
+}
+
+// holdLock makes programs hold their update locks until the fault ends.
+func (w *World) holdLock(_ context.Context, _ *scenario.Fault, names []string) (func(), error) {
+	owner := "fault-" + strconv.FormatUint(w.count(&w.lockHolds), 10)
+	var failed error
+	w.eachPayload(names, func(p *payload) {
+		if p.lock != nil {
+			failed = errors.Join(failed, p.lock.Hold(owner, install.MaxLease, "working"))
+		}
+	})
+	return func() {
+		w.eachPayload(names, func(p *payload) {
+			if p.lock == nil {
+				return
+			}
+			if err := p.lock.Release(owner); err != nil {
+				w.truth.note(p.r.name, "lock", "cannot save the release of the lock: %v", err)
+			}
+		})
+	}, failed
+}
+
+// checkLock is called when the node starts a program. If that replaces a running program, the lock
+// must be open. A hold that has begun at this very instant may come too late.
+func (p *payload) checkLock() {
+	if _, runs := p.Running(); !runs || p.lock == nil {
+		return
+	}
+	if slices.ContainsFunc(p.lock.State().Leases, func(l install.Lease) bool { return install.MaxLease-l.Left > time.Millisecond }) {
+		exact.As(0, func() { p.w.checks.OnLockIgnored(p.checked) })
+	}
+}

@@ -4,8 +4,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/node"
 )
 
 // sampleEvery is the interval, in virtual time, at which traffic and airtime are measured.
@@ -93,4 +97,74 @@ func (w *World) places(islands [][]int) (at [][2]float64, on []int) {
 		at, on = append(at, [2]float64{p.X, p.Y}), append(on, island[m.host.Index()])
 	}
 	return at, on
+}
+
+// A Beat is a progress report of a running simulation.
+type Beat struct {
+	At        float64 `json:"at"` // seconds of virtual time
+	Release   string  `json:"release,omitempty"`
+	Status    string  `json:"status,omitempty"`
+	Stage     string  `json:"stage,omitempty"`
+	Committed int     `json:"committed"` // Committed of the For targeted robots have committed the release
+	For       int     `json:"for"`
+}
+
+// Standing describes the state of the rollout, such as "running in wave 1" or "completed".
+func (b Beat) Standing() string { return format.Progress(b.Status, b.Stage) }
+
+func (w *World) beat() Beat {
+	b := Beat{At: time.Since(Start).Seconds()}
+	o := w.observer.order()
+	if o == nil || o.Rollout == nil {
+		return b
+	}
+	x := o.Rollout
+	b.Release, b.Status, b.Stage = string(w.refOf(x.Component, x.Release.Version)), x.Status.String(), format.Stage(x)
+	rel := w.release(x.Release.Digest)
+	if rel == nil {
+		return b
+	}
+	for _, r := range w.allRobots() {
+		for _, p := range r.payloads {
+			if p.component != x.Component || !rel.fits(r.model) {
+				continue
+			}
+			b.For++
+			if w.truth.stateOf(p).Committed == x.Release {
+				b.Committed++
+			}
+		}
+	}
+	return b
+}
+
+// watchEvery is how often Options.Watch is called. It is a multiple of gcCheckInterval so that the
+// calls can share that timer. A separate timer would change the order of events in a deterministic
+// (exact) run.
+const watchEvery = 10 * gcCheckInterval
+
+// Watched is a snapshot of a machine for Options.Watch.
+type Watched struct {
+	Name string
+	// Node is nil while the machine is off. Each start creates a new Node.
+	Node  *node.Node
+	Place scenario.Point
+}
+
+// notifyWatcher calls Options.Watch, if it is set.
+func (w *World) notifyWatcher() {
+	if w.watch == nil {
+		return
+	}
+	exact.Aside(func() {
+		var all []Watched
+		for _, m := range w.machines() {
+			x := Watched{Name: m.name, Place: scenario.Point(w.moves.place(m.name))}
+			if l := m.running(); l != nil {
+				x.Node = l.node
+			}
+			all = append(all, x)
+		}
+		w.watch(all)
+	})
 }

@@ -4,8 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
+	"strings"
+	"text/tabwriter"
 	"time"
 )
 
@@ -131,4 +138,146 @@ func (b *bench) printRace(setups []setup, runs [][]result, loads []string) error
 			number(m.duplicates, 2), number(m.cpuPerGiB, 2), number(m.commandPerGiB, 2), number(m.peakRSS, 0), number(busy, 0), times, loads[i])
 	}
 	return t.print(b.out)
+}
+
+// A system is one tool for distributing a file to a swarm.
+type system struct {
+	name   string
+	pkg    string   // the member's package below peers/, built on demand
+	script string   // alternatively, a script for /usr/bin/python3
+	needs  []string // commands and, for scripts, modules that must be installed
+	// ownLimit is true if the system can limit its own uplink as accurately as the kernel, so that
+	// rate-limited cases can run without root.
+	ownLimit bool
+}
+
+var systems = []system{
+	{name: "starling", pkg: "starling", ownLimit: true},
+	{name: "torrent", pkg: "torrent", ownLimit: true},
+	{name: "libtorrent", script: "rasterbar/member.py", needs: []string{"libtorrent"}},
+	{name: "aria2", pkg: "aria2", needs: []string{"aria2c"}},
+}
+
+func find(name string) (system, error) {
+	for _, s := range systems {
+		if s.name == name {
+			return s, nil
+		}
+	}
+	return system{}, fmt.Errorf("unknown system %q", name)
+}
+
+// python is the distribution's interpreter, which can import the distribution's Python packages.
+const python = "/usr/bin/python3"
+
+// missing names a dependency of the system that is not installed. It returns "" if all are
+// installed.
+func (s system) missing() string {
+	for _, need := range s.needs {
+		if s.script != "" {
+			if exec.Command(python, "-c", "import "+need).Run() != nil {
+				return "python3-" + need + " is not installed"
+			}
+		} else if _, err := exec.LookPath(need); err != nil {
+			return need + " is not installed"
+		}
+	}
+	return ""
+}
+
+// argv returns the command that runs a member. Each system has its own member program, so that its
+// measurements do not include the libraries of other systems.
+func (b *bench) argv(ctx context.Context, s system) ([]string, error) {
+	if s.script != "" {
+		path, err := filepath.Abs(filepath.Join("peers", s.script))
+		return []string{python, path}, err
+	}
+	member, err := b.program(ctx, "member-"+s.pkg, ".", "./peers/"+s.pkg)
+	return []string{member}, err
+}
+
+// repository is the root of Starling's module, seen from the benchmark's directory.
+const repository = "../.."
+
+// program returns the path of the named program in b.bin. If the program is missing, it is first
+// built from package pkg of the module in dir.
+func (b *bench) program(ctx context.Context, name, dir, pkg string) (string, error) {
+	path := filepath.Join(b.bin, name)
+	if _, err := os.Stat(path); err == nil {
+		return path, nil
+	}
+	build := exec.CommandContext(ctx, "go", "build", "-o", path, pkg)
+	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
+	if text, err := build.CombinedOutput(); err != nil {
+		return "", fmt.Errorf("build %s (the benchmark must run in artifacts/bench): %w\n%s", pkg, err, text)
+	}
+	return path, nil
+}
+
+// median returns the median of values, or NaN if any value is NaN.
+func median(values []float64) float64 {
+	s := slices.Clone(values)
+	slices.Sort(s) // NaN first
+	if len(s) == 0 || math.IsNaN(s[0]) {
+		return math.NaN()
+	}
+	if n := len(s); n%2 == 0 {
+		return (s[n/2-1] + s[n/2]) / 2
+	}
+	return s[len(s)/2]
+}
+
+// medianOf returns the median of one measurement over several runs.
+func medianOf[R any](runs []R, figure func(R) float64) float64 {
+	var values []float64
+	for _, r := range runs {
+		values = append(values, figure(r))
+	}
+	return median(values)
+}
+
+// medians returns the median of each measurement over several runs.
+func medians(runs []result) result {
+	of := func(figure func(result) float64) float64 { return medianOf(runs, figure) }
+	return result{
+		seconds:       of(func(r result) float64 { return r.seconds }),
+		ratio:         of(func(r result) float64 { return r.ratio }),
+		seedTimes:     of(func(r result) float64 { return r.seedTimes }),
+		duplicates:    of(func(r result) float64 { return r.duplicates }),
+		wire:          of(func(r result) float64 { return r.wire }),
+		cpuPerGiB:     of(func(r result) float64 { return r.cpuPerGiB }),
+		commandPerGiB: of(func(r result) float64 { return r.commandPerGiB }),
+		peakRSS:       of(func(r result) float64 { return r.peakRSS }),
+	}
+}
+
+// number formats v with the given number of decimals. It returns a dash for NaN.
+func number(v float64, decimals int) string {
+	if math.IsNaN(v) {
+		return "-"
+	}
+	return fmt.Sprintf("%.*f", decimals, v)
+}
+
+// A table is a header row and data rows, printed in aligned columns.
+type table struct{ rows [][]string }
+
+func (t *table) add(cells ...string) { t.rows = append(t.rows, cells) }
+
+func (t *table) print(w io.Writer) error {
+	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+	for _, r := range t.rows {
+		fmt.Fprintln(tw, "  "+strings.Join(r, "\t"))
+	}
+	return tw.Flush()
+}
+
+// load returns the machine's one-minute load average.
+func load() string {
+	b, err := os.ReadFile("/proc/loadavg")
+	if err != nil {
+		return "?"
+	}
+	first, _, _ := strings.Cut(string(b), " ")
+	return first
 }

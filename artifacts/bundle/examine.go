@@ -6,10 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"path"
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -176,3 +178,91 @@ func (t *tree) displayPath(entry string) string {
 	}
 	return filepath.Join(t.path, filepath.FromSlash(entry))
 }
+
+// Examined keeps examined trees open for a following Build, which then need not list directories or
+// decompress archives again. That Build fails if a file has changed since it was examined. The zero
+// value is ready for use. It is not safe for concurrent use.
+type Examined struct{ trees map[examinedKey]*tree }
+
+type examinedKey struct {
+	path string
+	how  Reading
+}
+
+// Examine is like the function [Examine], but keeps the listed tree open, so that a later Build or
+// Check can reuse it.
+func (e *Examined) Examine(path string, how Reading) (*Found, error) {
+	return e.ExamineContext(context.Background(), path, how)
+}
+
+// ExamineContext is like Examine, but stops when ctx is cancelled. If a Build or Check follows, ctx
+// must not be cancelled before that call has returned.
+func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading) (*Found, error) {
+	file, list := how.lister(path)
+	t, err := listOf(ctx, file, list)
+	if err != nil {
+		return nil, err
+	}
+	f, err := t.examine()
+	key := examinedKey{path, how}
+	if err != nil || len(f.Faults) > 0 || e.trees[key] != nil {
+		_ = t.close() // open for reading only
+		return f, err
+	}
+	if e.trees == nil {
+		e.trees = map[examinedKey]*tree{}
+	}
+	f.from = t.from
+	e.trees[key], f.Entries = t, slices.Clone(f.Entries) // a build adds entries to the tree
+	return f, nil
+}
+
+// take is like openTree, but reuses earlier work. If e holds a tree that was examined with the same
+// path and options, take removes that tree from e and returns it. e may be nil.
+func (e *Examined) take(ctx context.Context, path string, how Reading) (*tree, error) {
+	key := examinedKey{path, how}
+	if e == nil || e.trees[key] == nil {
+		return openTree(ctx, path, how)
+	}
+	defer delete(e.trees, key)
+	return e.trees[key], nil
+}
+
+// Close closes the trees that no build has used.
+func (e *Examined) Close() error {
+	var errs []error
+	for _, t := range e.trees {
+		errs = append(errs, t.close())
+	}
+	e.trees = nil
+	return errors.Join(errs...)
+}
+
+// Open opens a regular file of the image, following links. It implements fs.FS, except for
+// directories. It works only while an Examined keeps the image open, which requires an image without
+// faults. Only the first result for each image has access to its files.
+func (f *Found) Open(name string) (fs.File, error) {
+	e := f.File(name)
+	if !fs.ValidPath(name) || e == nil || e.Kind != manifest.File || f.from == nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
+	}
+	in, err := f.from.open(e)
+	if err != nil {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: err}
+	}
+	return foundFile{in, e}, nil
+}
+
+// A foundFile is an open file of an image. It is its own fs.FileInfo.
+type foundFile struct {
+	treeFile
+	entry *manifest.Entry
+}
+
+func (f foundFile) Stat() (fs.FileInfo, error) { return f, nil }
+func (f foundFile) Name() string               { return path.Base(f.entry.Path) }
+func (f foundFile) Size() int64                { return int64(f.entry.Bytes) }
+func (f foundFile) Mode() fs.FileMode          { return fs.FileMode(f.entry.Mode).Perm() }
+func (f foundFile) ModTime() time.Time         { return time.Time{} }
+func (f foundFile) IsDir() bool                { return false }
+func (f foundFile) Sys() any                   { return nil }

@@ -2,6 +2,7 @@ package delta
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -169,4 +170,152 @@ func halves(runs []Run) (one, two []Run) {
 		}
 	}
 	return one, two
+}
+
+// A segmentDraft is an unfinished segment, whose ops still refer to a window.
+type segmentDraft struct {
+	ops []op
+	win *window
+}
+
+// span is a range of a window that ops read.
+type span struct{ from, to int }
+
+// neededSpans returns the ranges of the window that ops read, in ascending order. It merges ranges
+// that are at most gap bytes apart.
+func neededSpans(ops []op, gap int) []span {
+	var all []span
+	for _, o := range ops {
+		if o.add > 0 {
+			all = append(all, span{o.pos, o.pos + o.add})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b span) int { return a.from - b.from })
+	var out []span
+	for _, s := range all {
+		if k := len(out) - 1; k >= 0 && s.from <= out[k].to+gap {
+			out[k].to = max(out[k].to, s.to)
+		} else {
+			out = append(out, s)
+		}
+	}
+	return out
+}
+
+// base selects the ranges of the old image that the draft needs, and returns them with their
+// concatenated bytes in data. It also returns the draft's operations, with their positions
+// converted from offsets in the window to offsets in data. If the ranges are too many or too large,
+// ok is false.
+func (d *segmentDraft) base() (ranges []Range, data []byte, ops []op, ok bool) {
+	var spans []span
+	for gap := 256; ; gap *= 4 {
+		ranges, spans = nil, neededSpans(d.ops, gap)
+		for _, s := range spans {
+			ranges = d.win.ranges(ranges, s.from, s.to)
+		}
+		if len(ranges) <= MaxRanges {
+			break
+		}
+		if gap > MaxBaseBytes { // the reference itself is too fragmented
+			return nil, nil, nil, false
+		}
+	}
+	starts := make([]int, len(spans)) // parallel to spans: offset in data
+	for i, s := range spans {
+		starts[i] = len(data)
+		if len(data)+s.to-s.from > MaxBaseBytes {
+			return nil, nil, nil, false
+		}
+		data = append(data, d.win.old[s.from:s.to]...)
+	}
+	at := 0
+	for _, o := range d.ops {
+		if o.add == 0 {
+			o.pos = at
+		} else {
+			i, found := slices.BinarySearchFunc(spans, o.pos, func(s span, pos int) int { return s.from - pos })
+			if !found {
+				i--
+			}
+			o.pos += starts[i] - spans[i].from
+		}
+		at = o.pos + o.add
+		ops = append(ops, o)
+	}
+	return ranges, data, ops, true
+}
+
+const (
+	// maxMisses is the number of consecutive pieces of a file that may be unlike the old image
+	// before the builder starts to skip pieces. The number of skipped pieces then grows
+	// exponentially.
+	maxMisses = 4
+	// maxSkipShift bounds the pieces that are skipped at once, as a power of two.
+	maxSkipShift = 10
+
+	// samples is the number of locations in a piece that are looked up to test for similarity with
+	// the old image. sampleBytes is the number of positions tried at each location. similarPermille
+	// is the share of locations that must match. A segment is worthwhile from about 300
+	// thousandths.
+	samples         = 128
+	sampleBytes     = 32
+	similarPermille = 100
+)
+
+// A skipper decides which pieces of the new image to skip without searching for matches. When
+// consecutive pieces of a file yield no useful segment, it skips an exponentially growing number of
+// that file's following pieces. Without it, building a pack would waste a minute per gigabyte on
+// entirely new content, such as a retrained model.
+type skipper struct {
+	file               int // entry of the new manifest
+	misses             int // consecutive pieces that gave no useful segment
+	skip               int // pieces still to skip
+	lastSize, lastWire int64
+}
+
+// shouldSkip reports whether to skip the next piece, which begins in the given file.
+func (d *skipper) shouldSkip(file int) bool {
+	if file != d.file {
+		*d = skipper{file: file}
+	}
+	if d.skip == 0 {
+		return false
+	}
+	d.skip--
+	return true
+}
+
+// missed records a piece that gave no useful segment. size is the piece's length in bytes, and wire
+// is the number of bytes needed to transfer it without a pack.
+func (d *skipper) missed(size, wire int64) {
+	d.lastSize, d.lastWire = size, wire
+	if d.misses++; d.misses > maxMisses {
+		d.skip = 1<<min(d.misses-maxMisses, maxSkipShift) - 1
+	}
+}
+
+// reset stops the skipping of pieces and clears the count of misses. It is called after a piece has
+// given a useful segment.
+func (d *skipper) reset() { d.misses, d.skip = 0, 0 }
+
+// estimateWire estimates the transfer size of a skipped piece from the last examined piece.
+func (d *skipper) estimateWire(size int64) int64 { return size * d.lastWire / max(d.lastSize, 1) }
+
+// hasSimilar reports whether the old bytes contain something similar to data. The parameter at is
+// the position where a match is expected. Only samples of data are compared.
+func (m *matcher) hasSimilar(data []byte, at int) bool {
+	if len(data) < samples*sampleBytes {
+		return true
+	}
+	found := 0
+	for i := range samples {
+		from := i * (len(data) - sampleBytes) / samples
+		for k := from; k < from+sampleBytes; k++ {
+			if _, n := m.find(data[k:], at+k); n >= minMatchBytes {
+				found++
+				break
+			}
+		}
+	}
+	return found*1000 >= samples*similarPermille
 }

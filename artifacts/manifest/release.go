@@ -290,3 +290,73 @@ func (r *Release) Describe() string {
 	}
 	return fmt.Sprintf("%s %s (variants %s)", r.Component, r.Version, strings.Join(names, ", "))
 }
+
+// MaxNeeds bounds the components that one release depends on.
+const MaxNeeds = 8
+
+// A Need is a release's dependency on another component. A robot switches to the release only after
+// it has committed a release of Component whose counter (the release's sequence number) is at least
+// Counter. A rollback never waits for a dependency.
+type Need struct {
+	_         struct{} `cbor:",toarray"`
+	Component string
+	Counter   uint64 // 1 or more
+}
+
+// format returns the lowest format that can hold r, so that older builds can still read releases
+// that use no new feature.
+func (r *Release) format() uint {
+	if len(r.Needs) > 0 {
+		return ReleaseFormat
+	}
+	return PlainReleaseFormat
+}
+
+// checkNeeds returns the first problem in r.Needs.
+func (r *Release) checkNeeds() error {
+	if len(r.Needs) > MaxNeeds {
+		return fmt.Errorf("the release depends on %d components, the limit is %d", len(r.Needs), MaxNeeds)
+	}
+	for i, n := range r.Needs {
+		switch {
+		case !ValidName(n.Component) || n.Counter == 0:
+			return fmt.Errorf("a dependency has an invalid component name (%q) or release counter (%d)", n.Component, n.Counter)
+		case n.Component == r.Component:
+			return fmt.Errorf("the release cannot depend on its own component (%s)", n.Component)
+		case i > 0 && n.Component <= r.Needs[i-1].Component:
+			return fmt.Errorf("dependencies are not sorted by component, or %q appears twice", n.Component)
+		}
+	}
+	return nil
+}
+
+// Starling updates itself through releases of AgentComponent. Their variants use AgentDriver and
+// list it as a requirement. Their images contain AgentProgram.
+const (
+	AgentComponent = "agent"
+	AgentDriver    = "starlingd"
+	AgentProgram   = "starlingd"
+)
+
+// Drivers for variants that podman or docker runs. Such a variant lists its driver as a
+// requirement, so that a robot that does not support the driver defers the release.
+const (
+	ContainerDriver = "container" // one image
+	ComposeDriver   = "compose"   // a compose file and the images that it uses
+)
+
+// ComposeImages is the directory next to a compose file that holds its images, in the format of
+// docker load. Its presence distinguishes a compose release from a program that merely contains a
+// compose file.
+const ComposeImages = "starling-images"
+
+// ComposeGrace is the file with the longest stop_grace_period of the services, as a JSON number of
+// seconds. It exists only if a service sets one.
+const ComposeGrace = ComposeImages + "/grace.json"
+
+// ComposeServices is the JSON list of the services that compose starts. A release is unhealthy
+// while one of them is missing.
+const ComposeServices = ComposeImages + "/services.json"
+
+// ComposeFiles lists the file names of compose files.
+var ComposeFiles = []string{"compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml"}

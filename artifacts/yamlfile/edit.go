@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -151,4 +152,195 @@ func equal(a, b *node) bool {
 		}
 	}
 	return slices.EqualFunc(a.items, b.items, equal)
+}
+
+// precedes reports whether n starts before other. An alias or a merged key has the position of its
+// anchor, so it precedes the key or the mapping that uses it.
+func (n *node) precedes(other *node) bool {
+	return n.line < other.line || n.line == other.line && n.col < other.col
+}
+
+// patchBlock changes the lines of the block mapping old, so that it equals want.
+func (ed *editor) patchBlock(old, want *node) {
+	own := map[string]entry{}
+	indent, at := old.col-1, len(ed.doc.lines) // new entries follow line at
+	for _, e := range old.entries {
+		if e.key.precedes(old) {
+			continue
+		}
+		own[e.key.text], indent, at = e, e.key.col-1, ed.end(e.key)
+		if want.get(e.key.text) == nil {
+			ed.remove(e)
+		}
+	}
+	if len(own) == 0 && at > 0 && isDocumentEnd(ed.doc.lines[at-1]) {
+		at--
+	}
+	for i, w := range want.entries {
+		e, isOwn := own[w.key.text]
+		if isOwn {
+			ed.patchValue(e, w.value)
+			at = ed.end(e.key)
+		} else if !equal(w.value, old.get(w.key.text)) {
+			if i > 0 && indent == 0 && w.value.kind == mapping {
+				ed.out[at] += "\n" // set a new section apart
+			}
+			ed.out[at] += formatEntry(strings.Repeat(" ", indent)+Quote(w.key.text)+":", "", w.value)
+		}
+	}
+}
+
+// patchValue changes the value of an entry of a block mapping.
+func (ed *editor) patchValue(e entry, want *node) {
+	inPlace := e.value.kind == mapping && !e.value.precedes(e.key) && want.source == ""
+	switch {
+	case equal(e.value, want):
+	case inPlace && !e.value.flow:
+		ed.patchBlock(e.value, want)
+	case inPlace && ed.keepBraces:
+		ed.patchBraces(e.value, want)
+	default:
+		head, comment := ed.keyLine(e.key)
+		ed.erase(e)
+		ed.out[e.key.line] = formatEntry(head, comment, want)
+	}
+}
+
+// patchBraces changes the mapping old, which is in braces. It supports one new or changed value
+// per line.
+func (ed *editor) patchBraces(old, want *node) {
+	for _, w := range want.entries {
+		value, text := old.get(w.key.text), formatInline(w.value)
+		switch {
+		case value == nil:
+			if len(old.entries) > 0 {
+				text += ", "
+			}
+			before, rest := ed.split(old)
+			ed.out[old.line] = before + strings.Replace(rest, "{", "{"+Quote(w.key.text)+": "+text, 1) + "\n"
+		case equal(value, w.value):
+		case value.kind == mapping:
+			ed.patchBraces(value, w.value)
+		default:
+			before, rest := ed.split(value)
+			if value.kind == null && value.text == "" { // positioned at its key
+				rest = strings.Replace(rest, ":", ": "+text, 1)
+			} else {
+				rest = text + afterScalar(value, rest)
+			}
+			ed.out[value.line] = before + rest + "\n"
+		}
+	}
+}
+
+// formatEntry returns the lines of an entry of a block mapping. head is the indented key with its
+// colon.
+func formatEntry(head, comment string, value *node) string {
+	if value.source != "" || len(value.entries) == 0 {
+		return strings.TrimRight(head+" "+formatInline(value), " ") + comment + "\n"
+	}
+	var b strings.Builder
+	b.WriteString(head + comment + "\n")
+	for _, e := range value.entries {
+		b.WriteString(formatEntry(strings.Repeat(" ", indentOf(head)+2)+Quote(e.key.text)+":", "", e.value))
+	}
+	return b.String()
+}
+
+func formatInline(n *node) string {
+	switch {
+	case n.source != "":
+		return n.source
+	case n.kind == null:
+		return n.text
+	case n.kind == mapping:
+		var parts []string
+		for _, e := range n.entries {
+			parts = append(parts, Quote(e.key.text)+": "+formatInline(e.value))
+		}
+		return "{" + strings.Join(parts, ", ") + "}"
+	case n.kind == quoted: // it would be another kind without quotes
+		return scalar(n, noText)
+	}
+	return oneLine(n, bareBlock)
+}
+
+const quotedPattern = `"(?:[^"\\]|\\.)*"|'(?:[^']|'')*'`
+
+var (
+	noText       = regexp.MustCompile(`$.`)
+	quotedScalar = regexp.MustCompile(`^(?:` + quotedPattern + `)`)
+	// valueComment matches the text after a key's colon. Its group is the comment.
+	valueComment = regexp.MustCompile(`^(?:[ \t]*(?:` + quotedPattern + `))?.*?([ \t]+#.*)?$`)
+)
+
+// split returns the text before n in its line, and the text from n on.
+func (ed *editor) split(n *node) (before, rest string) {
+	line := []rune(ed.doc.lines[n.line-1])
+	at := min(n.col-1, len(line))
+	return string(line[:at]), string(line[at:])
+}
+
+// afterScalar removes the scalar n from the start of text.
+func afterScalar(n *node, text string) string {
+	if n.kind == quoted {
+		return text[len(quotedScalar.FindString(text)):]
+	}
+	return strings.TrimPrefix(text, n.text)
+}
+
+// keyLine returns the line of a key up to its colon, and the comment at the end of that line.
+func (ed *editor) keyLine(key *node) (head, comment string) {
+	before, rest := ed.split(key)
+	_, value, _ := strings.Cut(afterScalar(key, rest), ":")
+	return before + rest[:len(rest)-len(value)], valueComment.FindStringSubmatch(value)[1]
+}
+
+func indentOf(line string) int { return len(line) - len(strings.TrimLeft(line, " ")) }
+
+func isComment(line string) bool { return strings.HasPrefix(strings.TrimSpace(line), "#") }
+
+// end returns the last line of the entry with the given key in a block mapping.
+func (ed *editor) end(key *node) int {
+	end := key.line
+	for i, line := range ed.doc.lines[key.line:] {
+		switch text := strings.TrimSpace(line); {
+		case text == "":
+		case indentOf(line) >= key.col, text[0] == '}', text[0] == ']', indentOf(line) == key.col-1 && strings.HasPrefix(text+" ", "- "):
+			end = key.line + i + 1
+		case text[0] != '#':
+			return end
+		}
+	}
+	return end
+}
+
+// hasComment reports whether a comment follows a key, or has a line of its own in the key's value.
+func (ed *editor) hasComment(key *node) bool {
+	if key.line == 0 {
+		return false
+	}
+	_, comment := ed.keyLine(key)
+	return comment != "" || slices.ContainsFunc(ed.doc.lines[key.line:ed.end(key)], isComment)
+}
+
+// erase empties the lines of an entry, except for comments on lines of their own.
+func (ed *editor) erase(e entry) {
+	for line, end := e.key.line, ed.end(e.key); line <= end; line++ {
+		if e.value.block || !isComment(ed.out[line]) {
+			ed.out[line] = ""
+		}
+	}
+}
+
+// remove erases an entry and the empty lines above it, unless they follow a comment.
+func (ed *editor) remove(e entry) {
+	ed.erase(e)
+	first := e.key.line
+	for first > 1 && strings.TrimSpace(ed.doc.lines[first-2]) == "" {
+		first--
+	}
+	if first == 1 || !isComment(ed.doc.lines[first-2]) {
+		clear(ed.out[first:e.key.line])
+	}
 }

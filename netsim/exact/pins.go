@@ -1,6 +1,9 @@
 package exact
 
-import _ "embed"
+import (
+	_ "embed"
+	"slices"
+)
 
 // added is a file that the overlay adds to package runtime. The patches call into it.
 //
@@ -212,5 +215,143 @@ func exactRead(b []byte) bool {
 	return true
 }
 `,
+	},
+}
+
+//go:embed context.go.txt
+var contextCode string
+
+// contextPatches make the order in which the children of a context are cancelled depend only on the
+// seed.
+var contextPatches = []Patch{
+	{
+		Name: "children", File: "context/context.go",
+		Why:  "they are kept in a map by address, and whoever looks at a run moves addresses",
+		find: "\tchildren map[canceler]struct{}",
+		with: "\texactAt int\n\tchildren exactChildren",
+	},
+	{
+		Name: "children-add", File: "context/context.go",
+		Why:  "where one comes",
+		find: "\t\t\tif p.children == nil {\n\t\t\t\tp.children = make(map[canceler]struct{})\n\t\t\t}\n\t\t\tp.children[child] = struct{}{}\n",
+		with: "\t\t\tp.children.add(child)\n",
+	},
+	{
+		Name: "children-remove", File: "context/context.go",
+		Why:  "where it goes",
+		find: "delete(p.children, child)",
+		with: "p.children.remove(child)",
+	},
+	{
+		Name: "children-end", File: "context/context.go",
+		Why:  "where all end",
+		find: "for child := range c.children {",
+		with: "for _, child := range c.children.shuffled() {",
+	},
+	{
+		Name: "children-place", File: "context/context.go",
+		Why:  "each knows its place",
+		find: "type canceler interface {\n",
+		with: "type canceler interface {\n\texactPlace() *int\n",
+	},
+	{
+		Name: "children-list", File: "context/context.go",
+		Why:  "what the edits above need",
+		find: "\t\"time\"\n)\n",
+		with: "\t\"time\"\n\t_ \"unsafe\"\n)\n\n" + contextCode,
+	},
+}
+
+//go:embed files.go.txt
+var filesCode string
+
+// filePatches let a simulation intercept file system calls. All such calls from the standard
+// library and golang.org/x/sys pass through the two patched functions. The patches have no effect
+// until HookFiles is called.
+var filePatches = []Patch{
+	{
+		Name: "files-short", File: "syscall/syscall_linux.go",
+		Why:  "files are the host's own: they never fill, lie or forget",
+		find: "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {\n",
+		with: "func Syscall(trap, a1, a2, a3 uintptr) (r1, r2 uintptr, err Errno) {\n" +
+			"\tif exactSees(trap) {\n\t\treturn exactCall(trap, a1, a2, a3, 0, 0, 0)\n\t}\n",
+	},
+	{
+		Name: "files-long", File: "syscall/syscall_linux.go",
+		Why:  "the same, for calls of more arguments",
+		find: "func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {\n",
+		with: "func Syscall6(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) {\n" +
+			"\tif exactSees(trap) {\n\t\treturn exactCall(trap, a1, a2, a3, a4, a5, a6)\n\t}\n",
+	},
+	{
+		Name: "files-hook", File: "syscall/syscall_linux.go",
+		Why:  "what the edits above call",
+		find: "func rawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr)\n",
+		with: filesCode + "func rawSyscallNoError(trap, a1, a2, a3 uintptr) (r1, r2 uintptr)\n",
+	},
+}
+
+// patches lists all patches.
+var patches = slices.Concat(pins, contextPatches, clockPatches, filePatches, shortcuts)
+
+//go:embed clock.go.txt
+var clockCode string
+
+// clockPatches give each simulated machine its own clock. They have no effect until UseClocks is
+// called.
+var clockPatches = []Patch{
+	{
+		Name: "machine", File: "runtime/runtime2.go",
+		Why:  "whose goroutine it is, to know whose clock it reads",
+		find: "\tcoroarg *coro // argument during coroutine transfers\n",
+		with: "\texactMachine uint32\n\n\tcoroarg *coro // argument during coroutine transfers\n",
+	},
+	{
+		Name: "machine-go", File: "runtime/proc.go",
+		Why:  "goroutines belong to the machine of the one that starts them",
+		find: "\tnewg.runningCleanups.Store(false)\n",
+		with: "\tnewg.runningCleanups.Store(false)\n\tnewg.exactMachine = callergp.exactMachine\n",
+	},
+	{
+		Name: "machine-timer", File: "runtime/time.go",
+		Why:  "a timer starts goroutines too, and it sends the time of the machine that made it",
+		find: "\tisFake bool         // timer is using fake time; immutable; can be read without lock\n",
+		with: "\tisFake bool         // timer is using fake time; immutable; can be read without lock\n\n\texactMachine uint32\n",
+	},
+	{
+		Name: "machine-timer-made", File: "runtime/time.go",
+		Why:  "where a timer learns whose it is",
+		find: "\t\tt.isFake = true\n\t}\n\tt.modify(when, period, f, arg, 0)\n",
+		with: "\t\tt.isFake = true\n\t}\n\tt.exactMachine = getg().exactMachine\n\tt.modify(when, period, f, arg, 0)\n",
+	},
+	{
+		Name: "machine-timer-runs", File: "runtime/time.go",
+		Why:  "where what a timer does becomes its machine's",
+		find: "\t\tgp.bubble = bubble\n\t\tbubble.changegstatus(gp, _Gdead, _Grunning)\n",
+		with: "\t\tgp.bubble = bubble\n\t\tgp.exactMachine = t.exactMachine\n\t\tbubble.changegstatus(gp, _Gdead, _Grunning)\n",
+	},
+	{
+		Name: "machine-timer-ran", File: "runtime/time.go",
+		Why:  "and where that ends",
+		find: "\t\tgp.bubble = nil\n\t}\n\n\tif ts != nil {\n\t\tts.lock()\n",
+		with: "\t\tgp.bubble = nil\n\t\tgp.exactMachine = 0\n\t}\n\n\tif ts != nil {\n\t\tts.lock()\n",
+	},
+	{
+		Name: "machine-now", File: "runtime/time.go",
+		Why:  "a bubble has one clock",
+		find: "\t\tsec = bubble.now / (1000 * 1000 * 1000)\n",
+		with: "\t\tif exactClocksOn != 0 {\n\t\t\treturn exactClock(bubble.now)\n\t\t}\n\t\tsec = bubble.now / (1000 * 1000 * 1000)\n",
+	},
+	{
+		Name: "machine-clocks", File: "runtime/time.go",
+		Why:  "where the clocks are",
+		find: "// A timer is a potentially repeating trigger for calling t.f(t.arg, t.seq).\n",
+		with: clockCode + "// A timer is a potentially repeating trigger for calling t.f(t.arg, t.seq).\n",
+	},
+	{
+		Name: "monotonic", File: "time/time.go",
+		Why:  "monotonic readings count from the program's start, in real time",
+		find: "\tmono -= startNano\n\tsec += unixToInternal - minWall\n",
+		with: "\tif !runtimeIsBubbled() {\n\t\tmono -= startNano\n\t}\n\tsec += unixToInternal - minWall\n",
 	},
 }

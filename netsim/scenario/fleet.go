@@ -1,6 +1,11 @@
 package scenario
 
-import "time"
+import (
+	"math"
+	"slices"
+	"strconv"
+	"time"
+)
 
 // A Group is a set of identical robots, named <group>-1 to <group>-<count>.
 type Group struct {
@@ -134,4 +139,119 @@ type Operator struct {
 	// network delays. It covers starting the command, decrypting the key, and the voters' disk
 	// writes.
 	Start time.Duration `yaml:"start" default:"300ms" max:"20s"`
+}
+
+// Start returns the initial position of m.
+func (s *Scenario) Start(m Machine) Point {
+	switch m.Kind {
+	case Operators:
+		return s.Operators[m.Group].At
+	case Bases:
+		return s.position(&s.Base.Place, m.Index, s.Base.Count, m.Name)
+	}
+	g := &s.Fleet[m.Group]
+	return s.position(&g.Place, m.Index, g.Count, m.Name)
+}
+
+// position returns the position of machine i of n. A random position depends only on the seed and
+// the machine's name.
+func (s *Scenario) position(p *Place, i, n int, name string) Point {
+	switch {
+	case p.At != nil:
+		return *p.At
+	case p.Area != nil:
+		r := generator(s.Seed, "spot "+name, 0)
+		return Point{between(p.Area.From.X, p.Area.To.X, r.Float64()), between(p.Area.From.Y, p.Area.To.Y, r.Float64()),
+			between(p.Area.From.Z, p.Area.To.Z, r.Float64())}
+	case p.Line != nil:
+		return interpolate(p.Line.From, p.Line.To, fraction(i, n))
+	case p.Grid != nil:
+		rows := (n + p.Grid.Columns - 1) / p.Grid.Columns
+		spot := interpolate(p.Grid.From, p.Grid.To, fraction(i/p.Grid.Columns, rows))
+		spot.X = between(p.Grid.From.X, p.Grid.To.X, fraction(i%p.Grid.Columns, min(n, p.Grid.Columns)))
+		return spot
+	case p.Circle != nil:
+		sin, cos := math.Sincos(2 * math.Pi * float64(i) / float64(n))
+		c := p.Circle.Center
+		return Point{c.X + p.Circle.Radius*cos, c.Y + p.Circle.Radius*sin, c.Z}
+	}
+	return Point{}
+}
+
+// fraction maps the index i of n items to the range 0 to 1. A single item maps to 0.
+func fraction(i, n int) float64 { return float64(i) / float64(max(1, n-1)) }
+
+func between(a, b, at float64) float64 { return a + (b-a)*at }
+
+// interpolate returns the point that lies the given fraction of the way from a to b.
+func interpolate(a, b Point, at float64) Point {
+	return Point{between(a.X, b.X, at), between(a.Y, b.Y, at), between(a.Z, b.Z, at)}
+}
+
+func (p Point) plus(q Point) Point  { return Point{p.X + q.X, p.Y + q.Y, p.Z + q.Z} }
+func (p Point) minus(q Point) Point { return Point{p.X - q.X, p.Y - q.Y, p.Z - q.Z} }
+
+// A Machine is one computer of a scenario.
+type Machine struct {
+	Name  string
+	Kind  string // Robots, Bases or Operators
+	Group int    // index in Fleet for a robot, in Operators for an operator; otherwise 0
+	Index int    // zero-based index within the group, or among the base machines
+}
+
+// Machines returns all machines: operators, then base machines, then robots by group.
+func (s *Scenario) Machines() []Machine {
+	var list []Machine
+	for i, o := range s.Operators {
+		list = append(list, Machine{Name: o.Name, Kind: Operators, Group: i})
+	}
+	for i := range s.Base.Count {
+		list = append(list, Machine{Name: "base-" + strconv.Itoa(i+1), Kind: Bases, Index: i})
+	}
+	for g := range s.Fleet {
+		for i := range s.Fleet[g].Count {
+			list = append(list, Machine{Name: s.Fleet[g].Robot(i), Kind: Robots, Group: g, Index: i})
+		}
+	}
+	return list
+}
+
+// Robot returns the name of the group's robot with the zero-based index i.
+func (g *Group) Robot(i int) string { return g.Name + "-" + strconv.Itoa(i+1) }
+
+// Who returns the names of the machines that match t, in the order of Machines. The result is empty
+// if t depends on run-time state (see Term.Truth) or matches no machine.
+func (s *Scenario) Who(t Term) []string { return s.machinesOf(s.Machines(), t) }
+
+func (s *Scenario) machinesOf(machines []Machine, t Term) (names []string) {
+	for _, m := range machines {
+		if s.matches(m, t) {
+			names = append(names, m.Name)
+		}
+	}
+	return names
+}
+
+func (s *Scenario) matches(m Machine, t Term) bool {
+	switch {
+	case t.Truth():
+		return false
+	case t.Value == "":
+		return t.Key == All || t.Key == m.Kind || t.Key == m.Name || m.Kind == Robots && t.Key == s.Fleet[m.Group].Name && !s.hasMachine(t.Key)
+	case m.Kind != Robots:
+		return false
+	case t.Key == keySite && s.Fleet[m.Group].Labels[keySite] == "":
+		return s.Fleet[m.Group].Site == t.Value
+	case t.Key == keyModel:
+		return s.Fleet[m.Group].Model == t.Value
+	case t.Key == keyGroup:
+		return s.Fleet[m.Group].Name == t.Value
+	}
+	return s.Fleet[m.Group].Labels[t.Key] == t.Value
+}
+
+// hasMachine reports whether a machine has the given name. A machine name takes precedence over a
+// group name.
+func (s *Scenario) hasMachine(name string) bool {
+	return slices.ContainsFunc(s.Machines(), func(m Machine) bool { return m.Name == name })
 }

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 	"unicode/utf8"
 
@@ -216,4 +217,149 @@ func (c *checker) mobility(path string, m *Mobility) {
 	if m.Trace != "" && !fs.ValidPath(m.Trace) {
 		c.fail(path+".trace", "invalid trace %q: expected a path inside the scenario's directory, such as walk.csv", m.Trace)
 	}
+}
+
+func (c *checker) world() {
+	w := &c.s.World
+	if w.Area.X < 0 || w.Area.Y < 0 || w.Area.Z != 0 {
+		c.fail("world.area", "expected [x, y] in metres, not negative: the area is the rectangle from [0, 0] to that point")
+	}
+	switch {
+	case w.Routing == "star" && w.Hub == "":
+		c.fail("world.hub", "\"routing: star\" requires \"hub\", the name of the central machine")
+	case w.Routing == "star" && c.kinds[w.Hub] == "":
+		c.fail("world.hub", "unknown machine %q", w.Hub)
+	case w.Routing != "star" && w.Hub != "":
+		c.fail("world.hub", "\"hub\" requires \"routing: star\", but routing is %s", w.Routing)
+	}
+	c.voters()
+	c.rates("base", c.s.Base.Radio, c.s.Base.Down)
+	for i, o := range c.s.Operators {
+		c.rates(fmt.Sprintf("operators[%d]", i), o.Radio, o.Down)
+	}
+	for i := range c.s.Fleet {
+		c.rates(fmt.Sprintf("fleet[%d]", i), c.s.Fleet[i].Radio, c.s.Fleet[i].Down)
+	}
+	for i := range w.Links {
+		l, path := &w.Links[i], fmt.Sprintf("world.links[%d]", i)
+		c.requirePick(path+".from", l.From)
+		c.requirePick(path+".to", l.To)
+		if len(setKeys(l, "from", "to", "one_way")) == 0 {
+			c.fail(path, "this link has no effect: set latency, jitter, rate, queue, loss or mtu")
+		}
+		if l.MTU != nil && *l.MTU >= 64 && *l.MTU < 68 {
+			c.fail(path+".mtu", "IP requires an MTU of at least 68B")
+		}
+		for _, p := range []Pick{l.From, l.To} {
+			if p.Truth() || p.Amount != nil {
+				c.fail(path, "the endpoints of a link must be fixed: select them by name, kind or label instead of %q", p.String())
+			}
+		}
+	}
+}
+
+func (c *checker) rates(path, radio string, down Rate) {
+	if down != 0 && isSharedRadio(radio) {
+		c.fail(path+".down", "radio %s uses one channel for both directions: set its rate with \"up\" only", radio)
+	}
+}
+
+func (c *checker) voters() {
+	v := c.s.World.Voters
+	if v.Prefer == nil || !c.requireStatic("world.voters.prefer", *v.Prefer) {
+		return
+	}
+	preferred := v.Prefer.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
+	for _, m := range c.machines {
+		if slices.Contains(preferred, m.Name) && (m.Kind == Operators || m.Kind == Robots && c.s.Fleet[m.Group].Late) {
+			c.fail("world.voters.prefer", "%s cannot be a preferred voter: expected a robot or base station that is present at the start", m.Name)
+			return
+		}
+	}
+}
+
+func (c *checker) expect() {
+	e := &c.s.Expect
+	known := func(name string) bool {
+		return slices.ContainsFunc(Invariants(), func(i Invariant) bool { return i.Name == name })
+	}
+	for i, name := range e.Safety {
+		path := fmt.Sprintf("expect.safety[%d]", i)
+		switch {
+		case (name == "all" || name == "none") && len(e.Safety) > 1:
+			c.fail(path, "%s cannot be combined with other values", name)
+		case name != "all" && name != "none" && !known(name):
+			c.fail(path, "unknown invariant %q: expected one of all, none%s", name, invariantNames())
+		}
+	}
+	for i, name := range e.Except {
+		path := fmt.Sprintf("expect.except[%d]", i)
+		if !known(name) {
+			c.fail(path, "unknown invariant %q: expected one of all, none%s", name, invariantNames())
+		} else if !slices.Equal(e.Safety, []string{"all"}) {
+			c.fail(path, "\"except\" requires \"safety: all\"")
+		}
+	}
+	if e.ConvergeWithin > c.s.Duration {
+		c.fail("expect.converge_within", "%s is after the end of the run (%s)", strict.FormatDuration(e.ConvergeWithin), strict.FormatDuration(c.s.Duration))
+	}
+	seen := map[string]bool{}
+	for i, r := range e.Active {
+		path := fmt.Sprintf("expect.active[%d]", i)
+		component, _ := r.Split()
+		if r == "" || seen[component] {
+			c.fail(path, "\"active\" needs exactly one release for each component that it lists")
+		}
+		if slices.Contains(e.Reverted, r) {
+			c.fail(path, "release %s cannot be under both \"active\" and \"reverted\"", r)
+		}
+		seen[component] = true
+	}
+	for i, r := range e.Reverted {
+		path := fmt.Sprintf("expect.reverted[%d]", i)
+		if c.first(r) || r == "" {
+			c.fail(path, "%q cannot be rolled back: name a release that has an earlier release of the same component", string(r))
+		}
+	}
+	if p := e.Untouched; p != nil {
+		c.requireStatic("expect.untouched", *p)
+	}
+	c.measurable()
+	c.text("expect.holds", e.Holds, maxReason)
+	c.text("expect.says", e.Says, maxReason)
+}
+
+// minIdleRun is the duration that a run must exceed for its idle traffic to be measured.
+const minIdleRun = 20 * time.Minute
+
+// measurable checks that the run measures what the expectations limit.
+func (c *checker) measurable() {
+	s, e := c.s, &c.s.Expect
+	if e.LinkCopies > 0 && len(s.World.Sites) == 0 {
+		c.fail("expect.link_copies", "\"link_copies\" limits the uplinks of sites: define world.sites")
+	}
+	if e.AirtimeRatio > 0 && !slices.ContainsFunc(s.Fleet, func(g Group) bool { return isSharedRadio(g.Radio) }) {
+		c.fail("expect.airtime_ratio", "\"airtime_ratio\" needs robots with a shared radio, such as wifi or wifi-mesh")
+	}
+	if e.MeteredPerMonth > 0 && !slices.ContainsFunc(c.machines, func(m Machine) bool { return s.ConnectionOf(m).Metered }) {
+		c.fail("expect.metered_per_month", "\"metered_per_month\" needs a machine with \"metered: true\"")
+	} else if e.MeteredPerMonth > 0 && (!s.ToTheEnd || s.Duration <= minIdleRun) {
+		c.fail("expect.metered_per_month", "\"metered_per_month\" needs \"to_the_end: true\" and a duration of more than %s", strict.FormatDuration(minIdleRun))
+	}
+	if e.FreezeWithin > 0 && !slices.ContainsFunc(s.Story, func(st Step) bool { return st.Halt != nil }) {
+		c.fail("expect.freeze_within", "\"freeze_within\" needs a story step that freezes updates")
+	}
+	if len(e.Warnings) > 0 && !s.World.RecordWarnings {
+		c.fail("expect.warnings", "\"warnings\" needs \"record_warnings: true\" under \"world\"")
+	} else if len(e.Warnings) > 1 && slices.Contains(e.Warnings, "none") {
+		c.fail("expect.warnings", "none cannot be combined with other values")
+	}
+}
+
+// invariantNames returns the list of invariant names for an error message.
+func invariantNames() (list string) {
+	for _, i := range Invariants() {
+		list += ", " + i.Name
+	}
+	return list
 }

@@ -1,3 +1,4 @@
+// Package cmdtest has helpers for the tests of commands.
 package cmdtest
 
 import (

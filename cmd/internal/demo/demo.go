@@ -1,3 +1,5 @@
+// Package demo runs a temporary swarm of processes on this machine, for "starling demo" and
+// "starling try".
 package demo
 
 import (
@@ -8,12 +10,19 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/ui"
+	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 // demoTimeout ends a demo that hangs.
@@ -124,4 +133,89 @@ To stop the swarm and delete its files, run:
 
   %s demo --stop %s
 `, d.dir, Passphrase, human.ShellQuote(d.home()), self, self, self, self, human.ShellQuote(d.dir))
+}
+
+// runWithPage runs the scenario, and meanwhile serves and records the web page. The page gets its
+// data from the operator's node. After that node is killed, the page uses a robot's node.
+func (d *demo) runWithPage(ctx context.Context, scenario func(context.Context) error) error {
+	if d.o.Headless && d.o.Record == "" {
+		return scenario(ctx)
+	}
+	sockets := []string{filepath.Join(d.home(), "node", "api.sock")}
+	for i := range d.o.Robots {
+		sockets = append(sockets, filepath.Join(d.dir, demoRobotName(i), "state", "api.sock"))
+	}
+	page := &ui.Page{
+		History: viewmodel.NewHistory(viewmodel.LiveHistoryBytes), Watcher: &viewmodel.Watcher{Sockets: func() []string { return sockets }, PollMembers: true},
+		ReadOnly: `This page is read-only because the demo controls the swarm. To control a swarm yourself, run "starling demo --keep" and then "starling ui".`,
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	shown, end := context.WithCancel(ctx)
+	defer end()
+	watch := func() error { return page.Watcher.Run(shown, page.History.Add) }
+	if d.o.Record != "" {
+		file, err := viewmodel.Create(d.o.Record)
+		if err != nil {
+			return problem.Recording(err)
+		}
+		watch = func() error { return file.Record(shown, page.Watcher, page.History.Add) }
+	}
+	g.Go(watch)
+	if !d.o.Headless {
+		listener, err := ui.ListenLocal(0)
+		if err != nil { // the demo is useful without the page
+			d.printf("warning: cannot serve the web page: %v", err)
+		} else {
+			d.printf("Follow the demo in your browser: %s", listener.URL())
+			g.Go(func() error { return listener.Serve(shown, page) })
+		}
+	}
+	g.Go(func() error {
+		defer end()
+		return scenario(ctx)
+	})
+	return g.Wait()
+}
+
+func demoRobotName(i int) string { return fmt.Sprintf("r%02d", i+1) }
+
+const demoPrometheus = `global: {scrape_interval: 2s, evaluation_interval: 2s}
+rule_files: [starling-rules.yml]
+scrape_configs:
+  - job_name: starling
+    static_configs: [{targets: [%s]}]
+`
+
+// enablePrometheus makes every node that this process starts serve metrics on a free port.
+func enablePrometheus() error {
+	return errors.Join(os.Setenv("STARLING_PROMETHEUS_ENABLED", "true"), os.Setenv("STARLING_PROMETHEUS_LISTEN", "127.0.0.1:0"))
+}
+
+// writePrometheus writes a Prometheus configuration that scrapes the swarm.
+func (d *demo) writePrometheus(ctx context.Context) error {
+	all := []*process{d.operator}
+	for _, name := range d.order {
+		all = append(all, d.robots[name].process)
+	}
+	var targets []string
+	for _, p := range all {
+		c := api.Dial(p.socket)
+		s, err := c.Status(ctx)
+		c.Close()
+		if err != nil {
+			return err
+		}
+		if s.Prometheus == "" {
+			return fmt.Errorf("%s does not serve Prometheus metrics; see %s", s.Self.ID, p.log)
+		}
+		targets = append(targets, strconv.Quote(strings.TrimSuffix(strings.TrimPrefix(s.Prometheus, "http://"), "/metrics")))
+	}
+	file := filepath.Join(d.dir, "prometheus.yml")
+	err := errors.Join(
+		os.WriteFile(file, fmt.Appendf(nil, demoPrometheus, strings.Join(targets, ", ")), 0o600),
+		os.WriteFile(filepath.Join(d.dir, "starling-rules.yml"), []byte(d.o.Rules), 0o600))
+	if err == nil {
+		fmt.Fprintf(d.out, "\nTo scrape the swarm with Prometheus, run:\n\n  prometheus --config.file %s --storage.tsdb.path %s --web.listen-address 127.0.0.1:9090\n", human.ShellQuote(file), human.ShellQuote(filepath.Join(d.dir, "prometheus")))
+	}
+	return err
 }

@@ -1,3 +1,4 @@
+// Package problem creates the errors that commands report, and maps other errors to them.
 package problem
 
 import (

@@ -1,15 +1,26 @@
+// Package swarmdir defines the layout of a swarm directory, which holds a machine's keys, its
+// configuration and the state of its node.
 package swarmdir
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
+	"math"
 	"os"
 	"os/user"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
+	"time"
 
+	"github.com/gofrs/flock"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -111,4 +122,120 @@ func ShortName(swarm string) string {
 		return swarm[:i]
 	}
 	return swarm
+}
+
+// Create creates the directory atomically. The function fill writes the content into a hidden
+// sibling directory, which is then renamed. Leftovers of an interrupted attempt are removed first.
+// This is safe because the keys among them were never used.
+func (h Dir) Create(fill func(half Dir) error) (err error) {
+	half := Dir(filepath.Join(filepath.Dir(string(h)), "."+filepath.Base(string(h))+".unfinished"))
+	if err := os.MkdirAll(string(half), 0o700); err != nil {
+		return fmt.Errorf("create the swarm directory: %w", err)
+	}
+	lock := flock.New(half.Path("lock"))
+	free, err := lock.TryLock()
+	if err != nil {
+		return fmt.Errorf("create the swarm directory: %w", err)
+	}
+	if !free {
+		return problem.New(api.Locked, "wait for the other command to finish, or stop it", "another command is creating %s", h)
+	}
+	defer lock.Unlock() //nolint:errcheck // the process ends with it
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, os.RemoveAll(string(half)))
+		}
+	}()
+	left, err := os.ReadDir(string(half))
+	if err != nil {
+		return fmt.Errorf("create the swarm directory: %w", err)
+	}
+	for _, e := range left {
+		if e.Name() == "lock" {
+			continue
+		}
+		if err := os.RemoveAll(half.Path(e.Name())); err != nil {
+			return fmt.Errorf("remove the files of an interrupted command: %w", err)
+		}
+	}
+	if err := fill(half); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Remove(half.Path("lock")), durable.SyncDir(string(half)), os.Rename(string(half), string(h))); err != nil {
+		return fmt.Errorf("create the swarm directory: %w", err)
+	}
+	return durable.SyncDir(filepath.Dir(string(h)))
+}
+
+// TrustBundle returns the node's trust metadata or the trust metadata that was last signed on this
+// machine, whichever is newer.
+func (h Dir) TrustBundle() (*trust.Bundle, error) {
+	var best *trust.Bundle
+	var newest *trust.Set
+	for _, path := range []string{h.Path("node", "trust"), h.Path("trust")} {
+		data, err := bounded.ReadFile(path, "trust metadata", trust.MaxBundleBytes)
+		if errors.Is(err, os.ErrNotExist) {
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read the trust metadata: %w", err)
+		}
+		b, err := trust.DecodeBundle(data)
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
+		}
+		s, err := trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", path, err)
+		}
+		if newest == nil || s.Ref().Timestamp > newest.Ref().Timestamp {
+			best, newest = b, s
+		}
+	}
+	if best == nil {
+		return nil, problem.New(api.Usage, "select the swarm directory with --dir, or start the agent: starling agent", "no trust metadata in %s", h)
+	}
+	return best, nil
+}
+
+// Trust is like TrustBundle, but opens the metadata.
+func (h Dir) Trust() (*trust.Set, error) {
+	b, err := h.TrustBundle()
+	if err != nil {
+		return nil, err
+	}
+	return trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+}
+
+// Freezes, unfreezes and rollout commands carry a counter, and the highest counter wins. The
+// counter is based on the time, but also on the counters already used, because the clocks of
+// laptops that share a key may differ.
+
+// NextCounter returns and saves the counter for the next message of the given kind. The counter is
+// the current time in Unix nanoseconds. If necessary, it is raised above the parameter known and
+// above the last counter that this directory saved for that kind. An unreadable counter file is
+// ignored, because it must not prevent the user from freezing updates. The counter is usable even
+// if the error is not nil.
+func (h Dir) NextCounter(kind string, known uint64) (uint64, error) {
+	path := h.Path("keys", kind+".counter")
+	var last uint64
+	if data, err := os.ReadFile(path); err == nil {
+		if n, err := strconv.ParseUint(strings.TrimSpace(string(data)), 10, 64); err == nil && n <= math.MaxInt64 { // a larger value is no timestamp; it followed a counter signed with a stolen key
+			last = n
+		}
+	}
+	n := CounterAbove(last, known)
+	return n, safefile.Write(path, fmt.Appendf(nil, "%d\n", n), 0o600)
+}
+
+// CounterAbove returns a counter that is higher than all used counters. This is the current time in
+// Unix nanoseconds or the highest used counter plus one, whichever is larger.
+func CounterAbove(used ...uint64) uint64 {
+	n := uint64(max(time.Now().UnixNano(), 1)) // negative after 2262
+	for _, u := range used {
+		if u >= n && u+1 > u {
+			n = u + 1
+		}
+	}
+	return n
 }

@@ -2,7 +2,9 @@ package configcmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -11,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -163,4 +166,55 @@ func (s *session) sealForOwners(f *configfile.File, keys *ownerKeys) (changes []
 		changes = append(changes, configfile.Assignment{Entry: e})
 	}
 	return changes, nil
+}
+
+// ownerKeys decrypts secrets with this laptop's owner keys. It opens a key, and so asks for its
+// passphrase, only when a secret needs that key.
+type ownerKeys struct {
+	s     *session
+	files []keystore.OwnerKey
+	// currentOnly excludes the keys that a key rotation has replaced.
+	currentOnly bool
+}
+
+func (s *session) ownerKeys() (*ownerKeys, error) {
+	files, err := keystore.OwnerKeys(s.home, s.v.Trust)
+	return &ownerKeys{s: s, files: files}, err
+}
+
+// open returns the value of a secret, or fleetconfig.ErrNotRecipient.
+func (k *ownerKeys) open(secret *fleetconfig.Secret) (string, error) {
+	recipients := configfile.RecipientsOf(secret)
+	for _, f := range k.files {
+		if recipients.Has(f.Public) && !(f.Retired && k.currentOnly) {
+			key, err := k.s.c.Keys().OpenOwnerKey(k.s.home, f)
+			if err != nil {
+				return "", err
+			}
+			return secret.Open(key)
+		}
+	}
+	if len(recipients) == 0 {
+		return "", errors.New("the encrypted secret is damaged")
+	}
+	return "", fleetconfig.ErrNotRecipient
+}
+
+// unreadable explains why a secret of the source file could not be decrypted.
+func (s *session) unreadable(e *configfile.Entry, err error, keys *ownerKeys) error {
+	text := fmt.Sprintf("%s: cannot decrypt the secret %s", e.Source, e.Name)
+	recipients := configfile.RecipientsOf(e.Secret)
+	const again = "enter the value again with starling secret set"
+	switch {
+	case !errors.Is(err, fleetconfig.ErrNotRecipient):
+		if p := problem.Of(err); p.Next != "" || p.Code != api.Failed { // such as a wrong passphrase
+			return err
+		}
+		return problem.New(api.Usage, "restore the line from an earlier copy of the file, or "+again, "%s: %v", text, err)
+	case slices.ContainsFunc(keys.files, func(f keystore.OwnerKey) bool { return recipients.Has(f.Public) }):
+		return problem.New(api.Refused, "to encrypt the secrets for the current owners, run: "+s.command("secret seal"), "%s: it is encrypted for an owner key that has been replaced", text)
+	case len(keys.files) == 0:
+		return problem.New(api.Refused, "an owner must run this command with the same file: "+s.c.CommandLine, "%s: this machine has no owner key", text)
+	}
+	return problem.New(api.Refused, "an owner who has the earlier key must run starling secret seal on this file; or "+again, "%s: it is not encrypted for the owner key on this machine", text)
 }

@@ -163,3 +163,15 @@ func (s *session) cleanUpHint(robot string) string {
 	return fmt.Sprintf("if %s has a new name, change the name in %s; to remove its values, run: %s",
 		robot, filepath.Base(s.path), s.command("config unset --all --only "+human.ShellQuote(robot)))
 }
+
+// NewConfig returns "starling config".
+func NewConfig(c *cli.Env) *cobra.Command {
+	return cli.Group("config", "Give settings to the robots' programs",
+		configSet(c), configImport(c), configShow(c), configApply(c), configUnset(c), configDiff(c))
+}
+
+// NewSecret returns "starling secret".
+func NewSecret(c *cli.Env) *cobra.Command {
+	return cli.Group("secret", "Give encrypted passwords and tokens to the robots' programs",
+		secretSet(c), secretRm(c), secretSeal(c))
+}

@@ -4,10 +4,13 @@ import (
 	"cmp"
 	"crypto/rand"
 	"fmt"
+	"maps"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
@@ -15,9 +18,11 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/planopts"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -181,4 +186,153 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 		return nil, fmt.Errorf("generate the plan's random seed: %w", err)
 	}
 	return &p, r.err
+}
+
+// quickDefaults are the flag defaults with --quick. The plan has the same stages as in production,
+// but each is as short as possible: six robots update in about three minutes.
+var quickDefaults = map[string]string{
+	"soak": "1m", "robot-hours": "0", "wave-soak": "10s", "final-soak": "10s",
+	"min-healthy": "10s", "healthy-deadline": "3m", "silence-deadline": "5m", "install-deadline": "10m",
+}
+
+// carefulDefaults are the flag defaults with --careful, for robots that a bad release could damage
+// or that are hard to reach. Canaries soak for a working day, and the rollout then waits for
+// approval.
+var carefulDefaults = map[string]string{
+	"canary-min": "2", "soak": "12h", "robot-hours": "48", "hold-after": "canary",
+	"waves": "5%,10%,25%,50%,100%", "batch": "10%", "wave-soak": "4h", "final-soak": "72h", "expires": "30d",
+}
+
+// intermittentDefaults are the flag defaults in a swarm that expects power cuts. They suit robots that
+// are on for about ten minutes a day: a wave passes within one such period, and the canaries in two.
+var intermittentDefaults = map[string]string{
+	"soak": "15m", "robot-hours": "0", "wave-soak": "3m", "final-soak": "15m", "expires": "30d",
+}
+
+// PlanFor returns the plan that the flags request, with the defaults and the time that suit the swarm.
+func (k *Flags) PlanFor(c *cli.Env, v *operator.Operator) (*rollout.Plan, error) {
+	now, err := cli.PlanTime(v, c)
+	if err != nil {
+		return nil, err
+	}
+	k.swarm = v.Status
+	return k.Plan(now)
+}
+
+func (k *Flags) isIntermittent() bool {
+	return k.swarm != nil && k.swarm.Order != nil && k.swarm.IntermittentPower
+}
+
+// preset applies the swarm's defaults and those of --quick, --careful and --together to the flags that
+// were not set.
+func (k *Flags) preset() error {
+	defaults := map[string]string{}
+	if k.isIntermittent() {
+		maps.Copy(defaults, intermittentDefaults)
+	}
+	// Below IntermittentLevel, only deadlines keep a batch from waiting for an offline robot. From
+	// RecoveryLevel on, a short install deadline is harmless, because a slow robot gets an extra turn.
+	byDeadlines := k.isIntermittent() && k.swarm.Order.Level < rollout.IntermittentLevel && k.swarm.Order.Level >= rollout.RecoveryLevel
+	if byDeadlines {
+		defaults["soak"], defaults["final-soak"], defaults["silence-deadline"] = "5m", "3m", "2h"
+	}
+	switch {
+	case k.quick && k.careful:
+		return problem.Usage("--quick and --careful cannot be used together")
+	case k.quick:
+		maps.Copy(defaults, quickDefaults)
+	case k.careful:
+		maps.Copy(defaults, carefulDefaults)
+	}
+	if k.together != "" { // download early, and allow time for the whole group to become ready
+		if defaults["prefetch"] = "all"; !k.quick {
+			defaults["install-deadline"] = "24h"
+		}
+	} else if byDeadlines {
+		defaults["install-deadline"] = "30s"
+	}
+	for name, value := range defaults {
+		if f := k.Cmd.Flags().Lookup(name); !f.Changed {
+			if err := f.Value.Set(value); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// NotePreset explains --quick or --careful, if one is set.
+func NotePreset(c *cli.Env, k *Flags) {
+	switch {
+	case k.quick:
+		c.Note("Using --quick: canaries soak for only %s. This shows whether the release starts, not whether it is stable. Omit --quick in production.", k.soak)
+	case k.careful:
+		c.Note("Using --careful: canaries soak for %s, then the rollout is held until you run starling rollout resume. The batch size is %s.", k.soak, k.batch)
+	}
+}
+
+// Preset returns the default flags with a preset: "quick" (or its former name "bench"), "careful", or
+// empty for none.
+func Preset(preset string) *Flags {
+	k := &Flags{}
+	k.Define(&cobra.Command{})
+	k.quick, k.careful = preset == "quick" || preset == "bench", preset == "careful"
+	return k
+}
+
+// selectionFlags are the flags that select the robots of a plan.
+type selectionFlags struct {
+	operator.Selection // complete after parse
+
+	Requires       *releasebuild.Requirements // capabilities that the robots' drivers must have
+	only, together string
+}
+
+func (w *selectionFlags) flags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.StringVar(&w.only, "only", "", "update only these robots: a label (site=north) or names (r03,r11); the others keep their release until a later rollout includes them")
+	f.StringVar(&w.together, "together", "", "update these robots last and simultaneously, once all of them are ready: a label (site=hall-1) or names")
+	f.BoolVar(&w.Replace, "replace", false, "replace the component's rollout in progress; its canaries get this release first")
+	f.BoolVar(&w.InUse, "soak-in-use", false, "count soak time only while a robot is working: its update lock is locked or, if it has no lock, it does not report charging")
+}
+
+// parse parses the flags into robot selectors. canary is the value of --canary, which is ignored
+// here if it is a percentage instead of a selector.
+func (w *selectionFlags) parse(r *reader, canary string) {
+	if isShare(canary) {
+		canary = ""
+	}
+	w.Only, w.Together, w.Canaries = r.selector("--only", w.only), r.selector("--together", w.together), r.selector("--canary", canary)
+}
+
+// checkGiven rejects a selector flag that was given without a value, as by an unset shell variable.
+func (w *selectionFlags) checkGiven(r *reader, f *pflag.FlagSet) {
+	for _, name := range []string{"only", "together"} {
+		if flag := f.Lookup(name); flag.Changed && flag.Value.String() == "" {
+			r.fail("--"+name, "(empty): specify robot names (r03,r11) or a label (site=north), or omit the flag")
+		}
+	}
+}
+
+// CheckSigned rejects the flags that select robots or times. They cannot change a plan that is signed.
+func (k *Flags) CheckSigned() error {
+	for _, name := range []string{"only", "together", "canary", "floor", "window", "on-silence"} {
+		if k.Cmd.Flags().Changed(name) {
+			return problem.New(api.Usage, "sign a new plan: starling rollout plan RELEASE --"+name+" VALUE -o FILE",
+				"--%s cannot change a signed plan", name)
+		}
+	}
+	return nil
+}
+
+func (r *reader) selector(flag, text string) operator.Selector {
+	s, err := operator.ParseSelector(text)
+	r.failParse(flag, err, "")
+	return s
+}
+
+// isShare reports whether text is meant as a percentage, even if it lacks the percent sign.
+func isShare(text string) bool {
+	_, err := strconv.ParseFloat(text, 64) // not human.Number: 1,2 names two robots
+	return err == nil || strings.ContainsAny(text, "%％") && !strings.Contains(text, "=")
 }

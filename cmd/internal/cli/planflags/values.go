@@ -11,9 +11,11 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/window"
@@ -185,4 +187,125 @@ func (r *reader) updateWindow(text string, given bool, now time.Time) window.Win
 	w, err := window.Parse(text, now)
 	r.failParse("--window", err, "")
 	return w
+}
+
+// soakFlag is the value of --soak: the canaries' soak time. For compatibility it also accepts
+// metrics, as in "30m,path_error_m".
+type soakFlag struct {
+	time    *string
+	metrics []string
+	timed   bool         // a soak time was given
+	warn    func(string) // reports a replaced time; may be nil
+}
+
+func (w *soakFlag) String() string { return *w.time }
+func (w *soakFlag) Type() string   { return "string" }
+
+func (w *soakFlag) Set(text string) error {
+	var rest []string
+	for _, part := range splitList(text) {
+		if name, _, _ := strings.Cut(part, "="); rollout.CheckMetricName(strings.TrimSpace(name)) == nil {
+			w.metrics = append(w.metrics, part)
+		} else if t := strings.TrimSpace(part); len(t) > 2 && unicode.IsLetter(rune(t[0])) && strings.ContainsAny(t, "-./") {
+			w.metrics = append(w.metrics, part) // not a duration either; the invalid name is reported later
+		} else {
+			rest = append(rest, part)
+		}
+	}
+	if rest != nil {
+		later := strings.Join(rest, ",")
+		if w.timed && w.warn != nil && later != *w.time {
+			w.warn(flagrules.Replaced("soak", *w.time, later))
+		}
+		*w.time, w.timed = later, true
+	}
+	return nil
+}
+
+// moveSoakMetrics moves the metrics given with --soak to --metrics. If --soak included no soak
+// time, moveSoakMetrics marks --soak as unset, so that a plan file or a preset can still supply
+// the soak time.
+func (k *Flags) moveSoakMetrics() {
+	f, w := k.Cmd.Flags(), &k.soakValue
+	if len(w.metrics) == 0 {
+		return
+	}
+	f.Lookup("soak").Changed = w.timed
+	k.Metrics = strings.Trim(k.Metrics+","+strings.Join(w.metrics, ","), ",")
+	w.metrics = nil
+	f.Lookup("metrics").Changed = true
+}
+
+// metrics parses the list of metrics that a plan watches.
+func (r *reader) metrics(text string) (out []rollout.Watch) {
+	for _, part := range splitList(text) {
+		if strings.TrimSpace(part) == "" {
+			continue
+		}
+		w, err := rollout.ParseWatch(strings.TrimSpace(part))
+		if err != nil && r.err == nil {
+			r.err = problem.Usage(fmt.Sprintf("%s: %v", cmp.Or(r.lines["metrics"], r.lines["soak"], "invalid --metrics"), err))
+		}
+		out = append(out, w)
+	}
+	return out
+}
+
+const (
+	rateWant = "a rate such as 200KiB/s, of at least 4KiB/s, or one rate per direction: up=200KiB/s,down=1MiB/s,peer=50KiB/s"
+	whenWant = "a comma-separated list of charging, still and idle"
+)
+
+// transfer parses --max-rate and --only-when.
+func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
+	if maxRate != "" && !strings.Contains(maxRate, "=") {
+		t.UpBytesPerSec = r.rate(maxRate, maxRate)
+		t.DownBytesPerSec = t.UpBytesPerSec
+	} else if maxRate != "" {
+		ways := map[string]*int64{"up": &t.UpBytesPerSec, "down": &t.DownBytesPerSec, "peer": &t.PeerBytesPerSec}
+		for _, part := range splitList(maxRate) {
+			way, rate, _ := strings.Cut(part, "=")
+			to := ways[human.Word(way)]
+			if to == nil || *to != 0 {
+				r.failValue("--max-rate", maxRate, rateWant)
+				return t
+			}
+			*to = r.rate(maxRate, rate)
+		}
+	}
+	if onlyWhen != "" {
+		var names []string
+		for _, name := range strings.Split(onlyWhen, ",") {
+			names = append(names, human.Word(name))
+		}
+		var err error
+		if t.OnlyWhen, err = rollout.ConditionsOf(names); err != nil {
+			r.failValue("--only-when", onlyWhen, whenWant)
+		}
+	}
+	return t
+}
+
+// rate parses a rate such as "200KiB/s", in which "/s" is optional. The parameter part holds the
+// rate. The parameter text holds the whole flag value, for error messages.
+func (r *reader) rate(text, part string) int64 {
+	n, err := human.Rate(part)
+	if err = cmp.Or(err, human.MissingUnit(part, rollout.MinRateBytesPerSec)); err != nil {
+		r.failParse("--max-rate", err, rateWant)
+	} else if n < rollout.MinRateBytesPerSec {
+		r.failValue("--max-rate", text, rateWant)
+		return 0
+	}
+	return n
+}
+
+// TransferWarning returns a warning if --only-when names conditions that the robots' applications
+// must report. Otherwise it returns "".
+func TransferWarning(p *rollout.Plan) string {
+	said := slices.DeleteFunc(p.Transfer.OnlyWhen.Names(), func(name string) bool { return name == "idle" })
+	if len(said) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("a robot downloads only after its program reports that it is %s (starling condition set); otherwise the robot is deferred after %s (--install-deadline)",
+		strings.Join(said, " and "), human.FormatDuration(time.Duration(p.InstallDeadlineSeconds)*time.Second))
 }

@@ -4,12 +4,17 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -112,4 +117,110 @@ listed, but never removed.`,
 	}
 	cmd.Flags().BoolVar(&dry, "dry-run", false, "list what would be removed, without removing it")
 	return cmd
+}
+
+// maxNamedFiles limits the file names in one message.
+const maxNamedFiles = 12
+
+// StoreList is the output of "starling store ls".
+type StoreList struct {
+	*node.StoreView
+	Files []swarmdir.ReleaseFile `json:"files"`
+}
+
+// CollectResult is the output of "starling store gc".
+type CollectResult struct {
+	*node.Collected
+	RemovedFiles []swarmdir.ReleaseFile `json:"removed_files"`
+	// UnmanagedFiles are the .star files that only the user may remove.
+	UnmanagedFiles []swarmdir.ReleaseFile `json:"unmanaged_files"`
+}
+
+// releaseFiles returns the operator's swarm directory and its .star files. The directory is "" on
+// a robot, and if --addr selects the node, which may belong to another directory.
+func releaseFiles(ctx context.Context, c *cli.Env, cl *api.Client) (swarmdir.Dir, []swarmdir.ReleaseFile, error) {
+	h, err := c.Home()
+	if c.Addr != "" || err != nil || safefile.Missing(h.Path(swarmdir.OperatorFile)) {
+		return "", []swarmdir.ReleaseFile{}, nil
+	}
+	signed, err := cl.Releases(ctx)
+	if err != nil {
+		return "", nil, err
+	}
+	files, err := h.ReleaseFiles(signed.Releases)
+	return h, files, err
+}
+
+func listStore(ctx context.Context, c *cli.Env, cl *api.Client) (out *StoreList, err error) {
+	out = &StoreList{}
+	if out.StoreView, err = cl.Stored(ctx); err != nil {
+		return nil, err
+	}
+	_, out.Files, err = releaseFiles(ctx, c, cl)
+	return out, err
+}
+
+func printReleaseFiles(c *cli.Env, files []swarmdir.ReleaseFile) {
+	if len(files) == 0 {
+		return
+	}
+	rows := [][]string{{"FILE", "SIZE", "AGE", "KEPT BECAUSE"}}
+	for _, f := range files {
+		needed := cmp.Or(f.Needed, "not needed")
+		if !f.Managed {
+			needed = "not managed; remove it yourself"
+		}
+		rows = append(rows, []string{filepath.Base(f.Path), human.FormatBytes(f.Bytes), human.FormatAge(int64(time.Since(f.Since).Seconds())), needed})
+	}
+	c.Print("")
+	c.Table(rows)
+	c.Print("%s in %s", countFiles(files), filepath.Dir(files[0].Path))
+}
+
+// collect removes the unneeded images and release files.
+func collect(ctx context.Context, c *cli.Env, cl *api.Client, dryRun bool) (out *CollectResult, err error) {
+	out = &CollectResult{RemovedFiles: []swarmdir.ReleaseFile{}}
+	if out.Collected, err = cl.Collect(ctx, dryRun); err != nil {
+		return nil, err
+	}
+	h, files, err := releaseFiles(ctx, c, cl)
+	if err == nil && h != "" {
+		out.RemovedFiles, err = h.RemoveReleaseFiles(files, dryRun)
+	}
+	out.UnmanagedFiles = slices.DeleteFunc(files, func(f swarmdir.ReleaseFile) bool { return f.Managed })
+	return out, err
+}
+
+func printCollected(c *cli.Env, out *CollectResult) {
+	if len(out.Removed) > 0 || len(out.RemovedFiles) == 0 {
+		c.Print("%s", out.Text)
+	}
+	if files := out.RemovedFiles; len(files) > 0 {
+		verb := "removed"
+		if out.DryRun {
+			verb = "would remove"
+		}
+		c.Print("%s %s: %s", verb, countFiles(files), nameFiles(files))
+	}
+	if files := out.UnmanagedFiles; len(files) > 0 {
+		c.Print("kept %s that you or an older Starling version put in %s: %s", countFiles(files), filepath.Dir(files[0].Path), nameFiles(files))
+		c.Hint("delete the files that you do not need; starling store ls lists them all")
+	}
+}
+
+// countFiles returns a text such as "2 release files (6 MiB)".
+func countFiles(files []swarmdir.ReleaseFile) string {
+	var sum int64
+	for _, f := range files {
+		sum += f.Bytes
+	}
+	return fmt.Sprintf("%s (%s)", human.Count(len(files), "release file"), human.FormatBytes(sum))
+}
+
+func nameFiles(files []swarmdir.ReleaseFile) string {
+	var names []string
+	for _, f := range files {
+		names = append(names, filepath.Base(f.Path))
+	}
+	return strings.Join(human.Shorten(names, maxNamedFiles), ", ")
 }

@@ -1,0 +1,191 @@
+package intervene
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// Pause holds a rollout and prints its state. An id of 0 selects the only open rollout.
+func Pause(ctx context.Context, c *cli.Env, id uint64, reason string) error {
+	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
+}
+
+// Resume continues a held rollout and prints its state. An id of 0 selects the only open rollout.
+func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions) error {
+	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
+}
+
+// control connects, runs an operation on a rollout, and prints the rollout's state.
+func control(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	r, err := operation(v)
+	if err != nil {
+		return err
+	}
+	return printState(c, r)
+}
+
+// printState prints the state of a rollout after a command has changed it.
+func printState(c *cli.Env, r *node.RolloutView) error {
+	return c.Result(follow.NewRolloutResult(r), func() {
+		c.Print("%s", r.Text)
+		switch {
+		case r.StatusValue() == order.Held:
+			c.Hint("to continue, run: starling rollout resume %d; to roll back, run: starling rollout rollback %[1]d", r.ID)
+		case !r.Final:
+			c.Hint("starling rollout watch %d", r.ID)
+		}
+	})
+}
+
+// Skip excludes robots from an open rollout.
+func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
+	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
+		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
+			"skipping robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, level)
+	}
+	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
+}
+
+// SkipRevoked removes a revoked member from the rollouts that wait for it. A failure is only a
+// warning, because the revocation has succeeded.
+func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
+		return
+	}
+	i := slices.IndexFunc(v.Roster.Members, func(m member.Member) bool { return m.ID == id })
+	if i < 0 || v.Roster.Members[i].Role != member.Robot {
+		return
+	}
+	for _, r := range v.Status.Open() {
+		if err := Skip(ctx, c, v, r, member.Set(nil).With(i), "revoked"); err != nil {
+			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
+		}
+	}
+}
+
+// Rollback rolls a release back everywhere. Unless detach is set, it waits for the robots.
+func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detach bool) error {
+	v, err := c.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	if q.Component != "" && q.Version == "" { // it must not be ignored in favour of another component
+		r, err := v.FindRollout(ctx, q.ID)
+		if err != nil {
+			return err
+		}
+		if r.Component != q.Component {
+			return problem.New(api.Usage, "starling rollback --to "+q.Component+"/VERSION",
+				"--component %s: rollout %d belongs to component %s; nothing was rolled back", q.Component, r.ID, r.Component)
+		}
+		q.Component = ""
+	}
+	q.Confirm = c.Confirm
+	back, err := v.Rollback(ctx, q)
+	if err == nil && (back.Component == fleetconfig.Component || back.Rollout != nil && back.Rollout.Component == fleetconfig.Component) {
+		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
+	}
+	if err == nil && back.Delivery != nil {
+		noteDelivery(c, back.Delivery)
+	}
+	switch {
+	case err != nil:
+		return err
+	case back.Rollout != nil && detach:
+		return printState(c, back.Rollout)
+	case back.Rollout != nil:
+		return watchRollback(ctx, c, v.Client, back.Rollout)
+	}
+	err = c.Result(v.Status, func() {
+		c.Print("%s %s is now the active release. Robots are rolling back to it.", back.Component, back.To.Version)
+	})
+	if err != nil || detach {
+		return err
+	}
+	return awaitRolledBack(ctx, c, v.Client, back.Component, back.From)
+}
+
+// noteDelivery states which members have received a rollback without a quorum.
+func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
+	const maxNames = 12
+	c.Note("No quorum: the rollback was sent directly to %s. The voters record it when they have a quorum.", human.Count(len(d.Received), "member"))
+	if len(d.Offline) > 0 {
+		c.Note("Offline: %s. They roll back when they reach a member that has the rollback.", human.JoinFirst(d.Offline, maxNames, ", "))
+	}
+	if len(d.Received) == 0 {
+		c.Note("warning: only this machine has the rollback; keep its node running until a robot is online")
+	}
+	if len(d.TooOld) > 0 {
+		c.Note("warning: these members run an older version of Starling, and roll back only when there is a quorum: %s", human.JoinFirst(d.TooOld, maxNames, ", "))
+		c.Hint("to roll such a robot back now, run on it: sudo starling rollback --local")
+	}
+}
+
+// watchRollback shows the progress of a rollback until all robots that can roll back automatically
+// have done so.
+func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
+	if c.JSON {
+		r, err = operator.Watch(ctx, cl, r.ID, nil, nil)
+	} else {
+		r, err = follow.Rollout(ctx, c, cl, r.ID, nil)
+	}
+	if err != nil {
+		return err
+	}
+	if err := c.Result(follow.NewRolloutResult(r), func() { follow.HintMissing(c, r) }); err != nil {
+		return err
+	}
+	if len(r.Missing) > 0 {
+		return problem.Outcome{Code: api.Missing}
+	}
+	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
+		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
+	}
+	if r.Missing != nil && r.StatusValue() == order.Reverted { // nil means that this node does not know
+		noteRolledBack(c, r.Release.Version)
+	}
+	return nil
+}
+
+func noteRolledBack(c *cli.Env, version string) {
+	c.Note("Rollback completed: no robot runs %s any more", version)
+}
+
+// awaitRolledBack waits until all robots that can roll back automatically have stopped running a
+// release. It lists the robots that still run it.
+func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
+	stop := follow.NoteWaits(ctx, c, cl, component)
+	left, err := operator.AwaitRollback(ctx, cl, component, was)
+	stop()
+	if err != nil {
+		return err
+	}
+	if len(left) == 0 {
+		noteRolledBack(c, was.Version)
+		return nil
+	}
+	c.Note("%s is still running on %s: %s", was.Version, human.Count(len(left), "robot"), strings.Join(left, ", "))
+	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
+	return problem.Outcome{Code: api.Missing}
+}

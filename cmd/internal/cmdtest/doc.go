@@ -1,2 +1,0 @@
-// Package cmdtest has helpers for the tests of commands.
-package cmdtest
