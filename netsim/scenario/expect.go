@@ -14,7 +14,7 @@ type Expect struct {
 	ConvergeWithin time.Duration `yaml:"converge_within"`
 	// Active lists releases that must be committed and running on every robot that they target.
 	Active []Ref `yaml:"active,one"`
-	// Reverted lists releases that must have been rolled out and reverted, so that no robot runs
+	// Reverted lists releases that must have been rolled out and rolled back, so that no robot runs
 	// them.
 	Reverted []Ref `yaml:"reverted,one"`
 	// RevertedRanOn is the maximum number of robots that may have run each release in Reverted.
