@@ -11,7 +11,7 @@ import (
 )
 
 func TestWarnsOfARobotByItsWholeName(t *testing.T) {
-	s := &node.Status{Warnings: []node.Warning{{Text: "cart-12 runs app 1.1 and is not well: probe health; nor are cart-3"}}}
+	s := &node.Status{Warnings: []node.Warning{{Text: "cart-1 is only in the text", About: &node.Subject{Robots: []string{"cart-12", "cart-3"}}}}}
 	require.True(t, warnsOf(s, "cart-12"))
 	require.True(t, warnsOf(s, "cart-3"))
 	require.False(t, warnsOf(s, "cart-1"))

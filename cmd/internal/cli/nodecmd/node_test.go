@@ -91,7 +91,7 @@ func TestRelayedMembersAreMarked(t *testing.T) {
 
 // In a pipe, the table has the values that scripts for released builds match.
 func TestPipedListKeepsTheReleasedValues(t *testing.T) {
-	var out strings.Builder
+	var out bytes.Buffer
 	c := &cli.Env{Out: &out}
 	all := &node.Nodes{Nodes: []node.NodeView{{ID: "r1", Role: "robot", State: "alive", Voter: true, Reports: []node.ReportView{
 		{Component: "app", Phase: "reverted", Program: "down"},
