@@ -44,6 +44,9 @@ type Preview struct {
 	Earliest      time.Duration  // shortest time from start to completion
 	// Warnings are messages for the operator, such as gates that cannot fail or small cohorts.
 	Warnings []string
+	// Coverage repeats those of Warnings that only state which faults a stage can detect. Every plan
+	// has such notes, so they indicate no particular risk.
+	Coverage []string
 }
 
 // NewPreview predicts how the plan would run on the robots of x with the voters e. If a stage can
@@ -150,7 +153,8 @@ func (p *Preview) checkExpiry(plan *Plan) error {
 // warn collects what an operator should know before signing.
 func (p *Preview) warn(r *Rollout) {
 	warnf := func(format string, args ...any) { p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...)) }
-	p.Warnings = append(p.Warnings, p.detectionNotes()...)
+	p.Coverage = p.detectionNotes()
+	p.Warnings = append(p.Warnings, p.Coverage...)
 	for _, st := range p.Stages {
 		if st.Stage == order.HIL {
 			continue

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -36,12 +35,8 @@ func (p *Plan) allWarnings(v *operator.Operator) []string {
 
 // risks returns the warnings that indicate a risk of this particular plan.
 func (p *Plan) risks(v *operator.Operator) []string {
-	return slices.DeleteFunc(p.allWarnings(v), isDetectionNote)
+	return slices.DeleteFunc(p.allWarnings(v), func(w string) bool { return slices.Contains(p.Preview.Coverage, w) })
 }
-
-// isDetectionNote reports whether a warning only states the failure rates that a stage can detect.
-// Every plan has such notes, so they indicate no particular risk.
-func isDetectionNote(warning string) bool { return strings.Contains(warning, "; rarer ") }
 
 // Show prints the plan for a release. If the function save is not nil, Show also signs the
 // plan and calls that function with the result.

@@ -57,8 +57,8 @@ func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	if name := p.signerName(c, v); name != "" {
 		field("Signer", name)
 	}
-	for _, note := range p.allWarnings(v) {
-		if c.Verbose && isDetectionNote(note) {
+	if c.Verbose {
+		for _, note := range p.Preview.Coverage {
 			field("Coverage", note)
 		}
 	}

@@ -71,6 +71,8 @@ func TestOnlyRisksAreWarnings(t *testing.T) {
 	require.Contains(t, verbose, "\nCoverage:  canary: ")
 	require.Contains(t, verbose, "BATCHES   EARLIEST START\n")
 	require.NotContains(t, verbose, "warning")
+	p.Undeliverable = "r1: refused; rarer faults can pass"
+	require.Equal(t, []string{p.Undeliverable}, p.risks(v), "the wording does not decide")
 
 	v, p = draftFor(t, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, 0 })
 	require.Contains(t, planText(v, p, false), "\nwarning: no canaries")
