@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -19,6 +18,8 @@ import (
 type Alternative struct {
 	Change   string
 	Scenario *scenario.Scenario
+
+	batch int // the batch size that the change sets, or 0
 }
 
 // Tried is the result of comparing the run of an Alternative with the original run.
@@ -78,7 +79,11 @@ func Alternatives(s *scenario.Scenario, r *Report) (list []Alternative) {
 	try := func(worth bool, change string, do func(c *scenario.Scenario, p *scenario.Ship)) {
 		c := s.Clone()
 		if do(c, c.Story[step].Ship); worth && c.Validate() == nil {
-			list = append(list, Alternative{change, c})
+			a := Alternative{Change: change, Scenario: c}
+			if batch := c.Story[step].Ship.Batch; batch != s.Story[step].Ship.Batch {
+				a.batch = batch.Count
+			}
+			list = append(list, a)
 		}
 	}
 	was, seeding := s.Story[step].Ship, r.seedingOf(x.Release)
@@ -147,10 +152,7 @@ const noticeable = 0.1
 // keepsBelow reports whether the alternative sets the batch size below the given number of robots.
 // Only such a change reliably reduces the number of robots that are out of service at once. If
 // another change reduces that number, the switches merely happened not to overlap.
-func (a Alternative) keepsBelow(robots int) bool {
-	batch, err := strconv.Atoi(strings.TrimPrefix(a.Change, "batch: "))
-	return err == nil && batch < robots
-}
+func (a Alternative) keepsBelow(robots int) bool { return a.batch > 0 && a.batch < robots }
 
 // Compare lists what the alternative makes better and what it makes worse. r is the report of the
 // original run, and tried is the report of the run with the alternative.

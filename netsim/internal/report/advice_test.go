@@ -1,10 +1,13 @@
 package report
 
 import (
+	"os"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
 func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
@@ -14,7 +17,7 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 			Seeding: []Seeding{{Release: "1.1", SafeToLeave: &safeAfter}}, OutOfService: outOfService, Violations: broken,
 		}
 	}
-	a, r := Alternative{Change: "batch: 1"}, run(2, 30)
+	a, r := Alternative{Change: "batch: 1", batch: 1}, run(2, 30)
 	tried := a.Compare(r, run(1, 20, Breach{Invariant: "done-means-done"}))
 	tried.Confirm(a.Compare(run(3, 110), run(1, 200)))
 	r.Tried = []Tried{tried}
@@ -53,7 +56,15 @@ func TestOnlyASmallerBatchIsCreditedWithFewerRobotsOutOfService(t *testing.T) {
 	run := func(out int) *Report {
 		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Completion: []Completion{{Release: "1.1", Robots: 4}}, OutOfService: out}
 	}
-	for change, findings := range map[string]int{"batch: 1": 1, "batch: 4": 0, "add another base station": 0} {
-		require.Len(t, Alternative{Change: change}.Compare(run(2), run(1)).Better, findings, change)
+	data, err := os.ReadFile("../../scenario/library/demo.yaml")
+	require.NoError(t, err)
+	s, err := scenario.Parse("demo.yaml", data)
+	require.NoError(t, err)
+	var credited []string
+	for _, a := range Alternatives(s, run(2)) {
+		if len(a.Compare(run(2), run(1)).Better) > 0 {
+			credited = append(credited, a.Change)
+		}
 	}
+	require.Equal(t, []string{"batch: 1"}, credited)
 }
