@@ -5,7 +5,8 @@
 // Logic must read codes and fields (package cause). Only package legacy knows the texts of released
 // builds. The output of another program or library sometimes has no code. Such a line, or the line
 // above it, needs a comment that starts with "// external text: " and names the source. A search
-// for words that a user has entered needs "// search by a user: ".
+// for words that a user has entered needs "// search by a user: ". An invariant of the simulator that
+// checks what people read needs "// wording under test: ".
 //
 // The check reads syntax only. It recognizes a message by the name of its field, method or variable,
 // and follows assignments within a function.
@@ -28,11 +29,11 @@ import (
 const legacyPackage = "artifacts/legacy"
 
 var (
-	exemption = regexp.MustCompile(`// (external text|search by a user): \S`)
+	exemption = regexp.MustCompile(`// (external text|search by a user|wording under test): \S`)
 
 	// messageField matches the fields and methods that hold a message, and messageVariable the variables.
-	messageField    = regexp.MustCompile(`(Reason|Hint|Message|Cause)$|^(Text|Next|Error|Summary|Detail|Problem|Why|Explain|reason|hint|cause|why)$`)
-	messageVariable = regexp.MustCompile(`^(reason|hint|cause|why|sentence)$`)
+	messageField    = regexp.MustCompile(`(Reason|Hint|Message|Cause)$|^(Text|Next|Error|Summary|Detail|Problem|Why|Explain|Change|reason|hint|cause|why)$`)
+	messageVariable = regexp.MustCompile(`^(reason|hint|cause|why|sentence|warning|note)$`)
 
 	// matchers are the functions of package strings, and the methods of a regexp, that search a text.
 	matchers = regexp.MustCompile(`^(Contains|Has(Pre|Suf)fix|Cut(Prefix|Suffix)?|(Last)?Index|Count|Trim(Pre|Suf)fix|Replace(All)?|Split\w*|EqualFold)$`)

@@ -15,6 +15,8 @@ func TestMatchesOnMessagesAreFound(t *testing.T) {
 		`_ = pattern.FindStringSubmatch(p.Next)`:                         1,
 		`_ = p.Reason == "no quorum"`:                                    1,
 		`switch reason { case "paused": }`:                               1,
+		`_ = strings.Contains(warning, "; rarer ")`:                      1,
+		`_ = strings.TrimPrefix(a.Change, "batch: ")`:                    1,
 		`_ = p.Reason == ""`:                                             0,
 		`_ = strings.ReplaceAll(err.Error(), "\n", "; ")`:                0,
 		`_ = strings.HasPrefix(file.Name, "tmp")`:                        0,

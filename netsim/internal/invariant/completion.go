@@ -3,6 +3,7 @@ package invariant
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -17,12 +18,15 @@ const completionReportDelay = time.Minute
 
 // A completionClaim is what a node's status reports about a rollout that has passed all stages.
 type completionClaim struct {
+	done    bool     // every robot that has a variant runs the release
 	known   bool     // the status lists the robots that do not run it
 	missing []string // that list
 }
 
+// claimOf reads the text as well as the list of pending robots, because people rely on the text.
 func claimOf(r *node.RolloutView) completionClaim {
-	return completionClaim{known: r.Missing != nil, missing: r.Missing}
+	// wording under test: the status that the simulated node shows
+	return completionClaim{done: strings.HasSuffix(r.Text, "): completed"), known: r.Missing != nil, missing: r.Missing}
 }
 
 // unfounded checks the claim f against one robot. If f implies that the robot has the release, but
@@ -30,7 +34,11 @@ func claimOf(r *node.RolloutView) completionClaim {
 // argument runs is true if the release is the robot's committed release now, and ran is true if it
 // ever was.
 func (f completionClaim) unfounded(robot string, runs, ran bool) string {
-	if !runs && !ran && f.known && !slices.Contains(f.missing, robot) {
+	switch {
+	case runs || ran:
+	case f.done:
+		return "reports that all robots are updated, but " + robot + " has never run the release"
+	case f.known && !slices.Contains(f.missing, robot):
 		return "does not list " + robot + " as pending, although that robot has never run the release"
 	}
 	return ""
@@ -41,6 +49,8 @@ func (f completionClaim) unfounded(robot string, runs, ran bool) string {
 // release now.
 func (f completionClaim) outdated(robot string, runs bool) string {
 	switch named := slices.Contains(f.missing, robot); {
+	case f.done && !runs:
+		return "reports that all robots are updated, but " + robot + " does not run the release"
 	case !f.known:
 		return "does not report which robots are pending"
 	case named && runs:

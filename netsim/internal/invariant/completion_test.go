@@ -9,9 +9,11 @@ import (
 )
 
 func TestClaimsOfAFinishedRollout(t *testing.T) {
-	done := claimOf(&node.RolloutView{Missing: []string{}})
-	names := claimOf(&node.RolloutView{Missing: []string{"r1"}})
-	silent := claimOf(&node.RolloutView{})
+	done := claimOf(&node.RolloutView{Text: "Rollout 1 (app 1.1): completed", Missing: []string{}})
+	names := claimOf(&node.RolloutView{Text: "Rollout 1 (app 1.1): completed with 1 robot pending (r1)", Missing: []string{"r1"}})
+	silent := claimOf(&node.RolloutView{Text: "rollout 1 of app 1.1 is finished"})
+	misleading := claimOf(&node.RolloutView{Text: "Rollout 1 (app 1.1): completed", Missing: []string{"r1"}})
+	require.NotEmpty(t, misleading.unfounded("r1", false, false), "a correct list does not excuse a wrong sentence")
 	for name, c := range map[string]struct {
 		claim               completionClaim
 		robot               string
@@ -19,8 +21,8 @@ func TestClaimsOfAFinishedRollout(t *testing.T) {
 		unfounded, outdated string
 	}{
 		"done, and it is":                    {done, "r1", true, true, "", ""},
-		"done, and a robot never was":        {done, "r1", false, false, "does not list r1 as pending, although that robot has never run the release", "does not list r1 as pending, although that robot does not run the release"},
-		"done, and a robot went back since":  {done, "r1", false, true, "", "does not list r1 as pending, although that robot does not run the release"},
+		"done, and a robot never was":        {done, "r1", false, false, "reports that all robots are updated, but r1 has never run the release", "reports that all robots are updated, but r1 does not run the release"},
+		"done, and a robot went back since":  {done, "r1", false, true, "", "reports that all robots are updated, but r1 does not run the release"},
 		"names who does not run it":          {names, "r1", false, false, "", ""},
 		"names who runs it meanwhile":        {names, "r1", true, true, "", "lists r1 as pending, although that robot runs the release"},
 		"does not name who never ran it":     {names, "r2", false, false, "does not list r2 as pending, although that robot has never run the release", "does not list r2 as pending, although that robot does not run the release"},
