@@ -63,6 +63,14 @@ func labelled(label string, texts ...string) (rows [][]string) {
 	return rows
 }
 
+// withoutLabel omits the first word of a row's text if it would only repeat the row's label.
+func withoutLabel(label, text string) string {
+	if first, rest, _ := strings.Cut(text, " "); strings.EqualFold(first, label) {
+		return rest
+	}
+	return text
+}
+
 // swarmRows returns the rows about the swarm as a whole.
 func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]string {
 	var relayed, metered, stopped []string
@@ -110,8 +118,7 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		if r.StatusValue() != order.Reverted { // the text of a rollback names the robots that still have the release
 			counts = cli.FormatCounts(r.Counts)
 		}
-		label, text, _ := strings.Cut(r.Text, " ") // the first word goes in the column of labels
-		rows = append(rows, labelled(label, text, counts)...)
+		rows = append(rows, labelled("Rollout", withoutLabel("Rollout", r.Text), counts)...)
 	}
 	var waits []string
 	for _, w := range s.Waits {

@@ -181,6 +181,15 @@ Seen by   op (10.0.0.1)
 	require.NotContains(t, s.output(&cli.Env{Quiet: true}), "hint:")
 }
 
+func TestTheLabelOfARolloutDoesNotDependOnItsWording(t *testing.T) {
+	s := healthySwarm()
+	s.roll(order.Running)
+	for text, row := range map[string]string{"rollout 2 of app 1.2 is in canary": "2 of app 1.2 is in canary", "app 1.2: canary": "app 1.2: canary"} {
+		s.Rollout.Text = text
+		require.Contains(t, s.output(&cli.Env{}), "\nRollout   "+row+"\n")
+	}
+}
+
 func TestStatusOmitsTheCountsAfterARollback(t *testing.T) {
 	s := healthySwarm()
 	s.roll(order.Running)
