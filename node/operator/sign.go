@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -140,9 +139,6 @@ const counterTries = 4
 // returns the highest counter that the swarm knows.
 func StaleCounter(err error, counter uint64) (uint64, bool) {
 	c := cause.Of(err)
-	if p, ok := errors.AsType[*api.Problem](err); ok && p.Cause == nil { // the caller has made it from a released agent's text
-		c = legacy.Problem(string(p.Code), p.Reason)
-	}
 	if c.Code != cause.CounterUsed && c.Code != cause.FreezeOutdated {
 		return 0, false
 	}

@@ -37,7 +37,7 @@ func TestRefusalsNameTheHighestCounter(t *testing.T) {
 		}, manifest.Digest{}, manifest.Digest{})
 		in := rollout.Intent{Format: rollout.IntentFormat, Swarm: "s", Counter: counter, Verb: rollout.VerbRollback}
 		err := s.Apply(1, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: in.Seal().Sign(key).Encode()})
-		return api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, err)) // only the text
+		return api.ProblemOf(fmt.Errorf("%w: %w", node.ErrProposal, err))
 	}
 	got, ok = StaleCounter(refused(7), 7)
 	require.True(t, ok, "%v", refused(7))
@@ -47,6 +47,8 @@ func TestRefusalsNameTheHighestCounter(t *testing.T) {
 	require.EqualValues(t, 50, got)
 	_, ok = StaleCounter(refused(51), 51)
 	require.False(t, ok, "refused for another reason")
+	_, ok = StaleCounter(api.ProblemOf(fmt.Errorf("%w: %s", node.ErrProposal, refused(7))), 7)
+	require.False(t, ok, "quoted text must not choose the next counter")
 }
 
 // The voters refuse a long reason, and a very long reason does not fit into a signed command.
