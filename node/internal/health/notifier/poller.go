@@ -42,6 +42,7 @@ type pollResult struct {
 	at    time.Time // when the robot was last polled
 	known bool      // the robot responded; otherwise the metrics are empty
 	older bool      // the robot runs a version without metrics
+	retry bool      // the request for metrics failed, so it is repeated soon even on a metered link
 	status.Metrics
 	// warnings holds the member's warnings about itself, if hasWarnings.
 	warnings    []node.Warning
@@ -50,14 +51,14 @@ type pollResult struct {
 
 // newPollResult builds the poll result for the response m. The parameter last is the result of the
 // previous poll.
-func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResult {
+func newPollResult(m *node.MetricsView, last pollResult) pollResult {
 	fresh := func(name string) float64 {
 		if x, ok := m.Metric(name); ok && x.AgeSeconds < int64(maxValueAge/time.Second) {
 			return x.Value
 		}
 		return math.NaN()
 	}
-	out := pollResult{at: now, known: true, Metrics: status.Metrics{
+	out := pollResult{known: true, Metrics: status.Metrics{
 		Battery: fresh("battery_percent"), Disk: fresh("disk_percent"), Before: last.Breached, Complete: last.known && len(m.Breached) <= maxBreaches,
 	}}
 	if out.MissingBefore = last.Missing != ""; len(m.Failing) > 0 {
@@ -72,7 +73,8 @@ func newPollResult(now time.Time, m *node.MetricsView, last pollResult) pollResu
 // A poller requests metrics and warnings from one member at a time, always from the member with the oldest
 // result.
 type poller struct {
-	every, pause time.Duration
+	every, pause      time.Duration
+	metrics, warnings bool // what the enabled rules need
 
 	mu      sync.Mutex // guards the fields below
 	members []string   // members that are online and monitored
@@ -109,7 +111,7 @@ func (a *poller) next(now time.Time) (who string) {
 		if !asked {
 			return id
 		}
-		if !x.at.After(oldest) && (!a.metered[id] || !x.known && !x.older || now.Sub(x.at) >= meteredEvery) {
+		if !x.at.After(oldest) && (!a.metered[id] || x.retry || now.Sub(x.at) >= meteredEvery) {
 			who, oldest = id, x.at
 		}
 	}
@@ -123,24 +125,38 @@ func (a *poller) run(ctx context.Context, n Node, failed func(id string, err err
 		if id == "" {
 			continue
 		}
-		m, err := n.Metrics(ctx, member.ID(id), false)
-		x := pollResult{at: time.Now(), older: errors.Is(err, node.ErrNoMetrics)}
-		if err != nil {
-			failed(id, err)
-		}
-		var warnings []node.Warning
-		warningsErr := err
-		if err == nil {
-			if warnings, warningsErr = n.AlertReceipts().Warnings(ctx, member.ID(id)); warningsErr != nil {
-				failed(id, warningsErr)
-			}
-		}
 		a.mu.Lock()
-		if err == nil {
-			x = newPollResult(x.at, m, a.results[id])
-		}
-		x.warnings, x.hasWarnings = status.WithTexts(warnings), warningsErr == nil
+		last := a.results[id]
+		a.mu.Unlock()
+		x := a.poll(ctx, n, id, last, failed)
+		a.mu.Lock()
 		a.results[id] = x
 		a.mu.Unlock()
 	}
+}
+
+// poll requests the metrics and warnings of one member. last is the result of its previous poll. Its
+// warnings stay until the member responds again, so that a lost response resolves no alert.
+func (a *poller) poll(ctx context.Context, n Node, id string, last pollResult, failed func(id string, err error)) (x pollResult) {
+	var err error
+	if a.metrics {
+		var m *node.MetricsView
+		if m, err = n.Metrics(ctx, member.ID(id), false); err == nil {
+			x = newPollResult(m, last)
+		}
+		x.older = errors.Is(err, node.ErrNoMetrics)
+		x.retry = err != nil && !x.older
+	}
+	x.warnings, x.hasWarnings = last.warnings, last.hasWarnings
+	if a.warnings && err == nil {
+		var all []node.Warning
+		if all, err = n.AlertReceipts().Warnings(ctx, member.ID(id)); err == nil {
+			x.warnings, x.hasWarnings = status.WithTexts(all), true
+		}
+	}
+	if err != nil {
+		failed(id, err)
+	}
+	x.at = time.Now()
+	return x
 }

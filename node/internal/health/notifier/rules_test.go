@@ -3,6 +3,7 @@ package notifier
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -224,6 +225,37 @@ func TestTuning(t *testing.T) {
 		s.within(hour, "dropped: no longer monitored: the battery of r03 is at 25%")
 		require.Empty(t, s.asked)
 	})
+}
+
+func TestAMembersWarningsDoNotNeedTheRulesForMetrics(t *testing.T) {
+	inSwarm(t, 1, func(s *swarm) {
+		s.own = map[member.ID][]node.Warning{"r01": {{Code: "bad_config", Text: "broken"}}}
+		s.start(config.Alerts{Disable: []string{"battery", "disk", "threshold"}})
+		s.within(hour, "begun: r01: broken")
+		require.Empty(t, s.Alerts().Unasked)
+		s.change(func() { clear(s.own) })
+		s.within(hour, "over: resolved: r01: broken")
+		require.Empty(t, s.asked)
+	})
+	require.False(t, status.NeedsWarnings(slices.DeleteFunc(New(Config{Swarm: true}).rules, func(r string) bool { return r == "disk" || r == "node" })))
+}
+
+// A base station sends no health reports, so only its warnings show the state of its disk.
+func TestAMembersDiskAlertEndsOnlyWithItsWarning(t *testing.T) {
+	for _, role := range []string{"robot", "base"} {
+		inSwarm(t, 1, func(s *swarm) {
+			if s.nodes[1].Role = role; role == "base" {
+				s.nodes[1].Reports = nil
+			}
+			s.own = map[member.ID][]node.Warning{"r01": {{Code: "disk_reserve", Text: "no space"}}}
+			s.start(config.Alerts{})
+			s.within(hour, "begun: r01: no space")
+			s.change(func() { s.fails["r01"] = node.ErrMetricsUnheard })
+			s.within(hour)
+			s.change(func() { clear(s.fails); clear(s.own) })
+			s.within(hour, "over: the disk of r01 can store releases again")
+		})
+	}
 }
 
 // The configuration can disable every rule.

@@ -84,6 +84,7 @@ func New(c Config) *Service {
 			s.rules = append(s.rules, r.Name)
 		}
 	}
+	s.poller.metrics, s.poller.warnings = status.NeedsMetrics(s.rules), status.NeedsWarnings(s.rules)
 	s.shown.Store(s.emptyAlerts())
 	return s
 }
@@ -122,9 +123,9 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 	for i := range s.out.channels {
 		others.Go(func() { s.out.deliver(ctx, i) })
 	}
-	if s.cfg.Swarm && s.needsMetrics() {
+	if s.cfg.Swarm && (s.poller.metrics || s.poller.warnings) {
 		others.Go(func() {
-			s.poller.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("cannot fetch metrics", "member", id, "err", err) })
+			s.poller.run(ctx, n, func(id string, err error) { s.cfg.Log.Debug("cannot poll a member", "member", id, "err", err) })
 		})
 	}
 	tick := time.NewTicker(s.intervals.evaluate)
@@ -143,12 +144,6 @@ func (s *Service) Run(ctx context.Context, n Node) error {
 		s.save(nil)
 	}
 	return nil
-}
-
-// needsMetrics reports whether any enabled rule needs metrics. Otherwise no member is polled, not even
-// for its warnings.
-func (s *Service) needsMetrics() bool {
-	return slices.ContainsFunc(s.rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" })
 }
 
 // step evaluates the rules once and sends the resulting notifications.
@@ -204,9 +199,6 @@ func (s *Service) step(ctx context.Context, n Node) {
 // polls laptops. It also updates the API document given as shown, by listing
 // the members whose metrics are not available.
 func (s *Service) pollResults(ctx context.Context, n Node, self *node.Status, nodes []node.NodeView, shown *api.Alerts) (map[string]status.Metrics, map[string][]node.Warning) {
-	if !s.needsMetrics() {
-		return nil, nil
-	}
 	var others []string
 	metered, online, laptops := map[string]bool{}, map[string]int64{}, map[string]bool{}
 	for i := range nodes {
@@ -222,15 +214,18 @@ func (s *Service) pollResults(ctx context.Context, n Node, self *node.Status, no
 		}
 		if all[id].known {
 			out[id] = all[id].Metrics
-		} else if !laptops[id] {
+		} else if s.poller.metrics && !laptops[id] {
 			shown.Unasked = append(shown.Unasked, id)
 		}
 		if all[id].older {
 			shown.Older = append(shown.Older, id)
 		}
 	}
+	if !s.poller.metrics {
+		return nil, warnings
+	}
 	if m, err := n.Metrics(ctx, "", false); err == nil { // on error, this node's own alerts stay unchanged
-		out[string(m.Node)] = newPollResult(time.Now(), m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery}).Metrics
+		out[string(m.Node)] = newPollResult(m, pollResult{known: time.Since(s.began) >= s.cfg.AskEvery}).Metrics
 	}
 	return out, warnings
 }

@@ -30,6 +30,7 @@ type swarm struct {
 	events  []node.Event
 	order   *order.Order
 	metrics map[member.ID]node.MetricsView
+	own     map[member.ID][]node.Warning // the members' warnings about themselves
 	fails   map[member.ID]error
 	asked   map[member.ID]int
 	told    []string
@@ -158,7 +159,11 @@ func (s *swarm) Metrics(_ context.Context, id member.ID, _ bool) (*node.MetricsV
 	return &m, nil
 }
 
-func (s *swarm) Warnings(context.Context, member.ID) ([]node.Warning, error) { return nil, nil }
+func (s *swarm) Warnings(_ context.Context, id member.ID) ([]node.Warning, error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Clone(s.own[id]), s.fails[id]
+}
 
 // logTo is a log handler that captures alert messages.
 type logTo struct {

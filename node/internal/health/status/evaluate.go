@@ -279,6 +279,11 @@ func (c *Condition) forwarded() bool {
 	return plain && c.Code != "former_component" || slices.Contains(localDiskCodes, c.Code)
 }
 
+// NeedsWarnings reports whether any of the rules needs the warnings of other members.
+func NeedsWarnings(rules []string) bool {
+	return slices.ContainsFunc(Conditions, func(c Condition) bool { return c.forwarded() && slices.Contains(rules, c.Rule) })
+}
+
 // OwnWarnings selects the warnings that operators' nodes and base stations request from this node.
 func OwnWarnings(s *model.Status) []model.Warning {
 	return slices.DeleteFunc(slices.Clone(s.Warnings), func(w model.Warning) bool {

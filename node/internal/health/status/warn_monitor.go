@@ -57,6 +57,11 @@ type Metrics struct {
 	MissingBefore bool
 }
 
+// NeedsMetrics reports whether any of the rules needs Metrics.
+func NeedsMetrics(rules []string) bool {
+	return slices.ContainsFunc(rules, func(r string) bool { return r == "battery" || r == "disk" || r == "threshold" })
+}
+
 // A Breach is a breached threshold.
 type Breach struct{ Name, Text string }
 
@@ -203,11 +208,13 @@ func trackDiskUsage(c *check) {
 func trackDiskError(c *check) {
 	const name = "refuses"
 	for _, w := range c.members {
+		_, polled := c.Monitor.Warnings[string(w.ID)]
+		heard := len(w.Reports) > 0 || polled && w.RoleValue() != member.Robot // laptops and base stations may send no reports
 		switch code, why := c.diskError(w); {
 		case code == c.condition.Code:
 			id := string(w.ID)
 			c.holds(id, name, alertstate.Description{Text: id + ": " + why, Next: diskHint, Over: "the disk of " + id + " can store releases again"}).shown = c.warnsOf(w, code)
-		case !w.Self && (!w.Online() || len(w.Reports) == 0):
+		case !w.Self && (!w.Online() || !heard):
 			c.markUnknown(string(w.ID), name)
 		}
 	}
