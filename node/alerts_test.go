@@ -1,7 +1,6 @@
 package node
 
 import (
-	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -9,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
-	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/health/receipts"
-	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/internal/health/status"
 )
 
 // A base station raises alerts even if it does not vote, so it needs the robots' reports.
@@ -19,15 +18,7 @@ func TestBaseReceivesReportsAndServesAlertReceipts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 1, "1.0.0")
-	i, err := join.New(join.Invite{
-		Swarm: "orchard-3", Root: s.op.View().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
-		Role: member.Base, Expires: time.Now().Add(time.Hour), Uses: 1,
-	})
-	require.NoError(t, err)
-	require.NoError(t, s.op.admin.Book.Add(i))
-	cfg := loopback(filepath.Join(s.dir, "base"))
-	cfg.Name, cfg.Invite = "base", i
-	base := s.start(cfg)
+	base := s.addBase("base")
 	s.wait("the base has a report", func() bool {
 		return slices.ContainsFunc(base.Nodes().Nodes, func(w NodeView) bool { return w.ID == "r01" && len(w.Reports) > 0 })
 	})
@@ -37,5 +28,20 @@ func TestBaseReceivesReportsAndServesAlertReceipts(t *testing.T) {
 	s.wait("the laptop has the receipts", func() bool {
 		l, err := s.op.AlertReceipts().Query(s.ctx, "base", "program")
 		return err == nil && l.Sender == receipts.Token{'p'}
+	})
+}
+
+func TestBaseRaisesTheAlertForExposedSecrets(t *testing.T) {
+	r := newConfiguredRobot(t)
+	base, r02 := r.addBase("base"), r.addRobot("r02")
+	r.wait("r02 has joined", func() bool { return r02.cluster.IsReady() && r.op.View().Member(r02.cluster.Key()) != nil })
+	r02.stop()
+	<-r02.gone
+	r.awaitRollout(r.apply("fast"), order.Finished)
+	_, err := r.op.Revoke(r.ctx, "r02")
+	require.NoError(t, err)
+	r.wait("the base raises the alert", func() bool {
+		in := status.Input{Now: time.Now(), Status: base.Status(), Nodes: base.Nodes().Nodes, Monitor: &status.Monitor{Rules: []string{"trust"}, Swarm: true}}
+		return slices.ContainsFunc(status.Evaluate(in).Findings, func(f status.Finding) bool { return f.Code == "secrets_exposed" })
 	})
 }
