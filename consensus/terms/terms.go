@@ -58,18 +58,18 @@ func StatusIn(status, stage string) string {
 // Phase returns the display name of a phase of a robot's update.
 func Phase(phase string) string { return cmp.Or(phases[phase], phase) }
 
-// A State is an enumeration whose String method returns its JSON value.
-type State interface {
+// A state is an enumeration whose String method returns its JSON value.
+type state interface {
 	~uint8
 	fmt.Stringer
 }
 
-// maxStates bounds the values of every State.
+// maxStates bounds the values of every state.
 const maxStates = 16
 
 // Parse returns the state with the given JSON value. For an unknown value, it returns a state that
 // equals none of the type's constants.
-func Parse[S State](value string) S {
+func Parse[S state](value string) S {
 	for s := range S(maxStates) {
 		if s.String() == value {
 			return s
