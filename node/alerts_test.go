@@ -9,8 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/node/internal/health/receipts"
 	"github.com/starling-swarm/starling/node/internal/health/status"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 )
 
 // A base station raises alerts even if it does not vote, so it needs the robots' reports.

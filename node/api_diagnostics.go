@@ -6,8 +6,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
-	"github.com/starling-swarm/starling/node/internal/health/receipts"
 	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 )
 
 // Audit returns one page of a member's audit records. An operator's node may query any member;

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/health/receipts"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
-	"github.com/starling-swarm/starling/node/internal/health/receipts"
+	"github.com/starling-swarm/starling/node/internal/receipts"
 )
 
 func (s *swarm) AlertReceipts() receipts.Peers { return s }
