@@ -32,6 +32,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasecmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/robotcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/rootcmd"
+	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/cmd/internal/cli/swarmcmd"
 	"github.com/starling-swarm/starling/cmd/internal/cli/uicmd"
@@ -65,7 +66,7 @@ func TestKeys(t *testing.T) {
 	for name, of := range map[string]any{
 		"starling.adopt/v1": joincmd.AdoptResult{}, "starling.agent-service/v1": joincmd.AgentServiceResult{}, "starling.backup/v1": keycmd.BackupResult{}, "starling.checked/v1": releasebuild.CheckResult{}, "starling.restored/v1": recovercmd.RestoreResult{}, "starling.renewed/v1": keychange.RenewResult{}, "starling.demo/v1": demo.Summary{}, "starling.diff/v1": releasecmd.DiffResult{}, "starling.driver/v1": robotcmd.DriverResult{}, "starling.exported/v1": releasecmd.ExportResult{}, "starling.init/v1": swarmcmd.InitResult{},
 		invitecmd.ListSchema: invitecmd.InviteList{}, "starling.replaced/v1": nodecmd.ReplaceResult{}, "starling.passwd/v1": keycmd.PasswdResult{}, "starling.unlocked/v1": keycmd.UnlockResult{}, "starling.locked/v1": keycmd.LockResult{},
-		configcmd.EditSchema: configcmd.EditResult{}, configcmd.DiffSchema: configcmd.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
+		settingsbuild.EditSchema: settingsbuild.EditResult{}, settingsbuild.DiffSchema: settingsbuild.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
 		"starling.amended/v1": keychange.Result{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
 		"starling.operator/v1": operatorcmd.JoinResult{}, "starling.operators/v1": operatorcmd.OperatorList{}, "starling.recovery/v1": recovercmd.RecoverResult{},
 		"starling.voters/v1": voterscmd.Result{},

@@ -3,23 +3,16 @@ package configcmd
 import (
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
-	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -88,90 +81,16 @@ func checkPlanFlags(k *planflags.Flags) error {
 }
 
 func (s *session) apply(ctx context.Context, k *planflags.Flags, detach bool) error {
-	c, v := s.c, s.v
-	p, err := s.propose(ctx)
-	if err != nil {
+	check := func() error {
+		return cmp.Or(s.v.CheckBootstrapped(), s.v.CheckCanStart(fleetconfig.Component, k.Replace), s.v.CheckLevel(k.Selection, k.Metrics != ""))
+	}
+	p, err := s.Prepare(ctx, settingsbuild.Options{Check: check, Report: true})
+	if err != nil || p == nil {
 		return err
 	}
-	if r := v.Swarm().OpenRollout(fleetconfig.Component); !p.Pending {
-		if r == nil && s.outdated(p.file) != nil { // the file has the values of the newer version
-			s.recordVersion(ctx, p.file, s.latest().Counter)
-		}
-		hint, err := s.rollbackHint(ctx)
-		if err != nil {
-			return err
-		}
-		return c.Result(&p.DiffResult, func() {
-			if p.print(c); r != nil {
-				c.Hint("rollout %d is installing version %s; to stop it, run: starling rollback %[1]d", r.ID, &r.Release)
-			} else if hint != "" {
-				c.Hint("%s", hint)
-			}
-		})
-	}
-	if err := cmp.Or(v.CheckBootstrapped(), v.CheckCanStart(fleetconfig.Component, k.Replace), v.CheckLevel(k.Selection, k.Metrics != "")); err != nil {
-		return err
-	}
-	h, err := s.readHistory(ctx, p.active, p.next)
-	if err != nil {
-		return err
-	}
-	p.Warnings = append(p.Warnings, slices.Concat(h.gaps, h.repeats)...)
-	if c.JSON {
-		s.warn(p.Warnings)
-	} else {
-		p.print(c)
-		c.Print("")
-	}
-	planflags.NotePreset(c, k)
-	if err := v.AwaitQuorum(ctx); err != nil {
-		return err
-	}
-	shipment, err := s.build(ctx, p, h)
-	if err != nil {
-		return err
-	}
-	robots := v.Roster.Robots()
-	if k.Affected = p.affected(p.active, robots); h.open != nil {
-		k.Affected = k.Affected.Union(p.affected(h.open, robots))
-	}
-	shipment.Plan, shipment.Detach = k, detach
-	shipment.Started = func(r *node.RolloutView) { s.recordVersion(ctx, p.file, r.Release.Counter) }
-	return s.explain(shipment.Send(ctx, c, v), shipment)
-}
-
-// recordVersion notes in the source file that the swarm has its values as this version.
-func (s *session) recordVersion(ctx context.Context, applied *configfile.File, version uint64) {
-	_, _, err := s.update(ctx, func(f *configfile.File) (*configfile.File, error) {
-		if safefile.Missing(s.path) {
-			f = applied
-		}
-		return f.Rebase(version)
-	})
-	if err != nil {
-		s.c.Note("warning: cannot record version %d in %s, so the file will seem out of date: %s", version, s.path, problem.Of(err).Reason)
-	}
-}
-
-// explain adapts the outcome of a shipment to this command.
-func (s *session) explain(err error, shipment *shipping.Shipment) error {
-	if o, ok := errors.AsType[problem.Outcome](err); ok && o.Code == api.Halted {
-		s.c.Hint("%s still has the values of version %s; correct them before you run %s again", s.path, shipment.Release.Version, s.command("config apply"))
-	}
-	p, ok := errors.AsType[*api.Problem](err)
-	if !ok {
-		return err
-	}
-	adapted := *p
-	switch why := cause.Of(p); why.Code {
-	case cause.SignaturesMissing:
-		adapted.Next = cosign.HandOverHint(why.Detail, s.c.CommandLine)
-	case cause.ProvenanceMissing:
-		adapted.Next = fmt.Sprintf("commit %s to a git repository without other changes, and apply it on a machine whose builder key the plan accepts", s.path)
-	case cause.ShipNeedsQuorum:
-		adapted.Next = "when the swarm has quorum (to get one now: starling voters set laptop), run: " + s.c.CommandLine
-	default:
-		return err
-	}
-	return &adapted
+	planflags.NotePreset(s.c, k)
+	k.Affected = p.Affected
+	p.Shipment.Plan, p.Shipment.Detach = k, detach
+	p.Shipment.Started = func(*node.RolloutView) { p.Record(ctx) }
+	return p.Explain(p.Shipment.Send(ctx, s.c, s.v))
 }

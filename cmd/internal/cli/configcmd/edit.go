@@ -3,7 +3,6 @@ package configcmd
 import (
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -50,7 +50,7 @@ the fleet. For passwords, use "starling secret set".`,
 			}
 			changes = append(changes, assign(fleetconfig.Entry{Name: name, Value: value}, scopes)...)
 		}
-		return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) { return f.Edit(changes, s.v.Roster.Robots()) })
+		return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) { return f.Edit(changes, s.v.Roster.Robots()) })
 	})
 }
 
@@ -103,7 +103,7 @@ func (s *session) remove(ctx context.Context, o *scopeFlags, names []string, sec
 		}
 		return slices.ContainsFunc(scopes, func(s fleetconfig.Scope) bool { return s.String() == e.String() })
 	}
-	return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) {
+	return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) {
 		var changes []configfile.Assignment
 		for _, e := range f.Entries {
 			if inScope(e.Scope) && (len(names) == 0 || slices.Contains(names, e.Name) && secret == (e.Secret != nil)) {
@@ -136,7 +136,7 @@ func notSet(f *configfile.File, name string, scopes []fleetconfig.Scope, secret 
 	}
 	text := fmt.Sprintf("%s is not set for %s in %s", name, describeScopes(scopes), f.Path)
 	if len(elsewhere) > 0 {
-		next = "select the value with --only and --component; it is set for: " + human.JoinFirst(elsewhere, maxNames, "; ")
+		next = "select the value with --only and --component; it is set for: " + human.JoinFirst(elsewhere, settingsbuild.MaxNames, "; ")
 	} else if next == "" {
 		text += cli.DidYouMean(name, names)
 	}
@@ -148,7 +148,7 @@ func describeScopes(scopes []fleetconfig.Scope) string {
 	for _, s := range scopes {
 		all = append(all, s.String())
 	}
-	return human.JoinFirst(all, maxNames, " or ")
+	return human.JoinFirst(all, settingsbuild.MaxNames, " or ")
 }
 
 func configImport(c *cli.Env) *cobra.Command {
@@ -184,81 +184,12 @@ If any row has a problem, the command lists all problems and changes nothing.`,
 		if err != nil {
 			return fmt.Errorf("read the CSV file: %w", err)
 		}
-		return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) {
+		return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) {
 			next, warnings, err := f.Import(name, data, o.component, s.v.Roster.Robots())
-			s.warn(warnings)
+			s.Warn(warnings)
 			return next, err
 		})
 	})
-}
-
-// EditSchema identifies an EditResult in JSON.
-const EditSchema = "starling.config-edit/v1"
-
-// EditResult is the output of the commands that edit the source file.
-type EditResult struct {
-	Schema  string   `json:"schema"`
-	File    string   `json:"file"`
-	Changes []Change `json:"changes"`
-}
-
-// looksSecret matches the names of variables that usually hold a secret.
-var looksSecret = regexp.MustCompile(`(?i)(PASSWORD|PASSWD|PASSPHRASE|SECRET|TOKEN|API_?KEY|PRIVATE_?KEY)$`)
-
-// edit changes the source file, and prints what has changed.
-func (s *session) edit(ctx context.Context, edit func(*configfile.File) (*configfile.File, error)) error {
-	before, after, err := s.update(ctx, edit)
-	if err != nil {
-		return s.refusal(err)
-	}
-	differences := configfile.Compare(before.Values(), after.Values())
-	var set []fleetconfig.Entry
-	var inClear []string
-	for _, d := range differences {
-		if e := d.New; e != nil {
-			if set = append(set, *e); e.Secret == nil && looksSecret.MatchString(e.Name) && !slices.Contains(inClear, e.Name) {
-				inClear = append(inClear, e.Name)
-			}
-		}
-	}
-	out := &EditResult{Schema: EditSchema, File: s.path, Changes: changesOf(differences)}
-	s.printEdit(out)
-	for _, name := range inClear {
-		s.c.Note("warning: %s is stored in clear, and every robot can read it; to encrypt it, use starling secret set", name)
-	}
-	components, err := s.components(ctx)
-	if err != nil {
-		s.c.Note("warning: cannot check the names of components: %v", err)
-	}
-	s.warn(slices.Concat(s.unusedScopes(set, components), s.outdated(after)))
-	if _, problems := after.Document(s.v.Roster.Robots()); len(problems) > 0 {
-		p := problem.Of(s.refusal(problems))
-		s.c.Note("warning: the file cannot be applied yet:\n%s", p.Reason)
-		if i := slices.IndexFunc(problems, func(p configfile.Problem) bool { return p.UnknownRobot != "" }); i >= 0 {
-			s.c.Hint("%s", p.Next)
-		}
-	} else if len(differences) > 0 {
-		s.c.Hint("to roll out the changes, run: %s", s.command("config apply"))
-	}
-	return nil
-}
-
-func (s *session) printEdit(out *EditResult) {
-	switch {
-	case s.c.JSON:
-		s.c.PrintJSON(out)
-	case len(out.Changes) == 0:
-		s.c.Print("No changes to %s", s.path)
-	default:
-		s.c.Print("Updated %s:", s.path)
-		printChanges(s.c, out.Changes)
-	}
-}
-
-func (s *session) warn(warnings []string) {
-	for _, w := range warnings {
-		s.c.Note("warning: %s", w)
-	}
 }
 
 // scopeFlags select the robots and the component that a value is for.

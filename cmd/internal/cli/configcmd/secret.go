@@ -2,9 +2,7 @@ package configcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -13,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
-	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -52,18 +49,18 @@ of several lines, such as a PEM file, is kept exactly.`,
 			}
 			return f.Edit(assign(fleetconfig.Entry{Name: args[0], Secret: secret}, scopes), s.v.Roster.Robots())
 		}
-		f, err := s.read(ctx)
+		f, err := s.Read(ctx)
 		if err == nil {
 			_, err = set(f, "") // refuse a wrong name or scope before the user types the value
 		}
 		if err != nil {
-			return s.refusal(err)
+			return s.Refusal(err)
 		}
 		value, err := readSecret(c, args[0])
 		if err != nil {
 			return err
 		}
-		return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) { return set(f, value) })
+		return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) { return set(f, value) })
 	})
 }
 
@@ -131,90 +128,5 @@ To give the secrets to a new robot, you only need "starling config apply".`,
   starling secret seal -f deploy/fleet-config.yaml
   starling secret seal --passphrase-file secret.txt --json`,
 		Args: cobra.NoArgs,
-	}, func(ctx context.Context, s *session, _ []string) error {
-		keys, err := s.ownerKeys()
-		if err != nil {
-			return err
-		}
-		return s.edit(ctx, func(f *configfile.File) (*configfile.File, error) {
-			changes, err := s.sealForOwners(f, keys)
-			if err != nil {
-				return nil, err
-			}
-			return f.Edit(changes, s.v.Roster.Robots())
-		})
-	})
-}
-
-// sealForOwners returns the changes that encrypt each secret for exactly the current owners.
-func (s *session) sealForOwners(f *configfile.File, keys *ownerKeys) (changes []configfile.Assignment, err error) {
-	owners := s.v.Trust.Owner().Keys
-	for _, e := range f.Entries {
-		if e.Secret == nil || configfile.RecipientsOf(e.Secret).Are(owners) {
-			continue
-		}
-		value, err := keys.open(e.Secret)
-		if err != nil {
-			return nil, s.unreadable(&e, err, keys)
-		}
-		sealed, err := fleetconfig.NewSecret(value, owners)
-		if err != nil {
-			return nil, err
-		}
-		sealed.ID = e.Secret.ID // with the same ID, no program restarts
-		e.Secret = sealed
-		changes = append(changes, configfile.Assignment{Entry: e})
-	}
-	return changes, nil
-}
-
-// ownerKeys decrypts secrets with this laptop's owner keys. It opens a key, and so asks for its
-// passphrase, only when a secret needs that key.
-type ownerKeys struct {
-	s     *session
-	files []keystore.OwnerKey
-	// currentOnly excludes the keys that a key rotation has replaced.
-	currentOnly bool
-}
-
-func (s *session) ownerKeys() (*ownerKeys, error) {
-	files, err := keystore.OwnerKeys(s.home, s.v.Trust)
-	return &ownerKeys{s: s, files: files}, err
-}
-
-// open returns the value of a secret, or fleetconfig.ErrNotRecipient.
-func (k *ownerKeys) open(secret *fleetconfig.Secret) (string, error) {
-	recipients := configfile.RecipientsOf(secret)
-	for _, f := range k.files {
-		if recipients.Has(f.Public) && !(f.Retired && k.currentOnly) {
-			key, err := k.s.c.Keys().OpenOwnerKey(k.s.home, f)
-			if err != nil {
-				return "", err
-			}
-			return secret.Open(key)
-		}
-	}
-	if len(recipients) == 0 {
-		return "", errors.New("the encrypted secret is damaged")
-	}
-	return "", fleetconfig.ErrNotRecipient
-}
-
-// unreadable explains why a secret of the source file could not be decrypted.
-func (s *session) unreadable(e *configfile.Entry, err error, keys *ownerKeys) error {
-	text := fmt.Sprintf("%s: cannot decrypt the secret %s", e.Source, e.Name)
-	recipients := configfile.RecipientsOf(e.Secret)
-	const again = "enter the value again with starling secret set"
-	switch {
-	case !errors.Is(err, fleetconfig.ErrNotRecipient):
-		if p := problem.Of(err); p.Next != "" || p.Code != api.Failed { // such as a wrong passphrase
-			return err
-		}
-		return problem.New(api.Usage, "restore the line from an earlier copy of the file, or "+again, "%s: %v", text, err)
-	case slices.ContainsFunc(keys.files, func(f keystore.OwnerKey) bool { return recipients.Has(f.Public) }):
-		return problem.New(api.Refused, "to encrypt the secrets for the current owners, run: "+s.command("secret seal"), "%s: it is encrypted for an owner key that has been replaced", text)
-	case len(keys.files) == 0:
-		return problem.New(api.Refused, "an owner must run this command with the same file: "+s.c.CommandLine, "%s: this machine has no owner key", text)
-	}
-	return problem.New(api.Refused, "an owner who has the earlier key must run starling secret seal on this file; or "+again, "%s: it is not encrypted for the owner key on this machine", text)
+	}, func(ctx context.Context, s *session, _ []string) error { return s.SealForOwners(ctx) })
 }

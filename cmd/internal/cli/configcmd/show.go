@@ -12,9 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -49,7 +48,7 @@ the active version.`,
 		if err != nil {
 			return err
 		}
-		return c.Result(out, func() { out.print(c, s.command("config apply")) })
+		return c.Result(out, func() { out.print(c, s.Command("config apply")) })
 	})
 }
 
@@ -67,8 +66,8 @@ type ShowResult struct {
 	Version     string                  `json:"version"` // the version of Programs; empty if there is none
 	Programs    []node.ProgramVariables `json:"programs"`
 	// Pending lists what the source file would change in the robot's values of the active version.
-	Pending  []Change `json:"pending"`
-	Warnings []string `json:"warnings"`
+	Pending  []settingsbuild.Change `json:"pending"`
+	Warnings []string               `json:"warnings"`
 
 	repeats bool // the source file still has the values of a version that was rolled back
 }
@@ -79,7 +78,7 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 		return nil, problem.New(api.Usage, "to list the robots, run: starling node ls", "the swarm has no robot named %q", id)
 	}
 	active := s.v.Swarm().Active(fleetconfig.Component)
-	out := &ShowResult{Schema: ShowSchema, Robot: string(id), Active: active.Version, Pending: []Change{}, Warnings: []string{}}
+	out := &ShowResult{Schema: ShowSchema, Robot: string(id), Active: active.Version, Pending: []settingsbuild.Change{}, Warnings: []string{}}
 	own, err := s.v.Client.Variables(ctx, id)
 	if err == nil {
 		out.Version, out.Programs = own.Version, own.Programs
@@ -91,7 +90,7 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 	if own != nil && !s.v.Status.Self.Operator {
 		return out, nil
 	}
-	doc, err := s.fetch(ctx, active)
+	doc, err := s.Fetch(ctx, active)
 	if err != nil && own == nil {
 		return nil, fmt.Errorf("%s; %w", out.Unavailable, err)
 	}
@@ -99,7 +98,10 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 		out.Version, out.Programs = active.Version, explain(doc, m)
 	}
 	if err == nil {
-		err = s.addPending(ctx, out, doc, m)
+		var changes []settingsbuild.Change
+		var repeats []string
+		changes, repeats, err = s.PendingFor(ctx, doc, m)
+		out.Pending, out.Warnings, out.repeats = append(out.Pending, changes...), append(out.Warnings, repeats...), len(repeats) > 0
 	}
 	if err != nil {
 		out.Warnings = append(out.Warnings, "cannot tell what the next apply would change: "+problem.Of(err).Reason)
@@ -112,7 +114,7 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 func explain(doc *fleetconfig.Document, m *member.Member) (all []node.ProgramVariables) {
 	robot, _ := doc.Robot(m)
 	components := []string{""}
-	for _, e := range entriesOf(doc) {
+	for _, e := range settingsbuild.EntriesOf(doc) {
 		components = append(components, e.Component)
 	}
 	slices.Sort(components)
@@ -129,31 +131,6 @@ func explain(doc *fleetconfig.Document, m *member.Member) (all []node.ProgramVar
 		}
 	}
 	return all
-}
-
-// addPending compares a robot's values in the active version with those in the source file.
-func (s *session) addPending(ctx context.Context, out *ShowResult, active *fleetconfig.Document, m *member.Member) error {
-	if s.named && safefile.Missing(s.path) {
-		return fmt.Errorf("%s does not exist", s.path)
-	}
-	f, err := s.read(ctx)
-	if err != nil {
-		return err
-	}
-	next, problems := f.Document(s.v.Roster.Robots())
-	if len(problems) > 0 {
-		return problems
-	}
-	differences := fleetconfig.Changes(active, next, []member.Member{*m})
-	if out.Pending = changesOf(differences); len(differences) == 0 {
-		return nil
-	}
-	h, err := s.readHistory(ctx, active, next)
-	if err != nil {
-		return err
-	}
-	out.Warnings, out.repeats = append(out.Warnings, h.repeats...), len(h.repeats) > 0
-	return nil
 }
 
 // print writes the result as text. The parameter apply is the command that applies the source file.
@@ -184,7 +161,7 @@ func (r *ShowResult) print(c *cli.Env, apply string) {
 	}
 	if len(r.Pending) > 0 {
 		c.Print("\nThe next apply changes for %s:", r.Robot)
-		printChanges(c, r.Pending)
+		settingsbuild.PrintChanges(c, r.Pending)
 	}
 	for _, w := range r.Warnings {
 		c.Note("warning: %s", w)
@@ -218,11 +195,11 @@ func (r *ShowResult) heading() string {
 
 func variableRow(v fleetconfig.Variable, full bool) []string {
 	value := func(o fleetconfig.Origin) string {
-		c := Change{Action: Added}
+		c := settingsbuild.Change{Action: settingsbuild.Added}
 		if !o.Secret {
 			c.New = &o.Value
 		}
-		return c.values(full)
+		return c.Values(full)
 	}
 	won := v.Origins[0]
 	shown := value(won)
@@ -259,12 +236,12 @@ type FleetValue struct {
 // showFleet lists the values of the active version.
 func (s *session) showFleet(ctx context.Context) error {
 	active := s.v.Swarm().Active(fleetconfig.Component)
-	doc, err := s.fetch(ctx, active)
+	doc, err := s.Fetch(ctx, active)
 	if err != nil {
 		return err
 	}
 	out := FleetResult{Schema: FleetSchema, Active: active.Version, Values: []FleetValue{}}
-	for _, e := range entriesOf(doc) {
+	for _, e := range settingsbuild.EntriesOf(doc) {
 		out.Values = append(out.Values, FleetValue{e.Name, fleetconfig.Origin{Source: e.Scope.String(), Value: e.Value, Secret: e.Secret != nil}})
 	}
 	slices.SortStableFunc(out.Values, func(a, b FleetValue) int { return cmp.Compare(a.Name, b.Name) })
@@ -281,8 +258,8 @@ func (s *session) showFleet(ctx context.Context) error {
 		if len(rows) > 1 {
 			s.c.Table(rows)
 		}
-		if f, err := s.read(ctx); err != nil || len(configfile.Compare(entriesOf(doc), f.Values())) > 0 {
-			s.c.Hint("the source file differs; to compare it, run: %s", s.command("config diff"))
+		if unapplied, err := s.Unapplied(ctx); err != nil || unapplied {
+			s.c.Hint("the source file differs; to compare it, run: %s", s.Command("config diff"))
 		} else {
 			s.c.Hint("to see the values of one robot, run: starling config show ROBOT")
 		}

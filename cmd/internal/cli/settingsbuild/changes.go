@@ -1,4 +1,4 @@
-package configcmd
+package settingsbuild
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// maxNames is the number of names that a message lists.
-	maxNames = 8
+	// MaxNames is the number of names that a message lists.
+	MaxNames = 8
 	// maxRobotRows is the number of robots up to which their values of one variable get a row each.
 	maxRobotRows = 5
 	// maxShownBytes is the length of a value in a table, without --verbose.
@@ -73,8 +73,8 @@ func changesOf(differences []fleetconfig.Change) []Change {
 	return all
 }
 
-// values describes the old and the new value.
-func (c *Change) values(full bool) string {
+// Values describes the old and the new value.
+func (c *Change) Values(full bool) string {
 	show := func(value *string) string {
 		if value == nil {
 			return "(secret)"
@@ -118,18 +118,18 @@ func groupChanges(changes []Change, full bool) (groups [][]Change) {
 	return groups
 }
 
-// printChanges prints a table of changes.
-func printChanges(c *cli.Env, changes []Change) {
+// PrintChanges prints a table of changes.
+func PrintChanges(c *cli.Env, changes []Change) {
 	rows, shortened := [][]string{{"  CHANGE", "VARIABLE", "FOR", "VALUE"}}, false
 	for _, group := range groupChanges(changes, c.Verbose) {
 		first := &group[0]
-		scope, value := fleetconfig.Scope{Robot: first.Robot, Labels: first.Labels, Component: first.Component}.String(), first.values(c.Verbose)
-		shortened = shortened || len(group) > 1 || value != first.values(true)
+		scope, value := fleetconfig.Scope{Robot: first.Robot, Labels: first.Labels, Component: first.Component}.String(), first.Values(c.Verbose)
+		shortened = shortened || len(group) > 1 || value != first.Values(true)
 		if len(group) > 1 {
 			scope = strings.Replace(scope, "robot "+first.Robot, human.Count(len(group), "robot"), 1)
-			if slices.ContainsFunc(group, func(o Change) bool { return o.values(true) != first.values(true) }) {
+			if slices.ContainsFunc(group, func(o Change) bool { return o.Values(true) != first.Values(true) }) {
 				last := &group[len(group)-1]
-				value = fmt.Sprintf("%s: %s, %s: %s, …, %s: %s", first.Robot, value, group[1].Robot, group[1].values(false), last.Robot, last.values(false))
+				value = fmt.Sprintf("%s: %s, %s: %s, …, %s: %s", first.Robot, value, group[1].Robot, group[1].Values(false), last.Robot, last.Values(false))
 			}
 		}
 		rows = append(rows, []string{"  " + string(first.Action), first.Name, scope, value})

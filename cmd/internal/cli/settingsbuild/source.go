@@ -1,4 +1,4 @@
-package configcmd
+package settingsbuild
 
 import (
 	"cmp"
@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/gofrs/flock"
-	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -21,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
-	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -30,55 +28,47 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// A session is one command's access to the swarm and to the source file.
-type session struct {
+// A Source is one command's access to the swarm and to the source file.
+type Source struct {
 	c    *cli.Env
 	v    *operator.Operator
 	home swarmdir.Dir
-	path string // the source file
+	Path string // the source file
 	// named is set if the user has selected the file.
 	named bool
 }
 
-// withSession defines --file on cmd, and makes cmd call run with a connection to the agent.
-func withSession(c *cli.Env, cmd *cobra.Command, run func(ctx context.Context, s *session, args []string) error) *cobra.Command {
-	var file string
-	cmd.Flags().StringVarP(&file, "file", "f", "", "the configuration's source `file` (default $"+swarmdir.FleetConfigVariable+", or "+swarmdir.FleetConfigFile+" in the swarm's directory)")
-	flagrules.RequireValue(cmd.Flags().Lookup("file"))
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		h, err := c.Home()
-		if err != nil {
-			return err
-		}
-		s := &session{c: c, home: h, path: cmp.Or(file, h.FleetConfig())}
-		s.named = s.path != h.Path(swarmdir.FleetConfigFile)
-		if s.v, err = c.Connect(cmd.Context()); err != nil {
-			return err
-		}
-		return run(cmd.Context(), s, args)
+// Open returns the source with the given file. An empty name selects the default file. The file need
+// not exist.
+func Open(c *cli.Env, v *operator.Operator, file string) (*Source, error) {
+	h, err := c.Home()
+	if err != nil {
+		return nil, err
 	}
-	return cmd
+	s := &Source{c: c, v: v, home: h, Path: cmp.Or(file, h.FleetConfig())}
+	s.named = s.Path != h.Path(swarmdir.FleetConfigFile)
+	return s, nil
 }
 
-// command returns a command line for a hint that refers to the same source file.
-func (s *session) command(words string) string {
-	if s.path != s.home.FleetConfig() {
-		words += " -f " + human.ShellQuote(s.path)
+// Command returns a command line for a hint that refers to the same source file.
+func (s *Source) Command(words string) string {
+	if s.Path != s.home.FleetConfig() {
+		words += " -f " + human.ShellQuote(s.Path)
 	}
 	return "starling " + words
 }
 
 // latest returns the version that is being rolled out, or else the active version. It is zero if the
 // swarm has no configuration.
-func (s *session) latest() manifest.Ref {
+func (s *Source) latest() manifest.Ref {
 	if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil && r.StatusValue() != order.RollingOff {
 		return r.Release.Ref()
 	}
 	return s.v.Swarm().Active(fleetconfig.Component)
 }
 
-// fetch returns a version of the swarm's configuration, or nil for the zero version.
-func (s *session) fetch(ctx context.Context, version manifest.Ref) (*fleetconfig.Document, error) {
+// Fetch returns a version of the swarm's configuration, or nil for the zero version.
+func (s *Source) Fetch(ctx context.Context, version manifest.Ref) (*fleetconfig.Document, error) {
 	doc, err := s.v.FetchConfig(ctx, version)
 	if err != nil {
 		p := problem.Of(err)
@@ -87,21 +77,21 @@ func (s *session) fetch(ctx context.Context, version manifest.Ref) (*fleetconfig
 	return doc, nil
 }
 
-// read returns the source file. If the file does not exist, the result has the swarm's values, so
+// Read returns the source file. If the file does not exist, the result has the swarm's values, so
 // that the first change on another laptop does not remove them.
-func (s *session) read(ctx context.Context) (*configfile.File, error) {
-	data, err := bounded.ReadFile(s.path, "a YAML file", yamlfile.MaxBytes)
+func (s *Source) Read(ctx context.Context) (*configfile.File, error) {
+	data, err := bounded.ReadFile(s.Path, "a YAML file", yamlfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
-		doc, err := s.fetch(ctx, s.latest())
+		doc, err := s.Fetch(ctx, s.latest())
 		if err != nil {
 			return nil, err
 		}
-		return configfile.New(s.path, doc, s.latest().Counter)
+		return configfile.New(s.Path, doc, s.latest().Counter)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the configuration: %w", err)
 	}
-	f, err := configfile.Parse(s.path, data)
+	f, err := configfile.Parse(s.Path, data)
 	if err != nil {
 		return nil, problem.New(api.Usage, "correct the file", "%v", err)
 	}
@@ -113,22 +103,22 @@ const lockPoll = 20 * time.Millisecond
 
 // update replaces the source file with the result of edit, and returns both versions. It holds a
 // lock, so that concurrent commands do not lose each other's changes.
-func (s *session) update(ctx context.Context, edit func(*configfile.File) (*configfile.File, error)) (before, after *configfile.File, err error) {
+func (s *Source) update(ctx context.Context, edit func(*configfile.File) (*configfile.File, error)) (before, after *configfile.File, err error) {
 	if safefile.Missing(s.home.Path(swarmdir.OperatorFile)) && !s.named {
 		return nil, nil, problem.New(api.Refused, "on the operator's laptop, run: "+s.c.CommandLine, "the fleet configuration cannot be changed on a robot")
 	}
 	lock := flock.New(s.home.Path("fleet-config.lock")) // not next to the file, which may be in a repository
 	defer lock.Close()                                  //nolint:errcheck // nothing is written to it
 	if _, err := lock.TryLockContext(ctx, lockPoll); err != nil {
-		return nil, nil, fmt.Errorf("wait for another command that edits %s: %w", s.path, err)
+		return nil, nil, fmt.Errorf("wait for another command that edits %s: %w", s.Path, err)
 	}
-	if before, err = s.read(ctx); err != nil {
+	if before, err = s.Read(ctx); err != nil {
 		return nil, nil, err
 	}
 	if after, err = edit(before); err != nil {
 		return nil, nil, err
 	}
-	path, mode := safefile.Resolve(s.path), fs.FileMode(0o644)
+	path, mode := safefile.Resolve(s.Path), fs.FileMode(0o644)
 	info, err := os.Stat(path)
 	if err == nil {
 		if mode = info.Mode().Perm(); slices.Equal(before.Data, after.Data) {
@@ -136,16 +126,16 @@ func (s *session) update(ctx context.Context, edit func(*configfile.File) (*conf
 		}
 	}
 	if err := safefile.Write(path, after.Data, mode); err != nil {
-		return nil, nil, fmt.Errorf("write %s: %w", s.path, err)
+		return nil, nil, fmt.Errorf("write %s: %w", s.Path, err)
 	}
 	if info == nil && before.BasedOn > 0 {
-		s.c.Note("Created %s from version %d of the swarm's configuration", s.path, before.BasedOn)
+		s.c.Note("Created %s from version %d of the swarm's configuration", s.Path, before.BasedOn)
 	}
 	return before, after, nil
 }
 
-// refusal turns the problems of a file or a change into an error with a hint.
-func (s *session) refusal(err error) error {
+// Refusal turns the problems of a file or a change into an error with a hint.
+func (s *Source) Refusal(err error) error {
 	all, ok := errors.AsType[configfile.Problems](err)
 	if !ok {
 		return err
@@ -159,19 +149,14 @@ func (s *session) refusal(err error) error {
 	return problem.New(api.Usage, next, "%v", all)
 }
 
-func (s *session) cleanUpHint(robot string) string {
+func (s *Source) cleanUpHint(robot string) string {
 	return fmt.Sprintf("if %s has a new name, change the name in %s; to remove its values, run: %s",
-		robot, filepath.Base(s.path), s.command("config unset --all --only "+human.ShellQuote(robot)))
+		robot, filepath.Base(s.Path), s.Command("config unset --all --only "+human.ShellQuote(robot)))
 }
 
-// NewConfig returns "starling config".
-func NewConfig(c *cli.Env) *cobra.Command {
-	return cli.Group("config", "Give settings to the robots' programs",
-		configSet(c), configImport(c), configShow(c), configApply(c), configUnset(c), configDiff(c))
-}
-
-// NewSecret returns "starling secret".
-func NewSecret(c *cli.Env) *cobra.Command {
-	return cli.Group("secret", "Give encrypted passwords and tokens to the robots' programs",
-		secretSet(c), secretRm(c), secretSeal(c))
+// Warn prints warnings.
+func (s *Source) Warn(warnings []string) {
+	for _, w := range warnings {
+		s.c.Note("warning: %s", w)
+	}
 }

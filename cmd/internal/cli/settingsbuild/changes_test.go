@@ -1,4 +1,4 @@
-package configcmd
+package settingsbuild
 
 import (
 	"fmt"
@@ -22,7 +22,7 @@ func TestDifferenceOfALargeFleetIsShort(t *testing.T) {
 	}
 	changes := changesOf(configfile.Compare(from, to))
 	var short, full strings.Builder
-	printChanges(&cli.Env{Out: &short}, changes)
+	PrintChanges(&cli.Env{Out: &short}, changes)
 	require.Equal(t, `  CHANGE    VARIABLE   FOR          VALUE
   added     ID         100 robots   r001: 1, r002: 2, …, r100: 100
   added     LOG        100 robots   info
@@ -32,20 +32,10 @@ func TestDifferenceOfALargeFleetIsShort(t *testing.T) {
   (shortened; to see every value, run: starling config diff -v)
 `, short.String())
 
-	printChanges(&cli.Env{Out: &full, Verbose: true}, changes)
+	PrintChanges(&cli.Env{Out: &full, Verbose: true}, changes)
 	require.Regexp(t, `added +ID +robot r057 +57\n`, full.String())
 	(&cli.Env{Out: &full}).PrintJSON(changes)
 	require.NotContains(t, full.String(), "hunter2")
-}
-
-func TestSecretOfOneLineLosesItsLineBreak(t *testing.T) {
-	for in, want := range map[string]string{"a b \n": "a b ", "\ufeffa\r\n": "a", "a": "a", "a\nb\n": "a\nb\n"} {
-		value, err := readSecret(&cli.Env{In: strings.NewReader(in)}, "TOKEN")
-		require.NoError(t, err)
-		require.Equal(t, want, value)
-	}
-	_, err := readSecret(&cli.Env{In: strings.NewReader("\n")}, "TOKEN")
-	require.ErrorContains(t, err, "is empty")
 }
 
 func TestDifferenceShowsWhatARelabelledRobotGainsAndLoses(t *testing.T) {

@@ -1,4 +1,4 @@
-package configcmd
+package settingsbuild
 
 import (
 	"context"
@@ -6,8 +6,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-
-	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -21,40 +19,52 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-func configDiff(c *cli.Env) *cobra.Command {
-	return withSession(c, &cobra.Command{
-		Use:   "diff",
-		Short: "Check the source file, and compare it with the active configuration",
-		Long: `Check the source file of the fleet configuration, and show what "starling config
-apply" would change. The command needs no key and signs nothing. It never
-shows the value of a secret.
-
-The values of one variable for many robots share a row. To see them all, add -v.`,
-		Example: `  starling config diff
-  starling config diff -v
-  starling config diff -f deploy/fleet-config.yaml --json`,
-		Args: cobra.NoArgs,
-	}, func(ctx context.Context, s *session, _ []string) error {
-		p, err := s.propose(ctx)
-		if err != nil {
+// Diff prints what an apply would change.
+func (s *Source) Diff(ctx context.Context) error {
+	p, err := s.propose(ctx)
+	if err != nil {
+		return err
+	}
+	h := &history{}
+	if p.Pending {
+		if h, err = s.readHistory(ctx, p.active, p.next); err != nil {
 			return err
 		}
-		h := &history{}
-		if p.Pending {
-			if h, err = s.readHistory(ctx, p.active, p.next); err != nil {
-				return err
-			}
+	}
+	p.Warnings = append(p.Warnings, h.repeats...)
+	return s.c.Result(&p.DiffResult, func() {
+		p.print(s.c)
+		if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
+			s.c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
+		} else if p.Pending && len(h.repeats) == 0 && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
+			s.c.Hint("to roll out the changes, run: %s", s.Command("config apply"))
 		}
-		p.Warnings = append(p.Warnings, h.repeats...)
-		return c.Result(&p.DiffResult, func() {
-			p.print(c)
-			if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
-				c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
-			} else if p.Pending && len(h.repeats) == 0 && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
-				c.Hint("to roll out the changes, run: %s", s.command("config apply"))
-			}
-		})
 	})
+}
+
+// PendingFor returns what an apply would change for one robot. It also returns a warning for each version
+// that was rolled back and whose values the file still has.
+func (s *Source) PendingFor(ctx context.Context, active *fleetconfig.Document, m *member.Member) (changes []Change, repeats []string, err error) {
+	if s.named && safefile.Missing(s.Path) {
+		return nil, nil, fmt.Errorf("%s does not exist", s.Path)
+	}
+	f, err := s.Read(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	next, problems := f.Document(s.v.Roster.Robots())
+	if len(problems) > 0 {
+		return nil, nil, problems
+	}
+	differences := fleetconfig.Changes(active, next, []member.Member{*m})
+	if len(differences) == 0 {
+		return nil, nil, nil
+	}
+	h, err := s.readHistory(ctx, active, next)
+	if err != nil {
+		return nil, nil, err
+	}
+	return changesOf(differences), h.repeats, nil
 }
 
 // DiffSchema identifies a DiffResult in JSON.
@@ -89,9 +99,9 @@ type proposal struct {
 }
 
 // propose checks the source file, and compares it with the active version.
-func (s *session) propose(ctx context.Context) (p *proposal, err error) {
-	if s.named && safefile.Missing(s.path) {
-		return nil, problem.New(api.Usage, "check the path; to create the file, run: "+s.command("config set NAME=VALUE"), "%s does not exist", s.path)
+func (s *Source) propose(ctx context.Context) (p *proposal, err error) {
+	if s.named && safefile.Missing(s.Path) {
+		return nil, problem.New(api.Usage, "check the path; to create the file, run: "+s.Command("config set NAME=VALUE"), "%s does not exist", s.Path)
 	}
 	if taken, err := releasebuild.RobotsHaveConfigName(ctx, s.v); err != nil {
 		return nil, err
@@ -99,26 +109,26 @@ func (s *session) propose(ctx context.Context) (p *proposal, err error) {
 		return nil, problem.New(api.Refused, "give that component another name in robot.yaml", "the robots have a component of their own named %s, so they cannot receive settings", fleetconfig.Component)
 	}
 	active, robots := s.v.Swarm().Active(fleetconfig.Component), s.v.Roster.Robots()
-	p = &proposal{DiffResult: DiffResult{Schema: DiffSchema, File: s.path, Active: active.Version, Joined: []string{}, Modified: []string{}, Left: []string{}, Warnings: []string{}}}
-	if p.file, err = s.read(ctx); err != nil {
+	p = &proposal{DiffResult: DiffResult{Schema: DiffSchema, File: s.Path, Active: active.Version, Joined: []string{}, Modified: []string{}, Left: []string{}, Warnings: []string{}}}
+	if p.file, err = s.Read(ctx); err != nil {
 		return nil, err
 	}
 	var problems configfile.Problems
 	if p.next, problems = p.file.Document(robots); len(problems) > 0 {
-		if safefile.Missing(s.path) { // the problems name its lines
+		if safefile.Missing(s.Path) { // the problems name its lines
 			if _, _, err := s.update(ctx, func(f *configfile.File) (*configfile.File, error) { return f, nil }); err != nil {
 				return nil, err
 			}
 		}
-		return nil, s.refusal(problems)
+		return nil, s.Refusal(problems)
 	}
-	if p.active, err = s.fetch(ctx, active); err != nil {
+	if p.active, err = s.Fetch(ctx, active); err != nil {
 		return nil, err
 	}
 	if p.components, err = s.components(ctx); err != nil {
 		return nil, err
 	}
-	p.differences = configfile.Compare(entriesOf(p.active), p.next.Entries)
+	p.differences = configfile.Compare(EntriesOf(p.active), p.next.Entries)
 	p.Changes, p.Restarts = changesOf(p.differences), append([]string{}, s.v.Roster.Names(p.affected(p.active, robots))...)
 	if p.active != nil {
 		p.compareRobots(robots)
@@ -130,7 +140,8 @@ func (s *session) propose(ctx context.Context) (p *proposal, err error) {
 	return p, nil
 }
 
-func entriesOf(doc *fleetconfig.Document) []fleetconfig.Entry {
+// EntriesOf returns the entries of a document, which may be nil.
+func EntriesOf(doc *fleetconfig.Document) []fleetconfig.Entry {
 	if doc == nil {
 		return nil
 	}
@@ -197,7 +208,7 @@ func (p *proposal) removals() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("this REMOVES %s that the swarm has: %s", human.Count(len(names), "value"),
-		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), maxNames, ", "))}
+		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), MaxNames, ", "))}
 }
 
 func (p *proposal) print(c *cli.Env) {
@@ -212,18 +223,18 @@ func (p *proposal) print(c *cli.Env) {
 		c.Print("Changes in %s since the active version %s:", p.File, p.Active)
 	}
 	if len(p.Changes) > 0 {
-		printChanges(c, p.Changes)
+		PrintChanges(c, p.Changes)
 	}
 	list := func(label string, robots []string) {
 		if len(robots) > 0 {
-			c.Print("%s %s: %s", label, human.Count(len(robots), "robot"), human.JoinFirst(robots, maxNames, " "))
+			c.Print("%s %s: %s", label, human.Count(len(robots), "robot"), human.JoinFirst(robots, MaxNames, " "))
 		}
 	}
 	list("Adds", p.Joined)
 	list("Updates the name or labels of", p.Modified)
 	if len(p.robotChanges) > 0 {
 		c.Print("Values that change on these robots:")
-		printChanges(c, p.robotChanges)
+		PrintChanges(c, p.robotChanges)
 	}
 	list("Drops", p.Left)
 	if list("Restarts programs on", p.Restarts); p.Pending && len(p.Restarts) == 0 {
@@ -237,7 +248,7 @@ func (p *proposal) print(c *cli.Env) {
 // robotComponents lists the components with programs that each robot has reported.
 type robotComponents map[member.Index][]string
 
-func (s *session) components(ctx context.Context) (robotComponents, error) {
+func (s *Source) components(ctx context.Context) (robotComponents, error) {
 	all, err := s.v.Client.Nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -260,7 +271,7 @@ func (all robotComponents) mayHave(robot member.Index, component string) bool {
 
 // unusedScopes warns about the labels and components of entries that no robot has. They are no
 // error, because such robots may join later.
-func (s *session) unusedScopes(entries []fleetconfig.Entry, components robotComponents) (warnings []string) {
+func (s *Source) unusedScopes(entries []fleetconfig.Entry, components robotComponents) (warnings []string) {
 	reported := slices.Compact(slices.Sorted(slices.Values(slices.Concat(slices.Collect(maps.Values(components))...))))
 	robots := s.v.Roster.Robots()
 	for _, e := range entries {
@@ -278,7 +289,7 @@ func (s *session) unusedScopes(entries []fleetconfig.Entry, components robotComp
 }
 
 // outdated warns if the swarm has a version that the file does not build on.
-func (s *session) outdated(f *configfile.File) []string {
+func (s *Source) outdated(f *configfile.File) []string {
 	latest := s.latest()
 	if f.BasedOn >= latest.Counter {
 		return nil
@@ -288,11 +299,11 @@ func (s *session) outdated(f *configfile.File) []string {
 		base = "is based on no version"
 	}
 	return []string{fmt.Sprintf("%s is out of date: it %s, but the swarm has version %s. Applying it undoes the changes that were made elsewhere. "+
-		"Get the current file, for example with git pull, or move this file away to start from the swarm's values", s.path, base, latest.Version)}
+		"Get the current file, for example with git pull, or move this file away to start from the swarm's values", s.Path, base, latest.Version)}
 }
 
 // unsealed warns about the secrets that are not encrypted for exactly the current owners.
-func (s *session) unsealed(entries []fleetconfig.Entry) []string {
+func (s *Source) unsealed(entries []fleetconfig.Entry) []string {
 	var names []string
 	for _, e := range entries {
 		if e.Secret != nil && !configfile.RecipientsOf(e.Secret).Are(s.v.Trust.Owner().Keys) && !slices.Contains(names, e.Name) {
@@ -303,17 +314,17 @@ func (s *session) unsealed(entries []fleetconfig.Entry) []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("the owners' keys have changed since the encryption of %s (%s); run: %s",
-		human.Count(len(names), "secret"), human.JoinFirst(names, maxNames, ", "), s.command("secret seal"))}
+		human.Count(len(names), "secret"), human.JoinFirst(names, MaxNames, ", "), s.Command("secret seal"))}
 }
 
 // exposed warns about the secrets of next that robots outside the swarm have received.
-func (s *session) exposed(active, next *fleetconfig.Document) (warnings []string) {
+func (s *Source) exposed(active, next *fleetconfig.Document) (warnings []string) {
 	for _, stale := range active.StaleSecrets(s.v.Roster.Robots()) {
 		e := stale.Entry
 		kept := slices.ContainsFunc(next.Entries, func(n fleetconfig.Entry) bool { return n.Secret != nil && n.Secret.ID == e.Secret.ID })
 		if len(stale.Exposed) > 0 && kept {
 			warnings = append(warnings, fmt.Sprintf("the secret %s is known to a revoked or replaced robot (%s); change it at its issuer, then enter the new value with starling secret set",
-				e.Name, human.JoinFirst(stale.Exposed, maxNames, ", ")))
+				e.Name, human.JoinFirst(stale.Exposed, MaxNames, ", ")))
 		}
 	}
 	return slices.Compact(warnings)

@@ -1,4 +1,4 @@
-package configcmd
+package settingsbuild
 
 import (
 	"cmp"
@@ -29,11 +29,11 @@ import (
 //
 // Sealing never yields the same bytes twice. If an earlier attempt has built the same values, build
 // returns that file, so that the owners' signatures on it stay valid.
-func (s *session) build(ctx context.Context, p *proposal, h *history) (*shipping.Shipment, error) {
+func (s *Source) build(ctx context.Context, p *proposal, h *history) (*shipping.Shipment, error) {
 	var revision string
 	var err error
 	if s.named { // a repository around the swarm's directory holds something else
-		if revision, err = releasebuild.Revision(ctx, s.path); err != nil && s.c.Verbose {
+		if revision, err = releasebuild.Revision(ctx, s.Path); err != nil && s.c.Verbose {
 			s.c.Note("warning: no source revision is recorded: %v", err)
 		}
 	}
@@ -89,7 +89,7 @@ func builtBefore(path string, doc *fleetconfig.Document, revision string) *manif
 }
 
 // seal encrypts the secrets of a proposal for their robots.
-func (s *session) seal(p *proposal, h *history) error {
+func (s *Source) seal(p *proposal, h *history) error {
 	keys, err := s.ownerKeys()
 	if err != nil {
 		return err
@@ -103,7 +103,7 @@ func (s *session) seal(p *proposal, h *history) error {
 		was, unreadable := keys.open(d.Old.Secret)
 		if is, err := keys.open(d.New.Secret); unreadable == nil && err == nil && was != is {
 			return problem.New(api.Refused, "find out who has edited the file; to change a secret, use starling secret set",
-				"%s: the secret %s for %s has the ID of its active value, but another value", s.path, d.New.Name, d.New.Scope)
+				"%s: the secret %s for %s has the ID of its active value, but another value", s.Path, d.New.Name, d.New.Scope)
 		}
 	}
 	keys.currentOnly = true
@@ -154,7 +154,7 @@ type history struct {
 }
 
 // readHistory reads the versions since the active one. It compares them with the next document.
-func (s *session) readHistory(ctx context.Context, current, next *fleetconfig.Document) (*history, error) {
+func (s *Source) readHistory(ctx context.Context, current, next *fleetconfig.Document) (*history, error) {
 	rollouts, err := s.v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, err
@@ -189,8 +189,8 @@ func (s *session) readHistory(ctx context.Context, current, next *fleetconfig.Do
 		if h.earlier = append(h.earlier, doc); l.Ref == s.latest() {
 			h.open = doc
 		}
-		if blocked && keepsChanges(entriesOf(current), doc.Entries, next.Entries) {
-			h.repeats = append(h.repeats, fmt.Sprintf("%s still has the values of version %s, which was rolled back; if a value was the cause, correct it before you apply the file", s.path, l.Ref.Version))
+		if blocked && keepsChanges(EntriesOf(current), doc.Entries, next.Entries) {
+			h.repeats = append(h.repeats, fmt.Sprintf("%s still has the values of version %s, which was rolled back; if a value was the cause, correct it before you apply the file", s.Path, l.Ref.Version))
 		}
 	}
 	return h, nil
@@ -211,7 +211,7 @@ func keepsChanges(active, failed, next []fleetconfig.Entry) bool {
 
 // rollbackHint returns the hint for a file that equals the active version, if the last rollout of the
 // settings was rolled back. Otherwise it returns "".
-func (s *session) rollbackHint(ctx context.Context) (string, error) {
+func (s *Source) rollbackHint(ctx context.Context) (string, error) {
 	all, err := s.v.Client.Rollouts(ctx)
 	if err != nil {
 		return "", err
