@@ -200,7 +200,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program is running but keeps failing its health probes."
-          next: "Read starling logs ROBOT. Repair the robot, or roll the release back."
+          next: "If it hangs, run starling program restart ROBOT. Otherwise read starling logs ROBOT, and repair the robot or roll the release back."
       - alert: StarlingActiveReleaseRolledBack
         expr: max by (swarm, member, name) (starling_condition{code="failed_active"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

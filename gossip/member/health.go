@@ -249,6 +249,7 @@ const (
 	shortenedBit      = 0x100
 	healthyBeforeBits = math.MaxUint32 << healthyBeforeAt
 	healthyBeforeAt   = 9
+	temporaryBit      = 1 << (healthyBeforeAt + 32) // see MarkHeldTemporarily
 )
 
 // causeCodes numbers the causes, so new codes must be appended. Number 0 is a report without a code.
@@ -316,3 +317,14 @@ func (h *Health) SetHealthyBefore(seconds uint32) {
 // HealthyBefore returns the seconds for which the running release was healthy in earlier boots during
 // its rollout. It is 0 if the report does not state them.
 func (h *Health) HealthyBefore() uint32 { return uint32(h.extra() >> healthyBeforeAt) }
+
+// MarkHeldTemporarily adds that Held ends without a permit, because its cause is a hold or an update
+// window. The mark is needed only while the program is failing.
+func (h *Health) MarkHeldTemporarily() { h.setExtra(temporaryBit, temporaryBit) }
+
+// NeedsPermit reports whether the program is failing while its update lock waits for a permit, which
+// normally comes from that program. A failed trial needs no permit to roll back. In the report of an
+// older build, a hold looks like a missing permit.
+func (h *Health) NeedsPermit() bool {
+	return h.Held && h.extra()&temporaryBit == 0 && h.Program().Failing() && h.Phase != Trial && h.Phase != Reverting
+}

@@ -89,10 +89,21 @@ const startProgram = "starling program start"
 // StartCommand returns the command with which an operator starts a program of a robot. The parameter
 // sole is true if the robot has no other program.
 func StartCommand(robot, component string, sole bool) string {
+	return RobotCommand("program start", robot, component, sole)
+}
+
+// RobotCommand returns a command that an operator runs for a component of the named robots. sole means
+// that they have no other component.
+func RobotCommand(command, robots, component string, sole bool) string {
 	if sole {
-		return startProgram + " " + robot
+		return "starling " + command + " " + robots
 	}
-	return startProgram + " " + robot + " --component " + component
+	return "starling " + command + " " + robots + " --component " + component
+}
+
+// PermitHint returns the next step for robots whose program cannot permit updates; see RobotCommand.
+func PermitHint(robots, component string, sole bool) string {
+	return "make sure that an interruption is safe, and run on an operator's laptop: " + RobotCommand("lock permit", robots, component, sole) + " --reason TEXT"
 }
 
 // DeriveStopCommand replaces the command in a cause that a robot has reported. Operators copy that
@@ -139,12 +150,12 @@ type ProgramTicket struct {
 	Ticket    string `json:"ticket"`
 }
 
-// A ProgramResult is the result of a remote restart, stop or start.
+// A ProgramResult is the result of a control.Command.
 type ProgramResult struct {
 	Schema    string          `json:"schema"`
 	Node      string          `json:"node"`
 	Component string          `json:"component"`
-	Action    control.Action  `json:"action"`  // restart, stop or start
+	Action    control.Action  `json:"action"`  // restart, stop, start, permit or release
 	Outcome   control.Outcome `json:"outcome"` // done, refused or failed
 	Text      string          `json:"text"`
 	Next      string          `json:"next"` // suggested next step; may be empty

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -46,6 +47,23 @@ func (w *Watcher) showWait(at string, s *node.Status, r *node.RolloutView) {
 	if wait.Reason != "" && !w.waitShown && (long || w.c.Verbose) {
 		w.waitShown = true
 		w.printf("%s    %s", at, cli.FormatWait(wait, s.Time))
+	}
+}
+
+// showPermits prints each warning about robots that the rollout cannot reach without an operator's permit,
+// once. Waiting does not help them.
+func (w *Watcher) showPermits(at string, s *node.Status, r *node.RolloutView) {
+	for _, warning := range s.Warnings {
+		if warning.Code != "needs_permit" || w.permits[warning.Text] || warning.About == nil ||
+			r.Component != fleetconfig.Component && r.Component != warning.About.Component {
+			continue
+		}
+		if w.permits == nil {
+			w.permits = map[string]bool{}
+		}
+		w.permits[warning.Text] = true
+		w.printf("%s    %s", at, warning.Text)
+		w.printf("hint: %s", warning.Next)
 	}
 }
 

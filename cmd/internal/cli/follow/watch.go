@@ -109,6 +109,7 @@ type Watcher struct {
 	wait      string // the current wait
 	waitSince time.Time
 	waitShown bool
+	permits   map[string]bool // the warnings about missing permits that were printed
 
 	departure *DepartureWatch // nil once its line has been printed, or if it is not shown
 	bar       *progressBar
@@ -133,6 +134,7 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	}
 	w.showDeparture(at)
 	w.showWait(at, s, r)
+	w.showPermits(at, s, r)
 	download := w.downloadProgress(ctx, all, r)
 	if terminalWidth(w.bar.out) > 0 {
 		w.bar.draw(formatProgress(r, w.timeLeft(ctx, s, r), download))

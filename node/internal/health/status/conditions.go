@@ -254,8 +254,14 @@ var Conditions = []Condition{
 	{
 		Code: "ill", Rule: "program", Severity: Critical, For: settle,
 		Cause:  "A program is running but keeps failing its health probes.",
-		Remedy: "Read `starling logs ROBOT`. Repair the robot, or roll the release back.",
+		Remedy: "If it hangs, run `starling program restart ROBOT`. Otherwise read `starling logs ROBOT`, and repair the robot or roll the release back.",
 		find:   findFailingProgram,
+	},
+	{
+		Code:   "needs_permit",
+		Cause:  "A failing program does not permit updates, so its fix cannot arrive.",
+		Remedy: "When an interruption is safe, run `starling lock permit ROBOT --reason TEXT`. This warning raises no alert by itself: the failing program raises the alert `program`.",
+		warn:   warnPermits,
 	},
 	{
 		Code: "failed_active", Rule: "rollback", Severity: Warning, For: settle,

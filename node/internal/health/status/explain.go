@@ -107,6 +107,7 @@ func (sn *Snapshot) explainNode(v *verified.View, w *model.NodeView, x *model.Ex
 		} else { // the explanation was requested for this robot
 			sn.explainComponents(v, w, name, x)
 		}
+		sn.explainPermit(w, x)
 	}
 }
 
@@ -233,13 +234,13 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	switch phase := rep.PhaseValue(); {
 	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial && phase != member.Reverting &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
-		kind, next := "ill", unhealthyHint(v.Order, w.ID, name, running(rep))
+		kind, next := "ill", restartHint(w, rep)+unhealthyHint(v.Order, w.ID, name, running(rep))
 		if rep.ResultValue() == member.Failed && !unhealthy(rep) { // both releases fail
 			kind, next = "failed", repairHint(w.ID, open)
 		}
 		explainAs(x, kind, next, "%s %s", w.ID, rep.DescribeProblem())
 	case unhealthy(rep) && !rep.Program.NotRunning():
-		explainAs(x, "ill", unhealthyHint(v.Order, w.ID, name, running(rep)), "%s %s%s", w.ID, describeUnhealthy(rep), because)
+		explainAs(x, "ill", restartHint(w, rep)+unhealthyHint(v.Order, w.ID, name, running(rep)), "%s %s%s", w.ID, describeUnhealthy(rep), because)
 	case phase == member.Reverting && gate != "":
 		explainAs(x, "gate_closed", "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s %s and is waiting to roll back: %s", w.ID, rep.Describe(), gate+because)
 	case rep.ResultValue() == member.Failed && t.May == rollout.MayArm && rep.Release.Ref().Digest == t.Release.Digest:

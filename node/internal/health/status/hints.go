@@ -145,6 +145,15 @@ func unhealthyHint(o *order.Order, robot member.ID, component string, d manifest
 	return repair + model.FixHint(component)
 }
 
+// restartHint returns the start of the next step for a program that runs but fails its probes. It is empty
+// for other programs.
+func restartHint(w *model.NodeView, r *model.ReportView) string {
+	if r.Program != member.ProgramUnhealthy || r.Component == manifest.AgentComponent {
+		return ""
+	}
+	return "if the program hangs, run: " + model.RobotCommand("program restart", string(w.ID), r.Component, hasOneProgram(w)) + "; otherwise "
+}
+
 // logsHint returns the next step for a release that has failed on a robot and is no longer its target.
 func logsHint(robot member.ID, component string) string {
 	return "read the program's output (starling logs " + string(robot) + "), then " + model.FixHint(component)

@@ -129,7 +129,7 @@ func programCode(s member.ProgramState) string {
 // findFailingProgram finds the programs that are down, crash-looping or unhealthy. These conditions
 // share one alert, so that a program that alternates between them causes only one message.
 func findFailingProgram(c *check) {
-	c.eachReport(func(robot string, _ *model.NodeView, r *model.ReportView) {
+	c.eachReport(func(robot string, w *model.NodeView, r *model.ReportView) {
 		if _, _, both := bothFail(r); both || !programKnownGood(r) {
 			c.markUnknown(robot, r.Component)
 		}
@@ -137,7 +137,7 @@ func findFailingProgram(c *check) {
 			return
 		}
 		program, why := fmt.Sprintf("%s %s", r.Component, cmp.Or(r.Running, r.Release)), cmp.Or(r.ProgramCause, r.Why())
-		d := alertstate.Description{Next: unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
+		d := alertstate.Description{Next: restartHint(w, r) + unhealthyHint(c.Order, member.ID(robot), r.Component, running(r)), Over: programRecovered(robot, r)}
 		switch c.condition.Code {
 		case "program_down":
 			d.Text, d.Next = human.WithCause(program+" is down on "+robot, why), "find the cause with: starling logs "+robot

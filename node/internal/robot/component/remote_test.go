@@ -220,6 +220,23 @@ func TestOnlyARemoteStartNeedsNoPermit(t *testing.T) {
 	})
 }
 
+func TestReportsTellAMissingPermitFromAHold(t *testing.T) {
+	for _, mode := range []install.GateMode{install.GatePermit, install.GateHold} {
+		controlTest(t, mode, func(t *testing.T, c *controlled) {
+			if mode == install.GateHold {
+				require.NoError(t, c.runner.Gate().Hold("mission", install.MaxLease, "airborne"))
+			}
+			require.False(t, c.runner.Health().NeedsPermit())
+			c.behave(installtest.Behaviour{Unwell: true})
+			c.reports(time.Hour, member.ProgramUnhealthy)
+			h := c.runner.Health()
+			require.True(t, h.Held)
+			require.Equal(t, mode == install.GatePermit, h.NeedsPermit())
+			require.Zero(t, h.HealthyBefore())
+		})
+	}
+}
+
 func TestRemoteCommandsLeaveATrialAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &controlled{supervised: supervise(t)}

@@ -175,6 +175,9 @@ func (r *Runner) Report() (*member.Health, Snapshot) {
 	}
 	h.SetProgram(s.Program)
 	h.SetCause(s.Cause)
+	if h.Held && s.Program.Failing() && (!s.Held || r.cfg.Gate.State().Mode != install.GatePermit) {
+		h.MarkHeldTemporarily()
+	}
 	return h, s
 }
 
