@@ -61,6 +61,7 @@ const (
 	CommandLocked          Code = "command_locked"
 	CommandNotPermitted    Code = "command_not_permitted"
 	CommandRefusedByHook   Code = "command_refused_by_hook"
+	CommandWithoutLock     Code = "command_without_lock" // a permit for a component that needs none
 )
 
 // Causes for which a release is not shipped.

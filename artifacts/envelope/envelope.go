@@ -65,7 +65,7 @@ const (
 var maxBody = map[Kind]int{
 	Plan: 16 << 10, Intent: 1 << 10, Publish: 4 << 10, Roster: 256 << 10, Genesis: 8 << 10, Carry: 126 << 10, Health: 512 - 161,
 	Report: 4 << 10, Halt: 256, Armed: 256, Ack: 256, Builder: 16 << 10, Delta: 256, Sample: 320,
-	Command: 256, Receipt: 3 << 10, Withdrawal: 3 << 10,
+	Command: 512, Receipt: 3 << 10, Withdrawal: 3 << 10,
 }
 
 // MaxBytes returns the largest size of an encoded envelope of kind k, or zero for an unknown kind.

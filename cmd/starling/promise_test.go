@@ -76,6 +76,7 @@ func TestKeys(t *testing.T) {
 		benchcmd.Schema:                benchcmd.Result{},
 		shipping.JobSchema:             shipping.JobResult{},
 		"starling.retry-results/v1":    intervene.RetryResults{},
+		intervene.ProgramResultsSchema: intervene.ProgramResults{},
 		doctorcmd.Schema:               doctorcmd.Result{},
 		"starling.page/v1":             uicmd.PageResult{},
 		"starling.recorded/v1":         uicmd.RecordResult{},

@@ -1147,7 +1147,7 @@ paths:
       operationId: controlProgram
       tags: [swarm]
       summary: Restart, stop or start a robot's program
-      description: Responds when the program has exited, or runs and passes its probes. `outcome` shows a refusal or a failure on the robot. Only on an operator's node.
+      description: Responds when the program has exited, or runs and passes its probes. `outcome` shows a refusal or a failure on the robot. The actions `permit` and `release` change the program's update lock instead. Only on an operator's node.
       parameters:
         - name: id
           in: path
@@ -3283,7 +3283,7 @@ components:
           description: '"stop", "start" or "restart"'
     ProgramResult:
       type: object
-      description: A ProgramResult is the result of a remote restart, stop or start.
+      description: A ProgramResult is the result of a control.Command.
       required: [schema, node, component, action, outcome, text, next]
       properties:
         schema:
@@ -3295,7 +3295,7 @@ components:
           type: string
         action:
           type: string
-          description: restart, stop or start
+          description: restart, stop, start, permit or release
         outcome:
           type: string
           description: done, refused or failed

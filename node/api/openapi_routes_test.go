@@ -157,7 +157,7 @@ var swarmRoutes = []route{
 		in: ticketRequest{}, example: `{"component": "app"}`, text: "The ticket is valid for one command, for a few seconds." + ofOperator},
 	{pattern: "POST /v1/nodes/{id}/program", id: "controlProgram", summary: "Restart, stop or start a robot's program", params: aMember, out: node.ProgramResult{},
 		in:   octets("A signed `control.Command` in its envelope, with a fresh ticket."),
-		text: "Responds when the program has exited, or runs and passes its probes. `outcome` shows a refusal or a failure on the robot." + ofOperator},
+		text: "Responds when the program has exited, or runs and passes its probes. `outcome` shows a refusal or a failure on the robot. The actions `permit` and `release` change the program's update lock instead." + ofOperator},
 	{pattern: "POST /v1/trust", id: "publishTrust", summary: "Publish new trust metadata", out: Outcome{}, in: octets("An encoded `trust.Bundle`."),
 		text: "If the voters do not receive it within ten seconds, it is stored and published later; see `published`."},
 	{pattern: "POST /v1/publish", id: "publish", summary: "Publish documents that an operator signed elsewhere", out: Outcome{}, in: octets("An encoded `node.Publication`."),

@@ -61,6 +61,9 @@ const (
 	Receipt  Kind = 19 // an envelope with a control.Receipt; the name is "INDEX"; it supersedes nothing
 
 	Withdrawal Kind = 20 // an envelope with a rollout.Withdrawal that the voters have not recorded; it supersedes nothing
+	// LockReceipt is like Receipt, for a command on the update lock. Older readers would report such a
+	// Receipt as forged.
+	LockReceipt Kind = 21
 )
 
 // A Record is one event in the audit log.

@@ -1,5 +1,5 @@
 // Package control defines the signed documents with which an operator restarts, stops or starts the
-// program of one robot.
+// program of one robot, or overrides its update lock.
 //
 // A Command names a ticket that the robot has just issued. The ticket is valid once, for a few
 // seconds on the robot's monotonic clock, so a command that is replayed or delayed has no effect. The
@@ -7,7 +7,10 @@
 package control
 
 import (
+	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -15,12 +18,21 @@ import (
 )
 
 const (
-	format = 1
+	format     = 1
+	lockFormat = 2 // of a Command for the update lock
 	// maxText bounds the texts of a Receipt, in bytes.
 	maxText = 512
+	// maxTicket bounds a ticket, in bytes.
+	maxTicket = 64
 )
 
-// An Action is what a Command does to a program.
+// The limits of a Permit.
+const (
+	MaxPermit      = 24 * time.Hour
+	MaxReasonBytes = 200
+)
+
+// An Action is what a Command does to a program or to its update lock.
 type Action string
 
 // The actions.
@@ -28,7 +40,21 @@ const (
 	Restart Action = "restart"
 	Stop    Action = "stop"
 	Start   Action = "start"
+	// Permit opens an update lock in mode permit for a limited time, in place of the program. Release
+	// ends that permit early.
+	Permit  Action = "permit"
+	Release Action = "release"
 )
+
+// OnLock reports whether a is Permit or Release. Older builds cannot read such commands.
+func (a Action) OnLock() bool { return a == Permit || a == Release }
+
+func (a Action) format() uint {
+	if a.OnLock() {
+		return lockFormat
+	}
+	return format
+}
 
 // A Command is an operator's request to one robot. A key of the role plan signs it.
 type Command struct {
@@ -38,14 +64,41 @@ type Command struct {
 	Ticket    string       `cbor:"3,keyasint"`
 	// Created is the operator's time in Unix seconds. It is only for the audit; robots ignore it.
 	Created int64 `cbor:"4,keyasint"`
+	// Seconds and Reason are the duration and the justification of a Permit. Other actions have neither.
+	Seconds uint32 `cbor:"5,keyasint,omitempty"`
+	Reason  string `cbor:"6,keyasint,omitempty"`
+}
+
+// Duration returns how long a Permit lasts.
+func (c *Command) Duration() time.Duration { return time.Duration(c.Seconds) * time.Second }
+
+// Describe names the request for the audit, such as "restart of app".
+func (c *Command) Describe() string {
+	switch c.Action {
+	case Permit:
+		return fmt.Sprintf("permit of %s on the update lock of %s (reason: %s)", human.FormatDuration(c.Duration()), c.Component, c.Reason)
+	case Release:
+		return "release of the operator's permit on the update lock of " + c.Component
+	}
+	return fmt.Sprintf("%s of %s", c.Action, c.Component)
 }
 
 func (c *Command) check() error {
-	if c.Action != Restart && c.Action != Stop && c.Action != Start {
-		return fmt.Errorf(`unknown action %q: expected "restart", "stop" or "start"`, c.Action)
-	}
-	if !manifest.ValidName(c.Component) {
+	switch {
+	case c.Action != Restart && c.Action != Stop && c.Action != Start && !c.Action.OnLock():
+		return fmt.Errorf(`unknown action %q: expected "restart", "stop", "start", "permit" or "release"`, c.Action)
+	case !manifest.ValidName(c.Component):
 		return fmt.Errorf("%q is not a valid component name", c.Component)
+	case len(c.Ticket) > maxTicket:
+		return errors.New("the ticket is too long")
+	case c.Action != Permit:
+		if c.Seconds != 0 || c.Reason != "" {
+			return fmt.Errorf("a %s has no duration and no reason", c.Action)
+		}
+	case c.Seconds == 0 || c.Duration() > MaxPermit:
+		return fmt.Errorf("a permit needs a duration of up to %s", human.FormatDuration(MaxPermit))
+	case strings.TrimSpace(c.Reason) == "" || human.OneLine(c.Reason, MaxReasonBytes) != c.Reason:
+		return fmt.Errorf("a permit needs a reason: one line of printable text, of up to %d bytes", MaxReasonBytes)
 	}
 	return envelope.Fits(envelope.Command, c)
 }
@@ -55,16 +108,19 @@ func (c *Command) Seal(swarm string) (*envelope.Envelope, error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
-	return envelope.New(envelope.Command, format, envelope.SwarmScope(swarm), c), nil
+	return envelope.New(envelope.Command, c.Action.format(), envelope.SwarmScope(swarm), c), nil
 }
 
 // OpenCommand verifies a command against the keys of the role plan. The caller must check its robot
 // and its ticket.
 func OpenCommand(data []byte, swarm string, plan envelope.Keys) (*Command, *envelope.Envelope, error) {
 	var c Command
-	e, err := open(data, envelope.Command, swarm, plan, &c)
+	e, err := open(data, envelope.Command, lockFormat, swarm, plan, &c)
 	if err == nil {
 		err = c.check()
+	}
+	if err == nil && e.Format != c.Action.format() {
+		err = fmt.Errorf("a %s cannot have format %d", c.Action, e.Format)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -107,7 +163,7 @@ func (r *Receipt) sanitize() {
 // verify the command in it.
 func OpenReceipt(data []byte, swarm string, robot envelope.Key) (*Receipt, error) {
 	var r Receipt
-	if _, err := open(data, envelope.Receipt, swarm, envelope.Only(robot), &r); err != nil {
+	if _, err := open(data, envelope.Receipt, format, swarm, envelope.Only(robot), &r); err != nil {
 		return nil, err
 	}
 	if r.Outcome != Pending && r.Outcome != Done && r.Outcome != Refused && r.Outcome != Failed {
@@ -117,7 +173,7 @@ func OpenReceipt(data []byte, swarm string, robot envelope.Key) (*Receipt, error
 	return &r, nil
 }
 
-func open(data []byte, kind envelope.Kind, swarm string, keys envelope.Keys, body any) (*envelope.Envelope, error) {
+func open(data []byte, kind envelope.Kind, newest uint, swarm string, keys envelope.Keys, body any) (*envelope.Envelope, error) {
 	e, err := envelope.Decode(data, kind)
 	if err != nil {
 		return nil, err
@@ -125,5 +181,5 @@ func open(data []byte, kind envelope.Kind, swarm string, keys envelope.Keys, bod
 	if err := e.Verify(envelope.SwarmScope(swarm), keys); err != nil {
 		return nil, err
 	}
-	return e, e.Open(format, body)
+	return e, e.Open(newest, body)
 }

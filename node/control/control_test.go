@@ -25,8 +25,31 @@ func TestFormat1(t *testing.T) {
 	require.Equal(t, "a40041090164646f6e65026161036162", hex.EncodeToString(e.Body))
 }
 
+func TestOnlyLockCommandsHaveFormat2(t *testing.T) {
+	e, err := (&Command{Action: Permit, Component: "app", Ticket: "T", Created: 7, Seconds: 9, Reason: "x"}).Seal("orchard")
+	require.NoError(t, err)
+	require.Equal(t, "a700667065726d6974015820"+strings.Repeat("00", 32)+"026361707003615404070509066178", hex.EncodeToString(e.Body))
+	require.EqualValues(t, 2, e.Format)
+	e.Format = 1
+	_, _, err = OpenCommand(e.Sign(key).Encode(), "orchard", envelope.Only(public))
+	require.ErrorContains(t, err, "cannot have format 1")
+
+	e, err = (&Command{Action: Stop, Component: "app"}).Seal("orchard")
+	require.NoError(t, err)
+	require.EqualValues(t, 1, e.Format)
+}
+
 func TestInvalidCommandsAreNotSealed(t *testing.T) {
-	for _, c := range []Command{{Action: "reboot", Component: "app"}, {Action: Stop}, {Action: Stop, Component: "app", Ticket: strings.Repeat("T", 256)}} {
+	permit := func(seconds uint32, reason string) Command {
+		return Command{Action: Permit, Component: strings.Repeat("a", 32), Ticket: strings.Repeat("T", maxTicket), Seconds: seconds, Reason: reason}
+	}
+	_, err := new(permit(86400, strings.Repeat("x", MaxReasonBytes))).Seal("orchard")
+	require.NoError(t, err)
+	for _, c := range []Command{
+		{Action: "reboot", Component: "app"}, {Action: Stop}, {Action: Stop, Component: "app", Ticket: strings.Repeat("T", 256)},
+		{Action: Stop, Component: "app", Reason: "x"}, {Action: Release, Component: "app", Seconds: 1},
+		permit(0, "x"), permit(86401, "x"), permit(1, " "), permit(1, "a\nb"), permit(1, "\x1b[2J"), permit(1, strings.Repeat("x", MaxReasonBytes+1)),
+	} {
 		_, err := c.Seal("orchard")
 		require.Error(t, err)
 	}

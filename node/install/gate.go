@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
@@ -34,6 +35,8 @@ const (
 	MaxLeases = 16
 	// maxLeaseFile is the size limit of the lease file, in bytes.
 	maxLeaseFile = 16 << 10
+	// maxLeaseReason is the longest reason of a lease, in bytes.
+	maxLeaseReason = 200
 	// holdCheckpoint is how often the remaining time of holds is stored. A power cut extends a hold
 	// by at most this much.
 	holdCheckpoint = time.Minute
@@ -169,11 +172,23 @@ func (g *Gate) Changed() <-chan struct{} { return g.changed }
 
 // Grant opens the gate for the duration ttl, or renews the owner's permit. The gate must be in mode
 // GatePermit.
-func (g *Gate) Grant(owner string, ttl time.Duration) error {
+func (g *Gate) Grant(owner string, ttl time.Duration) error { return g.grant(owner, ttl, "") }
+
+// OverrideOwner owns the permit that Override grants. All operators share it, so that any of them, or a
+// person at the robot, can release it.
+const OverrideOwner = "operator-override"
+
+// Override grants an operator's permit, in place of an application that cannot. It replaces an earlier
+// override, and is otherwise like Grant. A long reason is shortened.
+func (g *Gate) Override(ttl time.Duration, reason string) error {
+	return g.grant(OverrideOwner, ttl, human.OneLine(reason, maxLeaseReason))
+}
+
+func (g *Gate) grant(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GatePermit {
 		return fmt.Errorf("%w: a permit requires gate.mode \"permit\", but the mode is %q", ErrGateMode, g.mode)
 	}
-	return g.put(owner, ttl, "")
+	return g.put(owner, ttl, reason)
 }
 
 // Hold closes the gate for the duration ttl, or renews the owner's hold. The gate must be in mode
@@ -201,7 +216,7 @@ func (g *Gate) Release(owner string) error {
 }
 
 func (g *Gate) put(owner string, ttl time.Duration, reason string) error {
-	if !manifest.ValidName(owner) || ttl <= 0 || ttl > MaxLease || len(reason) > 200 {
+	if !manifest.ValidName(owner) || ttl <= 0 || ttl > MaxLease || len(reason) > maxLeaseReason {
 		return fmt.Errorf("%w: owner %q, duration %v: expected a valid name, a duration of up to %v and a reason of up to 200 bytes", ErrLease, owner, ttl, MaxLease)
 	}
 	if !g.add(lease{owner, reason, time.Now().Add(ttl)}) {
@@ -327,7 +342,7 @@ func parseLeases(data []byte) (leaseFile, bool) {
 		return leaseFile{}, false
 	}
 	for _, l := range f.Leases {
-		if !manifest.ValidName(l.Owner) || l.Seconds < 0 || l.Seconds > int64(MaxLease/time.Second) || len(l.Reason) > 200 {
+		if !manifest.ValidName(l.Owner) || l.Seconds < 0 || l.Seconds > int64(MaxLease/time.Second) || len(l.Reason) > maxLeaseReason {
 			return leaseFile{}, false
 		}
 	}

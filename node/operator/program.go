@@ -12,16 +12,20 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 )
 
-// A ProgramRequest describes a remote restart, stop or start.
+// A ProgramRequest describes a remote restart, stop or start, or a change of the update lock.
 type ProgramRequest struct {
 	Robot     member.ID
 	Component string // may be empty if the robot has only one component
 	Action    control.Action
+	// Seconds and Reason are required for control.Permit, and are otherwise zero.
+	Seconds uint32
+	Reason  string
 }
 
 // ControlProgram restarts, stops or starts the program of one robot. It needs no quorum. It returns
 // when the program has exited, or when it runs and passes its probes. If the robot refuses or the
-// program fails, the error is an *api.Problem with the reason.
+// program fails, the error is an *api.Problem with the reason. It also grants and releases an
+// operator's permit on the program's update lock.
 func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.ProgramResult, error) {
 	robot := v.Roster.ByID(q.Robot)
 	if robot == nil {
@@ -35,7 +39,7 @@ func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.
 	if err != nil {
 		return nil, err
 	}
-	command := control.Command{Action: q.Action, Robot: robot.Key, Component: ticket.Component, Ticket: ticket.Ticket, Created: time.Now().Unix()}
+	command := control.Command{Action: q.Action, Robot: robot.Key, Component: ticket.Component, Ticket: ticket.Ticket, Created: time.Now().Unix(), Seconds: q.Seconds, Reason: q.Reason}
 	sealed, err := command.Seal(v.Status.Swarm)
 	if err != nil {
 		return nil, problem(api.Usage, "", "nothing was changed: %v", err)

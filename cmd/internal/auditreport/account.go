@@ -225,7 +225,7 @@ func unreleased(d manifest.Digest) string {
 	return "an unknown release (" + d.Short() + ")"
 }
 
-// A remoteCommand is a verified remote restart, stop or start.
+// A remoteCommand is a verified control.Command.
 type remoteCommand struct {
 	Line
 	digest  manifest.Digest
@@ -239,7 +239,7 @@ func remoteCommands(all []*account, m *member.Member, at time.Time) (lines []Lin
 	byDigest := map[manifest.Digest]*remoteCommand{}
 	for _, h := range all {
 		for _, e := range slices.Concat(h.before, h.after) {
-			if e.Kind != audit.Receipt || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
+			if e.Kind != audit.Receipt && e.Kind != audit.LockReceipt || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
 				continue
 			}
 			c, err := h.remoteCommand(e, m, at)
@@ -286,7 +286,7 @@ func (w *recorderLog) remoteCommand(e entry, m *member.Member, at time.Time) (*r
 	}
 	return &remoteCommand{digest: sealed.Digest(), outcome: r.Outcome, Line: Line{
 		Time:     e.Time,
-		Text:     fmt.Sprintf("%s requests a %s of %s; %s", names(by), c.Action, c.Component, result),
+		Text:     fmt.Sprintf("%s requests a %s; %s", names(by), c.Describe(), result),
 		Evidence: fmt.Sprintf("signed command %s, created at %s; receipt signed by %s", sealed.Digest().Short(), stamp(time.Unix(c.Created, 0), at), m.ID),
 	}}, nil
 }

@@ -43,7 +43,7 @@ type Sheet struct {
 	Components []Component `json:"components"`
 	Frozen     *Frozen     `json:"frozen,omitempty"`
 	Afterwards []Line      `json:"afterwards"`
-	// Commands lists the remote restarts, stops and starts up to ten minutes after the queried time.
+	// Commands lists the remote restarts, stops, starts and permits up to ten minutes after the queried time.
 	Commands []Line `json:"commands,omitempty"`
 	// Recorders starts with the primary recorder, whose records and clock the sheet uses.
 	Recorders []Recorder `json:"recorders"`

@@ -67,24 +67,6 @@ func setPin(ctx context.Context, c *cli.Env, cl *api.Client, id member.ID, compo
 	return c.Result(out, func() { c.Print("%s", text) })
 }
 
-// ControlProgram restarts, stops or starts a program on another robot, and prints the result.
-func ControlProgram(ctx context.Context, c *cli.Env, q operator.ProgramRequest) error {
-	v, err := c.Connect(ctx)
-	if err != nil {
-		return err
-	}
-	result, err := v.ControlProgram(ctx, q)
-	if err != nil {
-		return err
-	}
-	return c.Result(result, func() {
-		c.Print("%s", result.Text)
-		if result.Next != "" {
-			c.Hint("%s", result.Next)
-		}
-	})
-}
-
 const (
 	// retryPollInterval is how often the command requests the state of a retry.
 	retryPollInterval = time.Second

@@ -22,16 +22,16 @@ import (
 
 // Pause holds a rollout and prints its state. An id of 0 selects the only open rollout.
 func Pause(ctx context.Context, c *cli.Env, id uint64, reason string) error {
-	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
+	return steerRollout(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Pause(ctx, id, reason) })
 }
 
 // Resume continues a held rollout and prints its state. An id of 0 selects the only open rollout.
 func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions) error {
-	return control(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
+	return steerRollout(ctx, c, func(v *operator.Operator) (*node.RolloutView, error) { return v.Resume(ctx, id, o) })
 }
 
-// control connects, runs an operation on a rollout, and prints the rollout's state.
-func control(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
+// steerRollout connects, runs an operation on a rollout, and prints the rollout's state.
+func steerRollout(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
 	v, err := c.Connect(ctx)
 	if err != nil {
 		return err

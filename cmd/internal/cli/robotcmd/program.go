@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -21,10 +22,11 @@ import (
 // programArguments explains the argument of the subcommands.
 const programArguments = `
 
-On an operator's laptop, name the robot. The robot refuses while its update lock
-is locked, and if a person at the robot has stopped the program. On the robot
-itself, name the component if there are several. The update lock does not apply
-there.`
+On an operator's laptop, name the robots, or select them with --only. They
+execute the command one after another, and offline robots are reported. A robot
+refuses while its update lock is locked (see "starling lock permit"), and if a
+person at the robot has stopped the program. On the robot itself, name the
+component if there are several. The update lock does not apply there.`
 
 // NewProgram returns "starling program".
 func NewProgram(c *cli.Env) *cobra.Command {
@@ -47,16 +49,31 @@ start, because the robot may have rolled back while the program was stopped.`))
 }
 
 func programAction(c *cli.Env, action control.Action, short, long string) *cobra.Command {
-	var component string
+	var component, only string
+	var batch int
 	cmd := &cobra.Command{
-		Use:     string(action) + " [ROBOT|COMPONENT]",
+		Use:     string(action) + " [ROBOT|COMPONENT] [ROBOT]…",
 		Short:   short,
 		Long:    long + programArguments,
-		Example: fmt.Sprintf("  starling program %[1]s r07\n  starling program %[1]s r07 --component arm\n  sudo starling program %[1]s", action),
-		Args:    cobra.MaximumNArgs(1),
+		Example: fmt.Sprintf("  starling program %[1]s r07 r08\n  starling program %[1]s --only site=north --component arm\n  sudo starling program %[1]s", action),
+		Args:    cobra.ArbitraryArgs,
+		// The robots limit their hooks and their waits, and the time for several robots adds up.
+		Annotations: cli.Endless,
 		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
+			if batch < 1 {
+				return problem.Usage(fmt.Sprintf("invalid --batch %d: expected at least 1", batch))
+			}
+			if only != "" || namesSeveral(args) {
+				return controlSeveral(ctx, c, cl, operator.ProgramRequest{Component: component, Action: action}, args, only, batch)
+			}
+			local := ctx
+			if action != control.Restart && c.Timeout == 0 {
+				var cancel context.CancelFunc
+				local, cancel = context.WithTimeout(ctx, cli.CallTimeout)
+				defer cancel()
+			}
 			// A local stop must work even if the status fails. It reports an unreachable node itself.
-			s, err := cl.Status(ctx)
+			s, err := cl.Status(local)
 			if err != nil {
 				s = &node.Status{}
 			}
@@ -67,7 +84,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 			if robot != "" {
 				return intervene.ControlProgram(ctx, c, operator.ProgramRequest{Robot: robot, Component: component, Action: action})
 			}
-			out, err := cl.SetProgram(ctx, node.ProgramRequest{Action: string(action), Component: component})
+			out, err := cl.SetProgram(local, node.ProgramRequest{Action: string(action), Component: component})
 			if p := api.ProblemOf(err); cause.Of(err).Code == cause.UnknownComponent {
 				p.Next = otherRobotHint
 				return p
@@ -77,9 +94,9 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 			return c.Result(out, func() { printProgram(c, action, out) })
 		}),
 	}
-	if action == control.Restart {
-		cmd.Annotations = cli.Endless // the robot limits its hooks and its wait for the probes
-	}
+	cmd.Flags().StringVar(&only, "only", "", "the `robots`: a label (site=north) or names (r03,r11)")
+	flagrules.RequireValue(cmd.Flags().Lookup("only"))
+	cmd.Flags().IntVar(&batch, "batch", 1, "`number` of robots that execute the command at the same time")
 	cmd.Flags().StringVar(&component, "component", "", "the component, if the robot has several")
 	return cmd
 }
@@ -88,7 +105,7 @@ func programAction(c *cli.Env, action control.Action, short, long string) *cobra
 // Only the kind of node determines the argument's meaning, so that a mistyped name never selects
 // another machine: a laptop has no components, and a robot cannot control other robots.
 func programTarget(s *node.Status, args []string, component string) (member.ID, string, error) {
-	laptop := s.Self.RoleValue() == member.Operator && len(s.Here) == 0
+	laptop := isLaptop(s)
 	switch {
 	case laptop && (len(args) == 0 || args[0] == ""):
 		return "", "", problem.New(api.Usage, "name a robot; to list the robots, run: starling node ls", "no robot is specified, and this machine runs no program")

@@ -250,6 +250,7 @@ func (r *Recorder) flush(now time.Time, v *verified.View) {
 
 // A receipt identifies the source of an event that carries a signed control.Receipt.
 type receipt struct {
+	kind      audit.Kind
 	robot     member.Index
 	requested bool
 }
@@ -264,8 +265,8 @@ type receiptLog struct {
 // RecordReceipt queues a robot's verified receipt for a remote command. If this node has sent the
 // command, set requested, which exempts the receipt from the rate limit. RecordReceipt retains
 // sealed and does not block.
-func (r *Recorder) RecordReceipt(robot member.Index, sealed []byte, requested bool) {
-	r.enqueue(event{receipt: &receipt{robot, requested}, data: sealed})
+func (r *Recorder) RecordReceipt(kind audit.Kind, robot member.Index, sealed []byte, requested bool) {
+	r.enqueue(event{receipt: &receipt{kind, robot, requested}, data: sealed})
 }
 
 func (s *state) recordReceipt(e event) {
@@ -275,5 +276,5 @@ func (s *state) recordReceipt(e event) {
 	}
 	copy(l.recent[1:], l.recent[:])
 	l.recent[0] = sum
-	s.record(audit.Receipt, e.at, strconv.Itoa(int(e.receipt.robot)), e.data)
+	s.record(e.receipt.kind, e.at, strconv.Itoa(int(e.receipt.robot)), e.data)
 }

@@ -23,14 +23,14 @@ func TestReceiptsAreRecordedOnceWithinTheirOwnLimit(t *testing.T) {
 			b.says(1, fmt.Sprint(i), member.Committed)
 		}
 		for _, receipt := range []string{"pending", "done", "pending", "done"} {
-			b.RecordReceipt(1, []byte(receipt), false)
+			b.RecordReceipt(audit.Receipt, 1, []byte(receipt), false)
 		}
 		require.Equal(t, 2, receipts())
 		for i := range 2 * reportBurst {
-			b.RecordReceipt(1, fmt.Append(nil, i), false)
+			b.RecordReceipt(audit.Receipt, 1, fmt.Append(nil, i), false)
 		}
 		require.Equal(t, reportBurst, receipts())
-		b.RecordReceipt(1, []byte("requested by this node"), true)
+		b.RecordReceipt(audit.Receipt, 1, []byte("requested by this node"), true)
 		require.Equal(t, reportBurst+1, receipts())
 	})
 }

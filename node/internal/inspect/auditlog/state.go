@@ -67,7 +67,7 @@ func (s *state) has(k audit.Kind, name string) bool { return s.current[subject{k
 
 func (s *state) hold(rec audit.Record) {
 	switch rec.Kind {
-	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.Withdrawal:
+	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.Withdrawal:
 		return
 	case audit.Genesis:
 		for k := range s.current {

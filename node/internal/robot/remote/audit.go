@@ -7,6 +7,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -15,7 +16,8 @@ import (
 )
 
 // An Auditor brings receipts into the audit logs of the voters, the base stations and the operators'
-// nodes. Older nodes refuse its protocol, and record only the robot's health reports.
+// nodes. Older nodes refuse its protocol, or the receipts whose commands they cannot read, and record
+// only the robot's health reports.
 type Auditor struct {
 	Cluster  *cluster.State
 	RPC      *rpc.Client
@@ -29,8 +31,8 @@ func (au *Auditor) Protocols() []rpc.Protocol {
 
 // Publish records a receipt of this robot, and sends it to the members that are online and keep an
 // audit log.
-func (au *Auditor) Publish(ctx context.Context, g *errgroup.Group, receipt []byte) {
-	au.Recorder.RecordReceipt(au.Cluster.View().Self, receipt, false)
+func (au *Auditor) Publish(ctx context.Context, g *errgroup.Group, a control.Action, receipt []byte) {
+	au.Recorder.RecordReceipt(recordKind(a), au.Cluster.View().Self, receipt, false)
 	au.RPC.PushWhile(ctx, g, receiptProtocol, receipt, func() bool { return true })
 }
 
@@ -52,6 +54,13 @@ func (au *Auditor) handle(_ context.Context, peer envelope.Key, receipt []byte) 
 	if c.Robot != peer {
 		return nil, errors.New("the receipt is about a command for another robot")
 	}
-	au.Recorder.RecordReceipt(robot.Index, receipt, false)
+	au.Recorder.RecordReceipt(recordKind(c.Action), robot.Index, receipt, false)
 	return nil, nil
+}
+
+func recordKind(a control.Action) audit.Kind {
+	if a.OnLock() {
+		return audit.LockReceipt
+	}
+	return audit.Receipt
 }

@@ -78,8 +78,16 @@ func (cl *Client) Send(ctx context.Context, id member.ID, signed []byte) (*model
 // harmless, because the next request shows whether the robot has the command.
 func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Command, signed []byte) (*control.Receipt, error) {
 	t, lastResponse := cl.Cluster.Timing, time.Now()
+	method := &protocol
+	if c.Action.OnLock() {
+		method = &lockProtocol
+	}
 	for q := (request{Format: format, Step: stepCommand, Command: signed}); ; q = (request{Format: format, Step: stepResult, Ticket: c.Ticket}) {
-		switch a, err := protocol.CallForUser(ctx, cl.RPC, m, q); {
+		switch a, err := method.CallForUser(ctx, cl.RPC, m, q); {
+		case errors.Is(err, model.ErrNotSpoken) && q.Step == stepCommand:
+			return nil, err
+		case err == nil && a.Refusal != "" && a.Cause == cause.MemberRefused:
+			return nil, rpc.Refused(m.ID, a.Refusal)
 		case err == nil && a.Refusal != "" && q.Step == stepCommand:
 			return &control.Receipt{Outcome: control.Refused, Text: fmt.Sprintf("%s ignored the command: %s", m.ID, a.Refusal)}, nil
 		case err == nil && a.Refusal != "":
@@ -108,7 +116,7 @@ func (cl *Client) record(m *member.Member, c *control.Command, command []byte, a
 	if err != nil {
 		return nil, fmt.Errorf("%s sent an invalid receipt: %s", m.ID, human.OneLine(err.Error(), maxRefusalBytes))
 	}
-	cl.Auditor.Recorder.RecordReceipt(m.Index, a.Receipt, true)
+	cl.Auditor.Recorder.RecordReceipt(recordKind(c.Action), m.Index, a.Receipt, true)
 	r.Next = deriveHint(c, string(m.ID), r, a)
 	return r, nil
 }
@@ -150,8 +158,15 @@ func deriveHint(c *control.Command, robot string, r *control.Receipt, a *respons
 		return "starling logs " + robot
 	case r.Outcome == control.Done && c.Action == control.Stop:
 		return start(sole)
+	case r.Outcome == control.Done && c.Action == control.Permit && code != cause.CommandWithoutLock:
+		return "the permit lasts even if the program recovers and the robot moves; to end it early, run: " +
+			model.RobotCommand("lock release", robot, c.Component, sole)
 	case r.Outcome == control.Done:
 		return ""
+	case code == cause.CommandNotPermitted:
+		return "try again when the robot permits updates; if its program hangs, " + model.PermitHint(robot, c.Component, sole) + "; then try again"
+	case code == cause.CommandLocked && c.Action == control.Permit:
+		return "no permit is needed: the robot updates as soon as each hold has been released or has expired"
 	}
 	return legacy.CommandHint(code, robot, start(sole))
 }

@@ -1,5 +1,6 @@
-// Package remote restarts, stops and starts a robot's program on an operator's signed command. Client
-// is the operator's side, Server is the robot's side, and Auditor records the robots' receipts.
+// Package remote restarts, stops and starts a robot's program, or overrides its update lock, on an
+// operator's signed command. Client is the operator's side, Server is the robot's side, and Auditor
+// records the robots' receipts.
 //
 // A command takes three kinds of requests: one for a ticket, one with the signed command, and
 // repeated ones for the result, because hooks and a stop can outlast the timeout of a request.
@@ -25,6 +26,12 @@ var protocol = rpc.Method[request, response]{
 	Name: "/starling/program/2", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes,
 	Check:    func(a *response) error { a.Refusal = human.OneLine(a.Refusal, maxRefusalBytes); return nil },
 	Fallback: &rpc.Method[request, response]{Name: "/starling/program/1", Format: format, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes},
+}
+
+// lockProtocol is like protocol, and carries the commands for the update lock. An older robot refuses the
+// protocol, which identifies it as older.
+var lockProtocol = rpc.Method[request, response]{
+	Name: "/starling/program-lock/1", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Check: protocol.Check,
 }
 
 // A step is the kind of a request.

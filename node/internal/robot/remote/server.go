@@ -36,7 +36,7 @@ type ServerConfig struct {
 	Programs *programs.Set
 	History  *history.Log
 	// Publish sends a signed receipt to the audit logs. It must not block; it may use the group.
-	Publish func(ctx context.Context, g *errgroup.Group, receipt []byte)
+	Publish func(ctx context.Context, g *errgroup.Group, a control.Action, receipt []byte)
 }
 
 // A Server carries out the commands that this robot receives.
@@ -69,7 +69,7 @@ func NewServer(c ServerConfig) *Server {
 
 // Protocols lists the protocols that the Server serves.
 func (s *Server) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder)}
+	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder), lockProtocol.Serve(s.handle)}
 }
 
 // Run carries out commands until ctx ends.
@@ -80,11 +80,11 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return g.Wait()
 		case j := <-s.queue:
-			s.Publish(ctx, &g, j.receipt)
+			s.Publish(ctx, &g, j.Action, j.receipt)
 			g.Go(func() error {
 				result, refusal := execute(ctx, j, string(s.Cluster.ID()))
 				receipt := s.sign(j, result)
-				s.Publish(ctx, &g, receipt)
+				s.Publish(ctx, &g, j.Action, receipt)
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				j.receipt, j.refusal, j.finished = receipt, refusal, true
@@ -107,6 +107,9 @@ func (s *Server) handle(_ context.Context, peer envelope.Key, q *request) (*resp
 		}
 	case q.Step == stepCommand:
 		if a.Receipt, err = s.accept(peer, q.Command); err != nil {
+			if cause.Of(err).Code == cause.MemberRefused {
+				a.Cause = cause.MemberRefused
+			}
 			s.record("", fmt.Sprintf("a command from %s was ignored: %v", s.Cluster.PeerName(peer), err))
 		}
 	case q.Step == stepResult:
@@ -145,6 +148,14 @@ func (s *Server) accept(peer envelope.Key, signed []byte) ([]byte, error) {
 	}
 	j := &job{Command: *c, signed: signed, sole: len(s.Programs.Components) == 1}
 	if j.program, err = find(s.Programs, c.Component); err != nil {
+		return nil, err
+	}
+	if c.Action.OnLock() {
+		err = checkPerson(v, peer, e)
+	} else {
+		err = checkRestartable(j.program)
+	}
+	if err != nil {
 		return nil, err
 	}
 	for _, sig := range e.Signatures {
@@ -200,7 +211,7 @@ func (s *Server) record(component, text string) {
 const eventKind = "remote-command"
 
 func describe(c *control.Command, operator string, r *control.Receipt) string {
-	return fmt.Sprintf("%s of %s requested by %s: %s", c.Action, c.Component, operator, r.Text)
+	return fmt.Sprintf("%s requested by %s: %s", c.Describe(), operator, r.Text)
 }
 
 // find returns the component that a command may control. An empty name selects the only component.
@@ -212,9 +223,6 @@ func find(ps *programs.Set, name string) (*component.Runner, error) {
 		}
 		if r.IsSelf() {
 			return nil, fmt.Errorf("component %s contains the node itself, and cannot be controlled remotely", r.Name())
-		}
-		if script, ok := r.Driver().(*install.Script); ok && script.Capabilities().Reboot {
-			return nil, fmt.Errorf("the driver of component %s reboots the robot, so it cannot be controlled remotely", r.Name())
 		}
 		return r, nil
 	}
@@ -231,11 +239,23 @@ func find(ps *programs.Set, name string) (*component.Runner, error) {
 	return nil, fmt.Errorf("the robot has no component %s (its components: %s)", name, strings.Join(names, ", "))
 }
 
+// checkRestartable refuses a component that has no program of its own. It still gets tickets, because it
+// may have an update lock.
+func checkRestartable(r *component.Runner) error {
+	if script, ok := r.Driver().(*install.Script); ok && script.Capabilities().Reboot {
+		return cause.Errorf(cause.Cause{Code: cause.MemberRefused}, "the driver of component %s reboots the robot, so it cannot be controlled remotely", r.Name())
+	}
+	return nil
+}
+
 var pastTense = map[control.Action]string{control.Restart: "restarted", control.Stop: "stopped", control.Start: "started"}
 
 // execute carries out a job on the named robot, and returns the unsigned receipt with the result, and
 // the cause if it is a refusal.
 func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.Code) {
+	if j.Action.OnLock() {
+		return executeOnLock(j, robot)
+	}
 	r := j.program
 	start := model.StartCommand(robot, j.Component, j.sole)
 	err := r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
