@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -51,6 +52,17 @@ func (c *Env) prompt(f *os.File, question string, read func() ([]byte, error)) (
 	}
 }
 
+// maxTerminalLine is the number of bytes that Linux keeps of one line. It silently drops the rest.
+const maxTerminalLine = 4095
+
+// checkUncut returns an error with the hint next if the terminal may have cut a line.
+func checkUncut(line []byte, next string) error {
+	if len(line) < maxTerminalLine {
+		return nil
+	}
+	return problem.New(api.Usage, next, "the input is too long for this prompt: the terminal keeps only %d bytes of a line", maxTerminalLine)
+}
+
 // ErrNoTerminal means that a passphrase is needed, but none was given and there is no terminal.
 var ErrNoTerminal = problem.New(api.Usage, "set STARLING_PASSPHRASE, or use --passphrase-file", "cannot prompt for the passphrase of the keys: standard input is not a terminal")
 
@@ -63,7 +75,7 @@ func (c *Env) AskPassphrase(prompt string) ([]byte, error) {
 	p, err := c.prompt(f, prompt+": ", func() ([]byte, error) {
 		p, err := term.ReadPassword(int(f.Fd()))
 		fmt.Fprintln(c.Err)
-		return p, err
+		return p, cmp.Or(err, checkUncut(p, "set STARLING_PASSPHRASE, or use --passphrase-file"))
 	})
 	if errors.Is(err, io.EOF) {
 		return nil, problem.Declined()
@@ -88,7 +100,7 @@ func (c *Env) ReadLine(f *os.File, question string) (string, error) {
 		if errors.Is(err, io.EOF) {
 			err = nil
 		}
-		return text, err
+		return text, cmp.Or(err, checkUncut(text, "enter a shorter text"))
 	})
 	return strings.TrimSpace(string(text)), err
 }

@@ -24,7 +24,7 @@ func secretSet(c *cli.Env) *cobra.Command {
 fleet configuration. This needs no passphrase. "starling config apply" then
 encrypts the value for the robots that use it. Programs receive it like a setting.
 
-On a terminal, the command prompts for the value and does not show it. Otherwise
+On a terminal, the command prompts for one line and does not show it. Otherwise
 it reads standard input. A value of one line loses its final line break. A value
 of several lines, such as a PEM file, is kept exactly.`,
 		Example: `  starling secret set NTRIP_PASSWORD --only site=north
@@ -81,19 +81,10 @@ func readSecret(c *cli.Env, name string) (string, error) {
 }
 
 func readSecretInput(c *cli.Env, name string) ([]byte, error) {
-	if _, ok := c.Terminal(); !ok {
-		return bounded.Read(c.In, "standard input", "a secret", fleetconfig.MaxValueBytes+int64(len("\r\n")))
+	if f, ok := c.Terminal(); ok {
+		return cli.AskSecret(c, f, name)
 	}
-	value, err := c.AskPassphrase("Value of " + name)
-	if err != nil {
-		return nil, err
-	}
-	// The repetition catches typing errors, and a pasted value of several lines.
-	again, err := c.AskPassphrase("Repeat the value")
-	if err == nil && string(value) != string(again) {
-		err = problem.New(api.Usage, "for a value of several lines, run: "+c.CommandLine+" < FILE", "the values do not match; nothing was changed")
-	}
-	return value, err
+	return bounded.Read(c.In, "standard input", "a secret", fleetconfig.MaxValueBytes+int64(len("\r\n")))
 }
 
 func secretRm(c *cli.Env) *cobra.Command {
