@@ -32,8 +32,12 @@ const (
 	File = "config.json"
 	// Format is the newest document format that this build reads and writes.
 	Format = 1
-	// MaxBytes bounds an encoded Document.
-	MaxBytes = 16 << 20
+	// MaxBytes bounds an encoded Document. It is enough for 1,024 robots, each with 50 settings and a
+	// secret of the largest size.
+	MaxBytes = 64 << 20
+	// LargeRequirement is required by a variant whose document exceeds the limit of older robots, so
+	// that they defer it.
+	LargeRequirement = "newer-starling.large-settings"
 	// MaxValueBytes bounds one setting or secret. It is enough for a certificate chain.
 	MaxValueBytes = 16 << 10
 	// MaxProgramBytes bounds the names and values that one program receives, because the kernel
@@ -41,6 +45,8 @@ const (
 	MaxProgramBytes = 96 << 10
 
 	maxNameBytes = 128
+	// maxSmallBytes is the limit of robots that lack LargeRequirement.
+	maxSmallBytes = 16 << 20
 )
 
 // A Scope selects the programs that an entry applies to. The zero value selects all programs.
@@ -224,10 +230,21 @@ func (d *Document) Encode() ([]byte, error) {
 		}
 	}
 	data, err := json.MarshalIndent(d, "", " ")
+	if len(data) > maxSmallBytes { // without indentation, older robots may still read it
+		data, err = json.Marshal(d)
+	}
 	if err == nil && len(data) > MaxBytes {
-		err = fmt.Errorf("the configuration has %d bytes, the limit is %d", len(data), MaxBytes)
+		err = fmt.Errorf("the configuration has %d bytes, the limit is %d; set shared values for a label or for the fleet, and ship large data as a release", len(data), MaxBytes)
 	}
 	return data, err
+}
+
+// Requirements returns the requirements of the variant that holds an encoded Document.
+func Requirements(encoded []byte) []string {
+	if len(encoded) > maxSmallBytes {
+		return []string{Component, LargeRequirement}
+	}
+	return []string{Component}
 }
 
 // Decode parses and checks the contents of [File].

@@ -87,6 +87,7 @@ func (c Capabilities) Missing(names []string) string {
 		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.AgentDriver: c.Agent,
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings, manifest.ThresholdsRequirement: c.Settings,
 		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
+		fleetconfig.LargeRequirement: c.FleetConfig,
 	}
 	for _, n := range names {
 		if !can[n] {

@@ -28,7 +28,7 @@ func ConfigVariant(doc *fleetconfig.Document, dir string) (bundle.VariantSpec, e
 	if err != nil {
 		return bundle.VariantSpec{}, fmt.Errorf("build the fleet configuration: %w", err)
 	}
-	return bundle.VariantSpec{Name: "all", Path: dir, Driver: fleetconfig.Component, Requires: []string{fleetconfig.Component}}, nil
+	return bundle.VariantSpec{Name: "all", Path: dir, Driver: fleetconfig.Component, Requires: fleetconfig.Requirements(data)}, nil
 }
 
 // focus adapts a plan to a release that changes only the robots in Selection.Affected. The other robots
