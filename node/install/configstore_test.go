@@ -281,7 +281,7 @@ func TestSecretsStayOffTheEnginesCommandLine(t *testing.T) {
 	for _, slot := range []update.Slot{update.A, update.B} {
 		p := h.release(slot, "nav: {IMAGE, environment: {URL: 'ntrip://${PASSWORD}@base'}}")
 		p.Config = config
-		require.Contains(t, h.update(p), "--podman-run-args=--env=PASSWORD --env=RATE --env=STARLING_ROBOT ")
+		require.Contains(t, h.update(p), "/settings.env --env=RATE --env=STARLING_ROBOT ")
 	}
 	require.Empty(t, h.calls(".*pw-7f3a"))
 	require.Len(t, filesWith(t, h.root, "URL=ntrip://pw-7f3a"), 2)
@@ -293,4 +293,31 @@ func TestSecretsStayOffTheEnginesCommandLine(t *testing.T) {
 	require.NoError(t, h.d.Start(bounded(t), p))
 	h.up()
 	require.Empty(t, filesWith(t, h.root, "pw-7f3a"), "also in the other slot's rendered files")
+}
+
+func TestSettingsDoNotConfigureTheComposeTool(t *testing.T) {
+	values := map[string]string{"TMPDIR": "/in-container", "PATH": "/in-container", "DOCKER_HOST": "in-container", "COMPOSE_PROJECT_NAME": "in-container"}
+	for _, programs := range [][]string{{"docker"}, {"podman", "podman-compose"}} {
+		h := newFakeHost(t, programs...)
+		writeExecutable(t, filepath.Join(h.bin, programs[len(programs)-1]), `export -p >>"${0%/*}/environment"`+"\n"+fakeEngine)
+		p := h.release(update.A, "nav: {IMAGE, working_dir: '${TMPDIR}'}")
+		h.writeSettings(update.A, manifest.Settings{Probes: []manifest.Probe{{Name: "engine", Exec: []string{"/bin/true"}}}})
+		p.Config = r07(values)
+		h.update(p)
+		require.Len(t, filesWith(t, h.root, `"working_dir": "/in-container"`), 1)
+		require.NotContains(t, h.d.Watches()[0].Prober.(ExecProbe).Env, "DOCKER_HOST=in-container")
+
+		old := h.release(update.B, "old: {IMAGE}") // as an older Starling has built it
+		require.NoError(t, os.WriteFile(filepath.Join(h.d.SlotDir(update.B), "compose.yaml"), []byte("services: {old: {image: nav}}"), 0o644))
+		old.Config = r07(map[string]string{"TMPDIR": "/in-container", "MAP": "hall2"})
+		h.update(old)
+
+		seen, err := os.ReadFile(filepath.Join(h.bin, "environment"))
+		require.NoError(t, err)
+		require.NotRegexp(t, ` (TMPDIR|PATH|DOCKER_HOST|COMPOSE_PROJECT_NAME)=.*in-container`, string(seen))
+		require.Regexp(t, ` MAP=.hall2`, string(seen))
+		if programs[0] == "docker" {
+			require.Regexp(t, ` STARLING_VALUE_PATH=./in-container`, string(seen))
+		}
+	}
 }

@@ -24,8 +24,10 @@ func (d *DirSlot) Capabilities() Capabilities {
 // containerSpec converts l to the specification that the container runtime needs.
 func (d *DirSlot) containerSpec(l *launch) container.Spec {
 	env := d.variables(l)
-	if l.image == nil { // the compose tool runs on the host
-		env = d.environ(l)
+	if l.image == nil { // the compose tool runs on the host, and the fleet's values must not configure it
+		tool := *l
+		tool.config.Values = nil
+		env = d.environ(&tool)
 	}
 	return container.Spec{
 		Slot: l.Slot, Dir: l.dir, Argv: l.argv, Env: env, Account: l.as, Limits: l.settings.Limits, Devices: devicesOf(l.settings),

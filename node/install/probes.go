@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/update"
@@ -160,7 +161,11 @@ func (d *DirSlot) Watches() []Watch {
 
 // payloadWatches returns the probes of s, with commands that run as p's user or in its container.
 func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []Watch {
-	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.watches(s, l.config)
+	config := l.config
+	if container.ComposeFile(l.dir) != "" { // its probes run on the host, and often call the engine
+		config = config.ForHost()
+	}
+	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.watches(s, config)
 	if p.container != "" {
 		return d.containers.Watches(p.Slot, p.container, all)
 	}

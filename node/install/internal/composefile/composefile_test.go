@@ -31,7 +31,7 @@ func write(t *testing.T, text string) string {
 }
 
 func load(t *testing.T, text string) *Project {
-	p, err := Load(write(t, text), []string{"DOMAIN=7"})
+	p, err := Load(write(t, text), []string{"DOMAIN=7"}, nil)
 	require.NoError(t, err)
 	return p
 }
@@ -52,20 +52,21 @@ func TestVariablesMeanTheSameToEveryTool(t *testing.T) {
 	p := load(t, `services: {nav: {environment: [DOMAIN, UNSET, "A=${X:-${TOPIC}} $PRICE"], privileged: "${P:-false}",
   sysctls: {net.x: "1"}, env_file: [nav.env, {path: /no/such, required: false}]}}`)
 	const env = `DOMAIN: "7", UNSET: null, A: "/d7 $$5"`
-	for tool, want := range map[Tool]string{docker: env, debianPodman: env, newPodman: env + ", KEY: a b", debianDocker: env + ", KEY: a b"} {
+	for tool, want := range map[Tool]string{docker: env + ", KEY: a b", debianPodman: env, newPodman: env + ", KEY: a b", debianDocker: env + ", KEY: a b"} {
 		renders(t, p, Options{Tool: tool}, "services.nav.environment", "{"+want+"}")
 		renders(t, p, Options{Tool: tool}, "services.nav.privileged", "false")
 	}
-	renders(t, p, Options{Tool: docker}, "services.nav.env_file", "["+p.dir+"/nav.env]")
+	raw := load(t, `services: {nav: {env_file: [{path: nav.env, format: raw}]}}`)
+	renders(t, raw, Options{Tool: docker}, "services.nav.environment", `{KEY: '"a b" # secret', DOMAIN: "9"}`)
 	renders(t, p, Options{Tool: debianPodman}, "services.nav.sysctls", "[net.x=1]")
 	renders(t, p, Options{Tool: Tool{Version: Version{1, 25}}}, "version", `"2.4"`)
 	files := renders(t, p, Options{Tool: debianPodman}, "services.nav.env_file", "[nav-values.env]")
 	require.Equal(t, "KEY=a b\n", string(files["nav-values.env"]))
 	require.Equal(t, []string{"DOMAIN"}, p.Overruled())
 
-	_, err := Load(write(t, `services: {nav: {devices: ["${PORT:?}"]}}`), nil)
+	_, err := Load(write(t, `services: {nav: {devices: ["${PORT:?}"]}}`), nil, nil)
 	require.EqualError(t, err, "the compose file needs PORT: set it with starling config set, or in robot.yaml")
-	_, err = Load(write(t, `services: {nav: {tty: $TOPIC}}`), nil)
+	_, err = Load(write(t, `services: {nav: {tty: $TOPIC}}`), nil, nil)
 	require.EqualError(t, err, `nav.tty: expected true or false, not "/d0"`)
 	_, err = load(t, `services: {nav: {env_file: [/no/such]}}`).Render(Options{})
 	require.EqualError(t, err, "env_file /no/such is missing")
@@ -202,17 +203,33 @@ func TestUnsupportedKeys(t *testing.T) {
 
 func TestInjectedVariablesOverrideThoseOfAService(t *testing.T) {
 	p, err := Load(write(t, `services: {nav: {environment: [RATE=1, "MAP=/maps/${MAP}", "SAME=$SAME", "URL=x:${PW}@base"]},
-  cam: {volumes: ["/state:/state"]}}`), []string{"RATE=2", "MAP=hall2", "SAME=s", "PW=hunter2"})
+  cam: {volumes: ["/state:/state"]}}`), []string{"RATE=2"}, map[string]string{"MAP": "hall2", "SAME": "s", "PW": "hunter2"})
 	require.NoError(t, err)
 	o := Options{Tool: docker, Inject: []string{"RATE", "MAP", "SAME", "PW"}, Secrets: []string{"hunter2"}, SettingsFile: "/state/s.json"}
-	renders(t, p, o, "services.nav.environment", `{RATE: null, MAP: /maps/hall2, SAME: null, PW: null, URL: "x:hunter2@base"}`)
-	renders(t, p, o, "services.cam.environment", `{RATE: null, MAP: null, SAME: null, PW: null}`)
+	const same = `RATE: null, SAME: "${STARLING_VALUE_SAME}", PW: "${STARLING_VALUE_PW}"`
+	renders(t, p, o, "services.nav.environment", `{`+same+`, MAP: /maps/hall2, URL: "x:hunter2@base"}`)
+	renders(t, p, o, "services.cam.environment", `{`+same+`, MAP: "${STARLING_VALUE_MAP}"}`)
 	renders(t, p, o, "services.nav.volumes", `["/state/s.json:/state/s.json:ro"]`)
 	renders(t, p, o, "services.cam.volumes", `["/state:/state"]`)
-	require.Empty(t, InjectOptions(docker, o.Inject))
+	require.Empty(t, p.InjectOptions(docker, o.Inject, "/r"))
 
 	o.Tool = debianPodman
 	files := renders(t, p, o, "services.nav.environment", `{MAP: /maps/hall2}`)
 	require.Equal(t, "URL=x:hunter2@base\n", string(files["nav-values.env"]))
 	renders(t, p, o, "services.nav.env_file", `[nav-values.env]`)
+}
+
+func TestValuesReachServicesWithoutTheToolsEnvironment(t *testing.T) {
+	p, err := Load(write(t, "secrets: {s: {environment: KEY}}\nservices: {nav: {env_file: [port.env, nav.env]}}"), nil,
+		map[string]string{"SERIAL": "tty0", "KEY": "k", "PEM": "a\nb", "LD_PRELOAD": "c\n"})
+	require.NoError(t, err)
+	renders(t, p, Options{Tool: docker}, "services.nav.environment", `{PORT: tty0, DOMAIN: "9"}`)
+	renders(t, p, Options{Tool: docker}, "secrets.s.environment", "STARLING_VALUE_KEY")
+
+	o := Options{Tool: debianPodman, Inject: []string{"KEY", "LD_PRELOAD", "PEM", "SERIAL"}}
+	files := renders(t, p, o, "services.nav.environment", `{LD_PRELOAD: "c\n"}`)
+	require.Equal(t, "KEY=k\nSERIAL=tty0\n", string(files["settings.env"]))
+	require.Equal(t, "DOMAIN=9\nPORT=tty0\n", string(files["nav-values.env"]), "its KEY would override the setting")
+	require.Equal(t, map[string]string{"PEM": "a\nb"}, p.ToolVariables(debianPodman))
+	require.Equal(t, []string{"--podman-run-args=--env-file='/a b/settings.env' --env=PEM"}, p.InjectOptions(debianPodman, o.Inject, "/a b"))
 }

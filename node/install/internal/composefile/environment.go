@@ -32,20 +32,17 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 	if delete(s, "env_file"); err != nil || len(present) == 0 {
 		return err
 	}
-	if hasFormat(present) {
-		s["env_file"] = present
-		return nil
-	}
-	values, err := p.readEnvFiles(present)
-	if !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) && !errors.Is(err, errUnset) {
-		s["env_file"] = present
+	values, err := p.readEnvFiles(present) // the tool lacks the fleet's values, to which the files may refer
+	if err != nil && !errors.Is(err, errUnset) && !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) {
+		s["env_file"] = present // the tool may understand a newer syntax
 		return nil
 	}
 	// Old podman-compose passes the files to podman, which keeps quotes and comments in the values.
 	// It also logs its command lines, so the values must stay in a file.
 	viaFile, file := t.passesEnvFiles(), valuesFile(service)
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if _, set := env[name]; set {
+		_, injected := p.values[name]
+		if _, set := env[name]; set || injected {
 			continue
 		}
 		if viaFile && !strings.ContainsAny(values[name], "\r\n") {
@@ -65,18 +62,18 @@ func valuesFile(service string) string { return service + "-values.env" }
 
 // envFiles returns the env_file entries of the service s, omitting entries whose files do not
 // exist. If a missing file is required, envFiles returns an error. An entry that sets "format" is
-// returned as its original mapping, and any other entry as a path.
+// returned as a mapping, and any other entry as a path.
 func (p *Project) envFiles(s object) (present []any, err error) {
 	for _, item := range as[[]any](s["env_file"]) {
 		path := as[string](item) + as[string](at(item, "path"))
 		if rest, ok := strings.CutPrefix(path, "~/"); ok {
-			path = filepath.Join(p.env["HOME"], rest)
+			path = filepath.Join(p.home, rest)
 		} else if !filepath.IsAbs(path) {
 			path = filepath.Join(p.dir, path)
 		}
 		switch _, err := os.Stat(path); {
 		case !errors.Is(err, fs.ErrNotExist) && at(item, "format") != nil:
-			present = append(present, item)
+			present = append(present, object{"path": path, "format": at(item, "format")})
 		case !errors.Is(err, fs.ErrNotExist):
 			present = append(present, path)
 		case at(item, "required") != false:
@@ -86,14 +83,10 @@ func (p *Project) envFiles(s object) (present []any, err error) {
 	return present, nil
 }
 
-func hasFormat(files []any) bool {
-	return slices.ContainsFunc(files, func(file any) bool { return at(file, "format") != nil })
-}
-
-func (p *Project) readEnvFiles(paths []any) (map[string]string, error) {
+func (p *Project) readEnvFiles(files []any) (map[string]string, error) {
 	all := map[string]string{}
-	for _, path := range paths {
-		values, err := readEnvFile(as[string](path), func(name string) (string, bool) {
+	for _, file := range files {
+		values, err := readEnvFile(as[string](file)+as[string](at(file, "path")), as[string](at(file, "format")), func(name string) (string, bool) {
 			if value, ok := p.env[name]; ok {
 				return value, true
 			}
@@ -106,4 +99,19 @@ func (p *Project) readEnvFiles(paths []any) (map[string]string, error) {
 		maps.Copy(all, values)
 	}
 	return all, nil
+}
+
+// parseRaw reads an env file of the format "raw", in which quotes and $ have no meaning.
+func parseRaw(text string, lookup func(string) (string, bool)) map[string]string {
+	values := map[string]string{}
+	for line := range strings.Lines(strings.TrimPrefix(text, "\ufeff")) {
+		name, value, set := strings.Cut(strings.TrimLeft(strings.TrimRight(line, "\r\n"), " \t"), "=")
+		if !set {
+			value, set = lookup(name)
+		}
+		if set && name != "" && name[0] != '#' {
+			values[name] = value
+		}
+	}
+	return values
 }

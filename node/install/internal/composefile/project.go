@@ -58,19 +58,23 @@ type Project struct {
 
 	dir     string
 	model   object
-	written object // the model before its variables were resolved
-	env     map[string]string
+	written object            // the model before its variables were resolved
+	env     map[string]string // all variables
+	values  map[string]string // those that the tool does not have under their own names
+	home    string            // of the tool
 }
 
-// Load reads a compose file. env holds NAME=VALUE pairs, which override the .env file in the
-// compose file's directory.
-func Load(path string, env []string) (*Project, error) {
-	p := &Project{dir: filepath.Dir(path), env: map[string]string{}}
+// Load reads a compose file. env holds the compose tool's environment as NAME=VALUE pairs, which
+// override the .env file in the compose file's directory. The fleet's values override both.
+func Load(path string, env []string, values map[string]string) (*Project, error) {
+	p := &Project{dir: filepath.Dir(path), env: map[string]string{}, values: values}
 	for _, pair := range env {
 		name, value, _ := strings.Cut(pair, "=")
 		p.env[name] = value
 	}
-	defaults, err := readEnvFile(filepath.Join(p.dir, ".env"), p.lookup)
+	p.home = p.env["HOME"]
+	maps.Copy(p.env, values)
+	defaults, err := readEnvFile(filepath.Join(p.dir, ".env"), "", p.lookup)
 	if err == nil {
 		maps.Copy(defaults, p.env)
 		p.env = defaults
@@ -113,10 +117,15 @@ func (p *Project) lookup(name string) (string, bool) {
 	return value, ok
 }
 
-func readEnvFile(path string, lookup dotenv.LookupFn) (map[string]string, error) {
+func readEnvFile(path, format string, lookup dotenv.LookupFn) (map[string]string, error) {
 	data, err := bounded.ReadFile(path, "an env file", maxFileBytes)
 	if err != nil {
 		return nil, err
+	}
+	if format == "raw" {
+		return parseRaw(string(data), lookup), nil
+	} else if format != "" {
+		return nil, fmt.Errorf("env_file %s has the unknown format %q", path, format)
 	}
 	values, err := dotenv.ParseWithLookup(bytes.NewReader(data), lookup)
 	if err != nil { // its text would quote the file, which may hold secrets, in a health report

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,7 +25,7 @@ type Options struct {
 	// StopSignal and the variables in Defaults apply to each service that does not set its own.
 	StopSignal string
 	Defaults   []string
-	// Inject names the variables that each service gets from the tool's environment.
+	// Inject names the variables that each service gets: the fleet's values, and variables of the tool.
 	Inject []string
 	// Secrets are values that should not appear on a command line.
 	Secrets []string
@@ -37,7 +36,7 @@ type Options struct {
 // Render returns the files to pass to the compose tool, by file name. All variables in them are
 // already resolved.
 func (p *Project) Render(o Options) (map[string][]byte, error) {
-	out := &Project{dir: p.dir, env: p.env, written: p.written, model: as[object](mapStrings(p.model, strings.Clone))}
+	out := &Project{dir: p.dir, env: p.env, values: p.values, home: p.home, written: p.written, model: as[object](mapStrings(p.model, strings.Clone))}
 	delete(out.model, "x-starling")
 	out.removeDuplicates()
 	out.nameVolumes(o.Volumes)
@@ -65,6 +64,11 @@ func (p *Project) Render(o Options) (map[string][]byte, error) {
 	}
 	if o.Tool.PodmanCompose {
 		out.nameExternals()
+		if data := p.valuesInFile(); data != nil {
+			files[injectedFile] = data
+		}
+	} else {
+		out.renameEnvironmentSources()
 	}
 	if !o.Tool.PodmanCompose && o.Tool.Version.Before(Version{1, 28, 0}) {
 		out.adaptToVersionedFormat()
@@ -195,52 +199,6 @@ func isAlias(device, name string) bool {
 	}
 	_, notLink := os.Readlink(device)
 	return name != device || notLink == nil
-}
-
-// inject gives a service the variables in o.Inject and the mount of o.SettingsFile. The variables
-// override the service's own, as they override those of a release. The exception is a variable that
-// the service computes from itself, as in MAP: /maps/${MAP}.
-//
-// The values stay out of the rendered file, because the tool has them in its environment. Docker's
-// tools look up an entry without a value there. For podman-compose, see InjectOptions.
-func (p *Project) inject(service string, o Options) {
-	s := p.service(service)
-	env := child(s, "environment")
-	for _, name := range o.Inject {
-		written := writtenValue(at(p.written, "services", service, "environment"), name)
-		computed := env[name] != p.env[name] && regexp.MustCompile(`\$\{?`+regexp.QuoteMeta(name)+`\b`).MatchString(written)
-		switch {
-		case computed:
-		case o.Tool.PodmanCompose:
-			delete(env, name)
-		default:
-			env[name] = nil
-		}
-	}
-	if o.SettingsFile != "" && !covered(s, o.SettingsFile) {
-		s["volumes"] = append(as[[]any](s["volumes"]), o.SettingsFile+":"+o.SettingsFile+":ro")
-	}
-}
-
-// writtenValue returns a variable's value in a service's environment, which is a list or a mapping.
-func writtenValue(environment any, name string) string {
-	value := as[string](at(environment, name))
-	for _, item := range as[[]any](environment) {
-		if rest, ok := strings.CutPrefix(as[string](item), name+"="); ok {
-			value = rest
-		}
-	}
-	return value
-}
-
-// InjectOptions returns the options that the tool needs for Options.Inject. podman-compose puts the values
-// of a service's variables on podman's command line, where all users can read them. With these
-// options, podman reads the values from its environment instead. A service's own entry still wins.
-func InjectOptions(t Tool, names []string) []string {
-	if !t.PodmanCompose || len(names) == 0 {
-		return nil
-	}
-	return []string{"--podman-run-args=--env=" + strings.Join(names, " --env=")}
 }
 
 // hideSecrets moves the variables of a service that contain a secret to an env file, which it adds to

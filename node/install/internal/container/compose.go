@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -48,10 +50,11 @@ func (r *Runtime) composeEngine(ctx context.Context) (*Engine, error) {
 
 // A Compose is the compose release in one slot, with this robot's variables.
 type Compose struct {
-	name     string // of the project
-	dir      string // the slot
-	rendered string // the folder for the rendered files
-	env      []string
+	name     string   // of the project
+	dir      string   // the slot
+	rendered string   // the folder for the rendered files
+	env      []string // of the tool
+	config   robotenv.Config
 	options  composefile.Options
 	log      *slog.Logger
 
@@ -65,11 +68,11 @@ type Compose struct {
 func (r *Runtime) Compose(spec Spec) *Compose {
 	c := &Compose{
 		name: r.Project(), dir: spec.Dir, rendered: r.RenderedDir(spec.Slot),
-		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), log: r.Log,
+		env: append(spec.Env, "COMPOSE_PROJECT_NAME="+r.Project()), config: spec.Config, log: r.Log,
 		options: composefile.Options{LogBytes: spec.LogBytes, StopSignal: spec.StopSignal, Defaults: spec.Defaults},
 	}
 	c.options.Inject, c.options.Secrets, c.options.SettingsFile = spec.Config.Names(), spec.Config.SecretValues(), spec.Config.File
-	c.project, c.loadErr = composefile.Load(c.source(), c.env)
+	c.project, c.loadErr = composefile.Load(c.source(), c.env, spec.Config.Values)
 	if c.loadErr != nil { // it may quote a variable's value
 		c.loadErr = outcome.Refuse(redact.New(c.options.Secrets...).String(c.loadErr.Error()), c.loadErr)
 	}
@@ -113,9 +116,21 @@ func (c *Compose) resolved() bool { return c.project != nil && c.project.Resolve
 // SelectTool selects the compose tool that runs c on e.
 func (c *Compose) SelectTool(ctx context.Context, e *Engine) (err error) {
 	if c.tool, err = selectTool(ctx, e, c.project); err == nil {
-		c.env = append(c.env, c.tool.env...)
+		c.env = slices.Concat(c.env, c.valueVariables(), c.tool.env)
 	}
 	return err
+}
+
+// valueVariables returns the variables in which the tool receives the fleet's values.
+func (c *Compose) valueVariables() (env []string) {
+	values := c.config.ForHost().Values // the tool resolves the file of an older release itself
+	if c.resolved() {
+		values = c.project.ToolVariables(c.tool.Tool)
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		env = append(env, name+"="+values[name])
+	}
+	return env
 }
 
 // check returns an error if this robot cannot run the compose release as it is written.
@@ -144,6 +159,9 @@ func (c *Compose) check(ctx context.Context, e *Engine) error {
 func (c *Compose) render() (string, error) {
 	if !c.resolved() {
 		return c.source(), c.loadErr
+	}
+	if err := c.config.CheckRoutes(); err != nil && c.tool.PodmanCompose {
+		return "", err
 	}
 	configs, err := imageConfigs(filepath.Join(c.dir, manifest.ComposeImages))
 	if err != nil {
@@ -198,7 +216,9 @@ func (c *Compose) upCommand() ([]string, error) {
 	}
 	argv := c.command(file)
 	if c.resolved() {
-		argv = append(argv, composefile.InjectOptions(c.tool.Tool, c.options.Inject)...)
+		argv = append(argv, c.project.InjectOptions(c.tool.Tool, c.options.Inject, c.rendered)...)
+	} else if len(c.config.ForHost().Values) < len(c.config.Values) {
+		c.log.Warn("settings such as PATH or DOCKER_HOST do not reach a compose file that an older Starling has built; build the release again")
 	}
 	argv = append(argv, "up")
 	if !c.tool.PodmanCompose && !c.tool.Version.Before(composefile.Version{2, 8}) {

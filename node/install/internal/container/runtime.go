@@ -47,13 +47,13 @@ type Runtime struct {
 type Spec struct {
 	Slot     update.Slot
 	Dir      string   // the slot's directory, with symlinks resolved
-	Env      []string // of the container, or of the compose tool
+	Env      []string // of the container; or of the compose tool, without Config.Values
 	LogBytes int64
 	// Defaults are variables for each container that does not set them itself.
 	Defaults []string
 	// StopSignal overrides the image's STOPSIGNAL. It may be empty.
 	StopSignal string
-	// Config names the settings file to mount. Its variables are also in Env.
+	// Config has the fleet's values, and names the settings file to mount.
 	Config robotenv.Config
 
 	// These fields apply to a single container only.
@@ -101,7 +101,7 @@ func NeedsEngine(dir string) bool { return ImageIn(dir) != nil || ComposeFile(di
 // container uses the host network by default.
 //
 // Variables are passed on standard input, because any user can read a command line. That format
-// has no multi-line values, so the engine reads those from its own environment, which is env.
+// has no multi-line values, so the engine reads most of those from its own environment, which is env.
 func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input string, env []string) {
 	args = []string{"run", "--detach", "--pull=never", "--name", r.ContainerName(spec.Slot), "--label", "starling=" + r.Dir,
 		"--log-driver", "json-file", "--log-opt", "max-size=" + strconv.FormatInt(spec.LogBytes, 10)}
@@ -122,10 +122,14 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 		args = append(args, "--stop-signal", sig)
 	}
 	for _, kv := range append(command.Unset(spec.Defaults, slices.Concat(config.Env, spec.Env)), spec.Env...) {
-		if name, _, _ := strings.Cut(kv, "="); strings.ContainsAny(kv, "\r\n") {
-			args, env = append(args, "--env", name), append(env, kv)
-		} else {
+		name, value, _ := strings.Cut(kv, "=")
+		switch route := robotenv.RouteOf(name, value); {
+		case route == robotenv.InFile:
 			input += kv + "\n"
+		case route == robotenv.InArguments && spec.Config.Values[name] == value: // robot.yaml may hold passwords
+			args = append(args, "--env", kv)
+		default:
+			args, env = append(args, "--env", name), append(env, kv)
 		}
 	}
 	args = append(args, "--env-file", "/dev/stdin")
@@ -135,6 +139,9 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 
 // Start starts a container from the image in a slot and returns the PID of its init process.
 func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec) (int, error) {
+	if err := spec.Config.CheckRoutes(); err != nil {
+		return 0, err
+	}
 	r.engineChoice(manifest.ContainerDriver).save(e, r.Log)
 	if !e.hasImage(ctx, image.Tag()) { // the engine has lost the image since Install
 		if err := r.load(ctx, *e, spec.Dir, []Image{*image}); err != nil {
