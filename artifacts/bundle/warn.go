@@ -91,7 +91,7 @@ func (w *warnings) inspectName(shown, p string) bool {
 	case base == ".git":
 		w.warn(shown, "the git history would be sent to every robot", "build from an export (git archive), or remove the directory from the input")
 	case base == ".env" || strings.HasPrefix(base, ".env."):
-		w.warn(shown, "may contain secrets, which anyone with access to a robot could read", "move any secrets to the \"env\" section of robot.yaml")
+		w.warn(shown, "may contain secrets, which anyone with access to a robot could read", "remove any secrets from the file, and enter them with: starling secret set NAME")
 	case isLeftover(base):
 		w.metadataFiles = append(w.metadataFiles, shown)
 	default:
