@@ -9,6 +9,7 @@ package human
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"strings"
 	"unicode/utf16"
 )
@@ -22,6 +23,23 @@ var spaces = strings.NewReplacer("\u00a0", " ", "\u2007", " ", "\u2009", " ", "\
 // code fence and email quoting with ">". Line numbers are preserved, and everything else stays
 // unchanged.
 func Text(data []byte) []byte { return []byte(unwrapped(spaces.Replace(toUTF8(data)))) }
+
+// ExactText is like Text, but keeps special spaces and zero-width characters, for files whose values
+// must not change.
+func ExactText(data []byte) string { return unwrapped(toUTF8(data)) }
+
+// Conflict describes the first unresolved git merge conflict in text, and returns its line. The line
+// is 0 if there is none.
+func Conflict(text string) (line int, message string) {
+	for l := range strings.Lines(text) {
+		line++
+		marker, _, _ := strings.Cut(strings.TrimRight(l, "\r\n"), " ")
+		if slices.Contains([]string{"<<<<<<<", "|||||||", "=======", ">>>>>>>"}, marker) {
+			return line, "unresolved git merge conflict: keep the correct lines, and delete the markers <<<<<<<, ======= and >>>>>>>"
+		}
+	}
+	return 0, ""
+}
 
 // toUTF8 converts UTF-16, and removes a byte-order mark.
 func toUTF8(data []byte) string {

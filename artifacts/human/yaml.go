@@ -12,7 +12,7 @@ import (
 // file that is indented only with tabs. It never changes quoted text or the content of a block
 // scalar. Use Hint to describe the characters that this function cannot repair.
 func YAML(data []byte) []byte {
-	text := unwrapped(toUTF8(data))
+	text := ExactText(data)
 	if !strings.ContainsFunc(text, func(r rune) bool { return r == '\t' || r >= utf8.RuneSelf }) {
 		return []byte(text)
 	}

@@ -27,12 +27,12 @@ type File struct {
 // separatorLine matches Excel's first line "sep=;".
 var separatorLine = regexp.MustCompile(`^"?(?i:sep)=([,;\t|])"?[,;\t|]*\r?\n`)
 
-// Decode determines the encoding of a CSV file.
+// Decode determines the encoding of a CSV file. It keeps special spaces, which may be part of a value.
 func Decode(data []byte) (File, error) {
 	if head := string(data[:min(len(data), 4)]); head == "PK\x03\x04" || head == "\xd0\xcf\x11\xe0" {
 		return File{}, errors.New("this is a workbook or an archive: save the sheet as CSV")
 	}
-	f := File{Text: string(human.Text(data)), Separators: "\t;|,"}
+	f := File{Text: human.ExactText(data), Separators: "\t;|,"}
 	if f.Windows1252 = !utf8.ValidString(f.Text); f.Windows1252 {
 		var out strings.Builder
 		for _, b := range []byte(f.Text) {

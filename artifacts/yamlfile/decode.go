@@ -18,13 +18,13 @@ import (
 // can find, each as a *Problem. The caller can use the returned Document to add source positions to
 // its own validation errors.
 func (f Format) Decode(file string, data []byte, v any) (*Document, error) {
-	doc, err := parse(file, data, f.Mode)
+	doc, err := f.parse(file, data)
 	if err != nil {
 		return nil, err
 	}
 	d := decoder{Format: f, doc: doc}
 	d.decode(doc.root, reflect.ValueOf(v).Elem(), field{})
-	return doc, Join(d.errs)
+	return doc, doc.blameConflict(Join(d.errs))
 }
 
 type decoder struct {

@@ -22,9 +22,9 @@ type Edit struct {
 // Apply edits the YAML file in data, and returns the result. It keeps comments and the lines of
 // other keys, and fails if any other value would change, for example through an anchor. An edited
 // mapping that is an alias or in braces is rewritten with one key per line. New keys are appended,
-// but the top-level key last stays at the end.
+// but the top-level key last stays at the end. The file may be Large.
 func Apply(data []byte, edits []Edit, last string) ([]byte, error) {
-	return (&editor{last: last}).apply(data, edits)
+	return (&editor{last: last, large: true}).apply(data, edits)
 }
 
 // Set is like Apply for one value. It keeps braces, and also finds keys in the alternative
@@ -39,15 +39,16 @@ func Set(data []byte, value string, path ...string) ([]byte, error) {
 // An editor applies edits to a copy of a document's tree. It then changes the lines of the entries
 // that differ, and verifies that the result has the edited tree.
 type editor struct {
-	keepBraces, anySpelling bool
-	last                    string
+	keepBraces, anySpelling, large bool
+	last                           string
 
 	doc *Document
 	out []string // by line number: the text that replaces the line, including line breaks
 }
 
 func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
-	if ed.doc, err = parse("", data, Lenient); err != nil {
+	format := Format{Mode: Lenient, Large: ed.large}
+	if ed.doc, err = format.parse("", data); err != nil {
 		return nil, err
 	}
 	want := ed.doc.root.clone()
@@ -69,7 +70,10 @@ func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
 		ed.patchBlock(ed.doc.root, want)
 	}
 	out := []byte(strings.Join(ed.out, ""))
-	if after, err := parse("", out, Lenient); err != nil || !equal(want, after.root) {
+	if lines, limit := bytes.Count(out, []byte("\n")), format.limits(); len(out) > limit.bytes || lines > limit.lines {
+		return nil, fmt.Errorf("it would have %d bytes in %d lines, and the limits are %d bytes and %d lines", len(out), lines, limit.bytes, limit.lines)
+	}
+	if after, err := format.parse("", out); err != nil || !equal(want, after.root) {
 		return nil, errors.New("the edit would change other values, for example because of a YAML anchor")
 	}
 	if bytes.Contains(data, []byte("\r\n")) {
@@ -124,7 +128,7 @@ func (ed *editor) change(m *node, e Edit) error {
 			return err
 		}
 	case e.Value != "":
-		doc, err := parse("", []byte("key: "+e.Value), Strict)
+		doc, err := Format{}.parse("", []byte("key: "+e.Value))
 		if err == nil {
 			child.value = doc.root.entries[0].value
 			child.value.source = e.Value
@@ -216,13 +220,13 @@ func (ed *editor) patchBraces(old, want *node) {
 			if len(old.entries) > 0 {
 				text += ", "
 			}
-			before, rest := ed.split(old)
+			before, rest := ed.doc.split(old)
 			ed.out[old.line] = before + strings.Replace(rest, "{", "{"+Quote(w.key.text)+": "+text, 1) + "\n"
 		case equal(value, w.value):
 		case value.kind == mapping:
 			ed.patchBraces(value, w.value)
 		default:
-			before, rest := ed.split(value)
+			before, rest := ed.doc.split(value)
 			if value.kind == null && value.text == "" { // positioned at its key
 				rest = strings.Replace(rest, ":", ": "+text, 1)
 			} else {
@@ -275,8 +279,8 @@ var (
 )
 
 // split returns the text before n in its line, and the text from n on.
-func (ed *editor) split(n *node) (before, rest string) {
-	line := []rune(ed.doc.lines[n.line-1])
+func (doc *Document) split(n *node) (before, rest string) {
+	line := []rune(doc.lines[n.line-1])
 	at := min(n.col-1, len(line))
 	return string(line[:at]), string(line[at:])
 }
@@ -291,7 +295,7 @@ func afterScalar(n *node, text string) string {
 
 // keyLine returns the line of a key up to its colon, and the comment at the end of that line.
 func (ed *editor) keyLine(key *node) (head, comment string) {
-	before, rest := ed.split(key)
+	before, rest := ed.doc.split(key)
 	_, value, _ := strings.Cut(afterScalar(key, rest), ":")
 	return before + rest[:len(rest)-len(value)], valueComment.FindStringSubmatch(value)[1]
 }

@@ -12,7 +12,7 @@ type Pair struct {
 // Pairs parses a YAML mapping whose values are scalars or lists of scalars, and returns its entries
 // in file order. If a value has another form, Pairs returns an error, but still returns all keys.
 func Pairs(file string, data []byte) ([]Pair, error) {
-	doc, err := parse(file, data, Strict)
+	doc, err := Format{}.parse(file, data)
 	if err != nil {
 		return nil, err
 	}

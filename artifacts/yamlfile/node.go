@@ -78,12 +78,13 @@ var (
 type builder struct {
 	*parser
 	legacy        bool
+	limit         limits
 	aliased       map[*yaml.Node]bool // the targets of aliases
 	values, bytes int
 }
 
-func newBuilder(p *parser, mode Mode, root *yaml.Node) *builder {
-	b := &builder{parser: p, legacy: mode == Legacy, aliased: map[*yaml.Node]bool{}}
+func newBuilder(p *parser, f Format, root *yaml.Node) *builder {
+	b := &builder{parser: p, legacy: f.Mode == Legacy, limit: f.limits(), aliased: map[*yaml.Node]bool{}}
 	for todo := []*yaml.Node{root}; len(todo) > 0; {
 		y := todo[len(todo)-1]
 		b.aliased[y.Alias], todo = true, append(todo[:len(todo)-1], y.Content...)
@@ -124,19 +125,15 @@ func (b *builder) build(y *yaml.Node, depth int) (*node, error) {
 // That happens when YAML reads a leading "!" as a tag or a leading "&" as an anchor.
 func (b *builder) admit(y *yaml.Node, depth int) error {
 	b.values, b.bytes = b.values+1, b.bytes+len(y.Value)
-	limit := maxValues
-	if b.lenient {
-		limit = maxLenientValues
-	}
 	source := b.rest(y.Line, y.Column)
 	tagged := y.Style&yaml.TaggedStyle != 0 || y.Kind == yaml.ScalarNode && len(source) > 0 && source[0] == '!'
 	switch {
 	case depth > maxDepth:
 		return b.bad(y, "%s", tooDeep)
-	case b.values > limit:
-		return b.bad(y, "the file exceeds the limit of %d keys and values, with aliases expanded", limit)
-	case b.bytes > maxContentBytes:
-		return b.bad(y, "the file exceeds the limit of %d MiB, with aliases expanded", maxContentBytes>>20)
+	case b.values > b.limit.values:
+		return b.bad(y, "the file exceeds the limit of %d keys and values, with aliases expanded", b.limit.values)
+	case b.bytes > b.limit.contentBytes:
+		return b.bad(y, "the file exceeds the limit of %d MiB, with aliases expanded", b.limit.contentBytes>>20)
 	case b.lenient:
 	case tagged && (y.Style&yaml.TaggedStyle == 0 || !slices.Contains(coreTags, y.Tag)):
 		return b.bad(y, `"!" starts a YAML tag: if this is text, put it in quotes`)

@@ -50,6 +50,7 @@ func (p *Problem) Error() string {
 // A Document records the source positions of a decoded struct's values.
 type Document struct {
 	File    string
+	typed   []byte // the file before any repair
 	lines   []string
 	root    *node
 	changed []string

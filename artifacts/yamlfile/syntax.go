@@ -33,17 +33,17 @@ type parser struct {
 const maxReparsedBytes = 4 << 20
 
 // parse reads the single YAML document in data. An empty file is an empty mapping.
-func parse(file string, data []byte, mode Mode) (*Document, error) {
-	doc := &Document{File: file}
-	if mode == Strict && len(data) > MaxBytes || len(data) > MaxLenientBytes {
+func (f Format) parse(file string, data []byte) (*Document, error) {
+	doc, mode, limit := &Document{File: file, typed: data}, f.Mode, f.limits()
+	if len(data) > limit.bytes {
 		return nil, doc.problem(1, 1, "the file has %d bytes, and the limit is %s",
-			len(data), human.FormatBytes(MaxBytes))
+			len(data), human.FormatBytes(int64(limit.statedBytes)))
 	}
 	if mode == Legacy {
 		data = human.Text(data)
 	}
 	text := strings.ReplaceAll(string(human.YAML(data)), "\r\n", "\n")
-	if err := doc.checkLength(text, mode); err != nil {
+	if err := doc.checkLength(text, limit); err != nil {
 		return nil, err
 	}
 	if mode != Strict {
@@ -62,32 +62,41 @@ func parse(file string, data []byte, mode Mode) (*Document, error) {
 		doc.lines[i] = p.unmask(string(line))
 	}
 	if err != nil {
-		return nil, p.explain(err)
+		return nil, doc.blameConflict(p.explain(err))
 	}
 	doc.root = &node{kind: mapping, line: 1, col: 1}
 	if root != nil {
-		doc.root, err = newBuilder(p, mode, root).build(root, 0)
+		doc.root, err = newBuilder(p, f, root).build(root, 0)
 	}
-	return doc, err
+	return doc, doc.blameConflict(err)
+}
+
+// blameConflict replaces an error with the file's merge conflict, if it has one. The markers cause
+// errors on other lines, which are correct.
+func (doc *Document) blameConflict(err error) error {
+	if err == nil {
+		return nil
+	}
+	if line, message := human.Conflict(strings.Join(doc.lines, "\n")); line > 0 {
+		return doc.problem(line, 1, "%s", message)
+	}
+	return err
 }
 
 // checkLength rejects text that has too many lines or bytes. This bounds the memory that parsing
 // needs.
-func (doc *Document) checkLength(text string, mode Mode) error {
-	limit, lines, content := MaxLines, 0, 0
-	if mode != Strict {
-		limit = maxLenientLines
-	}
+func (doc *Document) checkLength(text string, limit limits) error {
+	lines, content := 0, 0
 	for line := range strings.Lines(text) {
 		if lines++; !strings.HasPrefix(strings.TrimSpace(line), "#") {
 			content += len(line)
 		}
 	}
 	switch {
-	case lines > limit:
-		return doc.problem(1, 1, "the file has %d lines, and the limit is %d", lines, limit)
-	case content > maxContentBytes:
-		return doc.problem(1, 1, "the file exceeds the limit of %s", human.FormatBytes(MaxBytes))
+	case lines > limit.lines:
+		return doc.problem(1, 1, "the file has %d lines, and the limit is %d", lines, limit.lines)
+	case content > limit.contentBytes:
+		return doc.problem(1, 1, "the file exceeds the limit of %s", human.FormatBytes(int64(limit.statedBytes)))
 	}
 	return nil
 }

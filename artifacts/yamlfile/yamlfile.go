@@ -47,7 +47,27 @@ const (
 	MaxLenientBytes  = 32 << 20
 	maxLenientLines  = 2_000_000
 	maxLenientValues = 1_000_000
+
+	// The limits of a Large format.
+	MaxLargeBytes = 64 << 20
+	MaxLargeLines = 500_000
 )
+
+// limits bound the memory that parsing needs.
+type limits struct {
+	bytes, lines, values, contentBytes int
+	statedBytes                        int // the size that errors name
+}
+
+func (f Format) limits() limits {
+	switch {
+	case f.Large:
+		return limits{MaxLargeBytes, MaxLargeLines, 2 * MaxLargeLines, MaxLargeBytes, MaxLargeBytes}
+	case f.Mode == Strict:
+		return limits{MaxBytes, MaxLines, maxValues, maxContentBytes, MaxBytes}
+	}
+	return limits{MaxLenientBytes, maxLenientLines, maxLenientValues, maxContentBytes, MaxBytes}
+}
 
 // A Format holds the rules that differ between kinds of files. The zero value is the format of
 // simulation scenario files.
@@ -56,6 +76,8 @@ type Format struct {
 	// list or map differs from an absent one, and text may contain line breaks.
 	Settings bool
 	Mode     Mode
+	// Large is for a file that has values for each robot, and that only laptops read.
+	Large bool
 }
 
 // Numbers is a value written as a list of numbers, such as a point.
@@ -123,7 +145,7 @@ func defaultOf(t reflect.Type, f reflect.StructField) *node {
 	if !ok {
 		return nil
 	}
-	doc, err := parse("default", []byte(text), Strict)
+	doc, err := Format{}.parse("default", []byte(text))
 	if err != nil {
 		panic("yamlfile: default of " + t.String() + "." + f.Name + ": " + err.Error())
 	}

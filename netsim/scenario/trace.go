@@ -94,7 +94,7 @@ func (s *traceSet) read(name string, r io.Reader) (Trace, error) {
 
 // parse returns the trace, or an error and its line number.
 func (s *traceSet) parse(data []byte) (_ Trace, line int, _ error) {
-	f, err := sheet.Decode(data)
+	f, err := sheet.Decode(human.Text(data))
 	if err != nil {
 		return nil, 1, err
 	}

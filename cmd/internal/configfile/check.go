@@ -61,12 +61,16 @@ func (all Problems) compact() Problems {
 func build(entries []Entry, robots []member.Member) (*fleetconfig.Document, Problems) {
 	var problems Problems
 	var valid []int
-	names := namesOf(robots)
+	names, unknown := namesOf(robots), map[string]Problem{} // the search for a similar name is slow
 	for i, e := range entries {
 		switch _, known := slices.BinarySearch(names, e.Robot); {
 		case e.Robot != "" && !known:
-			p := unknownRobot(e.Source, e.Robot, names)
-			p.index = i
+			p, found := unknown[e.Robot]
+			if !found {
+				p = unknownRobot("", e.Robot, names)
+				unknown[e.Robot] = p
+			}
+			p.Source, p.index = e.Source, i
 			problems = append(problems, p)
 		case e.Secret != nil && len(e.Secret.ForOwners) == 0:
 			problems = append(problems, Problem{Source: e.Source, index: i, Text: e.Name + ": the value is not an encrypted secret; to enter it, run: starling secret set"})

@@ -40,7 +40,7 @@ func TestImportReadsWhatSpreadsheetsSave(t *testing.T) {
 
 func TestEmptyCellRemovesOnlyTheRobotsOwnSetting(t *testing.T) {
 	f := parse(t, "fleet: {A: 0}\nrobots:\n  r01: {A: 1, B: 1, C: 1}\n  r02: {A: 2}\nsecrets:\n  robots:\n    r01: {D: x}\n")
-	f, warnings, err := f.Import("r.csv", []byte("robot;A;B;D\nr01;;\" 1\"\n007;1,5"), "", robots)
+	f, warnings, err := f.Import("r.csv", []byte("robot;A;B;D\nr01;;\" 1\";\n007;1,5;;"), "", robots)
 	require.NoError(t, err)
 	require.Equal(t, []string{"A=0 for fleet", "B= 1 for robot r01", "C=1 for robot r01", "A=2 for robot r02", "A=1,5 for robot 007", "D= for robot r01"}, describe(f))
 	require.Len(t, warnings, 1)
@@ -56,7 +56,7 @@ func TestImportWarnsOnceAboutAllRowsOfAColumn(t *testing.T) {
 }
 
 func TestImportListsAllProblems(t *testing.T) {
-	text := "robot,A,max speed,A\nr01,\"1\n2\"\nr1,2\n7,3\nr01,4\n,5\nr02," + strings.Repeat("x", 20000) + "\n007,1,5,1,5\n"
+	text := "robot,A,max speed,A\nr01,\"1\n2\",,\nr1,2,,\n7,3,,\nr01,4,,\n,5,,\nr02," + strings.Repeat("x", 20000) + ",,\n007,1,5,1,5\n"
 	_, _, err := parse(t, "").Import("r.csv", []byte(text), "", robots)
 	require.EqualError(t, err, `r.csv:1: column 3: "max speed" is not a valid variable name: use up to 128 letters, digits and _, and do not start with a digit
 r.csv:1: columns 2 and 4 are both named "A": remove one
@@ -74,10 +74,29 @@ r.csv:8: A: the value has 20000 bytes, the limit is 16384; ship large data as a 
 		"robot,A\n":                      "no row for any robot",
 		"robot,A\nr01,\"1\nr02,2\n":      "r.csv:2: a quote is misplaced or not closed",
 		"PK\x03\x04\x14\x00\x00\x00\x08": "save the sheet as CSV",
+
+		"robot,A,B,C\nr01,0.07":                                   `r.csv:2: the row has 2 of 4 cells, and ends before the column "B"`,
+		"robot,A\nr01;1\n":                                        "has one kind of separator",
+		"robot,r01,r02\nMAP,a,b\n":                                "r.csv:1: the robots are in columns",
+		"Fleet\n;r01;r02\nMAP;a;b\n":                              "r.csv:2: the robots are in columns",
+		"robot,variable,value\nr01,MAP,a\n":                       "the sheet has a row for each value",
+		"Setting;Value\nMAP;a\n":                                  "use starling config set",
+		"# site\nexport MAP=a\n":                                  "r.csv:2: this is a .env file",
+		"fleet:\n  MAP: a\n":                                      "this is YAML",
+		"robot,A\n<<<<<<< HEAD\nr01,1\n=======\nr01,2\n>>>>>>> x": "r.csv:2: unresolved git merge conflict",
 	} {
 		_, _, err := parse(t, "").Import("r.csv", []byte(text), "", robots)
 		require.ErrorContains(t, err, want)
 	}
+}
+
+func TestImportWarnsAboutSplitAndInvisibleText(t *testing.T) {
+	f, warnings, err := parse(t, "").Import("r.csv", []byte("robot,A,B\nr01,1,5,\nr02,a\u00a0b,東\u3000京\n"), "", robots)
+	require.NoError(t, err)
+	require.Subset(t, describe(f), []string{"A=a\u00a0b for robot r02", "B=東\u3000京 for robot r02"})
+	require.Len(t, warnings, 2)
+	require.Contains(t, warnings[0], "more cells than the header row on line 2")
+	require.Regexp(t, "^r.csv:3: A=.* has a no-break space", warnings[1])
 }
 
 // An import that succeeds leaves a valid file, and a second import changes nothing.

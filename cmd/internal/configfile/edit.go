@@ -1,7 +1,6 @@
 package configfile
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 	"strconv"
@@ -108,9 +107,6 @@ func (f *File) rewrite(changes []Assignment, basedOn uint64) (*File, error) {
 	data, err := yamlfile.Apply(f.Data, edits, secretsKey) // the long lines of the secrets stay last
 	if err != nil {
 		return nil, fmt.Errorf("cannot edit %s: %w; edit the file by hand", f.Path, err)
-	}
-	if lines := bytes.Count(data, []byte("\n")); len(data) > yamlfile.MaxBytes || lines > yamlfile.MaxLines {
-		return nil, fmt.Errorf("%s would have %d bytes in %d lines, and the limits are %d bytes and %d lines; ship large data as a release", f.Path, len(data), lines, yamlfile.MaxBytes, yamlfile.MaxLines)
 	}
 	return Parse(f.Path, data)
 }

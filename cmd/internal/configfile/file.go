@@ -30,6 +30,8 @@ type File struct {
 	BasedOn uint64
 	Entries []Entry // in the order of the file
 	Data    []byte
+
+	doc *yamlfile.Document
 }
 
 // An Entry is a setting or a secret, with its origin.
@@ -92,9 +94,9 @@ func New(path string, doc *fleetconfig.Document, version uint64) (*File, error) 
 // Parse reads a source file. It checks the structure; [File.Document] checks the entries.
 func Parse(path string, data []byte) (*File, error) {
 	var l layout
-	doc, err := yamlfile.Format{Settings: true}.Decode(path, data, &l)
+	doc, err := yamlfile.Format{Settings: true, Large: true}.Decode(path, data, &l)
 	if err != nil {
-		return nil, err
+		return nil, explainSource(path, data, err)
 	}
 	r := reader{doc: doc}
 	r.section(l.Settings, nil)
@@ -106,7 +108,7 @@ func Parse(path string, data []byte) (*File, error) {
 	slices.SortStableFunc(r.entries, func(a, b Entry) int {
 		return cmp.Or(cmp.Compare(a.line, b.line), cmp.Compare(a.column, b.column), slices.Compare(a.keys, b.keys))
 	})
-	return &File{Path: path, BasedOn: l.BasedOn, Entries: r.entries, Data: data}, nil
+	return &File{Path: path, BasedOn: l.BasedOn, Entries: r.entries, Data: data, doc: doc}, nil
 }
 
 // A reader collects the entries of a decoded file.

@@ -44,6 +44,7 @@ func (s *Source) Edit(ctx context.Context, edit func(*configfile.File) (*configf
 	for _, name := range inClear {
 		s.c.Note("warning: %s is stored in clear, and every robot can read it; to encrypt it, use starling secret set", name)
 	}
+	s.Warn(slices.Concat(before.Misread(differences), configfile.Unexpanded(differences)))
 	components, err := s.components(ctx)
 	if err != nil {
 		s.c.Note("warning: cannot check the names of components: %v", err)

@@ -136,6 +136,7 @@ func (s *Source) propose(ctx context.Context) (p *proposal, err error) {
 	if p.Pending = len(p.Changes)+len(p.Joined)+len(p.Modified)+len(p.Left) > 0; len(p.Changes) > 0 {
 		p.Warnings = append(p.Warnings, s.outdated(p.file)...)
 	}
+	p.Warnings = append(p.Warnings, slices.Concat(p.file.Misread(nil), configfile.Unexpanded(p.differences))...)
 	p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries), s.exposed(p.active, p.next))...)
 	return p, nil
 }

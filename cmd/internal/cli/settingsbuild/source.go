@@ -80,7 +80,7 @@ func (s *Source) Fetch(ctx context.Context, version manifest.Ref) (*fleetconfig.
 // Read returns the source file. If the file does not exist, the result has the swarm's values, so
 // that the first change on another laptop does not remove them.
 func (s *Source) Read(ctx context.Context) (*configfile.File, error) {
-	data, err := bounded.ReadFile(s.Path, "a YAML file", yamlfile.MaxBytes)
+	data, err := bounded.ReadFile(s.Path, "a YAML file", yamlfile.MaxLargeBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		doc, err := s.Fetch(ctx, s.latest())
 		if err != nil {
