@@ -98,7 +98,8 @@ func RobotOf(m *member.Member) Robot {
 }
 
 // A Document is one version of the fleet configuration. Create it with [New] or [Decode]. Only
-// [Document.Seal] may modify it. A nil Document is an empty configuration.
+// [Document.OmitUnsealable] and [Document.Seal] may modify it.
+// A nil Document is an empty configuration.
 type Document struct {
 	Format  uint    `json:"format"`
 	Entries []Entry `json:"entries"`

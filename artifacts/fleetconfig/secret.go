@@ -10,6 +10,7 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"sync"
 
 	"filippo.io/age"
 	"filippo.io/age/agessh"
@@ -98,14 +99,12 @@ func encrypt(value string, to []envelope.Key) ([]byte, error) {
 
 // Seal encrypts each secret to exactly the robots that use it. The function open returns a secret's
 // value, normally with [Secret.Open] and an owner's key. Seal copies the holders of unchanged secrets
-// from the earlier documents, which may be nil. Errors are of type [*EntryError].
+// from the earlier documents, which may be nil.
+//
+// If open returns [ErrNotRecipient], Seal reuses the ciphertext of an earlier document that all users of
+// the secret can decrypt. It fails if there is none. Errors are of type [*EntryError].
 func (d *Document) Seal(open func(*Secret) (string, error), earlier ...*Document) error {
-	users, components := map[*Entry][]Robot{}, d.components()
-	for _, r := range d.Robots {
-		for _, e := range d.secretsOf(r, components) {
-			users[e] = append(users[e], Robot{Name: r.Name, Key: r.Key})
-		}
-	}
+	users, copies := d.users(), sync.OnceValue(func() sealedCopies { return sealedCopiesOf(earlier) })
 	for i := range d.Entries {
 		e := &d.Entries[i]
 		if e.Secret == nil {
@@ -119,6 +118,10 @@ func (d *Document) Seal(open func(*Secret) (string, error), earlier ...*Document
 		value, err := open(e.Secret)
 		if err == nil && len(keys) > 0 {
 			s.ForRobots, err = encrypt(value, keys)
+		} else if errors.Is(err, ErrNotRecipient) {
+			if data, ok := copies().find(e.Secret, users[e]); ok {
+				s.ForRobots, err = data, nil
+			}
 		}
 		if err != nil {
 			return &EntryError{i, fmt.Errorf("%s: %w", e.Name, err)}
@@ -160,6 +163,24 @@ func holders(id string, users []Robot, earlier []*Document) []Robot {
 	return out
 }
 
+// Retired returns the sorted names of the secrets whose values in one document are no longer in a later
+// one, because they were rotated or removed. Either document may be nil.
+func Retired(earlier, later *Document) (names []string) {
+	kept := map[string]bool{}
+	for i := 0; later != nil && i < len(later.Entries); i++ {
+		if e := later.Entries[i]; e.Secret != nil {
+			kept[e.Secret.ID] = true
+		}
+	}
+	for i := 0; earlier != nil && i < len(earlier.Entries); i++ {
+		if e := earlier.Entries[i]; e.Secret != nil && !kept[e.Secret.ID] {
+			names = append(names, e.Name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
 // A StaleSecret is a secret that needs an owner's attention, because the swarm's members have changed.
 type StaleSecret struct {
 	Entry *Entry
@@ -169,8 +190,24 @@ type StaleSecret struct {
 	Exposed []string
 }
 
+// Review is [Document.StaleSecrets] for the robots of a roster. It gives exposed computers their current
+// names, because a replacement takes over the name that the document has recorded.
+func (d *Document) Review(roster *member.Roster) []StaleSecret {
+	former := map[envelope.Key]string{}
+	for _, m := range roster.Members {
+		if m.Revoked {
+			former[m.Key] = string(m.ID)
+		}
+	}
+	return d.staleSecrets(roster.Robots(), former)
+}
+
 // StaleSecrets compares the recipients of each secret with the swarm's current robots.
 func (d *Document) StaleSecrets(robots []member.Member) (out []StaleSecret) {
+	return d.staleSecrets(robots, nil)
+}
+
+func (d *Document) staleSecrets(robots []member.Member, names map[envelope.Key]string) (out []StaleSecret) {
 	if d == nil {
 		return nil
 	}
@@ -195,7 +232,7 @@ func (d *Document) StaleSecrets(robots []member.Member) (out []StaleSecret) {
 		}
 		for _, r := range s.Entry.Secret.Holders {
 			if !members[r.Key] {
-				s.Exposed = append(s.Exposed, r.Name)
+				s.Exposed = append(s.Exposed, cmp.Or(names[r.Key], r.Name))
 			}
 		}
 		if len(s.Missing)+len(s.Exposed) > 0 {

@@ -10,10 +10,7 @@ func Resealed(c fleetconfig.Change) bool {
 // Compare returns the new and changed entries in their order, followed by the removed ones. A
 // change applies to the scope of its entries, so its Robot and Component are not set.
 func Compare(from, to []fleetconfig.Entry) (all []fleetconfig.Change) {
-	old := map[id]*fleetconfig.Entry{}
-	for i := range from {
-		old[idOf(&from[i])] = &from[i]
-	}
+	old := byID(from)
 	for i := range to {
 		e := &to[i]
 		if was := old[idOf(e)]; was == nil || !sameContent(was, e) {

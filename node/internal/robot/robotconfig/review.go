@@ -82,6 +82,6 @@ func (rv *Reviewer) review(ctx context.Context, v *verified.View) bool {
 	}
 	robots := v.Roster.Robots()
 	rv.release, rv.roster = active, v.RosterRef.Digest
-	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.StaleSecrets(robots), Outdated: rv.doc.Outdated(robots)})
+	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.Review(v.Roster), Outdated: rv.doc.Outdated(robots)})
 	return true
 }

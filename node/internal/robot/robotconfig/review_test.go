@@ -41,8 +41,8 @@ func TestReviewReadsEachVersionOnce(t *testing.T) {
 	require.NoError(t, rv.Result().Err)
 	require.Empty(t, rv.Result().Stale)
 
-	v.Roster.Members[2].Revoked, v.RosterRef.Digest[0] = true, 1
+	v.Roster.Members[2].Revoked, v.Roster.Members[2].ID, v.RosterRef.Digest[0] = true, "r02.old", 1
 	require.True(t, rv.review(t.Context(), v))
-	require.Equal(t, []string{"r02"}, rv.Result().Stale[0].Exposed)
+	require.Equal(t, []string{"r02.old"}, rv.Result().Stale[0].Exposed)
 	require.Equal(t, []int{2, 3}, []int{fetches, changes})
 }
