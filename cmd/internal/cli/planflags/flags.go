@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -153,7 +154,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.CanaryGate.ExposureSeconds = uint64(r.robotHours(k.robotHours))
 	if f.Changed("soak") && !f.Changed("robot-hours") && !k.quick {
 		p.CanaryGate.ExposureSeconds = planopts.ExposurePerSoak * uint64(p.CanaryGate.SoakSeconds)
-		if k.isIntermittent() {
+		if k.isIntermittent() || k.hasSettingsDefaults() {
 			p.CanaryGate.ExposureSeconds = 0
 		}
 	}
@@ -209,6 +210,25 @@ var intermittentDefaults = map[string]string{
 	"soak": "15m", "robot-hours": "0", "wave-soak": "3m", "final-soak": "15m", "expires": "30d",
 }
 
+// settingsDefaults are the flag defaults for a version of the settings. A wrong value usually fails at
+// once, and a change is often urgent. The rollout takes about half an hour in a fleet of any size.
+var settingsDefaults = map[string]string{
+	"soak": "5m", "robot-hours": "0", "waves": "25%,100%", "wave-soak": "2m", "final-soak": "5m", "install-deadline": "10m",
+}
+
+// ForSettings makes k the flags of a rollout of the settings, and shows their defaults in the help.
+func (k *Flags) ForSettings() {
+	k.Component = fleetconfig.Component
+	for name, value := range settingsDefaults {
+		k.Cmd.Flags().Lookup(name).DefValue = value
+	}
+	k.Cmd.Flags().Lookup("robot-hours").Usage = "total healthy time required across all canaries, in hours or as a duration such as 90m"
+}
+
+func (k *Flags) hasSettingsDefaults() bool {
+	return k.Component == fleetconfig.Component && !k.quick && !k.careful
+}
+
 // PlanFor returns the plan that the flags request, with the defaults and the time that suit the swarm.
 func (k *Flags) PlanFor(c *cli.Env, v *operator.Operator) (*rollout.Plan, error) {
 	now, err := cli.PlanTime(v, c)
@@ -229,6 +249,9 @@ func (k *Flags) preset() error {
 	defaults := map[string]string{}
 	if k.isIntermittent() {
 		maps.Copy(defaults, intermittentDefaults)
+	}
+	if k.hasSettingsDefaults() {
+		maps.Copy(defaults, settingsDefaults)
 	}
 	// Below IntermittentLevel, only deadlines keep a batch from waiting for an offline robot. From
 	// RecoveryLevel on, a short install deadline is harmless, because a slow robot gets an extra turn.

@@ -63,13 +63,14 @@ func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, s
 
 // DraftVersion plans the rollout of a published release, and verifies its build.
 func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags) (*Plan, error) {
+	var q operator.PlanRequest
+	k.Component, q.Version = cli.SplitRelease(name, k.Component) // the defaults depend on the component
 	plan, err := k.PlanFor(c, v)
 	if err != nil {
 		return nil, err
 	}
 	planflags.NotePreset(c, k)
-	q := operator.PlanRequest{Plan: plan}
-	plan.Component, q.Version = cli.SplitRelease(name, plan.Component)
+	q.Plan = plan
 	p, err := Draft(ctx, k, v, q)
 	if err == nil {
 		p.Built, err = buildverify.Verify(ctx, c, v, p.Release, "", plan.From, &k.Demand)
