@@ -165,6 +165,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollback was signed without a quorum. Robots follow it, but the voters have not recorded it yet."
           next: "Switch on a voter. If the warning stays although there is a quorum, run starling rollback again."
+      - alert: StarlingSecretsUnsealed
+        expr: max by (swarm, member, name) (starling_condition{code="secrets_unsealed"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot lacks secrets, because it joined or got other labels after they were sealed."
+          next: "Run starling config apply on the operator's laptop."
       - alert: StarlingRolloutStalled
         expr: max by (swarm, member, name) (starling_condition{code="rollout_stands"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -237,12 +243,6 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot that was revoked or replaced has received secrets that are still in use."
           next: "Change each secret at the service that accepts it. Then run starling secret set NAME and starling config apply."
-      - alert: StarlingSecretsUnsealed
-        expr: max by (swarm, member, name) (starling_condition{code="secrets_unsealed"} * on (job, instance) group_left (swarm) starling_node_info)
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot lacks secrets, because it joined or got other labels after they were sealed."
-          next: "Run starling config apply on the operator's laptop."
       - alert: StarlingSettingsOutdated
         expr: max by (swarm, member, name) (starling_condition{code="settings_outdated"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: info}

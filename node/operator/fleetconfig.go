@@ -10,12 +10,15 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 // ConfigVariant writes a sealed fleet configuration into the empty directory dir. It returns the only
@@ -140,4 +143,26 @@ func isWholeImage(data []byte, m *manifest.Manifest) bool {
 		data = data[c.Bytes:]
 	}
 	return len(data) == 0
+}
+
+// secretsCheckTimeout bounds the delay that the check for restored secrets adds to a rollback.
+const secretsCheckTimeout = 5 * time.Second
+
+// warnRestoredSecrets warns if a rollback of the settings restores secrets that were rotated or removed.
+// It never prevents the rollback.
+func (v *Operator) warnRestoredSecrets(ctx context.Context, from, to manifest.Ref) {
+	ctx, cancel := context.WithTimeout(ctx, secretsCheckTimeout)
+	defer cancel()
+	restored, err := v.FetchConfig(ctx, to)
+	var current *fleetconfig.Document
+	if err == nil && len(fleetconfig.Retired(restored, nil)) > 0 {
+		current, err = v.FetchConfig(ctx, from)
+	}
+	if err != nil {
+		v.notify("warning: cannot check whether this rollback restores a secret that was rotated: %s", api.ProblemOf(err).Reason)
+	} else if names := fleetconfig.Retired(restored, current); len(names) > 0 {
+		v.notify("warning: this rollback restores the earlier value of %s, rotated or removed since %s: %s. That value may be revoked or leaked. "+
+			"To keep the current secrets, correct the settings instead, and run: starling config apply",
+			human.Count(len(names), "secret"), fleetconfig.DescribeVersion(to.Version), human.JoinFirst(names, 8, ", "))
+	}
 }

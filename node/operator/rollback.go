@@ -134,6 +134,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if err := v.AwaitQuorum(ctx); err != nil && !(v.hasWithdrawals() && isUndecided(err)) {
 		return nil, err
 	}
+	if comp == fleetconfig.Component {
+		v.warnRestoredSecrets(ctx, w.from, w.to)
+	}
 	if q.Confirm != nil {
 		if err := q.Confirm(fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", comp, what, goal)); err != nil {
 			return nil, err

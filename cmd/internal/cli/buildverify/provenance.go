@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -131,6 +132,8 @@ type Change struct {
 	Now    *Build            `json:"now"`
 	Before *Build            `json:"before,omitempty"`
 	Pins   []lockfile.Change `json:"dependencies"`
+
+	settings bool // each operator's laptop builds settings with its own key
 }
 
 // Compare compares two builds. before may be nil. Dependencies are compared only if both
@@ -171,7 +174,9 @@ func Verify(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest
 			before = Fetch(ctx, c, v, old)
 		}
 	}
-	return Compare(before, now), nil
+	change := Compare(before, now)
+	change.settings = fleetconfig.IsRelease(rel)
+	return change, nil
 }
 
 func (b *Build) revisionText() string {
@@ -228,7 +233,7 @@ func Print(c *cli.Env, x *Change, most int, full bool) {
 	if now.Dirty {
 		warn("%s was built from source with uncommitted changes", now.Version)
 	}
-	if before.Builder != now.Builder && before.Builder != "" && now.Builder != "" {
+	if !x.settings && before.Builder != now.Builder && before.Builder != "" && now.Builder != "" {
 		warn("%s was built with a different builder key than %s", now.Version, before.Version)
 	}
 	if now.Unverified != "" {

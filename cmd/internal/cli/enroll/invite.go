@@ -138,8 +138,8 @@ type Invitation struct {
 }
 
 // PrintInvite describes an invite. A text invite is the only thing written to standard output, so that it
-// can be piped.
-func PrintInvite(c *cli.Env, i *Invitation) {
+// can be piped. If secrets is set, it also tells how a new robot gets them.
+func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	say, what, how := c.Print, i.File, human.ShellQuote(i.File)
 	if i.Text != "" {
 		c.Print("%s", i.Text)
@@ -151,10 +151,15 @@ func PrintInvite(c *cli.Env, i *Invitation) {
 	}
 	say("%s lets %s join swarm %s until %s", what, human.Count(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
+	hint := c.Hint
 	if i.Text != "" {
-		say("hint: on the %s, run: sudo starling join %s --service", machine, how)
+		hint = func(format string, args ...any) { say("hint: "+format, args...) }
+		hint("on the %s, run: sudo starling join %s --service", machine, how)
 	} else {
-		c.Hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, how)
+		hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, how)
+	}
+	if secrets && !i.base {
+		hint("when it has joined, seal the secrets for it on this laptop: starling config apply")
 	}
 }
 

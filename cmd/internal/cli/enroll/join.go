@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -35,6 +39,8 @@ type JoinResult struct {
 	// Pending is the reason why the service has not joined yet, or empty if the robot is a member.
 	// While it is set, Node and Index have no meaning.
 	Pending string `json:"pending,omitempty"`
+	// HasSettings is set if a robot has joined a swarm that has settings.
+	HasSettings bool `json:"-"`
 }
 
 // JoinedSchema is the schema of a JoinResult.
@@ -61,7 +67,8 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 			select {
 			case <-n.Ready():
 				v := n.View()
-				in <- &JoinResult{Schema: JoinedSchema, Swarm: v.Swarm, Node: string(v.ID), Index: uint16(v.Self)}
+				settings := i.Role == member.Robot && v.Trust != nil && slices.ContainsFunc(v.Trust.Releases(), func(l trust.Listed) bool { return l.Component == fleetconfig.Component })
+				in <- &JoinResult{Schema: JoinedSchema, Swarm: v.Swarm, Node: string(v.ID), Index: uint16(v.Self), HasSettings: settings}
 				log.mute()
 				stop()
 			case <-inner.Done():

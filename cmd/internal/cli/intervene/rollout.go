@@ -163,7 +163,7 @@ func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Roll
 		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
 	}
 	if r.Missing != nil && r.StatusValue() == order.Reverted { // nil means that this node does not know
-		noteRolledBack(c, r.Release.Version)
+		noteRolledBack(c, r.Release.Describe(r.Component))
 	}
 	return nil
 }
@@ -181,11 +181,15 @@ func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component 
 	if err != nil {
 		return err
 	}
+	version := was.Version
+	if component == fleetconfig.Component {
+		version = fleetconfig.DescribeVersion(version)
+	}
 	if len(left) == 0 {
-		noteRolledBack(c, was.Version)
+		noteRolledBack(c, version)
 		return nil
 	}
-	c.Note("%s is still running on %s: %s", was.Version, human.Count(len(left), "robot"), strings.Join(left, ", "))
+	c.Note("%s is still running on %s: %s", version, human.Count(len(left), "robot"), strings.Join(left, ", "))
 	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
 	return problem.Outcome{Code: api.Missing}
 }

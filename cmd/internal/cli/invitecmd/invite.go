@@ -74,7 +74,7 @@ func runInvite(ctx context.Context, c *cli.Env, o enroll.InviteOptions) error {
 	if err != nil {
 		return err
 	}
-	return c.Result(out, func() { enroll.PrintInvite(c, &out) })
+	return c.Result(out, func() { enroll.PrintInvite(c, &out, enroll.MayHaveSecrets(ctx, cl)) })
 }
 
 // InviteList is the output of "starling invite ls" and "starling invite rm". It holds no secrets.

@@ -171,6 +171,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		c.Print("%s is member %d of swarm %s", out.Node, out.Index, out.Swarm)
 		c.Print("configuration  %s", out.Config)
 		c.Hint("starling agent --config %s", human.ShellQuote(out.Config))
+		out.HintSecrets(c)
 	})
 }
 

@@ -105,6 +105,8 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	}
 	if s.Self.ID == "" {
 		out.Pending = waitReason(s)
+	} else {
+		out.HasSettings = !o.base && enroll.HasSettings(s)
 	}
 	return c.Result(out, func() { printServiceSetup(c, out, o) })
 }
@@ -135,6 +137,7 @@ func printServiceSetup(c *cli.Env, out *enroll.JoinResult, o joinOptions) {
 	case out.Pending == "":
 		c.Hint("this robot now installs the releases that the operator ships; to check it, run: starling status")
 	}
+	out.HintSecrets(c)
 }
 
 // serviceConfig loads the service's configuration file. If the file does not exist, serviceConfig

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
@@ -260,7 +261,7 @@ func nodeLabel(c *cli.Env) *cobra.Command {
 			hasSettings := false
 			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
 				if s, err := cl.Status(ctx); err == nil { // otherwise SetLabels reports the problem
-					hasSettings = slices.ContainsFunc(s.Components, func(o node.SwarmComponent) bool { return o.Name == fleetconfig.Component && o.Active != nil })
+					hasSettings = enroll.HasSettings(s)
 				}
 				return cl.SetLabels(ctx, member.ID(args[0]), labels)
 			}, func(out *api.Outcome) {

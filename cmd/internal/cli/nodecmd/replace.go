@@ -44,7 +44,8 @@ NODE.old.
 
 In all other respects the replacement is a new member: it has no pins, and it
 installs the active release. If the old computer was a voter, the swarm chooses
-a new voter.
+a new voter. When the replacement has joined, give it its secrets with
+"starling config apply".
 
 If you run the command again before the replacement has joined, it withdraws the
 earlier invite and writes a new invite.`,
@@ -106,7 +107,7 @@ func runReplace(ctx context.Context, c *cli.Env, id member.ID, o enroll.InviteOp
 	if unwritten != nil {
 		return problem.New(api.Failed, "starling node replace "+string(id)+" -o FILE (or --text to print the invite)", "%s is revoked, but the invite for its replacement could not be written: %v", id, unwritten)
 	}
-	return c.Result(out, func() { printReplaced(c, &out, r.Revoked) })
+	return c.Result(out, func() { printReplaced(c, &out, r.Revoked, enroll.MayHaveSecrets(ctx, cl)) })
 }
 
 func replaceQuestion(old *node.NodeView, last bool) string {
@@ -144,7 +145,7 @@ func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old
 	return fmt.Sprintf("starling bootstrap --voters %d --after %d", max(left, 1), s.Order.Generation), nil
 }
 
-func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
+func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation, secrets bool) {
 	say := c.Print
 	if out.Invite.Text != "" { // standard output is reserved for the text invite
 		say = c.Note
@@ -166,6 +167,9 @@ func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation) {
 	for _, component := range out.Unpinned {
 		say("the pin of %s is removed: the new computer installs the active release", component)
 	}
+	if secrets {
+		say("the old computer can still decrypt its secrets; to list those that you should rotate, run: starling status")
+	}
 	say("the computer that joins with this invite becomes %s", out.Node)
-	enroll.PrintInvite(c, &out.Invite)
+	enroll.PrintInvite(c, &out.Invite, secrets)
 }

@@ -204,6 +204,12 @@ var Conditions = []Condition{
 		Remedy: "Add a robot or base station that accepts connections. This warning raises no alert, because the voter still votes.",
 		warn:   warnRelayedVoters,
 	},
+	{ // before the problems of rollouts and programs, which it may cause
+		Code: "secrets_unsealed", Rule: "trust", Severity: Warning, For: linger, scope: wholeSwarm,
+		Cause:  "A robot lacks secrets, because it joined or got other labels after they were sealed.",
+		Remedy: "Run `starling config apply` on the operator's laptop.",
+		warn:   warnUnsealedSecrets,
+	},
 	{
 		Code: "rollout_held", Rule: "held", Severity: Warning, Prometheus: "StarlingRolloutHeld",
 		Cause:  "A rollout has been held by a failed check, or paused by an operator, for at least `held_for`.",
@@ -298,12 +304,6 @@ var Conditions = []Condition{
 		Cause:  "A robot that was revoked or replaced has received secrets that are still in use.",
 		Remedy: "Change each secret at the service that accepts it. Then run `starling secret set NAME` and `starling config apply`.",
 		warn:   warnExposedSecrets,
-	},
-	{
-		Code: "secrets_unsealed", Rule: "trust", Severity: Warning, For: linger, scope: wholeSwarm,
-		Cause:  "A robot lacks secrets, because it joined or got other labels after they were sealed.",
-		Remedy: "Run `starling config apply` on the operator's laptop.",
-		warn:   warnUnsealedSecrets,
 	},
 	{
 		Code: "settings_outdated", Rule: "node", Severity: Info, For: linger, scope: wholeSwarm,

@@ -34,8 +34,7 @@ var causation = []struct {
 }{
 	{causes: []string{"no_network", "revoked", "turned_away"}, effects: []string{"no_quorum"}, anyRobot: true},
 	{causes: cutOff, effects: slices.Concat([]string{"silent", "quorum_at_risk"}, waitCodes), anyRobot: true},
-	// The exposed secrets of a replaced robot become a problem of their own when its successor runs.
-	{causes: []string{"secrets_unsealed"}, effects: slices.Concat([]string{"secrets_exposed"}, programCodes, updateCodes, waitCodes)},
+	{causes: []string{"secrets_unsealed"}, effects: slices.Concat(programCodes, updateCodes, waitCodes)},
 	{causes: []string{offlineCode, "silent", "disk_refuses", "robot_full", "no_inodes", "window_unusable"}, effects: waitCodes},
 	{causes: updateCodes, effects: slices.Concat([]string{"program_down"}, waitCodes)},
 	{causes: programCodes, effects: waitCodes},

@@ -15,10 +15,10 @@ func warningAbout(code string, robots ...string) model.Warning {
 
 func TestAReplacedRobotWithoutItsSecretIsOneProblem(t *testing.T) {
 	effects := []model.Warning{
-		warningAbout("rollout_missing", "r3"), warningAbout("program_down", "r3"), warningAbout("failed_active", "r3"), warningAbout("secrets_exposed", "r3"),
+		warningAbout("rollout_missing", "r3"), warningAbout("program_down", "r3"), warningAbout("failed_active", "r3"),
 	}
 	root, other := warningAbout("secrets_unsealed", "r3"), warningAbout("ill", "r1", "r3")
-	s := &model.Status{Joined: true, Swarm: "orchard", Order: &model.OrderView{}, Warnings: append(effects[:4:4], other, root)}
+	s := &model.Status{Joined: true, Swarm: "orchard", Order: &model.OrderView{}, Warnings: append(effects[:3:3], other, root)}
 	a := Assess(s, nil)
 	require.Equal(t, []HealthProblem{{root, effects}, {Warning: other}}, a.Problems, "r1 has its secrets")
 	require.Equal(t, "Swarm orchard needs attention: 2 problems", a.Headline)

@@ -205,7 +205,7 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 		}
 		names = append(names, name)
 	}
-	return fmt.Sprintf("; %s is still %s on %s (%s)", r.Release.Version, state, human.Count(len(names), "robot"), nameList(names))
+	return fmt.Sprintf("; %s is still %s on %s (%s)", model.ReleaseByRef(r.Component, r.Release).Describe(r.Component), state, human.Count(len(names), "robot"), nameList(names))
 }
 
 func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {
