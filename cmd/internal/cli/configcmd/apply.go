@@ -27,7 +27,7 @@ var unusableFlags = [][2]string{
 
 func configApply(c *cli.Env) *cobra.Command {
 	k := &planflags.Flags{}
-	var detach bool
+	var detach, overwrite bool
 	cmd := &cobra.Command{
 		Use:   "apply",
 		Short: "Sign the settings and secrets, and roll them out",
@@ -35,6 +35,13 @@ func configApply(c *cli.Env) *cobra.Command {
 plan, and ask for confirmation. Then sign the configuration with the owner key,
 and roll it out like a release: canaries first, with health checks and rollback.
 Only programs whose values change restart. The canaries are among those robots.
+
+If the swarm has a newer version than the file, the command first merges that
+version into the file. If the changes conflict, it lists them and stops, even
+with --yes; see "starling config pull".
+
+The default plan is much shorter than that of a release. If your previous change
+is still rolling out, the new version replaces that rollout.
 
 Secrets are encrypted for the robots that use them, so run this command again
 after you have added, replaced or relabelled a robot.
@@ -48,16 +55,18 @@ progress display: the rollout continues.`,
 		Annotations: cli.Endless,
 	}
 	k.Define(cmd)
+	k.ForSettings()
 	for _, f := range unusableFlags {
 		cmd.Flags().Lookup(f[0]).Hidden = true
 	}
 	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
 	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollout has started, without showing its progress")
+	cmd.Flags().BoolVar(&overwrite, "overwrite", false, "apply the file as it is, even if that undoes changes that it is not based on")
 	return withSession(c, cmd, func(ctx context.Context, s *session, _ []string) error {
 		if err := checkPlanFlags(k); err != nil {
 			return err
 		}
-		return s.apply(ctx, k, detach)
+		return s.apply(ctx, k, detach, overwrite)
 	})
 }
 
@@ -66,7 +75,6 @@ progress display: the rollout continues.`,
 func checkPlanFlags(k *planflags.Flags) error {
 	flags := k.Cmd.Flags()
 	typedRequires := flags.Changed("requires")
-	k.Component = fleetconfig.Component
 	if _, err := k.Plan(time.Now()); err != nil {
 		return err
 	}
@@ -80,11 +88,16 @@ func checkPlanFlags(k *planflags.Flags) error {
 	return nil
 }
 
-func (s *session) apply(ctx context.Context, k *planflags.Flags, detach bool) error {
+func (s *session) apply(ctx context.Context, k *planflags.Flags, detach, overwrite bool) error {
+	continues, err := s.Continues(ctx)
+	if err != nil {
+		return err
+	}
+	k.Replace = continues || k.Replace && s.v.Swarm().OpenRollout(fleetconfig.Component) != nil
 	check := func() error {
 		return cmp.Or(s.v.CheckBootstrapped(), s.v.CheckCanStart(fleetconfig.Component, k.Replace), s.v.CheckLevel(k.Selection, k.Metrics != ""))
 	}
-	p, err := s.Prepare(ctx, settingsbuild.Options{Check: check, Report: true})
+	p, err := s.Prepare(ctx, settingsbuild.Options{Check: check, Report: true, Overwrite: overwrite})
 	if err != nil || p == nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/flagrules"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -44,13 +45,48 @@ func withSession(c *cli.Env, cmd *cobra.Command, run func(ctx context.Context, s
 // NewConfig returns "starling config".
 func NewConfig(c *cli.Env) *cobra.Command {
 	return cli.Group("config", "Give settings to the robots' programs",
-		configSet(c), configImport(c), configShow(c), configApply(c), configUnset(c), configDiff(c))
+		configSet(c), configImport(c), configShow(c), configApply(c), configPull(c), configUnset(c), configDiff(c))
 }
 
 // NewSecret returns "starling secret".
 func NewSecret(c *cli.Env) *cobra.Command {
 	return cli.Group("secret", "Give encrypted passwords and tokens to the robots' programs",
 		secretSet(c), secretRm(c), secretSeal(c))
+}
+
+func configPull(c *cli.Env) *cobra.Command {
+	var ours, theirs bool
+	cmd := &cobra.Command{
+		Use:   "pull",
+		Short: "Merge the swarm's settings into the source file",
+		Long: `Bring the swarm's settings and encrypted secrets into the source file, or create
+the file from them. The command takes the version that is rolling out, or else
+the active version. It keeps your comments and unapplied edits, and needs no key.
+
+If the file and the swarm have both changed a value, the command lists the
+conflicts and changes nothing. Select a side with --ours or --theirs. Changes
+that do not conflict are merged in either case.
+
+If the file is based on a version that was rolled back, the command removes the
+changes of that version from the file, unless you add --ours.`,
+		Example: `  starling config pull
+  starling config pull --theirs
+  starling config pull -f deploy/fleet-config.yaml --json`,
+		Args: cobra.NoArgs,
+	}
+	cmd.Flags().BoolVar(&ours, "ours", false, "in a conflict, keep the file's value")
+	cmd.Flags().BoolVar(&theirs, "theirs", false, "in a conflict, take the swarm's value")
+	return withSession(c, cmd, func(ctx context.Context, s *session, _ []string) error {
+		switch {
+		case ours && theirs:
+			return problem.Usage("--ours and --theirs cannot be used together")
+		case ours:
+			return s.Pull(ctx, settingsbuild.Ours)
+		case theirs:
+			return s.Pull(ctx, settingsbuild.Theirs)
+		}
+		return s.Pull(ctx, settingsbuild.Refuse)
+	})
 }
 
 func configDiff(c *cli.Env) *cobra.Command {

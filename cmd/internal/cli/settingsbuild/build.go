@@ -29,7 +29,8 @@ import (
 //
 // Sealing never yields the same bytes twice. If an earlier attempt has built the same values, build
 // returns that file, so that the owners' signatures on it stay valid.
-func (s *Source) build(ctx context.Context, p *proposal, h *history) (*shipping.Shipment, error) {
+func (s *Source) build(ctx context.Context, p *proposal) (*shipping.Shipment, error) {
+	h := p.history
 	var revision string
 	var err error
 	if s.named { // a repository around the swarm's directory holds something else
@@ -54,7 +55,7 @@ func (s *Source) build(ctx context.Context, p *proposal, h *history) (*shipping.
 	if out.Release = builtBefore(out.File.Path, p.next, revision); out.Release != nil && out.Release.Counter == counter {
 		return out, nil
 	}
-	if err := s.seal(p, h); err != nil {
+	if err := s.seal(p); err != nil {
 		return nil, err
 	}
 	spec := &bundle.Spec{Component: fleetconfig.Component, Version: strconv.FormatUint(counter, 10), Counter: counter, Source: revision}
@@ -82,14 +83,15 @@ func builtBefore(path string, doc *fleetconfig.Document, revision string) *manif
 		return nil
 	}
 	old, err := fleetconfig.Decode(data)
-	if err != nil || len(configfile.Compare(old.Entries, doc.Entries)) > 0 || !slices.EqualFunc(old.Robots, doc.Robots, sameRobot) {
+	if err != nil || !sameDocument(old, doc) {
 		return nil
 	}
 	return b.Release()
 }
 
-// seal encrypts the secrets of a proposal for their robots.
-func (s *Source) seal(p *proposal, h *history) error {
+// seal encrypts the secrets of a proposal for their robots. It carries over those that this laptop cannot
+// decrypt.
+func (s *Source) seal(p *proposal) error {
 	keys, err := s.ownerKeys()
 	if err != nil {
 		return err
@@ -107,9 +109,15 @@ func (s *Source) seal(p *proposal, h *history) error {
 		}
 	}
 	keys.currentOnly = true
-	err = p.next.Seal(keys.open, h.earlier...)
+	err = p.next.Seal(keys.open, p.history.earlier...)
 	if bad, ok := errors.AsType[*fleetconfig.EntryError](err); ok {
-		return s.unreadable(&p.file.Entries[bad.Index], errors.Unwrap(bad.Err), keys)
+		e := &p.merge.after.Entries[bad.Index]
+		unchanged := !slices.ContainsFunc(p.differences, func(d fleetconfig.Change) bool { return d.New == &p.next.Entries[bad.Index] })
+		if unchanged && errors.Is(err, fleetconfig.ErrNotRecipient) {
+			return problem.New(api.Refused, "enter the value again with starling secret set; or an owner who can decrypt it must run: starling secret seal && starling config apply",
+				"%s: more robots now use the secret %s, but no owner key on this machine can decrypt it", e.Source, e.Name)
+		}
+		return s.unreadable(e, errors.Unwrap(bad.Err), keys)
 	}
 	return err
 }

@@ -64,7 +64,16 @@ func (s *Source) ownerKeys() (*ownerKeys, error) {
 	return &ownerKeys{s: s, files: files}, err
 }
 
-// open returns the value of a secret, or fleetconfig.ErrNotRecipient.
+// errRetiredKey means that only a key that has been replaced can decrypt a secret.
+var errRetiredKey = errors.New("it is encrypted for an owner key that has been replaced")
+
+// has reports whether a current or replaced key can decrypt a secret. It needs no passphrase.
+func (k *ownerKeys) has(secret *fleetconfig.Secret) bool {
+	recipients := configfile.RecipientsOf(secret)
+	return slices.ContainsFunc(k.files, func(f keystore.OwnerKey) bool { return recipients.Has(f.Public) })
+}
+
+// open returns the value of a secret, errRetiredKey or fleetconfig.ErrNotRecipient.
 func (k *ownerKeys) open(secret *fleetconfig.Secret) (string, error) {
 	recipients := configfile.RecipientsOf(secret)
 	for _, f := range k.files {
@@ -79,22 +88,24 @@ func (k *ownerKeys) open(secret *fleetconfig.Secret) (string, error) {
 	if len(recipients) == 0 {
 		return "", errors.New("the encrypted secret is damaged")
 	}
+	if k.has(secret) {
+		return "", errRetiredKey
+	}
 	return "", fleetconfig.ErrNotRecipient
 }
 
 // unreadable explains why a secret of the source file could not be decrypted.
 func (s *Source) unreadable(e *configfile.Entry, err error, keys *ownerKeys) error {
 	text := fmt.Sprintf("%s: cannot decrypt the secret %s", e.Source, e.Name)
-	recipients := configfile.RecipientsOf(e.Secret)
 	const again = "enter the value again with starling secret set"
 	switch {
+	case errors.Is(err, errRetiredKey):
+		return problem.New(api.Refused, "to encrypt the secrets for the current owners, run: "+s.Command("secret seal"), "%s: %v", text, err)
 	case !errors.Is(err, fleetconfig.ErrNotRecipient):
 		if p := problem.Of(err); p.Next != "" || p.Code != api.Failed { // such as a wrong passphrase
 			return err
 		}
 		return problem.New(api.Usage, "restore the line from an earlier copy of the file, or "+again, "%s: %v", text, err)
-	case slices.ContainsFunc(keys.files, func(f keystore.OwnerKey) bool { return recipients.Has(f.Public) }):
-		return problem.New(api.Refused, "to encrypt the secrets for the current owners, run: "+s.Command("secret seal"), "%s: it is encrypted for an owner key that has been replaced", text)
 	case len(keys.files) == 0:
 		return problem.New(api.Refused, "an owner must run this command with the same file: "+s.c.CommandLine, "%s: this machine has no owner key", text)
 	}

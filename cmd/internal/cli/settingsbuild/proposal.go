@@ -1,6 +1,7 @@
 package settingsbuild
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -21,22 +22,22 @@ import (
 
 // Diff prints what an apply would change.
 func (s *Source) Diff(ctx context.Context) error {
-	p, err := s.propose(ctx)
+	p, err := s.propose(ctx, false)
 	if err != nil {
 		return err
 	}
-	h := &history{}
-	if p.Pending {
-		if h, err = s.readHistory(ctx, p.active, p.next); err != nil {
-			return err
-		}
+	if p.refusal == nil {
+		p.Warnings = slices.Concat(s.outdated(p.merge.before), p.Warnings, p.history.repeats)
+	} else {
+		p.Warnings = append(p.Warnings, problem.Of(p.refusal).Reason)
 	}
-	p.Warnings = append(p.Warnings, h.repeats...)
 	return s.c.Result(&p.DiffResult, func() {
 		p.print(s.c)
-		if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
+		if p.refusal != nil {
+			s.c.Hint("%s", problem.Of(p.refusal).Next)
+		} else if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
 			s.c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
-		} else if p.Pending && len(h.repeats) == 0 && (len(p.Changes) == 0 || s.outdated(p.file) == nil) {
+		} else if p.Pending && len(p.history.repeats) == 0 {
 			s.c.Hint("to roll out the changes, run: %s", s.Command("config apply"))
 		}
 	})
@@ -52,7 +53,11 @@ func (s *Source) PendingFor(ctx context.Context, active *fleetconfig.Document, m
 	if err != nil {
 		return nil, nil, err
 	}
-	next, problems := f.Document(s.v.Roster.Robots())
+	merged, refusal, err := s.mergeForApply(ctx, f)
+	if err != nil || refusal != nil {
+		return nil, nil, cmp.Or(err, refusal)
+	}
+	next, problems := merged.after.Document(s.v.Roster.Robots())
 	if len(problems) > 0 {
 		return nil, nil, problems
 	}
@@ -90,7 +95,11 @@ type DiffResult struct {
 // A proposal is the next version of the configuration, before it is sealed.
 type proposal struct {
 	DiffResult
-	file         *configfile.File
+	merge   *merge // its result is the file to apply
+	refusal error  // why that file must not be applied
+	history *history
+	// unsealable are the new robots that next omits, because this laptop cannot decrypt their secrets.
+	unsealable   []string
 	active, next *fleetconfig.Document
 	differences  []fleetconfig.Change
 	components   robotComponents
@@ -98,8 +107,9 @@ type proposal struct {
 	robotChanges []Change
 }
 
-// propose checks the source file, and compares it with the active version.
-func (s *Source) propose(ctx context.Context) (p *proposal, err error) {
+// propose merges the source file with the latest version unless overwrite is set. It checks the result,
+// and compares it with the active version.
+func (s *Source) propose(ctx context.Context, overwrite bool) (p *proposal, err error) {
 	if s.named && safefile.Missing(s.Path) {
 		return nil, problem.New(api.Usage, "check the path; to create the file, run: "+s.Command("config set NAME=VALUE"), "%s does not exist", s.Path)
 	}
@@ -110,11 +120,24 @@ func (s *Source) propose(ctx context.Context) (p *proposal, err error) {
 	}
 	active, robots := s.v.Swarm().Active(fleetconfig.Component), s.v.Roster.Robots()
 	p = &proposal{DiffResult: DiffResult{Schema: DiffSchema, File: s.Path, Active: active.Version, Joined: []string{}, Modified: []string{}, Left: []string{}, Warnings: []string{}}}
-	if p.file, err = s.Read(ctx); err != nil {
+	f, err := s.Read(ctx)
+	if err != nil {
 		return nil, err
 	}
+	if p.merge = (&merge{before: f, after: f, latest: s.latest()}); !overwrite {
+		if p.merge, p.refusal, err = s.mergeForApply(ctx, f); err != nil {
+			return nil, err
+		}
+	}
 	var problems configfile.Problems
-	if p.next, problems = p.file.Document(robots); len(problems) > 0 {
+	if p.next, problems = p.merge.after.Document(robots); len(problems) > 0 {
+		if p.refusal != nil {
+			return nil, p.refusal
+		}
+		if p.merge.after != f {
+			return nil, problem.New(api.Usage, "to write the merged file, run: "+s.Command("config pull")+"; then correct these lines",
+				"%s has problems after a merge with settings version %d:\n%v", s.Path, p.merge.latest.Counter, problems)
+		}
 		if safefile.Missing(s.Path) { // the problems name its lines
 			if _, _, err := s.update(ctx, func(f *configfile.File) (*configfile.File, error) { return f, nil }); err != nil {
 				return nil, err
@@ -128,17 +151,47 @@ func (s *Source) propose(ctx context.Context) (p *proposal, err error) {
 	if p.components, err = s.components(ctx); err != nil {
 		return nil, err
 	}
-	p.differences = configfile.Compare(EntriesOf(p.active), p.next.Entries)
+	keys := &ownerKeys{}
+	if slices.ContainsFunc(p.next.Entries, func(e fleetconfig.Entry) bool { return e.Secret != nil }) {
+		if keys, err = s.ownerKeys(); err != nil {
+			return nil, err
+		}
+	}
+	p.differences, p.history = configfile.Compare(EntriesOf(p.active), p.next.Entries), &history{}
+	if !sameDocument(p.active, p.next) && (p.active != nil || len(p.differences) > 0) {
+		if p.history, err = s.readHistory(ctx, p.active, p.next); err != nil {
+			return nil, err
+		}
+		if p.active != nil && len(keys.files) > 0 { // otherwise sealing fails, and states why
+			p.unsealable = p.next.OmitUnsealable(keys.has, p.history.earlier...)
+		}
+	}
 	p.Changes, p.Restarts = changesOf(p.differences), append([]string{}, s.v.Roster.Names(p.affected(p.active, robots))...)
 	if p.active != nil {
 		p.compareRobots(robots)
 	}
-	if p.Pending = len(p.Changes)+len(p.Joined)+len(p.Modified)+len(p.Left) > 0; len(p.Changes) > 0 {
-		p.Warnings = append(p.Warnings, s.outdated(p.file)...)
+	p.Pending = len(p.Changes)+len(p.Joined)+len(p.Modified)+len(p.Left) > 0
+	if overwrite && f.BasedOn < p.merge.latest.Counter {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("%s is not based on version %s, so --overwrite undoes the changes that were made elsewhere", s.Path, p.merge.latest.Version))
 	}
-	p.Warnings = append(p.Warnings, slices.Concat(p.file.Misread(nil), configfile.Unexpanded(p.differences))...)
-	p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries), s.exposed(p.active, p.next))...)
+	p.Warnings = append(p.Warnings, slices.Concat(p.merge.after.Misread(nil), configfile.Unexpanded(p.differences))...)
+	if len(p.unsealable) > 0 {
+		p.Warnings = append(p.Warnings, p.describeUnsealable()+"; "+sealElsewhere)
+	}
+	p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries, keys), s.exposed(p.active, p.next))...)
 	return p, nil
+}
+
+// sealElsewhere is the next step if this laptop cannot seal a secret for a robot.
+const sealElsewhere = "an owner who can decrypt them must run: starling secret seal && starling config apply"
+
+func (p *proposal) describeUnsealable() string {
+	return fmt.Sprintf("cannot seal the secrets for %s, because no owner key on this machine can decrypt them", human.JoinFirst(p.unsealable, MaxNames, ", "))
+}
+
+// sameDocument reports whether two documents have the same entries and robots. The first may be nil.
+func sameDocument(a, b *fleetconfig.Document) bool {
+	return a != nil && len(configfile.Compare(a.Entries, b.Entries)) == 0 && slices.EqualFunc(a.Robots, b.Robots, sameRobot)
 }
 
 // EntriesOf returns the entries of a document, which may be nil.
@@ -209,7 +262,7 @@ func (p *proposal) removals() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("this REMOVES %s that the swarm has: %s", human.Count(len(names), "value"),
-		human.JoinFirst(slices.Compact(slices.Sorted(slices.Values(names))), MaxNames, ", "))}
+		joinNames(names))}
 }
 
 func (p *proposal) print(c *cli.Env) {
@@ -289,38 +342,26 @@ func (s *Source) unusedScopes(entries []fleetconfig.Entry, components robotCompo
 	return slices.Compact(slices.Sorted(slices.Values(warnings)))
 }
 
-// outdated warns if the swarm has a version that the file does not build on.
-func (s *Source) outdated(f *configfile.File) []string {
-	latest := s.latest()
-	if f.BasedOn >= latest.Counter {
-		return nil
-	}
-	base := fmt.Sprintf("is based on version %d", f.BasedOn)
-	if f.BasedOn == 0 {
-		base = "is based on no version"
-	}
-	return []string{fmt.Sprintf("%s is out of date: it %s, but the swarm has version %s. Applying it undoes the changes that were made elsewhere. "+
-		"Get the current file, for example with git pull, or move this file away to start from the swarm's values", s.Path, base, latest.Version)}
-}
-
 // unsealed warns about the secrets that are not encrypted for exactly the current owners.
-func (s *Source) unsealed(entries []fleetconfig.Entry) []string {
+func (s *Source) unsealed(entries []fleetconfig.Entry, keys *ownerKeys) []string {
 	var names []string
+	next := "run: " + s.Command("secret seal")
 	for _, e := range entries {
 		if e.Secret != nil && !configfile.RecipientsOf(e.Secret).Are(s.v.Trust.Owner().Keys) && !slices.Contains(names, e.Name) {
-			names = append(names, e.Name)
+			if names = append(names, e.Name); !keys.has(e.Secret) {
+				next = "this machine can keep them, but cannot give them to other robots; to change that, " + sealElsewhere
+			}
 		}
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("the owners' keys have changed since the encryption of %s (%s); run: %s",
-		human.Count(len(names), "secret"), human.JoinFirst(names, MaxNames, ", "), s.Command("secret seal"))}
+	return []string{fmt.Sprintf("the owners' keys have changed since the encryption of %s (%s); %s", human.Count(len(names), "secret"), joinNames(names), next)}
 }
 
 // exposed warns about the secrets of next that robots outside the swarm have received.
 func (s *Source) exposed(active, next *fleetconfig.Document) (warnings []string) {
-	for _, stale := range active.StaleSecrets(s.v.Roster.Robots()) {
+	for _, stale := range active.Review(s.v.Roster) {
 		e := stale.Entry
 		kept := slices.ContainsFunc(next.Entries, func(n fleetconfig.Entry) bool { return n.Secret != nil && n.Secret.ID == e.Secret.ID })
 		if len(stale.Exposed) > 0 && kept {

@@ -129,6 +129,7 @@ func (s *Source) update(ctx context.Context, edit func(*configfile.File) (*confi
 		return nil, nil, fmt.Errorf("write %s: %w", s.Path, err)
 	}
 	if info == nil && before.BasedOn > 0 {
+		s.storeBase(s.latest(), before.Values(), "")
 		s.c.Note("Created %s from version %d of the swarm's configuration", s.Path, before.BasedOn)
 	}
 	return before, after, nil
@@ -150,7 +151,7 @@ func (s *Source) Refusal(err error) error {
 }
 
 func (s *Source) cleanUpHint(robot string) string {
-	return fmt.Sprintf("if %s has a new name, change the name in %s; to remove its values, run: %s",
+	return fmt.Sprintf("if %s is being replaced, wait until the new computer has joined; if it has a new name, change the name in %s; to remove its values, run: %s",
 		robot, filepath.Base(s.Path), s.Command("config unset --all --only "+human.ShellQuote(robot)))
 }
 

@@ -31,6 +31,9 @@ type Shipment struct {
 	Detach  bool
 	// Started is called when the rollout has started. It may be nil.
 	Started func(*node.RolloutView)
+	// Verify is called before the release is signed, and again before it is imported. An error means that
+	// the release is out of date. It may be nil.
+	Verify func(context.Context) error
 
 	prebuilt bool // the user has supplied the file, which may be signed already
 	noPacks  bool // the node lacks the active release
@@ -129,6 +132,9 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 			return importFile(ctx, c, file.Path)
 		}
 	}
+	if err := s.verify(ctx); err != nil {
+		return err
+	}
 	out, err := file.sign(ctx)
 	if err != nil {
 		return err
@@ -137,8 +143,18 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 		return problem.Because(cause.ShipNeedsQuorum, api.NoQuorum, "when the swarm has quorum (to get one now: starling voters set laptop), run: starling release import "+human.ShellQuote(file.Path)+", then starling rollout start "+out.Release.Version,
 			"the release is signed, but the voters have not accepted it yet: %s", out.Text)
 	}
+	if err := s.verify(ctx); err != nil {
+		return err
+	}
 	c.Note("Signed and published %s %s", rel.Component, rel.Version)
 	return importFile(ctx, c, file.Path)
+}
+
+func (s *Shipment) verify(ctx context.Context) error {
+	if s.Verify == nil {
+		return nil
+	}
+	return s.Verify(ctx)
 }
 
 func importFile(ctx context.Context, c *cli.Env, file string) error {
