@@ -38,7 +38,7 @@ var subcommandOrder = map[string]string{
 	"release":   "check build sign import ls show diff verify export pack rm",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
 	"node":      "ls show label retry reach replace revoke",
-	"config":    "set unset import diff apply show",
+	"config":    "set unset import diff apply pull show",
 	"secret":    "set rm seal",
 	"alerts":    "test prometheus-rules",
 	"audit":     "export verify",

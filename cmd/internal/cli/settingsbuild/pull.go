@@ -26,7 +26,7 @@ const (
 // if it does not exist.
 func (s *Source) Pull(ctx context.Context, resolution Resolution) error {
 	var m *merge
-	var discards bool
+	discards, created := false, safefile.Missing(s.Path)
 	_, _, err := s.update(ctx, func(f *configfile.File) (_ *configfile.File, err error) {
 		if m, err = s.merge(ctx, f, resolution == Theirs); err != nil {
 			return nil, err
@@ -54,7 +54,11 @@ func (s *Source) Pull(ctx context.Context, resolution Resolution) error {
 		return err
 	}
 	s.storeBase(m.latest, EntriesOf(latest), "")
-	s.printEdit(&EditResult{Schema: EditSchema, File: s.Path, Changes: changesOf(m.taken())})
+	taken := m.taken()
+	if created {
+		taken = configfile.Compare(nil, m.after.Values())
+	}
+	s.printEdit(&EditResult{Schema: EditSchema, File: s.Path, Changes: changesOf(taken)})
 	if discards {
 		s.c.Note("The earlier contents of the file are in %s", s.home.Path(pullBackupFile))
 	}
