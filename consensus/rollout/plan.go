@@ -20,7 +20,7 @@ const (
 	WatchedPlanFormat = 4
 	// WindowPlanFormat is the format of a plan with a Window.
 	WindowPlanFormat = 5
-	// IntermittentPlanFormat is the format of a plan with OnSilence, Choice.Fixed or
+	// IntermittentPlanFormat is the format of a plan with OnSilence, Settings, Choice.Fixed or
 	// Choice.Substitutes.
 	IntermittentPlanFormat = 6
 	// MaxWaves bounds the waves of a plan.
@@ -150,6 +150,11 @@ type Plan struct {
 	// update then holds its stage until it returns. With 0 it counts as failed after the silence
 	// deadline. Hold requires IntermittentPlanFormat.
 	OnSilence Then `cbor:"33,keyasint,omitempty" json:"on_silence,omitempty"`
+	// Settings is a release of the fleet configuration that the rollout carries, or zero. Robots switch
+	// to it together with Release. SettingsFrom is to Settings what From is to Release. Both require
+	// IntermittentPlanFormat.
+	Settings     manifest.Ref `cbor:"34,keyasint,omitzero" json:"settings,omitzero"`
+	SettingsFrom manifest.Ref `cbor:"35,keyasint,omitzero" json:"settings_from,omitzero"`
 }
 
 // DefaultPlan returns a cautious plan: 5 % canaries that soak for 2 hours and 20 robot-hours, waves
@@ -183,6 +188,7 @@ func (p *Plan) Check() error {
 	p.Transfer.check(bad)
 	p.Choice.check(bad)
 	p.checkMetrics(bad)
+	p.checkSettings(bad)
 	if err := p.Window.Check(); err != nil {
 		bad("%v", err)
 	}
@@ -325,7 +331,7 @@ func (p *Plan) Choose(c Choice) {
 // minFormat returns the lowest format that can represent p.
 func (p *Plan) minFormat() uint {
 	switch {
-	case p.OnSilence != 0 || len(p.Choice.Fixed)+len(p.Choice.Substitutes) > 0:
+	case p.OnSilence != 0 || !p.Settings.IsZero() || len(p.Choice.Fixed)+len(p.Choice.Substitutes) > 0:
 		return IntermittentPlanFormat
 	case !p.Window.IsZero():
 		return WindowPlanFormat

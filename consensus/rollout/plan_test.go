@@ -51,6 +51,12 @@ func TestPlanCheckRefuses(t *testing.T) {
 		{func(p *Plan) { p.Floors[0].Label = "" }, "in an availability floor"},
 		{func(p *Plan) { p.Floors[0].Value = "" }, "in an availability floor"},
 		{func(p *Plan) { p.DespiteQuarantine = true }, "requires a reason"},
+		{func(p *Plan) { p.SettingsFrom = ref("1", 1) }, "no release of the settings"},
+		{func(p *Plan) { p.Settings = ref("1", 1) }, "require format 6"},
+		{func(p *Plan) { p.IncludeSettings(ref("1", 1), ref("2", 2)) }, "not newer than the active settings"},
+		{func(p *Plan) { p.Settings, p.Component = ref("1", 1), "agent" }, "agent cannot include settings"},
+		{func(p *Plan) { p.Settings, p.Choice.Only = ref("1", 1), setOf(1) }, "some robots cannot include settings"},
+		{func(p *Plan) { p.Settings, p.From = ref("1", 1), ref("2.0.0", 3) }, "older release cannot include settings"},
 	} {
 		p := good()
 		c.bend(p)

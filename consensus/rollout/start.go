@@ -27,7 +27,7 @@ func (s *State) start(d *Start) error {
 		return err
 	}
 	if plan.Format >= IntermittentPlanFormat && s.Level < IntermittentLevel {
-		return fmt.Errorf("%w: the plan's rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
+		return fmt.Errorf("%w: the plan's settings or rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
 	}
 	if in.Verb != VerbStart || in.Plan != env.Digest() {
 		return fmt.Errorf("%w: the %s command does not refer to plan %s", ErrDecision, in.Verb, env.Digest().Short())

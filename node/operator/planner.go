@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -29,6 +30,9 @@ type Selection struct {
 	Affected member.Set
 	// OnSilence selects how the rollout treats a robot that stops reporting during its update.
 	OnSilence Silence
+	// Settings, if set, is a release of the fleet configuration that robots install together with the
+	// plan's release; see [rollout.Plan.Settings].
+	Settings manifest.Ref
 }
 
 // UpgradeHint is the hint, in errors, on how to raise the swarm's feature level.
@@ -64,6 +68,9 @@ type Planner struct {
 // selection, and Divide searches for a suitable seed instead.
 func (p *Planner) Choose(plan *rollout.Plan) error {
 	named := len(p.Selection.Canaries.Names) > 0
+	if !p.Selection.Settings.IsZero() {
+		plan.IncludeSettings(p.Selection.Settings, p.Swarm.Active(fleetconfig.Component))
+	}
 	if err := cmp.Or(p.chooseOnSilence(plan), p.focus(plan)); err != nil {
 		return err
 	}
