@@ -32,11 +32,13 @@ const (
 	File = "config.json"
 	// Format is the newest document format that this build reads and writes.
 	Format = 1
-	// MaxBytes bounds an encoded Document. It is enough for 1,024 robots, each with 50 settings and a
-	// secret of the largest size.
-	MaxBytes = 64 << 20
-	// LargeRequirement is required by a variant whose document exceeds the limit of older robots, so
-	// that they defer it.
+	// MaxBytes bounds an encoded Document that all versions of Starling read.
+	MaxBytes = 16 << 20
+	// MaxLargeBytes bounds any encoded Document. It is enough for 1,024 robots, each with 50 settings
+	// and a secret of the largest size.
+	MaxLargeBytes = 64 << 20
+	// LargeRequirement is required by a variant whose document exceeds MaxBytes, so that older robots
+	// defer it.
 	LargeRequirement = "newer-starling.large-settings"
 	// MaxValueBytes bounds one setting or secret. It is enough for a certificate chain.
 	MaxValueBytes = 16 << 10
@@ -45,8 +47,6 @@ const (
 	MaxProgramBytes = 96 << 10
 
 	maxNameBytes = 128
-	// maxSmallBytes is the limit of robots that lack LargeRequirement.
-	maxSmallBytes = 16 << 20
 )
 
 // A Scope selects the programs that an entry applies to. The zero value selects all programs.
@@ -231,18 +231,18 @@ func (d *Document) Encode() ([]byte, error) {
 		}
 	}
 	data, err := json.MarshalIndent(d, "", " ")
-	if len(data) > maxSmallBytes { // without indentation, older robots may still read it
+	if len(data) > MaxBytes { // without indentation, older robots may still read it
 		data, err = json.Marshal(d)
 	}
-	if err == nil && len(data) > MaxBytes {
-		err = fmt.Errorf("the configuration has %d bytes, the limit is %d; set shared values for a label or for the fleet, and ship large data as a release", len(data), MaxBytes)
+	if err == nil && len(data) > MaxLargeBytes {
+		err = fmt.Errorf("the configuration has %d bytes, the limit is %d; set shared values for a label or for the fleet, and ship large data as a release", len(data), MaxLargeBytes)
 	}
 	return data, err
 }
 
 // Requirements returns the requirements of the variant that holds an encoded Document.
 func Requirements(encoded []byte) []string {
-	if len(encoded) > maxSmallBytes {
+	if len(encoded) > MaxBytes {
 		return []string{Component, LargeRequirement}
 	}
 	return []string{Component}
@@ -250,8 +250,8 @@ func Requirements(encoded []byte) []string {
 
 // Decode parses and checks the contents of [File].
 func Decode(data []byte) (*Document, error) {
-	if len(data) > MaxBytes {
-		return nil, fmt.Errorf("the fleet configuration exceeds %d bytes", MaxBytes)
+	if len(data) > MaxLargeBytes {
+		return nil, fmt.Errorf("the fleet configuration exceeds %d bytes", MaxLargeBytes)
 	}
 	var head struct{ Format uint }
 	if err := json.Unmarshal(data, &head); err != nil {

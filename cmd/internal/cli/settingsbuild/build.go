@@ -78,7 +78,7 @@ func builtBefore(path string, doc *fleetconfig.Document, revision string) *manif
 	if provenance, _ := b.Provenance(); err != nil || provenance.Source != revision || b.Release().Component != fleetconfig.Component {
 		return nil
 	}
-	data, err := bundle.ReadFile(img, fleetconfig.File, fleetconfig.MaxBytes)
+	data, err := bundle.ReadFile(img, fleetconfig.File, fleetconfig.MaxLargeBytes)
 	if err != nil {
 		return nil
 	}

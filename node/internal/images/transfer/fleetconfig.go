@@ -33,20 +33,20 @@ func (ts *Service) FleetConfig(ctx context.Context, version string) ([]byte, err
 	if err != nil {
 		return nil, err
 	}
-	if len(rel.Variants) != 1 || rel.Variants[0].Driver != fleetconfig.Component || rel.Variants[0].Bytes > fleetconfig.MaxBytes {
+	if len(rel.Variants) != 1 || rel.Variants[0].Driver != fleetconfig.Component || rel.Variants[0].Bytes > fleetconfig.MaxLargeBytes {
 		return nil, fmt.Errorf("%w: %s does not contain a fleet configuration", model.ErrRequest, rel.Describe())
 	}
 	image := rel.Variants[0].Manifest
 	// On a full disk, the collector removes an unneeded image as soon as it has been downloaded.
 	defer ts.Cache.Refs.Hold(image)()
-	data, err := ts.Cache.ReadFile(image, fleetconfig.File, fleetconfig.MaxBytes)
+	data, err := ts.Cache.ReadFile(image, fleetconfig.File, fleetconfig.MaxLargeBytes)
 	if !errors.Is(err, inventory.ErrNotFound) {
 		return data, err
 	}
 	if err := ts.download(ctx, image); err != nil {
 		return nil, fmt.Errorf("download %s: %w", rel.Describe(), err)
 	}
-	return ts.Cache.ReadFile(image, fleetconfig.File, fleetconfig.MaxBytes)
+	return ts.Cache.ReadFile(image, fleetconfig.File, fleetconfig.MaxLargeBytes)
 }
 
 // download fetches an image into the cache, and gives up if it makes no progress.

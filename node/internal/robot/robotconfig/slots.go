@@ -71,7 +71,7 @@ func (sv *Service) readDocument(s update.Slot) ([]byte, error) {
 		return nil, err
 	}
 	defer in.Close()
-	return bounded.Read(in, path, "a fleet configuration", fleetconfig.MaxBytes)
+	return bounded.Read(in, path, "a fleet configuration", fleetconfig.MaxLargeBytes)
 }
 
 // load resolves the document in a slot. If stage is set, the slot has just been verified, and load
