@@ -172,13 +172,14 @@ func (w *wiring) updates() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.host = &targets.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Programs: n.programs, Transfer: n.transfer,
-		Reports: n.reports, History: n.history, Metrics: n.metrics, AwaitsConfig: n.settings.Awaited, Selections: n.stateCopy.Selections,
+		Reports: n.reports, History: n.history, Metrics: n.metrics, Selections: n.stateCopy.Selections,
 		Windows: targets.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
 		Permits: &targets.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: w.plans, Programs: n.programs, Reports: n.reports,
 			Withdrawals: n.rollbacks, Log: log,
 		},
 	}
+	n.host.Combine = n.settings.Pair(n.host).Wanted
 	n.retrier = &targets.Retrier{Host: n.host, RPC: n.rpc}
 }
 

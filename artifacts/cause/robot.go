@@ -32,6 +32,13 @@ const (
 	// robot does not have that component.
 	AwaitsComponent  Code = "awaits_component"
 	MissingComponent Code = "missing_component"
+	// AwaitsSettings is a release that waits for the settings with which it switches, and AwaitsProgram is the
+	// reverse. AwaitsSecrets is a first install that waits for the secrets in Detail.
+	AwaitsSettings Code = "awaits_settings"
+	AwaitsProgram  Code = "awaits_program"
+	AwaitsSecrets  Code = "awaits_secrets"
+	// Inconclusive is a failure with new settings of a program that had not been running reliably before.
+	Inconclusive Code = "inconclusive"
 	// AwaitsQuorum is a voter that cannot reach enough other voters to switch.
 	AwaitsQuorum Code = "awaits_quorum"
 	// AwaitsVoter and AwaitsOtherRobots wait until others have finished switching.
@@ -95,6 +102,10 @@ var robotSentences = map[Code]string{
 	DownloadPaused:            "download paused: ",
 	AwaitsComponent:           "waits for ",
 	MissingComponent:          "has no ",
+	AwaitsSettings:            "waiting for ",
+	AwaitsProgram:             "switches together with ",
+	AwaitsSecrets:             "waiting for its secrets: ",
+	Inconclusive:              "may also fail with the old values: ",
 	AwaitsQuorum:              "waiting for quorum: ",
 	SettingsAwaitStart:        "the update of the settings waits for a stopped program",
 	OutsideWindow:             "waiting for the update window, ",

@@ -49,6 +49,10 @@ func TestCausesInReports(t *testing.T) {
 		{Cause: cause.Cause{Code: cause.FilesModified, Detail: "run"}, text: "has changed its own image: run"},
 		{Cause: cause.Cause{Code: cause.FilesAdded, Detail: "log"}, text: "keeps files in its release's folder: log"},
 		{Cause: cause.Cause{Code: cause.FormerComponents, Detail: "arm, nav", Components: []string{"arm", "nav"}}, text: "a former component still runs: arm, nav"},
+		{Cause: cause.Cause{Code: cause.AwaitsSettings, Detail: "its settings"}, text: "waiting for its settings"},
+		{Cause: cause.Cause{Code: cause.AwaitsProgram, Detail: "app 1.1"}, text: "switches together with app 1.1"},
+		{Cause: cause.Cause{Code: cause.AwaitsSecrets, Detail: "TOKEN"}, text: "waiting for its secrets: TOKEN"},
+		{Cause: cause.Cause{Code: cause.Inconclusive, Detail: "exit status 1"}, text: "may also fail with the old values: exit status 1"},
 	} {
 		var h member.Health
 		h.SetCause(c.Cause)

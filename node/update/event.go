@@ -74,8 +74,18 @@ type Wanted struct {
 	// WaitsCode and WindowCode, if set, make Waits and Window the details of causes with these codes.
 	WaitsCode, WindowCode cause.Code
 
+	// Unconfigured is true while the values that the release will run with are not on the robot. The release
+	// is downloaded, but not staged, because a driver may check it against its values.
+	Unconfigured bool
+	// Paired is true if the payload's values change with the release, so that it must be restarted even
+	// if its image stays the same.
+	Paired bool
+
 	Kind    Kind
 	Rollout uint64 // ID of the rollout that assigns it; increases
+	// Unrelated is true if Rollout is the swarm's latest rollout, but is about another release. It is then
+	// no reason to retry a release that has failed.
+	Unrelated bool
 	// MinHealthy is how long a trial must run without a failed probe to commit. HealthyDeadline is
 	// the time after activation at which an uncommitted trial rolls back. Both are rounded up to
 	// seconds. Zero means DefaultMinHealthy and DefaultHealthyDeadline.

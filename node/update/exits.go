@@ -82,7 +82,7 @@ func (u *Updater) crashLoop(detail string) {
 	switch {
 	case u.rolledBackFailure(): // the record keeps the cause of the release that failed first
 		u.markFailing()
-	case !preparing(u.rec.Phase):
+	case !preparing(u.rec.Phase) && !u.doubt:
 		u.rec.Result = member.Failed
 		u.move(member.Committed, reason) // in phase Reverted, the result would refer to the other release
 	}

@@ -53,19 +53,31 @@ func (u *Updater) maybeBegin() {
 	if w.Variant == nil {
 		return
 	}
-	if u.unchanged(w.Variant) {
+	if u.unchanged(w.Variant) && !w.Paired && !w.Unconfigured {
 		if w.MayArm {
 			u.commitInPlace(w)
 		}
 		return
 	}
-	if u.failedBefore(w.Release.Digest, w.Rollout) && !u.retries(w) {
+	if u.failedBefore(w.Release.Digest, u.assignedBy(w)) && !u.retries(w) || u.doubted.delays(u.now, w.Release.Digest) {
 		return
 	}
 	if w.Release.Digest != u.rec.Target.Digest || w.Rollout != u.rec.Rollout {
 		u.rec.Attempts, u.rec.Transitions, u.rec.Retries = MaxAttempts, 0, 0
 	}
 	u.begin(w)
+}
+
+// assignedBy returns the latest rollout that is a reason to try w. A rollback is one if the robot has committed
+// the release that it leaves in a later rollout than the failure.
+func (u *Updater) assignedBy(w *Wanted) uint64 {
+	switch {
+	case !w.Unrelated:
+		return w.Rollout
+	case w.Kind == Revert && u.rec.Phase == member.Committed && u.rec.Into == u.rec.Committed:
+		return u.rec.Rollout
+	}
+	return 0
 }
 
 // acknowledge handles a later rollout whose release is already committed on this robot. It records
@@ -149,7 +161,7 @@ func (u *Updater) prepare() {
 	case member.Fetched:
 		u.rec.Phase = member.Staging
 	case member.Staging:
-		if u.idlePrep() {
+		if u.idlePrep() && !w.Unconfigured {
 			u.emit(Stage{Op: u.startPrep(prepStage), Slot: u.rec.Into, Content: u.rec.Slots[u.rec.Into]})
 		}
 	case member.Staged:
@@ -166,7 +178,7 @@ func (u *Updater) prepare() {
 // mayArm reports whether the order, the dependencies, the update window, the gate and a manual stop
 // all allow a switch.
 func (u *Updater) mayArm(w *Wanted) bool {
-	return w.MayArm && w.Waits == "" && w.Window == "" && !u.closed && !u.stopped()
+	return w.MayArm && w.Waits == "" && !w.Unconfigured && w.Window == "" && !u.closed && !u.stopped()
 }
 
 func (u *Updater) idlePrep() bool { return u.prep == prepNone && !u.now.Before(u.prepAt) }

@@ -69,9 +69,13 @@ func (u *Updater) isRetryDue() bool {
 	return u.rec.Retries&retryDue != 0 && u.rec.Retries != retriesOver
 }
 
+// RolledBackByHand reports whether the last update ended with a manual rollback.
+func (r *Record) RolledBackByHand() bool { return r.Retries == retriesOver }
+
 // onRetry handles a request to retry a release. It does nothing if that release has not failed, or
 // during an update.
 func (u *Updater) onRetry(e Retry) {
+	u.doubted.until = noTime
 	if !u.failedBefore(e.Release, 0) || preparing(u.rec.Phase) || u.rec.Phase == member.Trial {
 		return
 	}

@@ -9,6 +9,9 @@ import (
 // revert starts a rollback to the committed slot. Every rollback starts here, whether its cause is
 // a failed probe, an order, a manual request, a crash loop or a restart.
 func (u *Updater) revert(reason cause.Cause, result member.Result) {
+	if result == member.Failed && u.doubt && !u.forced {
+		result, reason = member.Deferred, u.excuse(reason)
+	}
 	if result == member.Failed {
 		u.recordFailure(u.rec.Target.Digest)
 	}

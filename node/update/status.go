@@ -112,6 +112,10 @@ func (u *Updater) withWait(s *Status, c cause.Cause) cause.Cause {
 	case w.Window != "" && w.Waits == "" && s.Phase == member.Staged && s.Result != member.Failed:
 		s.Result, c = member.Unknown, frozenCause(w.WindowCode, w.Window)
 	case !u.wanted || !w.MayArm || w.Waits == "" || s.Result > member.Good: // other problems take priority
+	case preparing(s.Phase) && w.WaitsCode == cause.AwaitsSettings: // part of the download, so the batch waits
+		if s.Phase != member.Fetching {
+			c = w.WaitCause()
+		}
 	case preparing(s.Phase):
 		s.Result, c = member.Deferred, w.WaitCause()
 	case w.Variant == nil && s.Phase != member.Trial && s.Phase != member.Reverting:

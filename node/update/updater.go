@@ -109,6 +109,9 @@ type Updater struct {
 	prepAt    time.Time // earliest next operation on the target
 	progress  uint16    // download progress, per mille
 
+	doubt   bool // see SetDoubt
+	doubted doubtedFailure
+
 	watch        failureWatch
 	retryAt      time.Time // next automatic retry of a failed release; zero if none is scheduled
 	earlyRetryAt time.Time // before this time, a recovery does not bring a retry forward
@@ -278,6 +281,7 @@ func (u *Updater) Deadline() time.Time {
 	}
 	sooner(u.prepAt)
 	sooner(u.retryAt)
+	sooner(u.doubted.until)
 	sooner(u.actAt)
 	sooner(u.saveAt)
 	sooner(u.saveRetryAt)

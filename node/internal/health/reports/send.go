@@ -272,7 +272,7 @@ func (rs *Service) deferUnable(v *verified.View, h *member.Health, c cause.Cause
 	if rel == nil {
 		return c
 	}
-	if why := rs.Programs.UnmetNeed(v, rel); why.Code == cause.MissingComponent {
+	if why := rs.Programs.UnmetNeed(v, rel, 0); why.Code == cause.MissingComponent {
 		h.Release, h.Phase, h.Result, c = t.Release.Digest, member.Idle, member.Deferred, why
 	}
 	return c

@@ -232,6 +232,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	}
 	progress := fmt.Sprintf("%d.%d%%", rep.Progress/10, rep.Progress%10)
 	switch phase := rep.PhaseValue(); {
+	case code == cause.AwaitsSecrets:
+		explainAs(x, "deferred", "encrypt the secrets for this robot: starling config apply", "%s has not started %s: it is %s", w.ID, name, rep.Why())
 	case rep.DescribeProblem() != "" && rep.Program.Failing() && phase != member.Trial && phase != member.Reverting &&
 		(rep.Program != member.ProgramUnhealthy || !unhealthy(rep)):
 		kind, next := "ill", restartHint(w, rep)+unhealthyHint(v.Order, w.ID, name, running(rep))
@@ -268,6 +270,12 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
 	case rep.ResultValue() == member.Deferred && code == cause.NoDiskSpace:
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
+	case code == cause.AwaitsProgram:
+		explainAs(x, "deferred", fmt.Sprintf("if that release does not work on this robot, retry it (starling node retry %s), or keep the robot on its release, so that it gets only the settings: starling pin %[1]s", w.ID),
+			"%s has not switched to %s: it %s", w.ID, to, rep.Why())
+	case code == cause.Inconclusive:
+		explainAs(x, "deferred", "the robot tries again within an hour; to find out why its program fails, run: starling logs "+string(w.ID),
+			"%s has rolled back %s, which does not count as a failure: its program %s", w.ID, release, rep.Why())
 	case rep.ResultValue() == member.Deferred && code == cause.AwaitsComponent:
 		explainAs(x, "deferred", dependencyHint, "%s is deferred: it %s", w.ID, rep.Why())
 	case rep.ResultValue() == member.Deferred && code == cause.MissingComponent:

@@ -118,7 +118,7 @@ func (r *Runner) reportStatus(s update.Status) {
 func (r *Runner) payload(s update.Slot, c update.SlotRecord) install.Payload {
 	p := install.Payload{Slot: s, Release: c.Release, Manifest: c.Manifest, Component: r.cfg.Name, Run: c.Run}
 	if r.env.Config != nil {
-		p.Config = r.env.Config.ConfigFor(r.cfg.Name)
+		p.Config = r.env.Config.ConfigFor(r.cfg.Name, c.Release.Digest)
 	}
 	return p
 }

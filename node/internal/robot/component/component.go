@@ -65,6 +65,9 @@ type Env struct {
 	// Lock, if not nil, replaces the component's own update lock. It is evaluated before each event;
 	// call Runner.Ping after a change.
 	Lock func() install.GateState
+	// Doubt, if not nil, reports whether the present failure may have another cause than the release. It is
+	// evaluated before each event.
+	Doubt func() bool
 	// FailPoint lets a test terminate the process at a named step. It may be nil.
 	FailPoint func(step string)
 }

@@ -3,17 +3,20 @@ package component
 import (
 	"context"
 	"errors"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // A Configurer gives programs their configuration, and follows their state. Its methods must not wait
 // for the Runner.
 type Configurer interface {
-	// ConfigFor returns the configuration to start a program with, or nil if it is unreadable.
-	ConfigFor(component string) *install.RobotConfig
+	// ConfigFor returns the configuration to start a release with, or nil if it is unreadable.
+	ConfigFor(component string, release manifest.Digest) *install.RobotConfig
 	// OnStarted reports that the driver has received a configuration for the program's current or next
 	// run.
 	OnStarted(component string, c *install.RobotConfig)
@@ -40,7 +43,7 @@ func (r *Runner) configured(p install.Payload, err error) error {
 func (r *Runner) runHooks(ctx context.Context, in install.HookInput) error {
 	var secrets []string
 	if r.env.Config != nil && r.cfg.Hooks.Dir != "" {
-		if c := r.env.Config.ConfigFor(r.cfg.Name); c != nil {
+		if c := r.env.Config.ConfigFor(r.cfg.Name, in.Release); c != nil {
 			for _, name := range c.Secrets {
 				secrets = append(secrets, c.Values[name])
 			}
@@ -63,6 +66,43 @@ func (r *Runner) Driver() install.Driver { return r.cfg.Installer }
 // MayFallBack reports whether a crash would make the robot return to the previous release: during
 // a trial, and for a while after the commit.
 func (s *Snapshot) MayFallBack() bool { return s.Phase == member.Trial || s.record.LateLeft > 0 }
+
+// CommittedSlot returns the slot that may always run.
+func (s Snapshot) CommittedSlot() update.Slot { return s.record.Committed }
+
+// SlotOf returns the slot that holds a release, if it is verified.
+func (s Snapshot) SlotOf(release manifest.Ref) (update.Slot, bool) {
+	for _, slot := range []update.Slot{s.record.Committed, s.record.Committed.Other()} {
+		if in := &s.record.Slots[slot]; in.Release == release && in.State == update.Whole {
+			return slot, true
+		}
+	}
+	return update.A, false
+}
+
+// RolledBackByHand reports whether the last update ended with a manual rollback.
+func (s Snapshot) RolledBackByHand() bool { return s.record.RolledBackByHand() }
+
+// Uptime returns how long the program has been running since its last start. It is 0 unless the program
+// is running and passes its probes.
+func (r *Runner) Uptime() time.Duration {
+	if s := r.current.Load(); s.Program == member.ProgramRunning && r.failure.Load() == nil {
+		return max(time.Since(s.history.startedAt), 1)
+	}
+	return 0
+}
+
+// Lasted returns how long the program ran before its latest failure.
+func (r *Runner) Lasted() time.Duration {
+	h := r.current.Load().history
+	if h.exits > 0 {
+		return h.lastRun
+	}
+	if f := r.failure.Load(); f != nil && h.passed && !h.startedAt.IsZero() {
+		return max(f.first.Sub(h.startedAt), 0)
+	}
+	return 0
+}
 
 // Verdict returns nil if the program runs and passes its probes, install.ErrNotYet while that is
 // unknown, and otherwise the cause of the failure.

@@ -86,7 +86,7 @@ func (r *Runner) trackHealth(e update.Event) {
 func (r *Runner) Status() Snapshot {
 	s := *r.current.Load()
 	if s.Phase == member.Committed && s.Cause.Code == "" && s.Program == member.ProgramCrashLooping {
-		s.Cause = cause.Cause{Code: cause.KeepsExiting, Detail: s.lastExit.Text()}
+		s.Cause = cause.Cause{Code: cause.KeepsExiting, Detail: s.history.exit.Text()}
 	}
 	i := r.failure.Load()
 	if i == nil || s.Stopped != "" {
@@ -104,7 +104,7 @@ func (r *Runner) Status() Snapshot {
 	if v := r.node.Swarm.View(); s.Phase == member.Reverted && v != nil && v.Order != nil && v.Order.Quarantined(s.Release.Digest) {
 		s.Phase, s.Release, s.Result = member.Committed, s.Committed, member.Good
 	}
-	if s.Result != member.Failed && s.Release == s.Committed {
+	if s.Result != member.Failed && s.Release == s.Committed && !s.doubt {
 		s.Result, s.Cause = member.Failed, i.cause
 	}
 	return s

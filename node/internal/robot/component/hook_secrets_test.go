@@ -7,12 +7,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
 )
 
 type configWithSecret struct{ Configurer }
 
-func (configWithSecret) ConfigFor(string) *install.RobotConfig {
+func (configWithSecret) ConfigFor(string, manifest.Digest) *install.RobotConfig {
 	return &install.RobotConfig{Values: map[string]string{"PASSWORD": "hunter2", "MAP": "hall2"}, Secrets: []string{"PASSWORD"}}
 }
 

@@ -44,7 +44,7 @@ func hasFailed(rec *update.Record, release manifest.Digest) bool {
 }
 
 // HasFailed reports whether the release has failed on this robot, and has not been retried since.
-func (s *Snapshot) HasFailed(release manifest.Digest) bool { return hasFailed(&s.record, release) }
+func (s Snapshot) HasFailed(release manifest.Digest) bool { return hasFailed(&s.record, release) }
 
 func (r *Runner) knownGoodPath() string { return filepath.Join(r.env.Dir, "known-good") }
 

@@ -3,6 +3,7 @@ package component
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -95,6 +96,8 @@ func (p *programHistory) state(now time.Time, s *Snapshot) (member.ProgramState,
 		return member.ProgramStopped, legacy.ReportText(s.StopCause)
 	case s.Running.IsZero() && !s.Up && s.Result == member.Failed:
 		return member.ProgramDown, ""
+	case s.Running.IsZero() && s.Cause.Code == cause.AwaitsSecrets:
+		return member.ProgramDown, cause.DescribeRobot(s.Cause)
 	case s.Running.IsZero() && !s.Up && s.Phase != member.Committed:
 		return member.ProgramNone, ""
 	case p.startError != "" && (s.busy || !s.Up):

@@ -138,7 +138,7 @@ func (r *Runner) MustRollBack(v *verified.View) bool {
 }
 
 // Released returns the committed release, or zero if that software was installed before any release.
-func (s *Snapshot) Released() manifest.Ref {
+func (s Snapshot) Released() manifest.Ref {
 	if unreleased(s.Committed) {
 		return manifest.Ref{}
 	}

@@ -57,6 +57,7 @@ type Runner struct {
 	program     programHistory
 	saved       savedReason        // the last one written
 	busy        bool               // the program is being started or stopped
+	doubt       bool               // the last result of Env.Doubt
 	cancelFetch context.CancelFunc // cancels the download in progress
 	// cancelProbes stops the running probes. It is nil if none are running.
 	cancelProbes context.CancelFunc
@@ -86,9 +87,10 @@ type Snapshot struct {
 	ProgramCause string
 
 	record     update.Record
-	busy       bool         // a start or stop is in progress
-	startError string       // why the last start failed; empty if it succeeded
-	lastExit   install.Exit // of the release Running
+	busy       bool           // a start or stop is in progress
+	startError string         // why the last start failed; empty if it succeeded
+	doubt      bool           // the last result of Env.Doubt
+	history    programHistory // of the release Running
 }
 
 // Close stops serving the component's images. The program keeps running.
@@ -97,7 +99,7 @@ func (r *Runner) Close() error { return r.images.Close() }
 // publish stores a new snapshot of the component's state and signals the changes.
 func (r *Runner) publish() {
 	rec := r.u.Record()
-	s := &Snapshot{Status: r.u.Status(), record: rec, busy: r.busy, startError: r.program.startError}
+	s := &Snapshot{Status: r.u.Status(), record: rec, busy: r.busy, doubt: r.doubt, startError: r.program.startError}
 	for i := range rec.Slots {
 		s.Filled[i] = rec.Slots[i].State != update.Empty
 	}
@@ -112,7 +114,7 @@ func (r *Runner) publish() {
 	}
 	s.Cause, s.StopCause = r.u.Causes()
 	s.Program, s.ProgramCause = r.program.state(time.Now(), s)
-	s.lastExit = r.program.exit
+	s.history = r.program
 	r.saveReason(&rec)
 	old := r.current.Swap(s)
 	if old != nil && old.Program != s.Program {
@@ -297,6 +299,10 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 		r.program.exits = 0
 	}
 	e = r.redactEvent(e)
+	if r.env.Doubt != nil {
+		r.doubt = r.env.Doubt()
+		r.u.SetDoubt(r.doubt)
+	}
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -243,22 +244,26 @@ func viewGate(g install.GateState) model.GateView {
 
 // UnmetNeed describes the dependencies of a release that the committed releases on this robot do
 // not satisfy. The code is cause.MissingComponent or cause.AwaitsComponent, or empty if all
-// dependencies are satisfied.
-func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release) cause.Cause {
-	var waits []string
+// dependencies are satisfied. The robot is about to have the settings with the counter settings.
+func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release, settings uint64) cause.Cause {
+	var waits, components []string
 	for _, need := range rel.Needs {
+		if need.Component == fleetconfig.Component && need.Counter <= settings {
+			continue
+		}
 		r := ps.Named(need.Component)
 		if r == nil {
 			return cause.Cause{Code: cause.MissingComponent, Detail: fmt.Sprintf("%s, and %s %s needs %s", need.Component, rel.Component, rel.Version, describeNeed(v, need))}
 		}
 		if has := r.Status().Committed; has.Counter < need.Counter {
 			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
+			components = append(components, need.Component)
 		}
 	}
 	if len(waits) == 0 {
 		return cause.Cause{}
 	}
-	return cause.Cause{Code: cause.AwaitsComponent, Detail: strings.Join(waits, "; ")}
+	return cause.Cause{Code: cause.AwaitsComponent, Components: components, Detail: strings.Join(waits, "; ")}
 }
 
 // describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.

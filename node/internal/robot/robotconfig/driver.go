@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // A driver switches between two versions of the configuration. The embedded driver moves the links.
@@ -76,7 +77,7 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		d.sv.started.update(r.Name(), func(s *start) {
 			*s = start{Values: s.Values}
 			if slices.Contains(affected, r) {
-				s.Changed, s.Release = true, r.Status().Running.Digest
+				s.Changed, s.Release, s.Before = true, r.Status().Running.Digest, r.Uptime()
 			}
 		})
 	}
@@ -131,7 +132,7 @@ func (d *driver) apply(ctx context.Context, p install.Payload, v *version, affec
 	errs := make([]error, len(programs))
 	for i, r := range programs {
 		if !slices.Contains(affected, r) { // its effective values stay the same
-			sv.started.update(r.Name(), func(s *start) { s.Values = v.of(r.Name()).digest })
+			sv.started.update(r.Name(), func(s *start) { s.Values = sv.valuesOf(r, v).digest })
 			continue
 		}
 		sv.node.History.RecordEvent(r.Name(), "reconfigured", fmt.Sprintf("%s is restarted because its settings have changed", r.Name()))
@@ -167,7 +168,7 @@ func (p programProbe) Probe(context.Context) error {
 		return nil
 	}
 	err := p.program.Verdict()
-	if err == nil && !p.sv.isCurrent(p.program.Name()) {
+	if err == nil && !p.sv.isCurrent(p.program) {
 		return install.ErrNotYet
 	}
 	return err
@@ -192,11 +193,20 @@ func (d *driver) stopReason() string {
 	return ""
 }
 
+// progress returns a value that changes with the phase of any update on the robot.
+func (d *driver) progress(own *component.Runner) (all string) {
+	for _, r := range append(slices.Clip(d.sv.Programs.Components), own) {
+		s := r.Status()
+		all += fmt.Sprintln(s.Phase, s.Release.Digest, s.Committed.Digest, s.HasFailed(s.Release.Digest))
+	}
+	return all
+}
+
 // Run passes the changes of the programs to the configuration's component, and the reverse.
 func (d *driver) Run(ctx context.Context) error {
 	sv := d.sv
 	own := sv.Programs.Config.Load()
-	for stopped, awaited := "", true; ; {
+	for stopped, progress := "", ""; ; {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -209,11 +219,16 @@ func (d *driver) Run(ctx context.Context) error {
 			}
 			stopped = now
 		}
-		if now := sv.Awaited(sv.Cluster.LoadedView()); now != awaited {
-			for _, r := range sv.Programs.Components {
+		if now := d.progress(own); now != progress { // the targets of the programs and the settings depend on each other
+			for _, r := range sv.Programs.All() {
 				r.Reconcile()
 			}
-			awaited = now
+			progress = now
+		}
+		if s := own.Status(); !s.Switching() && lockOf(sv.affected(sv.current())).Open && sv.pairing.unmasked.Swap(false) {
+			if own.Dispatch(ctx, update.RestartAsked{}) != nil { // Start restarts the programs that lack their values
+				return nil // ctx has ended
+			}
 		}
 		if own.Ping(ctx) != nil { // the component reads its update lock again
 			return nil // ctx has ended

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -33,16 +34,12 @@ func (sv *Service) affected(to *version) []*component.Runner {
 		if to == nil || planted.Is("restart-all") && to != sv.current() {
 			return false
 		}
-		has, want := sv.started.get(r.Name()).Values, to.of(r.Name())
+		has, want := sv.started.get(r.Name()).Values, sv.valuesOf(r, to)
 		if has == want.digest {
 			return true
 		}
-		for i := range sv.slots {
-			if v := sv.slots[i].Load(); v != nil && v.of(r.Name()).digest == has {
-				return sameEffect(r, v.of(r.Name()), want)
-			}
-		}
-		return false
+		x := sv.valuesByDigest(r.Name(), has)
+		return x != nil && sameEffect(r, x, want)
 	})
 }
 
@@ -116,17 +113,33 @@ func (sv *Service) watched(r *component.Runner) bool {
 }
 
 // isCurrent reports whether the program was last started with the values that apply.
-func (sv *Service) isCurrent(name string) bool {
+func (sv *Service) isCurrent(r *component.Runner) bool {
 	v := sv.current()
-	return v != nil && sv.started.get(name).Values == v.of(name).digest
+	return v != nil && sv.started.get(r.Name()).Values == sv.valuesOf(r, v).digest
+}
+
+// inDoubt reports whether a program that fails with new values might fail with the old ones too. The values
+// are to blame only if the program had been running for more than twice as long as it has lasted with them.
+func (sv *Service) inDoubt() bool {
+	doubt := false
+	for _, r := range sv.Programs.Components {
+		if !sv.watched(r) || r.Uptime() > 0 {
+			continue
+		}
+		if sv.started.get(r.Name()).Before > 2*r.Lasted() {
+			return false
+		}
+		doubt = true
+	}
+	return doubt
 }
 
 // OnStarted implements component.Configurer.
 func (sv *Service) OnStarted(name string, c *install.RobotConfig) {
 	digest := "unknown" // the slot has been overwritten since ConfigFor
-	for i := range sv.slots {
-		if v := sv.slots[i].Load(); v != nil && maps.Equal(v.of(name).plain, c.Values) {
-			digest = v.of(name).digest
+	for _, x := range sv.knownValues(name) {
+		if maps.Equal(x.plain, c.Values) {
+			digest = x.digest
 		}
 	}
 	sv.started.update(name, func(s *start) { s.Values = digest })
@@ -134,7 +147,7 @@ func (sv *Service) OnStarted(name string, c *install.RobotConfig) {
 
 // OnExit implements component.Configurer.
 func (sv *Service) OnExit(name string, x install.Exit) {
-	if r := sv.Programs.Named(name); r == nil || !sv.watched(r) || !sv.isCurrent(name) {
+	if r := sv.Programs.Named(name); r == nil || !sv.watched(r) || !sv.isCurrent(r) {
 		return
 	}
 	x.Slot, x.Reason, x.Again = sv.activeSlot(), name+": "+x.Reason, true // the program's own component restarts it
@@ -154,7 +167,7 @@ func (sv *Service) Testing(name string) bool {
 		return false
 	}
 	s := r.Status()
-	restarting := sv.started.get(name).Changed && !sv.isCurrent(name)
+	restarting := sv.started.get(name).Changed && !sv.isCurrent(r)
 	return s.Installed() && (restarting || slices.Contains(sv.affectedBySwitch(), r))
 }
 
@@ -166,6 +179,8 @@ type start struct {
 	// release that the program ran then. Failures of a later release are not the configuration's fault.
 	Changed bool            `json:"changed,omitempty"`
 	Release manifest.Digest `json:"release,omitzero"`
+	// Before is how long that release had been running without a failure at the time of the switch.
+	Before time.Duration `json:"before,omitempty"`
 }
 
 // A startLog stores the last start of each program. Losing its file is safe: programs that have values

@@ -13,6 +13,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,7 +22,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -29,7 +29,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -59,6 +59,8 @@ type Service struct {
 	slots   [2]atomic.Pointer[version] // nil while a slot is unreadable
 	active  atomic.Uint32              // the update.Slot whose values apply
 	started *startLog
+	pairs   pairStore
+	pairing Pairing
 	storing chan struct{}     // semaphore that guards stored
 	stored  []string          // the values in the file of secrets, most recently used first
 	exited  chan install.Exit // capacity 1; an exit is dropped while another is pending
@@ -72,6 +74,12 @@ func New(c Config) *Service {
 	return sv
 }
 
+// Pair returns the Pairing that combines the given targets. Call it once, before any component runs.
+func (sv *Service) Pair(t Targets) *Pairing {
+	sv.pairing.sv, sv.pairing.targets, sv.pairing.turn = sv, t, make(chan struct{}, 1)
+	return &sv.pairing
+}
+
 // Open reads the stored values, so that programs get them without the swarm. It does nothing on a
 // machine without programs, or with a component of its own that has the built-in component's name.
 func (sv *Service) Open(env component.Env, n component.Node) {
@@ -80,10 +88,14 @@ func (sv *Service) Open(env component.Env, n component.Node) {
 	}
 	sv.env, sv.node, sv.Programs.RunConfig = env, n, sv.run
 	sv.started = openStartLog(filepath.Join(env.Dir, "programs"), sv.Log)
+	sv.pairs.path, sv.pairs.readKey = filepath.Join(env.Dir, "pairs"), sv.Cluster.Dir.ReadKey
 	if !sv.inUse() {
 		return
 	}
 	sv.recallSecrets()
+	if err := sv.pairs.load(); err != nil {
+		sv.Log.Error("cannot read which settings belong to which release; programs get the linked settings", "err", err)
+	}
 	active, ok := sv.linked("current")
 	if !ok {
 		active, _ = sv.linked("committed")
@@ -141,7 +153,7 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 		c.MinHealthy, c.HealthyDeadline = max(c.MinHealthy, minHealthy), max(c.HealthyDeadline, deadline)
 	}
 	env, n := sv.env, sv.node
-	env.Lock, n.History, n.Permits = sv.lock, observer{n.History, sv}, permits{n.Permits, sv}
+	env.Lock, env.Doubt, n.History, n.Permits = sv.lock, sv.inDoubt, observer{n.History, sv}, permits{n.Permits, sv}
 	return component.New(c, env, n)
 }
 
@@ -163,8 +175,12 @@ type permits struct {
 }
 
 // Arm requests the switch as a first install if the robot has no program yet. Such a switch interrupts
-// nothing, so new robots need not take turns like robots that catch up.
+// nothing, so new robots need not take turns like robots that catch up. Settings that follow a program need
+// no permission outside their own batch, because the permission for that program has covered them.
 func (p permits) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
+	if v := p.sv.Cluster.View(); p.sv.pairing.follows(to) && !v.Frozen() && !plans.InOpenBatch(v, to) {
+		return nil
+	}
 	installed := slices.ContainsFunc(p.sv.Programs.Components, func(r *component.Runner) bool {
 		s := r.Status()
 		return s.Installed()
@@ -176,6 +192,49 @@ func (sv *Service) activeSlot() update.Slot { return update.Slot(sv.active.Load(
 
 // current returns the values that apply, or nil if they are unreadable.
 func (sv *Service) current() *version { return sv.slots[sv.activeSlot()].Load() }
+
+// linkedDocument identifies the values that apply. It is zero if there are none, or if they are unreadable.
+func (sv *Service) linkedDocument() (d manifest.Digest) {
+	if v := sv.current(); v != nil {
+		d = v.document
+	}
+	return d
+}
+
+// valuesFor returns the values that a release of a program gets while v is linked.
+func (sv *Service) valuesFor(name string, release manifest.Digest, v *version) *values {
+	if s, ok := sv.pairs.get(name).Overrides.Lookup(release, v.document); ok {
+		if x := sv.valuesByDigest(name, s.Values); x != nil {
+			return x
+		}
+	}
+	return v.of(name)
+}
+
+// valuesOf is valuesFor with the release that the program runs.
+func (sv *Service) valuesOf(r *component.Runner, v *version) *values {
+	return sv.valuesFor(r.Name(), r.Status().Running.Digest, v)
+}
+
+// knownValues returns a program's values in both slots, and the values of all overrides.
+func (sv *Service) knownValues(name string) (all []*values) {
+	for i := range sv.slots {
+		if v := sv.slots[i].Load(); v != nil {
+			all = append(all, v.of(name))
+		}
+	}
+	return slices.AppendSeq(all, maps.Values(sv.pairs.all()))
+}
+
+// valuesByDigest returns nil if the robot does not have the values any more.
+func (sv *Service) valuesByDigest(name, digest string) *values {
+	for _, x := range sv.knownValues(name) {
+		if x.digest == digest {
+			return x
+		}
+	}
+	return nil
+}
 
 // identity returns the swarm's name and this robot's entry in the roster. Programs start before the
 // node has verified its stored roster, so it may read the files. The entry is nil if it is unknown.
@@ -195,35 +254,18 @@ func (sv *Service) identity() (swarm string, me *member.Member) {
 }
 
 // ConfigFor implements component.Configurer.
-func (sv *Service) ConfigFor(name string) *install.RobotConfig {
+func (sv *Service) ConfigFor(name string, release manifest.Digest) *install.RobotConfig {
 	v := sv.current()
 	if v == nil {
 		return nil
 	}
-	c := &install.RobotConfig{Values: v.of(name).plain, Secrets: v.of(name).secrets}
+	x := sv.valuesFor(name, release, v)
+	c := &install.RobotConfig{Values: x.plain, Secrets: x.secrets}
 	if swarm, me := sv.identity(); me != nil {
 		robot := fleetconfig.RobotOf(me)
 		c.Robot, c.Swarm, c.Labels = robot.Name, swarm, robot.Labels
 	}
 	return c
-}
-
-// Awaited reports whether the swarm has a configuration that this robot has not tried yet, and the
-// robot has no earlier one.
-func (sv *Service) Awaited(v *verified.View) bool {
-	if sv.Programs.RunConfig == nil || v == nil || v.Order == nil || planted.Is("start-without-settings") {
-		return false
-	}
-	c := v.Order.Component(fleetconfig.Component)
-	if c == nil || c.Active.IsZero() || v.Order.Quarantined(c.Active.Digest) {
-		return false
-	}
-	r := sv.Programs.Config.Load()
-	if r == nil {
-		return true
-	}
-	s := r.Status()
-	return s.Running == update.Packaged && !s.HasFailed(c.Active.Digest)
 }
 
 // The exits, stops and health of the built-in component are those of the programs, whose own components

@@ -109,6 +109,9 @@ func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
 		components = append(components, r.Name())
 	}
 	v, err := resolve(doc, staged.Robot, key, components)
+	if err == nil {
+		v.document = staged.Document
+	}
 	sv.rememberSecrets(v, key)
 	if err == nil && stage {
 		err = statedir.Save(sv.stagedPath(s), staged)

@@ -1,6 +1,7 @@
 package robotconfig
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -49,8 +50,10 @@ func (sv *Service) variablesOf(r *component.Runner) model.ProgramVariables {
 	var fleet []fleetconfig.Variable
 	if v := sv.current(); v == nil {
 		p.Notes = append(p.Notes, "the robot cannot read its settings, so the program keeps the values of its last start")
-	} else if fleet = v.of(r.Name()).explained; s.Up && !sv.isCurrent(r.Name()) {
+	} else if fleet = sv.valuesOf(r, v).explained; s.Up && !sv.isCurrent(r) {
 		p.Notes = append(p.Notes, "the program still has earlier values, and gets these at its next start")
+	} else if own, ok := sv.pairs.get(r.Name()).Overrides.Lookup(s.Running.Digest, v.document); ok {
+		p.Notes = append(p.Notes, fmt.Sprintf("release %s keeps the values of settings version %s", s.Running.Version, cmp.Or(own.Release.Version, "none")))
 	}
 	var release, robot map[string]string
 	if d, ok := r.Driver().(install.Configurable); !ok {

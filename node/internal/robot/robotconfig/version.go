@@ -11,11 +11,13 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // A version is one fleet configuration, resolved for this robot. It is immutable. The zero value has
 // no values.
 type version struct {
+	document manifest.Digest
 	programs map[string]*values // by component
 }
 
@@ -27,6 +29,14 @@ type values struct {
 	digest  string   // see digestOf
 
 	explained []fleetconfig.Variable // for display
+}
+
+// unsealed returns the names of the secrets that this robot cannot decrypt, sorted.
+func (x *values) unsealed() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.entries)), func(name string) bool {
+		_, ok := x.plain[name]
+		return ok
+	})
 }
 
 // of returns the values of a component. It never returns nil.

@@ -55,8 +55,8 @@ type Host struct {
 	Metrics   Metrics
 	// Selections returns the partial rollouts with which this robot may catch up.
 	Selections func() rollout.Selections
-	// AwaitsConfig reports whether the robot has yet to receive the swarm's fleet configuration.
-	AwaitsConfig func(*verified.View) bool
+	// Combine derives a component's target from the results of Assigned for the programs and their settings.
+	Combine func(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error)
 }
 
 // Node returns the parts of the node that a component uses.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -21,6 +22,12 @@ import (
 // Wanted returns the updater event that describes a component's target under the newest order. It
 // fetches the release, and for a rollout the plan, if they are not stored locally.
 func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error) {
+	return ho.Combine(ctx, v, component, running)
+}
+
+// Assigned is like Wanted, but ignores the targets of other components. A need of settings counts as met
+// up to the counter settings.
+func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string, running manifest.Ref, settings uint64) (update.Event, error) {
 	if v.Order == nil {
 		return nil, nil
 	}
@@ -44,9 +51,28 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 	if t.Cause == rollout.GoingBack && t.Release.IsZero() {
 		return update.Back{Reason: t.Reason}, nil
 	}
+	return ho.Towards(ctx, v, component, running, t, settings)
+}
+
+// Carried returns the settings that the rollout in the order carries with a release, or zero.
+func (ho *Host) Carried(ctx context.Context, v *verified.View, release manifest.Ref) (manifest.Ref, error) {
+	r := v.Order.Rollout
+	if r == nil || r.Release != release || v.Order.Level < rollout.IntermittentLevel || v.Order.Level > ho.Cluster.Level() {
+		return manifest.Ref{}, nil
+	}
+	p, err := ho.Documents.Plan(ctx, v, r.Plan)
+	if err != nil {
+		return manifest.Ref{}, err
+	}
+	return p.Settings, nil
+}
+
+// Towards returns the updater event for a target.
+func (ho *Host) Towards(ctx context.Context, v *verified.View, component string, running manifest.Ref, t rollout.Target, settings uint64) (update.Event, error) {
 	if v.Trust == nil {
 		return nil, errors.New("no trust metadata yet")
 	}
+	behind := v.Order.Level > ho.Cluster.Level()
 	rel, err := ho.Documents.Release(ctx, v, t.Release)
 	if err != nil {
 		return nil, err
@@ -62,13 +88,15 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		w.Variant = rel.For(model.LabelsWithPlatform(me))
 	}
 	if t.Cause != rollout.GoingBack && t.Release.Counter >= running.Counter { // a rollback does not wait for dependencies
-		wait := ho.Programs.UnmetNeed(v, rel)
+		carried, err := ho.Carried(ctx, v, t.Release)
+		if err != nil {
+			return nil, err
+		}
+		wait := ho.Programs.UnmetNeed(v, rel, max(settings, carried.Counter))
 		if wait.Code == cause.MissingComponent {
 			w.Variant = nil
 		}
-		if wait.Code == "" && running.IsZero() && component != fleetconfig.Component && component != manifest.AgentComponent && ho.AwaitsConfig(v) {
-			wait = cause.Text("waiting for this robot's settings") // a program's first run must not use default values
-		}
+		w.Unconfigured = slices.Contains(wait.Components, fleetconfig.Component)
 		w.WaitsCode, w.Waits = wait.Code, wait.Detail
 	}
 	switch t.Cause {
@@ -83,7 +111,7 @@ func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, 
 		}
 	}
 	if r := v.Order.Rollout; r != nil {
-		w.Rollout = r.ID
+		w.Rollout, w.Unrelated = r.ID, r.Release != t.Release && (w.Kind != update.Revert || r.Release != running)
 		if r.Release.Digest == t.Release.Digest {
 			switch p, err := ho.Documents.Plan(ctx, v, r.Plan); {
 			case err == nil:

@@ -21,9 +21,9 @@ func TestAMachineLeftBehindIsGivenANewerStarling(t *testing.T) {
 		o.Level = 2
 		o.Components = []order.Component{{Name: "agent", Active: clustertest.Ref("1.1", 2)}, {Name: "app", Active: clustertest.Ref("1.1", 2)}}
 	})
-	e, err := n.Wanted(t.Context(), v, "app", manifest.Ref{})
+	e, err := n.Assigned(t.Context(), v, "app", manifest.Ref{}, 0)
 	require.NoError(t, err)
 	require.IsType(t, update.Unwanted{}, e)
-	_, err = n.Wanted(t.Context(), v, "agent", manifest.Ref{})
+	_, err = n.Assigned(t.Context(), v, "agent", manifest.Ref{}, 0)
 	require.ErrorContains(t, err, "no trust metadata yet", "it goes on to look for the release")
 }
