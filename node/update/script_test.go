@@ -96,6 +96,7 @@ func (s *script) line(f []string) {
 	case "wanted": // wanted v2 rollout=1 arm waits never back known active healthy=20s within=5m image=v1
 		n, _ := strconv.ParseUint(f[1][1:], 10, 64)
 		w := Wanted{Release: release(f[1], n), Variant: variant(f[1]), MayArm: has("arm"), KnownGood: has("known"), MinHealthy: time.Minute, HealthyDeadline: 10 * time.Minute}
+		w.Unrelated, w.Paired, w.Unconfigured = has("unrelated"), has("paired"), has("unconfigured")
 		if has("back") {
 			w.Kind = Revert
 		}
@@ -130,6 +131,8 @@ func (s *script) line(f []string) {
 		s.out.WriteString(said)
 	case "advance":
 		s.advance(rest)
+	case "doubt":
+		s.u.SetDoubt(rest == "on")
 	case "disk":
 		s.full = rest == "full"
 	case "status":

@@ -74,6 +74,9 @@ type world struct {
 	fired   bool
 	saveBad bool
 	story   []chapter
+
+	shares  *world     // if set, effects are counted and cut there
+	onStart func(Slot) // may be nil
 }
 
 func newWorld(t *testing.T, cutAt int, power bool) *world {
@@ -111,6 +114,9 @@ func (w *world) withBaseline() *world {
 
 // effect marks a point at which a crash can happen.
 func (w *world) effect() {
+	if w.shares != nil {
+		w = w.shares
+	}
 	w.effects++
 	if w.effects == w.cutAt {
 		w.fired = true
@@ -325,6 +331,9 @@ func (w *world) start(s Slot, op uint32) {
 	if w.behaviourOf(d).noStart {
 		w.later(ActivateFailed{Op: op, Err: "no such file"})
 		return
+	}
+	if w.onStart != nil {
+		w.onStart(s)
 	}
 	w.running, w.slot, w.startedAt = true, s, w.now
 	w.later(Activated{op})

@@ -67,6 +67,16 @@ func (ho *Host) Carried(ctx context.Context, v *verified.View, release manifest.
 	return p.Settings, nil
 }
 
+// keepsSettings reports whether a pin keeps this robot on its settings.
+func (ho *Host) keepsSettings(v *verified.View) bool {
+	r := ho.Programs.Config.Load()
+	if r == nil {
+		return false
+	}
+	_, pinned := plans.Pinned(v, v.Me(), fleetconfig.Component, r.Status().Released().Digest)
+	return pinned
+}
+
 // Towards returns the updater event for a target.
 func (ho *Host) Towards(ctx context.Context, v *verified.View, component string, running manifest.Ref, t rollout.Target, settings uint64) (update.Event, error) {
 	if v.Trust == nil {
@@ -93,6 +103,9 @@ func (ho *Host) Towards(ctx context.Context, v *verified.View, component string,
 			return nil, err
 		}
 		wait := ho.Programs.UnmetNeed(v, rel, max(settings, carried.Counter))
+		if !carried.IsZero() && ho.keepsSettings(v) {
+			wait = cause.Cause{Code: cause.AwaitsComponent, Components: []string{fleetconfig.Component}, Detail: "settings version " + carried.Version + ", but its settings are pinned"}
+		}
 		if wait.Code == cause.MissingComponent {
 			w.Variant = nil
 		}
