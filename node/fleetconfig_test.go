@@ -243,15 +243,21 @@ func TestSettingsAndRemoteCommandsTakeTurns(t *testing.T) {
 	r.awaitMode("fast")
 }
 
-func TestANewRobotInstallsItsSettingsOutsideItsWindow(t *testing.T) {
+func TestANewRobotWaitsForItsSecretsButNotForItsWindow(t *testing.T) {
 	r := newConfiguredRobot(t)
 	first := r.apply("fast")
 	r.awaitRollout(first, order.Finished)
 	opens := time.Now().UTC().Add(6 * time.Hour)
 	r.window = opens.Format("15:04-") + opens.Add(time.Hour).Format("15:04 UTC")
 	added := r.addRobot("r02")
+	app := added.programs.Named("app")
+	r.wait("the program waits", func() bool { return app.Status().Cause.Code == cause.AwaitsSecrets })
+	r.wait("the settings are installed", func() bool { return added.programs.Config.Load().Status().Committed == first })
+	require.Zero(t, app.Status().Running)
+
+	sealed := r.apply("fast")
 	r.wait("1.0.0 runs", r.all("1.0.0"))
-	require.Equal(t, first, added.programs.Config.Load().Status().Running)
+	r.wait("the settings follow", func() bool { return added.programs.Config.Load().Status().Committed == sealed })
 }
 
 func TestSettingsSurviveRestartsAndDamage(t *testing.T) {

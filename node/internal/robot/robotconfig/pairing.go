@@ -117,6 +117,11 @@ func (pg *Pairing) follows(settings manifest.Ref) bool {
 	return slices.Contains(pg.inUse(pg.sv.Programs.Config.Load()), settings)
 }
 
+// completes reports whether a switch to the given settings follows a program, and restarts no other.
+func (pg *Pairing) completes(settings manifest.Ref) bool {
+	return pg.follows(settings) && len(pg.sv.affectedBySwitch()) == 0
+}
+
 // settingsWanted returns the event for the settings. They wait while a program switches to them.
 func (pg *Pairing) settingsWanted(ctx context.Context, v *verified.View, own *component.Runner) (update.Event, error) {
 	target, err := pg.settingsTarget(ctx, v, own)
@@ -146,8 +151,8 @@ func (pg *Pairing) settingsWanted(ctx context.Context, v *verified.View, own *co
 	if waits != "" && w.Waits == "" {
 		w.WaitsCode, w.Waits = cause.AwaitsProgram, waits
 	}
-	if pg.follows(w.Release) && own.Status().Phase != member.Trial && len(pg.sv.affectedBySwitch()) == 0 {
-		w.MinHealthy = time.Second // nothing restarts
+	if pg.completes(w.Release) {
+		w.MinHealthy = time.Second
 	}
 	return w, nil
 }
@@ -282,8 +287,8 @@ func (pg *Pairing) changeRelease(ctx context.Context, own, r *component.Runner, 
 		return awaitingSettings(w), awaited, nil
 	case c.Switching() && s.Installed() && pg.sv.Testing(name): // the result of that trial decides
 		return awaitingSettings(w), "", nil
-	case !s.Installed() && len(gets.unsealed()) > 0:
-		w.Unconfigured, w.WaitsCode, w.Waits = true, cause.AwaitsSecrets, strings.Join(gets.unsealed(), ", ")
+	case !s.Installed() && len(missingSecrets(r, gets)) > 0:
+		w.Unconfigured, w.WaitsCode, w.Waits = true, cause.AwaitsSecrets, strings.Join(missingSecrets(r, gets), ", ")
 		return w, when(g.due && g.kind == update.Rollout, awaited), nil
 	}
 	from, target := pair.Pair{Release: s.Committed.Digest, Settings: linked}, pair.Pair{Release: w.Release.Digest, Settings: to}

@@ -61,6 +61,20 @@ func sameEffect(r *component.Runner, a, b *values) bool {
 	return err == nil && maps.Equal(effective(a), effective(b))
 }
 
+// missingSecrets returns the sorted names of the secrets in x that the robot cannot decrypt, and that its
+// robot.yaml does not supply.
+func missingSecrets(r *component.Runner, x *values) []string {
+	var robot map[string]string
+	if d, ok := r.Driver().(install.Configurable); ok {
+		_, robot, _ = d.Variables(r.Status().Slot) // an error is about the release, which is not installed yet
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.entries)), func(name string) bool {
+		_, opened := x.plain[name]
+		_, own := robot[name]
+		return opened || own
+	})
+}
+
 // lock returns the update lock of the configuration. It is closed if a switch to the other slot would
 // restart a program that may not restart now.
 func (sv *Service) lock() install.GateState {

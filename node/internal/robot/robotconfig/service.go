@@ -20,6 +20,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -30,6 +31,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -154,7 +156,18 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 	}
 	env, n := sv.env, sv.node
 	env.Lock, env.Doubt, n.History, n.Permits = sv.lock, sv.inDoubt, observer{n.History, sv}, permits{n.Permits, sv}
+	if env.Window != nil {
+		env.Window = sv.window
+	}
 	return component.New(c, env, n)
+}
+
+// window applies the update windows, unless the settings only follow a program and restart nothing.
+func (sv *Service) window(v *verified.View, name string) (cause.Cause, time.Duration) {
+	if sv.pairing.completes(sv.Programs.Config.Load().Status().Release) {
+		return cause.Cause{}, 0
+	}
+	return sv.env.Window(v, name)
 }
 
 // An observer wakes the Service at each change of the built-in component's own status.

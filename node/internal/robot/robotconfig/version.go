@@ -31,14 +31,6 @@ type values struct {
 	explained []fleetconfig.Variable // for display
 }
 
-// unsealed returns the names of the secrets that this robot cannot decrypt, sorted.
-func (x *values) unsealed() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(x.entries)), func(name string) bool {
-		_, ok := x.plain[name]
-		return ok
-	})
-}
-
 // of returns the values of a component. It never returns nil.
 func (v *version) of(component string) *values {
 	if x := v.programs[component]; x != nil {

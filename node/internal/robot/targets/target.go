@@ -22,7 +22,13 @@ import (
 // Wanted returns the updater event that describes a component's target under the newest order. It
 // fetches the release, and for a rollout the plan, if they are not stored locally.
 func (ho *Host) Wanted(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error) {
-	return ho.Combine(ctx, v, component, running)
+	e, err := ho.Combine(ctx, v, component, running)
+	if w, ok := e.(update.Wanted); ok && err == nil && w.Kind != update.Revert {
+		if err := ho.learnWindow(ctx, v, component, w.Release); err != nil && v.Order.Level <= ho.Cluster.Level() {
+			return nil, err
+		}
+	}
+	return e, err
 }
 
 // Assigned is like Wanted, but ignores the targets of other components. A need of settings counts as met
@@ -117,11 +123,6 @@ func (ho *Host) Towards(ctx context.Context, v *verified.View, component string,
 		w.Kind = update.Revert
 	case rollout.CatchingUp:
 		w.Kind = update.CatchUp
-	}
-	if w.Kind != update.Revert {
-		if err := ho.learnWindow(ctx, v, component, t.Release); err != nil && !behind {
-			return nil, err
-		}
 	}
 	if r := v.Order.Rollout; r != nil {
 		w.Rollout, w.Unrelated = r.ID, r.Release != t.Release && (w.Kind != update.Revert || r.Release != running)
