@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -152,9 +153,26 @@ type Plan struct {
 	OnSilence Then `cbor:"33,keyasint,omitempty" json:"on_silence,omitempty"`
 	// Settings is a release of the fleet configuration that the rollout carries, or zero. Robots switch
 	// to it together with Release. SettingsFrom is to Settings what From is to Release. Both require
-	// IntermittentPlanFormat.
-	Settings     manifest.Ref `cbor:"34,keyasint,omitzero" json:"settings,omitzero"`
-	SettingsFrom manifest.Ref `cbor:"35,keyasint,omitzero" json:"settings_from,omitzero"`
+	// IntermittentPlanFormat; see MarshalCBOR.
+	Settings     manifest.Ref `cbor:"34,keyasint" json:"settings,omitzero"`
+	SettingsFrom manifest.Ref `cbor:"35,keyasint" json:"settings_from,omitzero"`
+}
+
+// MarshalCBOR omits Settings and SettingsFrom if they are zero, so that other plans keep their bytes. The
+// option omitzero cannot do that, because it ignores a struct that is encoded as an array.
+func (p Plan) MarshalCBOR() ([]byte, error) {
+	type fields Plan // without this method
+	optional := func(r manifest.Ref) *manifest.Ref {
+		if r == (manifest.Ref{}) {
+			return nil
+		}
+		return &r
+	}
+	return canonical.Encode(struct {
+		fields
+		Settings     *manifest.Ref `cbor:"34,keyasint,omitempty"`
+		SettingsFrom *manifest.Ref `cbor:"35,keyasint,omitempty"`
+	}{fields(p), optional(p.Settings), optional(p.SettingsFrom)}), nil
 }
 
 // DefaultPlan returns a cautious plan: 5 % canaries that soak for 2 hours and 20 robot-hours, waves
