@@ -29,11 +29,13 @@ const (
 	RolloutBenchFailed      Code = "bench_failed"      // author of the result
 	RolloutGateFailed       Code = "gate_failed"       // stage, failed robots, robots of the stage, limit
 	RolloutRollbackBlocked  Code = "rollback_blocked"  // as NoteNeeded; RolloutGateFailed follows
+	RolloutNeedLost         Code = "dependency_lost"   // the component whose rollout was awaited in vain
 	RolloutStalled          Code = "stage_stalled"     // stage; what the stage waits for follows
 	RolloutMetricWorse      Code = "metric_worse"      // stage, metric, median, baseline
 	RolloutMetricMissing    Code = "metric_missing"    // stage, metric
 	RolloutMetricsSilent    Code = "metrics_silent"    // stage
 
+	RolloutAwaitsNeed         Code = "awaits_dependency"    // rollout, component, version
 	RolloutAwaitsWindow       Code = "awaits_plan_window"   // opening time
 	RolloutAwaitsRobotWindows Code = "awaits_robot_windows" // the robots have windows of their own
 	RolloutAwaitsInterrupted  Code = "awaits_interrupted"   // the robots went offline during their update
@@ -151,6 +153,8 @@ var clauseTexts = map[Code]string{
 	RolloutMetricMissing:    "[{0 stage}: ]no value of {1}[ from {robots}]",
 	RolloutMetricsSilent:    "[{0 stage}: ]no metrics received from {robots}",
 
+	RolloutNeedLost:           "the rollout of {0}, which this release needs, did not complete; no robot was updated",
+	RolloutAwaitsNeed:         "waiting for rollout {0} to end, because this release needs {1} {2}",
 	RolloutAwaitsWindow:       "waiting for the update window, opens at {0}",
 	RolloutAwaitsRobotWindows: "waiting for the update window of {robots}",
 	RolloutAwaitsInterrupted:  "waiting for an interrupted update: {robots} must be online until the trial ends" + skipText,

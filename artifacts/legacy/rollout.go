@@ -51,6 +51,8 @@ var rolloutTexts = []clauseText{
 	{cause.RolloutMetricsSilent, "{0 gate}: no metrics came from {robots}"},
 	{cause.RolloutStalled, "{0 gate}: "},
 
+	{cause.RolloutNeedLost, "the rollout of {0}, which this release needs, did not complete; no robot was updated"},
+	{cause.RolloutAwaitsNeed, "waiting for rollout {0} to end, because this release needs {1} {2}"},
 	{cause.RolloutAwaitsWindow, ReportWindowClosed + ", opens at {0 time}"},
 	{cause.RolloutAwaitsRobotWindows, ReportWindowClosed + " of {robots}"},
 	{cause.RolloutAwaitsInterrupted, RolloutInterruptedWait + ": {robots} must be online until the trial ends" + skipOrResume},

@@ -86,6 +86,8 @@ var storedReasons = []struct {
 	{cause.RolloutAwaitsInterrupted, "waiting for an interrupted update: robot 1 must be online until the trial ends" + skipOrResume, ""},
 	{cause.RolloutAwaitsOffline, "waiting for an offline robot until 2027-01-29 08:00 UTC: switch on robot 1, or a robot of a later wave" + skipOrResume, ""},
 	{cause.RolloutAwaitsOffline, "waiting for an offline robot for up to 2h0m0s: switch on robot 1" + skipOrResume, "waiting for an offline robot for up to 2h: switch on robot 1" + skipOrResume},
+	{cause.RolloutAwaitsNeed, "waiting for rollout 7 to end, because this release needs models 2.1", ""},
+	{cause.RolloutNeedLost, "the rollout of models, which this release needs, did not complete; no robot was updated", ""},
 	{cause.RolloutAwaitsSoak, "waiting for an offline robot: switch on robot 1 to complete the soak time", ""},
 	{cause.RolloutAwaitsDeferred, deferredText + "until the plan expires at 2027-01-29 08:00 UTC" + skipOrResume, ""},
 	{cause.RolloutAwaitsDeferred, deferredText + "until the stage times out after 7h30m0s" + skipOrResume, deferredText + "until the stage times out after 7h30m" + skipOrResume},

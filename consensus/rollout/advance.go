@@ -57,6 +57,14 @@ func (s *State) step() (wait string) {
 		return ""
 	}
 	if r.Stage == order.Verify {
+		switch why := s.needsWait(r); why.Code() {
+		case cause.RolloutAwaitsNeed:
+			return why.String()
+		case cause.RolloutNeedLost:
+			s.end(order.Reverted, why)
+			return ""
+		}
+		r.Awaited = nil
 		s.enterStage(r.nextStage(r.Stage, r.Wave))
 		return ""
 	}
@@ -221,6 +229,7 @@ func (s *State) enterStage(stage order.Stage, wave uint8) {
 		c.Previous, c.Active, c.Floor = c.Active, r.Plan.Release, max(c.Floor, r.Floor)
 		s.setFallbacks(c.Name, r.Fallbacks)
 		s.dropKept(c)
+		s.activateSettings(&r.Plan)
 	} else {
 		s.keep(r)
 		s.recordSelection(r)

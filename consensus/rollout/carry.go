@@ -149,6 +149,9 @@ func (s *State) Follow(o *order.Order) *State {
 func (s *State) followShown(to *order.Rollout) {
 	r := s.Rollout
 	r.Stage, r.Wave, r.Batch, r.StageAt, r.BatchAt = to.Stage, to.Wave, to.Batch, s.Clock, s.Clock
+	if r.Stage != order.Verify {
+		r.Awaited = nil
+	}
 	r.Open, r.Opened, r.Recalled, r.Comparison = nil, union(r.Opened, to.Opened), nil, nil
 	// These robots have probably finished since. Their old records would count as lost.
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -39,6 +40,9 @@ func (s *State) check() error {
 	}
 	if len(s.Needs) > maxNeeds {
 		return fmt.Errorf("too many releases with dependencies: %d", len(s.Needs))
+	}
+	if len(s.Pairs) > maxPairs {
+		return fmt.Errorf("too many releases with settings: %d", len(s.Pairs))
 	}
 	if len(s.Selections) > maxSelections {
 		return fmt.Errorf("too many selections: %d", len(s.Selections))
@@ -110,6 +114,9 @@ func (s *State) checkRollout() error {
 	r := s.Rollout
 	if s.component(r.Plan.Component) == nil || len(r.Fallbacks) > manifest.MaxFrom || r.ID > s.Rollouts || (r.ID != s.Rollouts && s.Level < ChoiceLevel) {
 		return fmt.Errorf("rollout %d has an unknown component, too many fallback releases or an invalid number (the latest rollout is %d)", r.ID, s.Rollouts)
+	}
+	if !r.Plan.Settings.IsZero() && s.component(fleetconfig.Component) == nil {
+		return fmt.Errorf("rollout %d carries settings, but their component is unknown", r.ID)
 	}
 	var seen member.Set
 	for _, set := range append([]member.Set{r.Bench}, r.Cohorts...) {

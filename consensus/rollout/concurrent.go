@@ -149,7 +149,7 @@ func (s *State) isNew(r *Rollout) bool {
 
 // chooseDisplayed selects the rollout that appears in orders, and reports whether the selection
 // changed. The first choice is a rollout that has just ended or started. The second is the rollout
-// whose robots may switch, and the last is the newest rollout.
+// whose robots may switch, and the last is the newest rollout that does not wait for another.
 func (s *State) chooseDisplayed() bool {
 	was := s.Rollout
 	var best *Rollout
@@ -169,7 +169,7 @@ func (s *State) chooseDisplayed() bool {
 	case s.Rollout.ended() || len(all) == 0 || s.isNew(s.Rollout):
 		return false
 	default:
-		best = all[0]
+		best = all[max(0, slices.IndexFunc(all, func(r *Rollout) bool { return len(r.Awaited) == 0 }))]
 		for _, r := range all {
 			if s.withRollout(r).expired() {
 				best = r

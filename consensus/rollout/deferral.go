@@ -240,6 +240,9 @@ func (s *State) awaited() (all, busy member.Set) {
 	if len(s.robotsWith(opened, committed, silent)) > 0 {
 		return nil, nil
 	}
+	if r.Stage == order.Wave && s.needsExplicitFailure() {
+		opened = minus(opened, r.Plan.Choice.Fixed) // their programs may never run
+	}
 	later := len(minus(minus(r.all(), r.Opened), r.Plan.Choice.Last)) > 0
 	for _, i := range members(s.robotsWith(minus(opened, union(r.Excused, r.Deferrals.Unable)), deferred)) {
 		at, found := r.record(i)
@@ -289,7 +292,11 @@ func (s *State) publishWaits() {
 			continue
 		}
 		w := s.withRollout(r)
-		w.setReason(w.waitReason())
+		if len(r.Awaited) > 0 {
+			w.setReason(s.needsWait(r)) // w lacks the rollout that orders show
+		} else {
+			w.setReason(w.waitReason())
+		}
 	}
 }
 

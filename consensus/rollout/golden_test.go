@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -239,7 +240,8 @@ func TestGolden(t *testing.T) {
 }
 
 // intermittentLog builds a level 7 log. It covers a replaced canary, an interrupted trial, soak time
-// from earlier boots, a wave that waits for offline robots, and robots in storage.
+// from earlier boots, a wave that waits for offline robots, and robots in storage. It then covers
+// rollouts that carry settings, and a rollout that waits for a dependency in vain.
 func intermittentLog(t *testing.T) *rig {
 	g := newRig(t, 10, 4, 1)
 	g.at(7)
@@ -267,6 +269,30 @@ func intermittentLog(t *testing.T) *rig {
 	require.NoError(t, g.observe(g.commits(60, 7)...))
 	g.pass(1000)
 	online()
+
+	g.offline = nil
+	g.plan.Expires, g.plan.OnSilence = g.now+14*86400, 0
+	g.plan.Choose(Choice{})
+	g.release("1.1", 2)
+	g.release("1.2", 3)
+	first, second := g.settings("s1", 1), g.settings("s2", 2)
+	g.release("m1", 1, func(r *manifest.Release) {
+		r.Component, r.Format, r.Needs = "models", manifest.ReleaseFormat, []manifest.Need{{Component: fleetconfig.Component, Counter: 1}}
+	})
+	require.NoError(t, g.apply(g.startOf("1.1", g.carrying("s1"))))
+	require.NoError(t, g.advance())
+	pair := g.state.Rollout
+	require.NoError(t, g.apply(g.startOf("m1")))
+	require.NoError(t, g.observe(g.healthOf(pair, members(pair.Open)[0], func(h *member.Health) {
+		h.Component, h.Release, h.Result = fleetconfig.Component, first.Digest, member.Failed
+	})))
+	for g.state.live() {
+		g.pass(showSeconds)
+		require.NoError(t, g.advance())
+	}
+	require.NoError(t, g.apply(g.startOf("1.2", g.carrying("s2"))))
+	g.finish()
+	require.Equal(t, second, g.state.activeSettings())
 	return g
 }
 

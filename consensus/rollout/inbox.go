@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -70,6 +71,9 @@ func (b *inbox) relevantReport(s *State, i member.Index, t int64, exposed bool) 
 	if e, found := b.failed[k]; found && s.lacks(e.Health) {
 		return e, true
 	}
+	if e, found := b.failed[source{i, fleetconfig.Component}]; found && s.lacksSettingsFailure(e.Health) {
+		return e, true
+	}
 	if e, found := b.lastBoot[k]; found && s.concerns(e.Health) == nil && s.addsSoakTime(e.Health) {
 		return e, true
 	}
@@ -108,7 +112,8 @@ func (b *inbox) mayMatter(s *State, i member.Index, t int64) bool {
 // the open batch again. The robot has not seen the new batch yet. Logging the old deferral would
 // exclude the robot from the new batch too.
 func (b *inbox) outdated(s *State, h *member.Health) bool {
-	return h.Result == member.Deferred && h.Phase < member.Armed && !h.Leaving && s.Rollout.Open.Has(int(h.Robot)) &&
+	idle := h.Phase < member.Armed || h.Phase == member.Reverted && s.needsExplicitFailure()
+	return h.Result == member.Deferred && idle && !h.Leaving && s.Rollout.Open.Has(int(h.Robot)) &&
 		h.Generation == s.Generation && h.Order < b.opened
 }
 

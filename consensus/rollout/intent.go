@@ -88,7 +88,10 @@ func (s *State) intent(data []byte) error {
 	case VerbResume:
 		err = s.resume()
 	case VerbRollback:
-		err = s.rollbackWithNeeds(in)
+		settings := s.activeSettings()
+		if err = s.rollbackWithNeeds(in); err == nil {
+			err = s.checkSettingsInUse(settings)
+		}
 	case VerbRenew:
 		err = s.Rollout.checkInProgress()
 	case VerbSkip:
@@ -172,6 +175,9 @@ func (s *State) resume() error {
 		}
 	}
 	s.excuseOffline(excused)
+	if r.Status == order.Running {
+		r.Awaited = nil
+	}
 	passed := r.Held == ByPass
 	r.BatchAt, r.StageAt = s.Clock, s.Clock // restart the batch and stage deadlines
 	r.proceed()

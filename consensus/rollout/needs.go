@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -72,10 +73,53 @@ func (s *State) provided(component string) (active, highest uint64) {
 			highest = max(highest, k.Counter)
 		}
 	}
-	if r := s.unfinishedOf(component); r != nil && r.Status != order.RollingOff {
-		highest = max(highest, r.Plan.Release.Counter)
+	_, release := s.installing(component)
+	return active, max(highest, release.Counter)
+}
+
+// installing returns the open rollout that installs a release of a component, and that release. It
+// returns nil and zero if there is none, or if the rollout is rolling back.
+func (s *State) installing(component string) (*Rollout, manifest.Ref) {
+	for _, r := range s.openRollouts() {
+		switch {
+		case r.Status == order.RollingOff:
+		case r.Plan.Component == component:
+			return r, r.Plan.Release
+		case component == fleetconfig.Component && !r.Plan.Settings.IsZero():
+			return r, r.Plan.Settings
+		}
 	}
-	return active, highest
+	return nil, manifest.Ref{}
+}
+
+// awaitNeeds makes s.Rollout, which has just started, wait for the dependencies that other rollouts are
+// installing. It does nothing below IntermittentLevel.
+func (s *State) awaitNeeds(needs []manifest.Need) {
+	for _, n := range needs {
+		active, _ := s.provided(n.Component)
+		if by, release := s.installing(n.Component); s.Level >= IntermittentLevel && by != s.Rollout && active < n.Counter && n.Counter <= release.Counter {
+			s.Rollout.Awaited = append(s.Rollout.Awaited, n)
+		}
+	}
+}
+
+// needsWait returns the reason why the rollout r cannot enter its first stage, or nil. The code is
+// cause.RolloutAwaitsNeed, or cause.RolloutNeedLost if the wait is in vain.
+func (s *State) needsWait(r *Rollout) (why cause.Reason) {
+	for _, n := range r.Awaited {
+		active, _ := s.provided(n.Component)
+		selected := slices.ContainsFunc(s.Kept, func(k Kept) bool { return k.Component == n.Component && k.Counter >= n.Counter && k.Meant })
+		switch by, release := s.installing(n.Component); {
+		case active >= n.Counter:
+		case release.Counter < n.Counter && !selected:
+			return because(cause.RolloutNeedLost, nil, n.Component)
+		case release.Counter < n.Counter:
+		case by.ID > r.ID && slices.ContainsFunc(by.Awaited, func(m manifest.Need) bool { return m.Component == r.Plan.Component }): // they would wait for each other
+		default:
+			why = because(cause.RolloutAwaitsNeed, nil, by.ID, n.Component, release.Version)
+		}
+	}
+	return why
 }
 
 // lostNeed returns a component that the release needs at a version which the earlier state provided
@@ -109,7 +153,7 @@ func (s *State) blockStranded(earlier *State) {
 // earlier state, and the remedy. It returns nil if there is none. The clause has the given code.
 func (s *State) stranded(earlier *State, code cause.Code) cause.Reason {
 	for _, c := range s.Components {
-		if r := s.unfinishedOf(c.Name); r != nil && r.Status != order.RollingOff {
+		if r := s.unfinishedOf(c.Name); r != nil && r.Status != order.RollingOff && len(r.Awaited) == 0 { // see needsWait
 			if need := s.lostNeed(earlier, r.Plan.Release.Digest); need != "" {
 				return because(code, nil, c.Name, r.Plan.Release.Version, need, r.ID)
 			}

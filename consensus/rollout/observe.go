@@ -40,6 +40,9 @@ func (s *State) observe(reports [][]byte) error {
 			if s.concerns(h) == nil {
 				s.merge(h)
 				merged++
+			} else if s.lacksSettingsFailure(h) {
+				s.mergeSettingsFailure(h)
+				merged++
 			}
 		})
 	}
@@ -87,7 +90,7 @@ func (s *State) Lacks(h *member.Health) bool {
 
 func (s *State) lacks(h *member.Health) bool {
 	if s.concerns(h) != nil {
-		return false
+		return s.lacksSettingsFailure(h)
 	}
 	st := s.statusOf(h.Robot)
 	fails := h.Result == member.Failed && h.Release == s.Rollout.Plan.Release.Digest
@@ -184,7 +187,8 @@ func satAdd(a, b uint32) uint32 {
 }
 
 // mergeResult stores the newest result, except that Failed is permanent. A robot has failed if it
-// reports a failure, rolls back on its own, or stops running the release.
+// reports a failure, rolls back on its own, or stops running the release; but see
+// needsExplicitFailure.
 func (s *State) mergeResult(rec, was *Record, h *member.Health, about bool) {
 	had := was.Running
 	if was.Phase == member.Trial && s.Rollout.Plan.HoldsOnSilence() {
@@ -208,6 +212,15 @@ func (s *State) mergeResult(rec, was *Record, h *member.Health, about bool) {
 		rec.Result = member.Unknown
 		return
 	}
+	if why != legacy.RecordFailed && s.needsExplicitFailure() {
+		rec.Result = member.Deferred
+		return
+	}
+	s.markFailed(rec, h, why)
+}
+
+// markFailed records a robot's failure with the reason in its report, or else with why.
+func (s *State) markFailed(rec *Record, h *member.Health, why string) {
 	rec.Result = member.Failed
 	if h.Reason != "" {
 		why = singleLine(h.Reason)

@@ -100,6 +100,12 @@ func Explain(o *order.Order) string { return ExplainNamed(o, nil) }
 //
 //	Rollout 3 (app 1.5.0): held in canary: canary failed: 1 of 2 robots …
 func ExplainNamed(o *order.Order, roster *member.Roster) string {
+	return ExplainPlanned(o, roster, nil)
+}
+
+// ExplainPlanned is like ExplainNamed, but also names the settings that the rollout carries. The argument
+// p is the rollout's plan, or nil if it is unknown.
+func ExplainPlanned(o *order.Order, roster *member.Roster, p *Plan) string {
 	r := o.Rollout
 	if r == nil {
 		return "no rollout has been started"
@@ -132,7 +138,11 @@ func ExplainNamed(o *order.Order, roster *member.Roster) string {
 	default:
 		text = human.WithCause(terms.StatusIn(r.Status.String(), stage), reason)
 	}
-	return fmt.Sprintf("Rollout %d (%s %s): %s", r.ID, r.Component, r.Release.Version, text)
+	subject := r.Component + " " + r.Release.Version
+	if p != nil && !p.Settings.IsZero() {
+		subject += " with " + fleetconfig.DescribeVersion(p.Settings.Version)
+	}
+	return fmt.Sprintf("Rollout %d (%s): %s", r.ID, subject, text)
 }
 
 // startsWithStage lists the causes whose sentence starts with a stage, which ExplainNamed names itself.

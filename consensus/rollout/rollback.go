@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -78,6 +79,7 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 	c.Active, c.Previous = to, manifest.Ref{}
 	s.setFallbacks(c.Name, nil)
 	s.blockAbandoned(c.Name)
+	s.rollBackCarried(c)
 	switch {
 	case r == nil:
 	case last:
@@ -151,8 +153,12 @@ type Blocked struct {
 	Digest    manifest.Digest
 }
 
-// quarantine blocks a release. If the list is full, the oldest entry is dropped.
+// quarantine blocks a release, and the settings that its rollout has carried. If the list is full, the
+// oldest entry is dropped.
 func (s *State) quarantine(component string, r manifest.Ref) {
+	if component != fleetconfig.Component {
+		s.blockCarried(r.Digest)
+	}
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Digest == r.Digest })
 	if s.quarantined(r.Digest) {
 		return
@@ -187,6 +193,9 @@ func (s *State) keep(r *Rollout) {
 	}
 	meant := r.Status == order.Running && len(r.Plan.Choice.Only) > 0 && (s.Level < RecoveryLevel || r.Stage == order.Done)
 	s.Kept = append(s.Kept, Kept{Component: r.Plan.Component, Counter: r.Plan.Release.Counter, Digest: r.Plan.Release.Digest, Meant: meant})
+	if settings := r.Plan.Settings; !settings.IsZero() {
+		s.Kept = append(s.Kept, Kept{Component: fleetconfig.Component, Counter: settings.Counter, Digest: settings.Digest})
+	}
 	s.Kept = slices.Clone(s.Kept[max(0, len(s.Kept)-maxBlocked):])
 }
 

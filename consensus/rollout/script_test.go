@@ -2,6 +2,8 @@ package rollout
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -67,11 +69,13 @@ func (p *scriptRunner) play() string {
 	case "plan":
 		return p.plan()
 	case "installed":
-		require.NoError(p.t, p.g.apply(p.g.startOf(p.word(0))))
+		require.NoError(p.t, p.start())
 		p.g.finish()
 		return Explain(p.g.state.Order())
 	case "start":
-		return p.result(p.g.apply(p.g.startOf(p.word(0))))
+		return p.result(p.start())
+	case "releases":
+		return p.releases()
 	case "report":
 		return p.result(p.g.observe(p.reports()...))
 	case "commit":
@@ -117,6 +121,29 @@ func (p *scriptRunner) play() string {
 		return p.state()
 	}
 	return "unknown command"
+}
+
+// start: start VERSION [settings=VERSION]
+func (p *scriptRunner) start() error {
+	if v := p.vals("settings"); v != nil {
+		return p.g.apply(p.g.startOf(p.word(0), p.g.carrying(v[0])))
+	}
+	return p.g.apply(p.g.startOf(p.word(0)))
+}
+
+// releases lists the active and the blocked releases.
+func (p *scriptRunner) releases() string {
+	o := p.g.state.Order()
+	var active, blocked []string
+	for _, c := range o.Components {
+		active = append(active, c.Name+" "+version(c.Active))
+	}
+	for _, v := range slices.Sorted(maps.Keys(p.g.releases)) {
+		if o.Quarantined(p.g.releases[v].Digest()) {
+			blocked = append(blocked, v)
+		}
+	}
+	return fmt.Sprintf("active: %s; blocked: %v", strings.Join(active, ", "), blocked)
 }
 
 // result formats an error, or else the rollout's status.
@@ -278,12 +305,15 @@ var planFields = map[string]func(*rig, int){
 }
 
 // reports: report ROBOT… [of=ROLLOUT] phase=trial [result=failed] [healthy=N] [boot=N] [leaving]
-// [locked] [before=N] [reason=a-b-c] [old]. Without "old", a robot in trial or committed runs the
+// [locked] [before=N] [reason=a-b-c] [about=VERSION] [old]. Without "old", a robot in trial or committed runs the
 // release.
 func (p *scriptRunner) reports() [][]byte {
 	var out [][]byte
 	for _, i := range p.robots() {
 		out = append(out, p.g.healthOf(p.of(), i, func(h *member.Health) {
+			if v := p.vals("about"); v != nil {
+				h.Component, h.Release = p.g.releases[v[0]].Component, p.g.releases[v[0]].Digest()
+			}
 			for ph := member.Idle; int(ph) < member.Phases; ph++ {
 				if v := p.vals("phase"); v != nil && v[0] == ph.String() {
 					h.Phase = ph

@@ -26,8 +26,11 @@ func (s *State) start(d *Start) error {
 	if err != nil {
 		return err
 	}
+	if !plan.Settings.IsZero() && s.Level < IntermittentLevel {
+		return fmt.Errorf("%w: rolling out a release together with settings requires feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
+	}
 	if plan.Format >= IntermittentPlanFormat && s.Level < IntermittentLevel {
-		return fmt.Errorf("%w: the plan's settings or rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
+		return fmt.Errorf("%w: the plan's rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
 	}
 	if in.Verb != VerbStart || in.Plan != env.Digest() {
 		return fmt.Errorf("%w: the %s command does not refer to plan %s", ErrDecision, in.Verb, env.Digest().Short())
@@ -107,6 +110,9 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 	if s.quarantined(p.Release.Digest) && !p.DespiteQuarantine {
 		return fmt.Errorf("%w: %s was rolled back and is blocked; ship a fixed release, or use --allow-blocked with --reason", ErrForbidden, p.Release)
 	}
+	if err := s.mayStartSettings(p); err != nil {
+		return err
+	}
 	if !rel.MayReplace(p.From) {
 		return fmt.Errorf("%w: %s can only be installed over %s, but the active release is %s; roll out one of those releases first", ErrForbidden, p.Release, strings.Join(rel.From, ", "), p.From)
 	}
@@ -148,15 +154,14 @@ func (s *State) open(p *Plan, plan manifest.Digest, rel *manifest.Release, x Ext
 	if err := r.checkFloors(); err != nil {
 		return err
 	}
-	if s.component(p.Component) == nil {
-		s.Components = append(s.Components, order.Component{Name: p.Component})
-		slices.SortStableFunc(s.Components, func(a, b order.Component) int { return strings.Compare(a.Name, b.Name) })
-	}
+	s.addComponent(p.Component)
 	s.unblock(p.Release.Digest)
 	s.supersede(p)
 	s.Rollouts = r.ID
 	s.display(r)
+	s.recordPair(p)
 	s.recordNeeds(rel.Needs)
+	s.awaitNeeds(rel.Needs)
 	s.reinstate()
 	s.renewLease()
 	return errors.Join(s.checkOrderSize(), s.checkStateSize())
@@ -183,6 +188,14 @@ func (s *State) component(name string) *order.Component {
 		}
 	}
 	return nil
+}
+
+// addComponent adds a component without a release, unless it exists.
+func (s *State) addComponent(name string) {
+	if s.component(name) == nil {
+		s.Components = append(s.Components, order.Component{Name: name})
+		slices.SortStableFunc(s.Components, func(a, b order.Component) int { return strings.Compare(a.Name, b.Name) })
+	}
 }
 
 // replaced returns the rollout that p replaces, or nil.
@@ -225,6 +238,7 @@ func (s *State) supersede(p *Plan) {
 		*s.component(p.Component) = from
 		s.setFallbacks(p.Component, r.Fallbacks)
 		s.dropKept(&from)
+		s.activateSettings(&r.Plan)
 	} else {
 		s.keep(r)
 	}

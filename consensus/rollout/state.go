@@ -164,6 +164,9 @@ type Rollout struct {
 	Confirmed member.Set `cbor:"35,keyasint,omitempty"`
 	// Code is the code of Reason. It is empty if the reason was stored below IntermittentLevel.
 	Code cause.Code `cbor:"36,keyasint,omitempty"`
+	// Awaited are the dependencies that other rollouts were installing at the start. The rollout stays in
+	// order.Verify until those have ended. It is never modified in place.
+	Awaited []manifest.Need `cbor:"37,keyasint,omitempty"`
 }
 
 // State is what the voters agree on. One goroutine owns it; Clone for others.
@@ -217,6 +220,8 @@ type State struct {
 	// Offline holds the robots that the leader could not reach at the last advance. It is empty below
 	// IntermittentLevel.
 	Offline member.Set `cbor:"32,keyasint,omitempty"`
+	// Pairs holds the settings that rollouts have carried, oldest first. It is never modified in place.
+	Pairs []pair `cbor:"33,keyasint,omitempty"`
 }
 
 // Fallbacks are the releases, in addition to the previous one, that a component may roll back to.

@@ -6,15 +6,18 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
 const (
-	// WithdrawalFormat is the newest format of a Withdrawal that this build reads and writes.
+	// WithdrawalFormat is the format of a Withdrawal without Settings.
 	WithdrawalFormat = 1
-	// MaxWithdrawn bounds Withdrawal.Releases.
+	// PairWithdrawalFormat adds Settings, which only swarms at IntermittentLevel need.
+	PairWithdrawalFormat = 2
+	// MaxWithdrawn bounds Withdrawal.Releases and Withdrawal.Settings.
 	MaxWithdrawn = 8
 	// maxReinstated bounds State.Reinstated. At the bound the oldest entry is dropped.
 	maxReinstated = 32
@@ -42,6 +45,9 @@ type Withdrawal struct {
 	// lower value of Rollouts. The operator signs it before a rollout that overrides a block, because a
 	// robot that was off may still hold such a withdrawal.
 	Reinstate bool `cbor:"8,keyasint"`
+	// Settings are the releases of the fleet configuration that were rolled out with Releases; see
+	// Plan.Settings. They are rolled back in the same step. They require PairWithdrawalFormat.
+	Settings []manifest.Ref `cbor:"9,keyasint,omitempty"`
 }
 
 // Reinstated is a release whose block was overridden by the rollout with the ID Rollout.
@@ -51,19 +57,28 @@ type Reinstated struct {
 	Rollout uint64
 }
 
+// MinFormat returns the lowest format that can represent w. Format must have this value.
+func (w *Withdrawal) MinFormat() uint {
+	if len(w.Settings) > 0 {
+		return PairWithdrawalFormat
+	}
+	return WithdrawalFormat
+}
+
 // Seal puts w into an unsigned envelope.
 func (w *Withdrawal) Seal() *envelope.Envelope {
-	return envelope.New(envelope.Withdrawal, WithdrawalFormat, envelope.SwarmScope(w.Swarm), w)
+	return envelope.New(envelope.Withdrawal, w.MinFormat(), envelope.SwarmScope(w.Swarm), w)
 }
 
 // OpenWithdrawal verifies and parses a withdrawal.
 func OpenWithdrawal(data []byte, swarm string, keys envelope.Keys) (*Withdrawal, error) {
 	var w Withdrawal
-	if _, err := open(data, envelope.Withdrawal, swarm, keys, WithdrawalFormat, &w); err != nil {
+	if _, err := open(data, envelope.Withdrawal, swarm, keys, PairWithdrawalFormat, &w); err != nil {
 		return nil, err
 	}
-	if w.Format != WithdrawalFormat || w.Swarm != swarm || !manifest.ValidName(w.Component) || len(w.Reason) > MaxIntentReason ||
-		len(w.Releases) == 0 || len(w.Releases) > MaxWithdrawn || w.Lists(manifest.Digest{}) || w.Lists(w.To.Digest) {
+	if w.Format != w.MinFormat() || w.Swarm != swarm || !manifest.ValidName(w.Component) || len(w.Reason) > MaxIntentReason ||
+		len(w.Releases) == 0 || len(w.Releases) > MaxWithdrawn || w.Lists(manifest.Digest{}) || w.Lists(w.To.Digest) ||
+		len(w.Settings) > MaxWithdrawn || slices.ContainsFunc(w.Settings, manifest.Ref.IsZero) {
 		return nil, fmt.Errorf("%w: invalid rollback (format %d, swarm %q, component %q, %d releases)", ErrDecision, w.Format, w.Swarm, w.Component, len(w.Releases))
 	}
 	return &w, nil
@@ -101,6 +116,11 @@ func (w *Withdrawal) Amend(o *order.Order, active []byte) *order.Order {
 	}
 	if c := out.Component(w.Component); c != nil {
 		w.retarget(c, active, out.Quarantined(w.To.Digest))
+		for _, settings := range w.settingsFor(c) {
+			if config := out.Component(fleetconfig.Component); config != nil && leaveSettings(config, settings, out.Quarantined) && !out.Quarantined(settings.Digest) {
+				out.Quarantine = append(out.Quarantine, settings.Digest)
+			}
+		}
 	}
 	for len(out.Quarantine) > order.MaxQuarantine { // a new generation may start from the result
 		oldest := slices.IndexFunc(out.Quarantine, func(d manifest.Digest) bool { return !d.IsZero() })
@@ -131,6 +151,15 @@ func (w *Withdrawal) retarget(c *order.Component, active []byte, blocked bool) b
 	return true
 }
 
+// settingsFor returns the settings to roll back, given w's component after retarget. The settings stay
+// if the robots do not return to an older release.
+func (w *Withdrawal) settingsFor(c *order.Component) []manifest.Ref {
+	if c.Active.Counter >= w.Releases[0].Counter {
+		return nil
+	}
+	return w.Settings
+}
+
 // withdraw records a withdrawal. Robots have followed it already, so a dependency that has appeared
 // since the operator signed it is no reason to refuse it.
 func (s *State) withdraw(data, active []byte) error {
@@ -155,6 +184,10 @@ func (s *State) withdraw(data, active []byte) error {
 	}
 	if w.retarget(c, active, s.quarantined(w.To.Digest)) {
 		s.setFallbacks(c.Name, nil)
+		s.rollBackCarried(c)
+	}
+	for _, settings := range w.settingsFor(c) {
+		s.withdrawSettings(settings)
 	}
 	if r := s.unfinishedOf(c.Name); r != nil && w.Lists(r.Plan.Release.Digest) && r.Status != order.RollingOff {
 		s.display(r)
@@ -164,6 +197,10 @@ func (s *State) withdraw(data, active []byte) error {
 		s.setReason(why)
 	}
 	s.blockAbandoned(c.Name)
+	if r := s.settingsRollout(); r != nil && s.carriesBlocked(r) {
+		s.display(r)
+		s.startRollback(why)
+	}
 	s.blockStranded(earlier)
 	return nil
 }

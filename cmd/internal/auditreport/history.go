@@ -211,7 +211,7 @@ func (s *history) withdrawal(e entry, data []byte, state string) error {
 	var w rollout.Withdrawal
 	sealed, by, err := s.signedBy(e.sets, data, envelope.Withdrawal, envelope.SwarmScope(s.swarm.name), planRole)
 	if err == nil {
-		err = sealed.Open(rollout.WithdrawalFormat, &w)
+		err = sealed.Open(rollout.PairWithdrawalFormat, &w)
 	}
 	if err == nil && w.Component == s.component && len(w.Releases) > 0 {
 		s.add(e, "signed command "+sealed.Digest().Short(), "%s rolls back %s without a quorum (%s)%s", names(by), w.Releases[0].Version, state, human.WithCause("", w.Reason))
