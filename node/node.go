@@ -224,7 +224,9 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
 		n.voter.Run, n.stateCopy.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
-		func(ctx context.Context) error { return n.history.RecordOrders(ctx, k, stored, n.transfer.ApplyLimits) },
+		func(ctx context.Context) error {
+			return n.history.RecordOrders(ctx, k, stored, n.transfer.Plans.Plan, n.transfer.ApplyLimits)
+		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
 		n.rollbacks.Spread, n.voter.RecordWithdrawals,

@@ -41,6 +41,8 @@ type Event struct {
 	Key string `json:"key,omitempty"`
 	// Cause is the reason as a code with fields; see RolloutView.
 	Cause *cause.Cause `json:"cause,omitempty"`
+	// Settings is the version of the fleet configuration that the rollout carries, if any.
+	Settings string `json:"settings,omitempty"`
 }
 
 // DescribeBootstrap describes the start of a generation for users.

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -35,6 +36,33 @@ type RolloutView struct {
 	// Updated names the robots that Counts.Committed counts. Older agents omit it.
 	Updated []string       `json:"updated,omitzero"`
 	Counts  *RolloutCounts `json:"counts,omitempty"`
+	// Settings is the release of the fleet configuration that the rollout carries, and SettingsFrom the
+	// one that it replaces. They are absent if there is none, or if the node lacks the plan.
+	Settings     *ReleaseName `json:"settings,omitempty"`
+	SettingsFrom *ReleaseName `json:"settings_from,omitempty"`
+}
+
+// OfSettings returns r if it is a rollout of the fleet configuration. If r carries settings, it describes
+// them as a rollout of their own. Otherwise it returns nil.
+func (r *RolloutView) OfSettings() *RolloutView {
+	if r.Component == fleetconfig.Component {
+		return r
+	}
+	if r.Settings == nil {
+		return nil
+	}
+	out := *r
+	out.Component, out.Release, out.From, out.Settings, out.SettingsFrom = fleetconfig.Component, *r.Settings, r.SettingsFrom, nil, nil
+	return &out
+}
+
+// Subject names what the rollout installs: "app 1.2", or "app 1.2 with settings version 4".
+func (r *RolloutView) Subject() string {
+	text := r.Component + " " + r.Release.String()
+	if r.Settings != nil {
+		text += " with " + fleetconfig.DescribeVersion(r.Settings.Version)
+	}
+	return text
 }
 
 // Code returns the code of the rollout's reason, or "" if it has no reason. Unlike Cause, it also

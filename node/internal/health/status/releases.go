@@ -29,7 +29,10 @@ func (sn *Snapshot) Releases() *model.Releases {
 			if c := o.Component(l.Component); c != nil {
 				w.Active, w.Previous = c.Active.Digest == l.Ref.Digest, c.Previous.Digest == l.Ref.Digest
 			}
-			w.Rolling = o.Rollout != nil && !o.Rollout.Status.Final() && o.Rollout.Release.Digest == l.Ref.Digest
+			if r := o.Rollout; r != nil && !r.Status.Final() {
+				p := sn.Plans[r.Plan]
+				w.Rolling = r.Release.Digest == l.Ref.Digest || p != nil && p.Settings == l.Ref
+			}
 		}
 		if rel := sn.Release(l.Ref.Digest); rel != nil {
 			w.Notes = rel.Notes

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
@@ -30,6 +31,9 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
 		Reason: sn.withFullQuote(v, r.Component, why.Cause(), why.String()), Cause: why.Cause(),
 		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened),
+	}
+	if p := sn.Plans[r.Plan]; p != nil {
+		view.Settings, view.SettingsFrom = model.ReleaseByRef(fleetconfig.Component, p.Settings), model.ReleaseByRef(fleetconfig.Component, p.SettingsFrom)
 	}
 	view.Counts, view.Updated = sn.countRollout(v, r)
 	if missing, known := sn.pendingRobots(v, r); known {
@@ -144,11 +148,11 @@ func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only membe
 // rolloutText describes the state of the last rollout in one line. It adds the progress of a running
 // rollout and the pending robots of an ended one, if this node receives the reports of all robots.
 func (sn *Snapshot) rolloutText(v *verified.View) string {
-	r, text := v.Order.Rollout, rollout.ExplainNamed(v.Order, v.Roster)
+	r := v.Order.Rollout
 	if r == nil {
-		return text
+		return rollout.ExplainNamed(v.Order, v.Roster)
 	}
-	text = sn.withFullQuote(v, r.Component, r.Why(v.Roster).Cause(), text)
+	text := sn.withFullQuote(v, r.Component, r.Why(v.Roster).Cause(), rollout.ExplainPlanned(v.Order, v.Roster, sn.Plans[r.Plan]))
 	pending, known := sn.pendingRobots(v, r)
 	switch {
 	case !known:

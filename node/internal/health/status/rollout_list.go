@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -43,6 +44,10 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	for i := len(events) - 1; i >= 0; i-- {
 		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
 			r := pastRollout(e)
+			if e.Settings != "" && v.Trust != nil {
+				l, _ := v.Trust.Release(fleetconfig.Component, e.Settings)
+				r.Settings = model.ReleaseByRef(fleetconfig.Component, l.Ref)
+			}
 			r.Text, r.Reason = sn.withFullQuote(v, r.Component, r.Cause, r.Text), sn.withFullQuote(v, r.Component, r.Cause, r.Reason)
 			inferOutcome(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))
 			out.Rollouts = append(out.Rollouts, r)
@@ -99,7 +104,7 @@ func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 	o, d := v.Order, e.Release.Digest
 	is := func(s order.Status, format string, args ...any) {
 		e.Status, e.Final = s.String(), s.Final()
-		e.Text = fmt.Sprintf("Rollout %d (%s %s): ", e.ID, e.Component, e.Release.Version) + fmt.Sprintf(format, args...)
+		e.Text = fmt.Sprintf("Rollout %d (%s): ", e.ID, e.Subject()) + fmt.Sprintf(format, args...)
 	}
 	switch c := o.Component(e.Component); {
 	case interruptedByBootstrap(e, v.Genesis):

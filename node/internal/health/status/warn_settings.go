@@ -16,7 +16,7 @@ func (c *localCheck) applyHint(hint string) string {
 		hint = "on the operator's laptop, " + hint
 	}
 	for _, r := range c.status.Open() {
-		if r.Component == fleetconfig.Component && r.StatusValue() != order.RollingOff {
+		if r = r.OfSettings(); r != nil && r.StatusValue() != order.RollingOff {
 			return fmt.Sprintf("wait for rollout %d (%s); if this warning remains, %s", r.ID, fleetconfig.DescribeVersion(r.Release.String()), hint)
 		}
 	}

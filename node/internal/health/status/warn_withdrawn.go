@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -70,6 +71,9 @@ func findRolloutRollback(c *check) {
 		if r.Component == fleetconfig.Component { // a corrected file may equal the active version, which leaves nothing to apply
 			next = "the robots return to the earlier settings automatically; find the cause (starling rollout show " + id +
 				"), and correct the source file before the next starling config apply; this notice ends after 24 hours, or when the next version is rolled out"
+		}
+		if r.Code() == cause.RolloutNeedLost {
+			next = "roll out a fixed dependency, then run: starling rollout start " + r.Component + "/" + r.Release.Version
 		}
 		c.holds("", id, alertstate.Description{
 			Text: c.withRollbackReason(text, r), Robots: failed,

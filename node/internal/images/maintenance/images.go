@@ -64,6 +64,14 @@ func (im *Images) needs(v *verified.View) *inventory.Needs {
 	for _, w := range im.Plans.ConcurrentViews(v) {
 		concurrent = append(concurrent, w.Order.Rollout)
 	}
+	for _, r := range append(slices.Clip(concurrent), plans.OpenRollout(v)) {
+		if r == nil {
+			continue
+		}
+		if settings := im.Plans.CarriedSettings(v, r); settings != nil {
+			concurrent = append(concurrent, settings)
+		}
+	}
 	return im.Cache.Needs(v, im.Cluster.Releases, concurrent)
 }
 

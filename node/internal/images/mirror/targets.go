@@ -63,6 +63,9 @@ func (sw Swarm) targets(v *verified.View) (all []target) {
 	for _, w := range append([]*verified.View{v}, sw.Plans.ConcurrentViews(v)...) {
 		if r := plans.OpenRollout(w); r != nil {
 			add(r.Release, r.From, rollingOut, r.Plan)
+			if s := sw.Plans.CarriedSettings(v, r); s != nil {
+				add(s.Release, s.From, rollingOut, s.Plan)
+			}
 		}
 	}
 	for _, c := range v.Order.Components {

@@ -125,6 +125,7 @@ func (t *task) sync(ctx context.Context) error {
 		if _, err := m.Documents.Plan(ctx, v, t.plan); err != nil {
 			return fmt.Errorf("download the rollout's plan: %w", err)
 		}
+		async.Signal(m.replan) // it may name settings
 	}
 	notice, packErr := t.syncPack(ctx, v)
 	during, stop := ctx, func() bool { return false }

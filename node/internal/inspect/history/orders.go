@@ -15,8 +15,9 @@ import (
 
 // RecordOrders adds events for the swarm's decisions as k verifies them, until ctx ends. It calls
 // the callback once for each new view. The first new view is compared with the view given as "was",
-// so all changes made while the node was offline are recorded together.
-func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verified.View, after func()) error {
+// so all changes made while the node was offline are recorded together. The function planOf
+// returns nil for a plan that the node lacks.
+func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verified.View, planOf func(*verified.View, *order.Rollout) *rollout.Plan, after func()) error {
 	latest := map[uint64]string{} // text by rollout, because orders alternate between concurrent rollouts
 	for {
 		select {
@@ -26,6 +27,11 @@ func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verifi
 		}
 		v := k.View()
 		for _, e := range Changes(was, v) {
+			if e.Rollout != 0 {
+				if p := planOf(v, v.Order.Rollout); p != nil && !p.Settings.IsZero() {
+					e.Settings, e.Text = p.Settings.Version, rollout.ExplainPlanned(v.Order, v.Roster, p)
+				}
+			}
 			if e.Rollout != 0 && latest[e.Rollout] == e.Text {
 				continue
 			}

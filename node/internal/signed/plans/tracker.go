@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -148,6 +149,18 @@ func (pt *Tracker) Plan(v *verified.View, r *order.Rollout) *rollout.Plan {
 	}
 	pt.Cache.Put(r.Plan, p)
 	return p
+}
+
+// CarriedSettings describes the settings that the rollout r carries as a rollout of their own. It
+// returns nil if r carries none, or if its plan is not stored locally.
+func (pt *Tracker) CarriedSettings(v *verified.View, r *order.Rollout) *order.Rollout {
+	p := pt.Plan(v, r)
+	if p == nil || p.Settings.IsZero() {
+		return nil
+	}
+	out := *r
+	out.Component, out.Release, out.From = fleetconfig.Component, p.Settings, p.SettingsFrom
+	return &out
 }
 
 // OpenRollout returns the rollout whose plan currently limits transfers, or nil. A rollout that is

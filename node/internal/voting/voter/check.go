@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus"
@@ -153,8 +154,8 @@ func checkVoters(roster *member.Roster, prev, next *rollout.State) error {
 }
 
 // checkStart repeats the operator's checks for a new rollout. The owner must have signed the
-// release, and the rollout's extract (its copy of the roster data that it needs) must match the
-// roster.
+// release and the settings that it carries. The rollout's extract (its copy of the roster data that it
+// needs) must match the roster.
 func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	doc, err := vt.Cluster.Docs.Get(join.ReleaseDocument, r.Plan.Release.Digest)
 	if err != nil {
@@ -168,6 +169,11 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 	rel, err := listed.VerifyRelease(doc)
 	if err != nil {
 		return err
+	}
+	if settings := r.Plan.Settings; !settings.IsZero() {
+		if l, ok := listed.Release(fleetconfig.Component, settings.Version); !ok || l.Ref != settings {
+			return fmt.Errorf("the owner has not signed %s", fleetconfig.DescribeVersion(settings.Version))
+		}
 	}
 	roster, err := vt.loadRoster(v, r.Extract.Roster, listed, v.Trust)
 	if err != nil {
@@ -189,13 +195,19 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 // rollout's copy of the roster data, because the state could never accept that report.
 func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 	r := next.Rollout
+	components := []string{r.Plan.Component}
+	if !r.Plan.Settings.IsZero() {
+		components = append(components, fleetconfig.Component)
+	}
 	for _, i := range r.Opened.All() {
-		f, ok := vt.Health.Failure(member.Index(i), r.Plan.Component)
-		if !ok || !next.Lacks(&f.Health) {
-			continue
-		}
-		if _, _, err := member.OpenHealth(f.Sealed, v.Swarm, r.Extract.Key); err == nil {
-			return fmt.Errorf("the leader has omitted the failure of member %d: %s", i, f.Reason)
+		for _, component := range components {
+			f, ok := vt.Health.Failure(member.Index(i), component)
+			if !ok || !next.Lacks(&f.Health) {
+				continue
+			}
+			if _, _, err := member.OpenHealth(f.Sealed, v.Swarm, r.Extract.Key); err == nil {
+				return fmt.Errorf("the leader has omitted the failure of member %d: %s", i, f.Reason)
+			}
 		}
 	}
 	return nil
