@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -77,8 +78,8 @@ func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, erro
 	if err != nil {
 		return false, err
 	}
-	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d }) // the list is sorted newest first
-	return i >= 0 && all.Rollouts[i].StatusValue() == order.Reverted, nil
+	i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == d || r.Settings.Ref().Digest == d }) // the list is sorted newest first
+	return i >= 0 && all.Rollouts[i].StatusValue() == order.Reverted && all.Rollouts[i].Code() != cause.RolloutNeedLost, nil
 }
 
 // checkFallback rejects a downgrade to a release that is not a fallback of the active release.

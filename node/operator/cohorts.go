@@ -35,10 +35,16 @@ func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Previe
 	if err := p.checkCanaries(voters); err != nil {
 		return nil, err
 	}
-	if len(plan.Choice.First) > 0 || p.namesRobots() && p.Selection.Canaries.IsZero() {
-		return rollout.NewPreview(plan, x, voters)
+	switch {
+	case len(plan.Choice.First) > 0:
+	case !p.namesRobots() || !p.Selection.Canaries.IsZero():
+		return p.searchSeed(plan, x, voters)
+	default:
+		if err := p.seedForSettings(plan, x); err != nil {
+			return nil, err
+		}
 	}
-	return p.searchSeed(plan, x, voters)
+	return rollout.NewPreview(plan, x, voters)
 }
 
 // searchSeed tries random seeds for the plan's assignment of robots to stages, and sets the best

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -84,14 +85,21 @@ type unmetNeed struct {
 
 // unmetNeeds returns the dependencies of rel that some robots do not satisfy. The second result is
 // the set of those robots. The third result is the subset that needs another rollout or manual
-// intervention.
-func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unmetNeed, lack, stuck member.Set) {
+// intervention. A dependency counts as met if the rollout carries it as its settings, or waits for it.
+func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings manifest.Ref) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
 		s := unmetNeed{need: n, agent: isAgent(rel), config: fleetconfig.IsRelease(rel)}
 		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
 			s.configHint = ": " + n.Component + ": {driver: data}"
 		}
 		r := v.Swarm().OpenRollout(n.Component)
+		if n.Component == fleetconfig.Component {
+			r = v.Swarm().SettingsRollout()
+		}
+		awaited := v.Swarm().awaits(n, r)
+		if n.Component == fleetconfig.Component && n.Counter > 0 && (awaited || settings.Counter >= n.Counter) {
+			continue // robots do not report this component before they have settings
+		}
 		on := v.Swarm().Active(n.Component).Counter >= n.Counter || r != nil && r.Release.Counter >= n.Counter // the needed release is active or is being rolled out
 		for i := range all.Nodes {
 			w := &all.Nodes[i]
@@ -105,7 +113,7 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unme
 				continue
 			case len(w.Reports) > 0 && at < 0:
 				list = &s.without
-			case n.Component == rel.Component, at >= 0 && w.Reports[at].Running != nil && w.Reports[at].Running.Counter >= n.Counter:
+			case n.Component == rel.Component, awaited, at >= 0 && w.Reports[at].Running != nil && w.Reports[at].Running.Counter >= n.Counter:
 				continue
 			case on:
 				list = &s.behind
@@ -122,6 +130,13 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes) (out []unme
 		}
 	}
 	return out, lack, stuck
+}
+
+// awaits reports whether a rollout that starts now waits for the open rollout r, which may be nil, to
+// deliver a dependency.
+func (s Swarm) awaits(n manifest.Need, r *node.RolloutView) bool {
+	return r != nil && s.Status.Order.Level >= rollout.IntermittentLevel && r.StatusValue() != order.RollingOff &&
+		s.Active(n.Component).Counter < n.Counter && n.Counter <= r.Release.Counter
 }
 
 // restrictToRobots limits each unmet dependency to the given robots, and drops the entries that
@@ -177,7 +192,7 @@ func (s *unmetNeed) remedy(v *Operator) string {
 
 // checkNeedsDelivered rejects a plan while another rollout is still delivering a dependency to some
 // of the plan's robots. The plan's stages would complete without those robots, which would then
-// update unmonitored.
+// update unmonitored. From rollout.IntermittentLevel on, the rollout waits instead.
 func checkNeedsDelivered(v *Operator, p *Draft) error {
 	for _, s := range p.unmet {
 		r := v.Swarm().OpenRollout(s.need.Component)
@@ -229,7 +244,8 @@ type withdrawal struct {
 	component string
 	from      manifest.Ref
 	to        manifest.Ref
-	partial   bool // it also removes the releases of completed partial rollouts
+	settings  []manifest.Ref // the releases of the fleet configuration that are rolled back with it
+	partial   bool           // it also removes the releases of completed partial rollouts
 }
 
 // breaks reports whether the release r of another component needs a release that w removes. It
@@ -258,7 +274,7 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 	}
 	const first = "roll back the dependent release first, then repeat this command: starling rollback "
 	for _, r := range v.Status.Open() {
-		if r.Component != w.component && r.StatusValue() != order.RollingOff && w.breaks(ctx, v, &r.Release) {
+		if r.Component != w.component && r.StatusValue() != order.RollingOff && r.Code() != cause.RolloutAwaitsNeed && w.breaks(ctx, v, &r.Release) {
 			return refuse(r.Component, &r.Release, fmt.Sprint(first, r.ID))
 		}
 	}

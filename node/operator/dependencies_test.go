@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -30,7 +31,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 		}
 	}
 	said := func() []string {
-		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all, manifest.Ref{})
 		divide(t, v, p, all)
 		require.NoError(t, checkNeedsSatisfiable(v, p))
 		for _, i := range []int{4, 5, 6} {
@@ -52,14 +53,19 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 	err := checkNeedsDelivered(v, p)
 	require.ErrorContains(t, err, "app 1.1 needs models with release counter 21, which rollout 7 has not installed on r05 r06 yet")
 	require.Equal(t, "use --only to select robots that have the dependency, or try again after: starling rollout wait 7", api.ProblemOf(err).Next)
-	v.Status.Beside = nil
+	level := v.Status.Order.Level
+	v.Status.Order.Level = rollout.IntermittentLevel // the rollout waits instead
+	p.unmet, p.unready, _ = unmetNeeds(v, p.Release, all, manifest.Ref{})
+	require.NoError(t, checkNeedsDelivered(v, p))
+	require.Equal(t, []int{6}, p.unready.All(), "only the robot without the component")
+	v.Status.Beside, v.Status.Order.Level = nil, level
 
 	// A rollout in which no robot can update is rejected.
 	v.Status.Components = nil
 	for i := range all.Nodes {
 		all.Nodes[i].Reports = nil
 	}
-	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all, manifest.Ref{})
 	err = checkNeedsSatisfiable(v, p)
 	require.ErrorContains(t, err, "no robot can install app 1.1 now: the release needs models with release counter 21, which is missing on r01 r02 r03")
 	require.Equal(t, "ship models first: starling ship PATH --component models --version V", api.ProblemOf(err).Next)
@@ -77,7 +83,7 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 		}
 		all.Nodes[i].Reports = []node.ReportView{{Component: has}} // nothing is installed yet
 	}
-	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all, manifest.Ref{})
 	divide(t, v, p, all)
 	require.NoError(t, checkNeedsSatisfiable(v, p))
 	require.False(t, p.Preview.Canaries.Has(5) || p.Preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
@@ -89,7 +95,7 @@ func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
 	for i := range all.Nodes {
 		all.Nodes[i].Reports[0].Component = "maps"
 	}
-	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all)
+	p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, all, manifest.Ref{})
 	require.ErrorContains(t, checkNeedsSatisfiable(v, p), "no robot can install app 1.1 now: component app is not configured on r01 r02 r03")
 }
 

@@ -2,11 +2,17 @@ package operator
 
 import (
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 )
 
 func TestCanariesAreDrawnAmongAffectedRobots(t *testing.T) {
@@ -40,4 +46,60 @@ func (f *fleet) affect(robots string) {
 	var err error
 	f.Selection.Affected, err = f.Swarm.Select("affected", f.selector(robots))
 	require.NoError(f, err)
+}
+
+// settingsFleet returns a fleet with a plan for settings. Only the named robots run their program.
+func settingsFleet(t *testing.T, running ...string) *fleet {
+	f := newFleet(t, rollout.IntermittentLevel)
+	f.plan.Component, f.Release.Component = fleetconfig.Component, fleetconfig.Component
+	f.plan.Release = f.Release.Ref()
+	for i := range f.Nodes {
+		r := node.ReportView{Component: "app", Running: &node.ReleaseName{Version: "1.0"}, Program: member.ProgramDown}
+		if slices.Contains(running, string(f.Nodes[i].ID)) {
+			r.Program = member.ProgramRunning
+		}
+		f.Nodes[i].Reports = []node.ReportView{r}
+	}
+	return f
+}
+
+func TestSettingsHaveACanaryThatRunsAProgram(t *testing.T) {
+	for name, c := range map[string]struct {
+		running, affected, canary string
+		want                      []string
+	}{
+		"drawn":                 {running: "r01,r05", want: []string{"r05"}},
+		"a voter if necessary":  {running: "r01", want: []string{"r01"}},
+		"affected":              {running: "r01,r05", affected: "r01,r06", want: []string{"r01"}},
+		"offline":               {running: "r08", affected: "r06,r08", want: []string{"r06", "r08"}},
+		"named without program": {running: "r05", canary: "r06", want: []string{"r05", "r06"}},
+		"named but unaffected":  {running: "r05,r06", affected: "r05", canary: "r06", want: []string{"r05", "r06"}},
+		"named and running":     {running: "r05,r06", canary: "r06", want: []string{"r06"}},
+		"label":                 {running: "r05,r06", canary: "site=yard", want: []string{"r06"}},
+		"no affected one runs":  {running: "r05", affected: "r06", want: []string{"r06"}},
+		"no program at all":     {canary: "r06", want: []string{"r06"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := settingsFleet(t, strings.Split(c.running, ",")...)
+			f.Selection.Canaries = f.selector(c.canary)
+			f.affect(c.affected)
+			require.Equal(t, c.want, f.names(f.stages().Canaries))
+		})
+	}
+	f := settingsFleet(t, "r05", "r06")
+	f.stages()
+	require.Equal(t, []string{"r05", "r06"}, f.names(f.plan.Choice.Substitutes.Minus(f.plan.Choice.Fixed)))
+}
+
+func TestAReleaseWithSettingsHasAnAffectedCanary(t *testing.T) {
+	f := newFleet(t, rollout.IntermittentLevel)
+	f.Random, f.Selection.Settings = rand.NewChaCha8([32]byte{}), manifest.Ref{Version: "1", Counter: 1, Digest: manifest.Sum(nil)}
+	f.affect("r13")
+	require.Equal(t, []string{"r13"}, f.names(f.stages().Canaries))
+	require.Equal(t, f.Selection.Settings, f.plan.Settings)
+	require.Empty(t, f.plan.Choice.Fixed, "every robot tests the release")
+
+	f.Swarm.Status.Order.Level = rollout.WindowLevel
+	_, err := f.try()
+	require.ErrorContains(t, err, "--with-config requires feature level 7")
 }

@@ -44,7 +44,7 @@ func (p *Planner) limitSubstitutes(component string, c *rollout.Choice, named bo
 	if !p.handlesOffline() {
 		return nil
 	}
-	c.Fixed = p.Swarm.Pinned(component).Union(p.Unready).Union(p.unaffected()).Trim()
+	c.Fixed = p.Swarm.Pinned(component).Union(p.Unready).Union(p.uninformative(component)).Trim()
 	var err error
 	switch canaries := p.Selection.Canaries; {
 	case len(canaries.Labels) > 0:

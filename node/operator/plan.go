@@ -31,14 +31,15 @@ type Draft struct {
 	star      string // the .star file, while the release is not published
 	repeats   bool   // the draft comes from Replan
 
-	offline     []string      // robots of the plan that are offline
-	ignoresPins member.Set    // pinned robots that may be too old to respect pins
-	unmet       []unmetNeed   // dependencies of the release that some robots lack
-	unready     member.Set    // robots that lack a dependency or disk space; they update last
-	stuck       member.Set    // robots whose missing dependency will not arrive automatically
-	diskSpace   node.Room     // free disk space; zero until the robots have been queried
-	facts       *node.Facts   // nil until the robots have been queried
-	measured    *knownMetrics // nil unless the plan watches metrics
+	offline       []string      // robots of the plan that are offline
+	ignoresPins   member.Set    // pinned robots that may be too old to respect pins
+	unmet         []unmetNeed   // dependencies of the release that some robots lack
+	unready       member.Set    // robots that lack a dependency or disk space; they update last
+	stuck         member.Set    // robots whose missing dependency will not arrive automatically
+	uninformative member.Set    // robots that cannot test the settings that the plan rolls out
+	diskSpace     node.Room     // free disk space; zero until the robots have been queried
+	facts         *node.Facts   // nil until the robots have been queried
+	measured      *knownMetrics // nil unless the plan watches metrics
 }
 
 // A PlanRequest describes the rollout to plan. Exactly one of Version, File and Signed must be set.
@@ -155,7 +156,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 		return nil, err
 	}
 	if p.Plan.Release.Counter > p.Plan.From.Counter { // a downgrade does not wait for dependencies
-		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, p.withBuiltInReports(all))
+		p.unmet, p.unready, p.stuck = unmetNeeds(v, p.Release, p.withBuiltInReports(all), p.selection.Settings)
 	}
 	p.markFullDisks(v)
 	planner, isNew := p.planner(ctx, v, all), p.Preview == nil && p.sealed == nil
@@ -193,7 +194,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan), v.CheckWindow(p.Plan)); err != nil {
 		return nil, err
 	}
-	p.offline = offlineRobots(all, p.Preview)
+	p.offline, p.uninformative = offlineRobots(all, p.Preview), planner.uninformative(p.Plan.Component)
 	p.ignoresPins = robotsIgnoringPins(v.Swarm().Pinned(p.Plan.Component), all)
 	p.Cost, err = p.costOf(ctx, v, all)
 	return p, err

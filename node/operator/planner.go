@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -26,7 +25,8 @@ type Selection struct {
 	Replace  bool     // the plan replaces the open rollout of its component
 	InUse    bool     // soak time counts only while a robot is working
 	// Affected, if not empty, are the only robots that the release changes; see [fleetconfig.Changes].
-	// The canaries are drawn among them, and the other robots go last.
+	// The canaries are drawn among them, and the other robots go last. With Settings, they are the robots
+	// that the settings change, and the planner only tries to have a canary among them.
 	Affected member.Set
 	// OnSilence selects how the rollout treats a robot that stops reporting during its update.
 	OnSilence Silence
@@ -68,10 +68,7 @@ type Planner struct {
 // selection, and Divide searches for a suitable seed instead.
 func (p *Planner) Choose(plan *rollout.Plan) error {
 	named := len(p.Selection.Canaries.Names) > 0
-	if !p.Selection.Settings.IsZero() {
-		plan.IncludeSettings(p.Selection.Settings, p.Swarm.Active(fleetconfig.Component))
-	}
-	if err := cmp.Or(p.chooseOnSilence(plan), p.focus(plan)); err != nil {
+	if err := cmp.Or(p.carry(plan), p.chooseOnSilence(plan), p.focus(plan)); err != nil {
 		return err
 	}
 	c, err := p.selected(plan.Component)
@@ -91,7 +88,7 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 	if err := p.checkConflicts(&c); err != nil {
 		return err
 	}
-	c.Last = p.unavailable(plan.Component).Union(p.unaffected()).Minus(c.First).Trim()
+	c.Last = p.unavailable(plan.Component).Union(p.uninformative(plan.Component)).Minus(c.First).Trim()
 	if err := p.limitSubstitutes(plan.Component, &c, named); err != nil {
 		return err
 	}
@@ -175,7 +172,7 @@ func (p *Planner) Rebase(plan *rollout.Plan) error {
 	}
 	plan.From = p.Swarm.Active(plan.Component)
 	if open.StageValue() != order.Soak || open.StatusValue() != order.Running {
-		return nil
+		return p.carry(plan)
 	}
 	replaced, err := p.PlanOf(open)
 	if err != nil {
@@ -184,7 +181,7 @@ func (p *Planner) Rebase(plan *rollout.Plan) error {
 	if len(replaced.Choice.Only) == 0 { // a partial rollout never changes the active release
 		plan.From = open.Release.Ref()
 	}
-	return nil
+	return p.carry(plan)
 }
 
 // replace changes the plan so that its start ends the open rollout of the same component. If the

@@ -137,6 +137,13 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if comp == fleetconfig.Component {
 		v.warnRestoredSecrets(ctx, w.from, w.to)
 	}
+	var restored manifest.Ref
+	if w.settings, restored, err = v.carriedSettings(ctx, w); err != nil {
+		return nil, err
+	} else if len(w.settings) > 0 {
+		v.notify("This also rolls back %s, which was rolled out with the release", fleetconfig.DescribeVersion(w.settings[0].Version))
+		v.warnRestoredSecrets(ctx, w.settings[0], restored)
+	}
 	if q.Confirm != nil {
 		if err := q.Confirm(fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", comp, what, goal)); err != nil {
 			return nil, err

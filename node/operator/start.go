@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -94,6 +95,10 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("roll back with starling rollback, or wait for the rollout to end: starling rollout wait %d", r.ID),
 				"%srollout %d (%s %s) has not ended, and feature level %d allows only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, level)
+		case component == fleetconfig.Component && r.Settings != nil:
+			return problem(api.Refused, fmt.Sprintf("roll it back with starling rollback %d, or wait for it to end: starling rollout wait %[1]d; "+
+				"to change its settings, ship a new version with --with-config --replace", r.ID),
+				"%srollout %d (%s) has not ended, and only one rollout at a time can change the settings", v.starterPrefix(r.ID), r.ID, r.Subject())
 		case r.Component == component && (!replace || r.StatusValue() == order.RollingOff):
 			return problem(api.Refused, fmt.Sprintf("add --replace to replace that rollout, roll it back with starling rollback %d, or wait for it to end: starling rollout wait %d", r.ID, r.ID),
 				"%srollout %d (%s %s) has not ended, and a component can have only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release)

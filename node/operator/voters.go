@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -64,6 +65,9 @@ func (v *Operator) restart(ctx context.Context, r *node.RolloutView) error {
 	}
 	plan := *earlier
 	plan.From = v.Swarm().Active(plan.Component)
+	if !plan.Settings.IsZero() {
+		plan.SettingsFrom = v.Swarm().Active(fleetconfig.Component)
+	}
 	before := []string{order.Verify.String(), order.Sim.String()}
 	if plan.Sim && !slices.Contains(before, r.Stage) || plan.HIL && !slices.Contains(append(before, order.HIL.String()), r.Stage) {
 		plan.Sim, plan.HIL = false, plan.HIL && r.StageValue() == order.HIL

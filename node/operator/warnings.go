@@ -23,8 +23,10 @@ func (p *Draft) Warnings(v *Operator) []string {
 	if p.Undeliverable != "" {
 		out = append(out, p.Undeliverable)
 	}
-	if w := p.versionWarning(); w != "" {
-		out = append(out, w)
+	for _, w := range []string{p.versionWarning(), p.settingsRolloutWarning(v), p.canaryWarning(v.Roster)} {
+		if w != "" {
+			out = append(out, w)
+		}
 	}
 
 	if r := p.mustRollBack(v); r != nil {
@@ -96,7 +98,7 @@ func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	for _, s := range p.Preview.Stages {
 		if s.Stage == order.Wave {
 			for _, i := range s.Robots.All() {
-				if affected := p.selection.Affected; !seen[kind(i)] && (affected.Count() == 0 || affected.Has(i)) {
+				if affected := p.selection.Affected; !seen[kind(i)] && (affected.Count() == 0 || affected.Has(i) || !p.selection.Settings.IsZero()) {
 					out = append(out, string(r.At(member.Index(i)).ID))
 				}
 			}

@@ -139,7 +139,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	if !shown { // r is out of date
 		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
 		if len(r.Missing) == 0 && r.StatusValue() == order.Finished && !followed {
-			r.Text = fmt.Sprintf("Rollout %d (%s %s): completed", r.ID, r.Component, &r.Release)
+			r.Text = fmt.Sprintf("Rollout %d (%s): completed", r.ID, r.Subject())
 		}
 	}
 	return r, err

@@ -73,7 +73,7 @@ func (v *Operator) describeWithdrawal(ctx context.Context, w withdrawal) (*rollo
 	if err != nil {
 		return nil, err
 	}
-	d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{w.from}, To: w.to, Rollouts: all.Started}
+	d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{w.from}, To: w.to, Rollouts: all.Started, Settings: w.settings}
 	seen := map[manifest.Digest]bool{w.from.Digest: true}
 	for _, r := range all.Rollouts { // newest first
 		l, listed := v.Trust.ReleaseByDigest(r.Release.Digest)
@@ -146,7 +146,7 @@ func (v *Operator) sendWithdrawal(ctx context.Context, d *rollout.Withdrawal) (*
 	if err != nil {
 		return nil, err
 	}
-	d.Format, d.Swarm = rollout.WithdrawalFormat, v.Status.Swarm
+	d.Format, d.Swarm = d.MinFormat(), v.Status.Swarm
 	sealed, err := signEnvelope(d.Seal(), key)
 	if err != nil {
 		return nil, err

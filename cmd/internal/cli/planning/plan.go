@@ -150,7 +150,7 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 		return err
 	}
 	return c.Result(follow.NewRolloutResult(r), func() {
-		c.Print("Rollout %d (%s %s): started", r.ID, r.Component, &r.Release)
+		c.Print("Rollout %d (%s): started", r.ID, r.Subject())
 		c.Hint("starling rollout watch %d", r.ID)
 	})
 }

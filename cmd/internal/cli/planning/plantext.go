@@ -29,6 +29,9 @@ func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	c.Table(p.stageRows(v, c.Verbose))
 	c.Print("")
 	field := func(label, text string) { c.Print("%-10s %s", label+":", text) }
+	if s := p.Plan.Settings; !s.IsZero() {
+		field("Settings", fmt.Sprintf("version %s → %s, in the same restart as the release; a rollback undoes both", cmp.Or(p.Plan.SettingsFrom.Version, "(none)"), s.Version))
+	}
 	if t := p.Plan.Choice.Together; t.Count() > 0 {
 		field("Together", human.JoinFirst(v.Roster.Names(t), 8, " ")+" (updated simultaneously, once all are ready)")
 	}

@@ -120,7 +120,7 @@ func rolloutShow(c *cli.Env) *cobra.Command {
 // formatRelease names a rollout's release and, if known, the previous release. The previous release
 // is unknown for a rollout that was read from the history.
 func formatRelease(r *node.RolloutView) string {
-	text := r.Component + " " + r.Release.String()
+	text := r.Subject()
 	if r.Counts == nil {
 		return text
 	}

@@ -163,7 +163,7 @@ type history struct {
 
 // readHistory reads the versions since the active one. It compares them with the next document.
 func (s *Source) readHistory(ctx context.Context, current, next *fleetconfig.Document) (*history, error) {
-	rollouts, err := s.v.Client.Rollouts(ctx)
+	rollouts, err := s.v.SettingsRollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -178,7 +178,7 @@ func (s *Source) readHistory(ctx context.Context, current, next *fleetconfig.Doc
 		if err != nil {
 			return nil, err
 		}
-		used := blocked || l.Ref.Counter <= active.Counter || slices.ContainsFunc(rollouts.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == l.Ref.Digest })
+		used := blocked || l.Ref.Counter <= active.Counter || slices.ContainsFunc(rollouts, func(r node.RolloutView) bool { return r.Release.Digest == l.Ref.Digest })
 		if l.Ref.Counter > h.newest {
 			h.newest, h.unused = l.Ref.Counter, !used
 		}

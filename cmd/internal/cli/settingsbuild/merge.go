@@ -71,13 +71,13 @@ func (s *Source) merge(ctx context.Context, f *configfile.File, takeTheirs bool)
 // chooseBase returns the base for a file that builds on the given version. It sets the fields of m that
 // describe the base.
 func (s *Source) chooseBase(ctx context.Context, m *merge, version manifest.Ref) ([]fleetconfig.Entry, error) {
-	all, err := s.v.Client.Rollouts(ctx)
+	all, err := s.v.SettingsRollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var failed *node.RolloutView
-	if i := slices.IndexFunc(all.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == version.Digest }); i >= 0 {
-		if r := &all.Rollouts[i]; r.StatusValue() == order.Reverted || r.StatusValue() == order.RollingOff {
+	if i := slices.IndexFunc(all, func(r node.RolloutView) bool { return r.Release.Digest == version.Digest }); i >= 0 {
+		if r := &all[i]; r.StatusValue() == order.Reverted || r.StatusValue() == order.RollingOff {
 			failed = r
 		}
 	}

@@ -35,7 +35,7 @@ func (s *Source) Diff(ctx context.Context) error {
 		p.print(s.c)
 		if p.refusal != nil {
 			s.c.Hint("%s", problem.Of(p.refusal).Next)
-		} else if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
+		} else if r := s.v.Swarm().SettingsRollout(); r != nil {
 			s.c.Hint("rollout %d (version %s) has not ended; to follow it, run: starling rollout watch %[1]d", r.ID, &r.Release)
 		} else if p.Pending && len(p.history.repeats) == 0 {
 			s.c.Hint("to roll out the changes, run: %s", s.Command("config apply"))

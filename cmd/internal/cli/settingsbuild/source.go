@@ -61,7 +61,7 @@ func (s *Source) Command(words string) string {
 // latest returns the version that is being rolled out, or else the active version. It is zero if the
 // swarm has no configuration.
 func (s *Source) latest() manifest.Ref {
-	if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil && r.StatusValue() != order.RollingOff {
+	if r := s.v.Swarm().SettingsRollout(); r != nil && r.StatusValue() != order.RollingOff {
 		return r.Release.Ref()
 	}
 	return s.v.Swarm().Active(fleetconfig.Component)

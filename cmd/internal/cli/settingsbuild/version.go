@@ -147,7 +147,7 @@ func (s *Source) concludeUnchanged(ctx context.Context, p *proposal, report bool
 	if err := s.saveMerge(ctx, p.merge); err != nil {
 		return err
 	}
-	if m := p.merge; m.after.BasedOn != m.latest.Counter && s.v.Swarm().OpenRollout(fleetconfig.Component) == nil {
+	if m := p.merge; m.after.BasedOn != m.latest.Counter && s.v.Swarm().SettingsRollout() == nil {
 		s.recordVersion(ctx, m.after, m.latest, "")
 	}
 	if !report {
@@ -161,7 +161,7 @@ func (s *Source) concludeUnchanged(ctx context.Context, p *proposal, report bool
 	if err != nil {
 		return err
 	}
-	if r := s.v.Swarm().OpenRollout(fleetconfig.Component); r != nil {
+	if r := s.v.Swarm().SettingsRollout(); r != nil {
 		hint = fmt.Sprintf("rollout %d is installing version %s; to stop it, run: starling rollback %[1]d", r.ID, &r.Release)
 	}
 	return s.c.Result(&p.DiffResult, func() {

@@ -21,6 +21,7 @@ func NewShip(c *cli.Env) *cobra.Command {
 	o, k := &releasebuild.Flags{}, &planflags.Flags{}
 	var detach bool
 	var ci jobFlags
+	settings := &pendingSettings{c: c, plan: k}
 	cmd := &cobra.Command{
 		Use:   "ship [PATH] --version V",
 		Short: "Build, sign and roll out a release in one step",
@@ -33,6 +34,10 @@ progress display: the rollout continues.
 
 If PATH is a .star file, that release is signed if necessary, imported and rolled
 out. It needs no --version, and flags that would change it are rejected.
+
+With --with-config, the rollout also contains the changes that "starling config
+diff" shows. Each robot switches to the release and the settings in one restart,
+and a rollback undoes both.
 
 If the swarm is not bootstrapped yet, the release becomes its initial release.
 If robots run adopted programs, the command waits for the bootstrap instead.
@@ -52,6 +57,7 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
   7   no member reachable  8   signatures are missing or invalid
   9   refused              13  completed with robots pending`,
 		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --quick
+  starling ship ./build --version 1.6.0 --with-config
   starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
   starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
 		Args:        cobra.ArbitraryArgs,
@@ -68,12 +74,13 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 			case cred != nil:
 				return shipping.RunJob(cmd.Context(), c, args, o, k, cred, ci.JobOptions)
 			}
-			return shipping.Run(cmd.Context(), c, args, o, k, detach)
+			return settings.explain(shipping.Run(cmd.Context(), c, args, o, k, detach, settings.prepare))
 		},
 	}
 	o.Define(cmd)
 	k.Define(cmd)
 	ci.define(cmd)
+	settings.define(cmd)
 	c.SignerFlag(cmd)
 	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
 	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
@@ -120,6 +127,9 @@ func (f *jobFlags) load(cmd *cobra.Command) (cred *keystore.Credential, err erro
 	}
 	if name := firstChanged(cmd, "detach", "dir", "addr"); name != "" {
 		return nil, problem.New(api.Usage, "remove --"+name, "--%s cannot be used with a credential, because the job runs its own temporary node", name)
+	}
+	if name := firstChanged(cmd, "with-config", "config-file"); name != "" {
+		return nil, problem.New(api.Usage, "run this command on an owner's laptop", "--%s cannot be used with a credential, because a CI job cannot change the settings", name)
 	}
 	return cred, os.Unsetenv(credentialVariable) // build tools and signing commands do not need it
 }

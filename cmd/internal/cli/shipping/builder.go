@@ -21,8 +21,11 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
+// A SettingsFunc is called before the build. It returns the settings that the rollout carries, or nil.
+type SettingsFunc func(context.Context, *operator.Operator) (*Shipment, error)
+
 // Run builds the release that args and o describe, and ships it through the local agent.
-func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, k *planflags.Flags, detach bool) error {
+func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, k *planflags.Flags, detach bool, settings SettingsFunc) error {
 	b := &builder{c: c, args: args, flags: o, plan: k}
 	done, err := b.prepare(ctx)
 	defer done()
@@ -33,11 +36,15 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
+	carried, err := settings(ctx, v)
+	if err != nil {
+		return err
+	}
 	s, err := b.build(ctx, v)
 	if err != nil {
 		return err
 	}
-	s.Detach = detach
+	s.Detach, s.settings = detach, carried
 	return s.Send(ctx, c, v)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -35,8 +36,9 @@ type Shipment struct {
 	// the release is out of date. It may be nil.
 	Verify func(context.Context) error
 
-	prebuilt bool // the user has supplied the file, which may be signed already
-	noPacks  bool // the node lacks the active release
+	settings *Shipment // the settings that the rollout carries, or nil
+	prebuilt bool      // the user has supplied the file, which may be signed already
+	noPacks  bool      // the node lacks the active release
 	// follow replaces everything after the start of the rollout. It may be nil.
 	follow func(*node.RolloutView) error
 }
@@ -48,6 +50,16 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	built, err := buildverify.Verify(ctx, c, v, rel, file.Path, v.Swarm().Active(rel.Component), &k.Demand)
 	if err != nil {
 		return err
+	}
+	subject := rel.Component + " " + rel.Version
+	if settings := s.settings; settings != nil {
+		demand := k.Demand
+		demand.SkipLockfiles() // settings have none
+		if _, err := buildverify.Verify(ctx, c, v, settings.Release, settings.File.Path, v.Swarm().Active(fleetconfig.Component), &demand); err != nil {
+			return err
+		}
+		k.Selection.Settings = settings.Release.Ref()
+		subject += " with " + fleetconfig.DescribeVersion(settings.Release.Version)
 	}
 	planning.NoteFrozen(c, v)
 	if v.Status.Order == nil {
@@ -76,7 +88,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
-			return c.Confirm(fmt.Sprintf("Sign %s %s and roll it out to %s?", rel.Component, rel.Version, human.Count(p.Preview.Robots, "robot")))
+			return c.Confirm(fmt.Sprintf("Sign %s and roll it out to %s?", subject, human.Count(p.Preview.Robots, "robot")))
 		},
 		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0)) },
 		NoPacks: s.noPacks,
@@ -84,8 +96,10 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if err != nil {
 		return err
 	}
-	if s.Started != nil {
-		s.Started(r)
+	for _, x := range []*Shipment{s, s.settings} {
+		if x != nil && x.Started != nil {
+			x.Started(r)
+		}
 	}
 	if s.follow != nil {
 		return s.follow(r)
@@ -124,6 +138,11 @@ func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Outp
 }
 
 func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Operator, now time.Time) error {
+	if s.settings != nil {
+		if err := s.settings.signAndImport(ctx, c, v, now); err != nil {
+			return err
+		}
+	}
 	rel, file := s.Release, s.File
 	if s.prebuilt {
 		if published, err := isPublished(ctx, v, rel, now); err != nil {
