@@ -2201,6 +2201,9 @@ components:
         cause:
           $ref: '#/components/schemas/Cause'
           description: '`cause` is the reason as a code with fields; see RolloutView.'
+        settings:
+          type: string
+          description: '`settings` is the version of the fleet configuration that the rollout carries, if any.'
     EvidencePiece:
       type: object
       description: A EvidencePiece is a part of the stream that package evidence decodes.
@@ -3768,6 +3771,12 @@ components:
         counts:
           $ref: '#/components/schemas/RolloutCounts'
           description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
+        settings:
+          $ref: '#/components/schemas/ReleaseName'
+          description: '`settings` is the release of the fleet configuration that the rollout carries, and `settings_from` the one that it replaces. They are absent if there is none, or if the node lacks the plan.'
+        settings_from:
+          $ref: '#/components/schemas/ReleaseName'
+          description: '`settings` is the release of the fleet configuration that the rollout carries, and `settings_from` the one that it replaces. They are absent if there is none, or if the node lacks the plan.'
         details:
           type: array
           items:
@@ -3835,6 +3844,12 @@ components:
         counts:
           $ref: '#/components/schemas/RolloutCounts'
           description: '`updated` names the robots that `counts`.Committed counts. Older agents omit it.'
+        settings:
+          $ref: '#/components/schemas/ReleaseName'
+          description: '`settings` is the release of the fleet configuration that the rollout carries, and `settings_from` the one that it replaces. They are absent if there is none, or if the node lacks the plan.'
+        settings_from:
+          $ref: '#/components/schemas/ReleaseName'
+          description: '`settings` is the release of the fleet configuration that the rollout carries, and `settings_from` the one that it replaces. They are absent if there is none, or if the node lacks the plan.'
     Rollouts:
       type: object
       description: Rollouts lists the rollouts that this node knows, newest first.
