@@ -95,9 +95,10 @@ func TestAReleaseWithSettingsHasAnAffectedCanary(t *testing.T) {
 	f := newFleet(t, rollout.IntermittentLevel)
 	f.Random, f.Selection.Settings = rand.NewChaCha8([32]byte{}), manifest.Ref{Version: "1", Counter: 1, Digest: manifest.Sum(nil)}
 	f.affect("r13")
+	f.Nodes[5].Labels[member.PinLabel(fleetconfig.Component)] = "1"
 	require.Equal(t, []string{"r13"}, f.names(f.stages().Canaries))
 	require.Equal(t, f.Selection.Settings, f.plan.Settings)
-	require.Empty(t, f.plan.Choice.Fixed, "every robot tests the release")
+	require.Equal(t, []string{"r06"}, f.names(f.plan.Choice.Fixed), "every robot tests the release, unless its settings are pinned")
 
 	f.Swarm.Status.Order.Level = rollout.WindowLevel
 	_, err := f.try()

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -45,6 +46,9 @@ func (p *Planner) limitSubstitutes(component string, c *rollout.Choice, named bo
 		return nil
 	}
 	c.Fixed = p.Swarm.Pinned(component).Union(p.Unready).Union(p.uninformative(component)).Trim()
+	if !p.Selection.Settings.IsZero() {
+		c.Fixed = c.Fixed.Union(p.Swarm.Pinned(fleetconfig.Component)).Trim()
+	}
 	var err error
 	switch canaries := p.Selection.Canaries; {
 	case len(canaries.Labels) > 0:

@@ -6,6 +6,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -143,7 +144,8 @@ func (p *Planner) unavailable(component string) (set member.Set) {
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
 		offline := !n.Online() && !planted.Is("plan-the-absent")
-		if offline || n.Labels[member.PinLabel(component)] != "" {
+		keepsSettings := !p.Selection.Settings.IsZero() && n.Labels[member.PinLabel(fleetconfig.Component)] != ""
+		if offline || keepsSettings || n.Labels[member.PinLabel(component)] != "" {
 			set = set.With(int(n.Index))
 		}
 	}

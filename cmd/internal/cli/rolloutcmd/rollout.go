@@ -43,7 +43,11 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
-					rows = append(rows, []string{fmt.Sprint(r.ID), r.Component + "/" + r.Release.String(), statusName(r), cli.OrDash(formatStage(r)), formatReason(r)})
+					release := r.Component + "/" + r.Release.String()
+					if r.Settings != nil {
+						release += " + " + r.Settings.Component + "/" + r.Settings.String()
+					}
+					rows = append(rows, []string{fmt.Sprint(r.ID), release, statusName(r), cli.OrDash(formatStage(r)), formatReason(r)})
 				}
 				c.Table(rows)
 				c.Print("%s known to %s", human.Count(len(all.Rollouts), "rollout"), all.SeenBy)
