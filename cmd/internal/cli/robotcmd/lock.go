@@ -54,10 +54,10 @@ func lockAction(c *cli.Env, action, short string) *cobra.Command {
 	q := node.GateRequest{Action: action}
 	var life string
 	cmd := &cobra.Command{
-		Use:   action,
-		Short: short,
+		Use:     action,
+		Short:   short,
 		Example: fmt.Sprintf("  starling lock %[1]s\n  starling lock %[1]s --owner mission --json", action),
-		Args: cobra.NoArgs,
+		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			d, err := cli.ParseDuration("--for", life)
 			if err != nil {
