@@ -149,7 +149,7 @@ func (s *Snapshot) Switching() bool {
 }
 
 // Installed reports whether the component has a committed program.
-func (s *Snapshot) Installed() bool { return s.record.HasCommitted }
+func (s Snapshot) Installed() bool { return s.record.HasCommitted }
 
 // PrepareRestart runs the hooks that precede a switch, so that they can park the robot or refuse.
 // It does not check the update lock.

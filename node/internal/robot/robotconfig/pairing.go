@@ -197,7 +197,8 @@ func (pg *Pairing) decide(ctx context.Context, v *verified.View, own, r *compone
 		w.Unconfigured = !due && !carried.IsZero()
 		d.event = w
 	}
-	if due && w.Kind == update.Revert && d.goal.kind != update.Revert { // a rollback does not wait for newer settings
+	// A rollback does not wait for newer settings, and settings do not wait for a program that they never restart.
+	if due && (w.Kind == update.Revert && d.goal.kind != update.Revert || !d.goal.carried && !canRestart(r) && r.Status().Installed()) {
 		d.goal = goal{release: own.Status().Released()}
 	}
 	select {
@@ -309,6 +310,8 @@ func (pg *Pairing) changeRelease(ctx context.Context, own, r *component.Runner, 
 		return w, "", fmt.Errorf("store the settings of %s: %w", name, err)
 	case w.Paired && !g.allowed:
 		return awaitingSettings(w), awaited, nil
+	case r.Status().HasFailed(target.Release) && len(pg.sv.affectedBySwitch()) > 0: // other programs need them
+		return w, "", nil
 	case r.Status().HasFailed(target.Release):
 		awaited += ", which failed here with these values"
 	}

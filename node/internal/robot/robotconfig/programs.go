@@ -21,10 +21,14 @@ import (
 // node and drivers that reboot. They get new values with their next start.
 func (sv *Service) restartable() []*component.Runner {
 	return slices.DeleteFunc(slices.Clone(sv.Programs.Components), func(r *component.Runner) bool {
-		script, _ := r.Driver().(*install.Script)
 		s := r.Status()
-		return r.IsSelf() || script != nil && script.Capabilities().Reboot || !s.Installed() && !s.Switching()
+		return !canRestart(r) || !s.Installed() && !s.Switching()
 	})
+}
+
+func canRestart(r *component.Runner) bool {
+	script, _ := r.Driver().(*install.Script)
+	return !r.IsSelf() && (script == nil || !script.Capabilities().Reboot)
 }
 
 // affected returns the programs that must restart to get the values of a version. A nil version is
