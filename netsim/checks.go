@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
@@ -121,6 +122,17 @@ func (c checkedProgram) Armed() bool                       { return c.p.w.observ
 // StoppedByHand is also true for the settings of a stopped program, because their update waits for it.
 func (c checkedProgram) StoppedByHand() bool {
 	return c.p.stoppedByHand() || c.p.isSettings() && slices.ContainsFunc(c.p.r.payloads, (*payload).stoppedByHand)
+}
+
+func (c checkedProgram) AwaitsSecret() bool { return c.p.awaitsSecret() }
+
+func (c checkedProgram) Values(settings manifest.Ref) map[string]string {
+	_, values := c.p.w.appliedTo(c.p, settings)
+	return values
+}
+
+func (c checkedProgram) Works(release manifest.Ref, values map[string]string) bool {
+	return !misbehaves(c.p.w.behaviourWith(c.p, release, c.p.w.effectOf(c.p, c.p.w.release(release.Digest), values)))
 }
 
 func (c checkedProgram) Unhealthy() bool {

@@ -67,6 +67,13 @@ func (o *operator) assign(n *node.Node, p *rollout.Plan, r *release, s *scenario
 		Selection: planning.Selection{Canaries: selector(s.First), Only: selector(s.Only), Together: selector(s.Together), Replace: s.Replace, Affected: o.w.affectedBy(r, v), OnSilence: silences[s.OnSilence]},
 		PlanOf:    o.planOf, Random: rand.NewChaCha8(o.w.random("plan", r.spec.Ref())),
 	}
+	if s.WithConfig != "" {
+		settings, err := o.w.releaseNamed(s.WithConfig)
+		if err != nil {
+			return err
+		}
+		planner.Selection.Settings = settings.Ref()
+	}
 	for _, id := range full {
 		if m := v.Roster.ByID(id); m != nil {
 			planner.Unready = planner.Unready.With(int(m.Index))

@@ -302,12 +302,13 @@ func (w *World) isMet(c scenario.Condition) bool {
 	return ok
 }
 
-// joined reports whether every invited robot has committed a release of each component.
+// joined reports whether every invited robot has committed a release of each component, except for
+// programs that wait for a secret.
 func (w *World) joined() bool {
 	robots := w.allRobots()
 	for _, r := range robots {
 		for _, p := range r.payloads {
-			if w.truth.stateOf(p).Committed.IsZero() {
+			if w.truth.stateOf(p).Committed.IsZero() && !p.awaitsSecret() {
 				return false
 			}
 		}

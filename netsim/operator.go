@@ -275,6 +275,15 @@ func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship, a *at
 
 // proposeStart publishes a release and proposes a plan for it.
 func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
+	if s.WithConfig != "" {
+		settings, err := o.releaseToPublish(ctx, s.WithConfig)
+		if err != nil {
+			return err
+		}
+		if err := o.publish(ctx, settings); err != nil {
+			return err
+		}
+	}
 	if err := o.publish(ctx, r); err != nil {
 		return err
 	}

@@ -59,6 +59,7 @@ var plantedRuns = []plantedRun{
 	{"start-without-settings", "settings-faults", 0},
 	{"restart-all", "settings-faults", 0},
 	{"settings-ignore-lock", "settings-faults", 0},
+	{"release-alone", "pair-rename", 0},
 }
 
 // TestPlantedBugsAreFound builds the simulator with planted bugs and enables one at a time. Each

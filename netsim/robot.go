@@ -144,8 +144,19 @@ func (r *robot) failPoint(step string) {
 	}
 	r.mu.Unlock()
 	if die != nil {
+		r.noteRecordedCommit(step)
 		exact.As(0, die)
 		runtime.Goexit() // a dead process does not continue
+	}
+}
+
+// noteRecordedCommit ends the trial of a program whose commit is on disk. A crash at that step precedes
+// the call of the driver.
+func (r *robot) noteRecordedCommit(step string) {
+	for _, p := range r.payloads {
+		if what, runs := p.Running(); runs && step == p.component+"/committed" && p.w.truth.stateOf(p).Trial {
+			exact.As(0, func() { p.w.truth.onCommit(p, what) })
+		}
 	}
 }
 
@@ -198,13 +209,18 @@ func (r *robot) force(ref scenario.Ref, b *scenario.Behaviour) {
 
 // behaviour returns how a release behaves on the robot of p.
 func (w *World) behaviour(p *payload, ref manifest.Ref) installtest.Behaviour {
+	return w.behaviourWith(p, ref, p.r.settings.given(p).behaviour)
+}
+
+// behaviourWith is like behaviour, for values that have the given effect.
+func (w *World) behaviourWith(p *payload, ref manifest.Ref, effect scenario.Behaviour) installtest.Behaviour {
 	rel := w.release(ref.Digest)
 	if rel == nil {
 		return installtest.Behaviour{}
 	}
 	b := rel.spec.At(p.r.model)
-	if bad := p.r.settings.given(p).behaviour; bad.Kind != "" {
-		b = bad
+	if effect.Kind != "" {
+		b = effect
 	}
 	p.r.mu.Lock()
 	for _, name := range []scenario.Ref{"", rel.spec.Ref()} {

@@ -213,6 +213,9 @@ func (w *World) settled() bool {
 		if r.running() == nil || w.observer.isRevoked(r.name) {
 			continue
 		}
+		if w.checks.OffActivePair(r.checked, o) != "" {
+			return false
+		}
 		for _, p := range r.payloads {
 			if w.checks.Unsettled(p.checked, o) != "" || !p.isSettings() && misbehaves(w.behaviour(p, w.truth.stateOf(p).Running)) {
 				return false

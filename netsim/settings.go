@@ -157,7 +157,8 @@ func (w *World) affectedBy(r *release, v *node.View) (set member.Set) {
 }
 
 // appliedTo returns the settings that a program should get, by name, with the values for its robot.
-func (x *settingsVersion) appliedTo(p *payload) map[string]scenario.Setting {
+// The result unsealed is true if a secret is missing because the robot has joined later.
+func (x *settingsVersion) appliedTo(p *payload) (applied map[string]scenario.Setting, unsealed bool) {
 	_, wasMember := x.numbers[p.r.name]
 	won, labels := map[string]scenario.Setting{}, x.labelsOf(p.r)
 	for _, s := range slices.SortedStableFunc(slices.Values(x.settings), func(a, b scenario.Setting) int { return precedence(a) - precedence(b) }) {
@@ -166,8 +167,9 @@ func (x *settingsVersion) appliedTo(p *payload) map[string]scenario.Setting {
 			won[s.Name] = s
 		}
 	}
+	all := len(won)
 	maps.DeleteFunc(won, func(_ string, s scenario.Setting) bool { return s.Secret && !wasMember })
-	return won
+	return won, len(won) < all
 }
 
 func (x *settingsVersion) labelsOf(r *robot) map[string]string {

@@ -2,10 +2,12 @@ package netsim
 
 import (
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -36,7 +38,7 @@ type robotSettings struct {
 // givenValues describes the values that a program has last received.
 type givenValues struct {
 	values    map[string]string
-	behaviour scenario.Behaviour // caused by a bad value; zero if there is none
+	behaviour scenario.Behaviour // caused by the values; zero if they cause none
 	changed   bool               // the program has had other values before
 }
 
@@ -109,42 +111,76 @@ func (w *World) appliedTo(p *payload, settings manifest.Ref) (map[string]scenari
 	if rel == nil {
 		return nil, nil
 	}
-	applied, values := rel.settings.appliedTo(p), map[string]string{}
+	applied, _ := rel.settings.appliedTo(p)
+	values := map[string]string{}
 	for name, s := range applied {
 		values[name] = s.Value
 	}
 	return applied, values
 }
 
-// onLaunch records and checks the values that a driver call passes to the program p. The program
-// starts with them now, or at its next manual start.
+// effectOf returns the behaviour that values cause in a release of the program p. It is zero if they
+// cause none.
+func (w *World) effectOf(p *payload, rel *release, values map[string]string) (b scenario.Behaviour) {
+	if rel != nil && !rel.spec.Accepts(values) {
+		return scenario.Behaviour{Kind: scenario.CrashAfter, After: rejectionTakes}
+	}
+	for _, r := range w.built() {
+		if r.settings == nil || !slices.ContainsFunc(r.spec.Settings, isBadSetting) {
+			continue
+		}
+		applied, all := w.appliedTo(p, r.Ref())
+		for _, name := range slices.Sorted(maps.Keys(applied)) {
+			if isBadSetting(applied[name]) && maps.Equal(all, values) {
+				b = applied[name].Behaviour
+			}
+		}
+	}
+	return b
+}
+
+// rejectionTakes is how long a program runs before it exits because of a missing or unknown variable.
+const rejectionTakes = 500 * time.Millisecond
+
+// awaitsSecret implements invariant.Program.AwaitsSecret.
+func (p *payload) awaitsSecret() bool {
+	if p.r.settings == nil || len(p.w.truth.stateOf(p).Ran) > 0 {
+		return false
+	}
+	rel := p.w.release(p.w.truth.stateOf(p.r.settings.p).Running.Digest)
+	if rel == nil {
+		return false
+	}
+	_, unsealed := rel.settings.appliedTo(p)
+	return unsealed
+}
+
+// onLaunch records and checks the release and values that a driver call passes to the program p. The
+// program starts with them now, or at its next manual start.
 func (s *robotSettings) onLaunch(p *payload, what install.Payload) {
-	if s == nil || what.Config == nil { // a driver keeps the last values if they are unreadable
+	if s == nil {
 		return
 	}
 	s.refresh()
 	w, before := p.w, s.given(p)
 	state, program := w.truth.stateOf(s.p), w.truth.stateOf(p)
-	applied, want := w.appliedTo(p, state.Running)
 	running, runs := p.Running()
-	l := invariant.Launch{Values: what.Config.Values, Settings: state.Running, Want: want, Restart: runs && running.Release == what.Release, Before: before.values}
+	l := invariant.Launch{Release: what.Release, Values: before.values, Kept: what.Config == nil, Settings: state.Running, Restart: runs && running.Release == what.Release}
+	if !l.Kept {
+		l.Values = what.Config.Values
+	}
 	if v := p.r.lastView(); len(program.Ran) == 0 && state.Running == update.Packaged && v != nil && v.Order != nil {
 		c := v.Order.Component(fleetconfig.Component)
 		l.Skipped = c != nil && !c.Active.IsZero() && !v.Order.Quarantined(c.Active.Digest) && !slices.Contains(state.Ran, c.Active.Digest)
 	}
 	changes := invariant.DifferentValues(before.values, l.Values)
-	now := givenValues{values: l.Values, changed: before.changed || len(changes) > 0 && len(program.Ran) > 0}
-	for _, name := range invariant.DifferentValues(nil, l.Values) { // sorted
-		if x, ok := applied[name]; ok && isBadSetting(x) && x.Value == l.Values[name] {
-			now.behaviour = x.Behaviour
-		}
-	}
+	now := givenValues{values: l.Values, behaviour: w.effectOf(p, w.release(what.Release.Digest), l.Values), changed: before.changed || len(changes) > 0 && len(program.Ran) > 0}
 	s.mu.Lock()
 	s.programs[p] = now
 	s.mu.Unlock()
 	exact.As(0, func() {
 		if len(changes) > 0 {
-			w.truth.note(p.r.name, "values", "%s gets new values of %v from settings %s", p.component, changes, state.Running.Version)
+			w.truth.note(p.r.name, "values", "%s %s gets new values of %v while settings %s are linked", p.component, what.Release.Version, changes, state.Running.Version)
 		}
 		w.checks.OnLaunch(p.checked, l)
 	})

@@ -86,6 +86,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 			return err
 		}
 		return a.each(w.pick(s.Retry, w.random("retry").number()), func(name string) error {
+			w.checks.OnRetry(name)
 			_, err := n.Retry(ctx, member.ID(name), "")
 			return err
 		})

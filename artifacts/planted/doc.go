@@ -56,5 +56,6 @@ func Bugs() []Bug {
 		{"start-without-settings", "a new robot starts its programs before it has the settings", "own-settings"},
 		{"restart-all", "new settings restart programs whose values stay the same", "no-needless-restart"},
 		{"settings-ignore-lock", "new settings restart a program whose update lock is held", "lock-respected"},
+		{"release-alone", "a robot switches a release and its settings one after the other", "rolled-out-pairs"},
 	}
 }

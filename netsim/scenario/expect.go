@@ -105,7 +105,8 @@ func Invariants() []Invariant {
 		{"nobody-waits-for-the-absent", "a rollout continues within its deadlines without robots that are revoked or were offline when the plan was created", true},
 		{"blamed-for-its-own", "no robot reports a release as failed because of a reboot, a manual stop, a clock or the network", false},
 		{"canaries-are-present", "a robot that has long been offline is not chosen as a canary while a similar robot is online", false},
-		{"own-settings", "a program starts only with the values that the robot's current settings have for it, even at its first start", false},
+		{"own-settings", "a program starts only with the values that the robot's current settings have for it, unless it switches release and values together; its first start waits for its settings and secrets", false},
+		{"rolled-out-pairs", "a program runs only pairs of release and settings that were rolled out to its robot, or its last good pair; it reaches the active pair if that works, and retries no failed pair because of another rollout", false},
 		{"no-needless-restart", "new settings restart only the programs whose values change", false},
 		{"lock-respected", "no update or change of settings restarts a running program while its update lock is held", false},
 	}

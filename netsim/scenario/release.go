@@ -24,6 +24,11 @@ func (r Ref) Split() (component, version string) {
 	return manifest.DefaultComponent, string(r)
 }
 
+func (r Ref) isSettings() bool {
+	component, _ := r.Split()
+	return component == fleetconfig.Component
+}
+
 // A Release is one version of one component, with the simulated behaviour of its program.
 type Release struct {
 	Version   string `yaml:"version"`
@@ -37,6 +42,10 @@ type Release struct {
 	Installed bool `yaml:"installed"`
 	// Behaviour is how the program behaves on every robot.
 	Behaviour Behaviour `yaml:"behaviour" default:"ok"`
+	// Requires and Rejects name variables. The program exits if it lacks one of the former, or gets one
+	// of the latter.
+	Requires []string `yaml:"requires,one"`
+	Rejects  []string `yaml:"rejects,one"`
 	// Variants lists one variant per model. If it is empty, a single variant serves all models.
 	Variants []Variant `yaml:"variants"`
 	// Changes are the release's effects on metrics.
@@ -156,6 +165,15 @@ func (r *Release) At(model string) Behaviour {
 	return Behaviour{Kind: OK}
 }
 
+// Accepts reports whether the values satisfy Requires and Rejects.
+func (r *Release) Accepts(values map[string]string) bool {
+	isSet := func(name string) bool {
+		_, ok := values[name]
+		return ok
+	}
+	return !slices.ContainsFunc(r.Rejects, isSet) && !slices.ContainsFunc(r.Requires, func(name string) bool { return !isSet(name) })
+}
+
 // Bytes returns the size of r's image for the given model.
 func (r *Release) Bytes(model string) Bytes {
 	for _, v := range r.Variants {
@@ -195,6 +213,8 @@ func (c *checker) settings(path string, r *Release) {
 		if len(r.Settings) > 0 {
 			c.fail(path+".settings", "\"settings\" needs \"component: %s\"", fleetconfig.Component)
 		}
+		c.variables(path+".requires", r.Requires)
+		c.variables(path+".rejects", r.Rejects)
 		return
 	}
 	plain := Release{Version: r.Version, Component: r.Component, Settings: r.Settings}
@@ -214,6 +234,17 @@ func (c *checker) settings(path string, r *Release) {
 			c.fail(at+".component", "no program has the component name %q", s.Component)
 		case s.Behaviour.Kind == FailsOn:
 			c.fail(at+".behaviour", "a setting selects robots by label: use crash-at-start with \"labels: {model: %s}\"", s.Behaviour.Model)
+		}
+	}
+}
+
+// variables checks that some release of the settings sets each of the named variables.
+func (c *checker) variables(path string, names []string) {
+	for _, name := range names {
+		if !slices.ContainsFunc(c.s.Releases, func(r Release) bool {
+			return slices.ContainsFunc(r.Settings, func(s Setting) bool { return s.Name == name })
+		}) {
+			c.fail(path, "no release of %s sets the variable %q: add it under \"settings\"", fleetconfig.Component, name)
 		}
 	}
 }

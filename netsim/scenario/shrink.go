@@ -209,6 +209,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 		try(func(c *Scenario) { c.Releases[i].Variants = nil })
 		try(func(c *Scenario) { c.Releases[i].Behaviour = Behaviour{Kind: OK} })
 		try(func(c *Scenario) { c.Releases[i].Changes = nil })
+		try(func(c *Scenario) { c.Releases[i].Requires, c.Releases[i].Rejects = nil, nil })
 	}
 	for i := len(s.Metrics) - 1; i >= 0; i-- {
 		try(func(c *Scenario) { c.Metrics = slices.Delete(c.Metrics, i, i+1) })

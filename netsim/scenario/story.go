@@ -75,6 +75,8 @@ type SetVoters struct {
 // 0.1%.
 type Ship struct {
 	Version Ref `yaml:"version"`
+	// WithConfig names a release of the settings that robots switch to together with Version.
+	WithConfig Ref `yaml:"with_config"`
 	// Brief makes Parse use the short defaults regardless of the run's duration. Parse resets it to
 	// false.
 	Brief bool `yaml:"brief"`

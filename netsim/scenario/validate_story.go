@@ -127,6 +127,9 @@ func (c *checker) ship(path string, p *Ship) {
 	case c.refs[p.Version] && c.first(p.Version):
 		c.fail(path+".version", "%s is the release that the robots start with: ship a later release", p.Version)
 	}
+	if p.WithConfig != "" && (!p.WithConfig.isSettings() || p.Version.isSettings()) {
+		c.fail(path+".with_config", "\"with_config\" ships settings with a program: expected a program's release in \"version\", and settings such as fleet-config/1 here")
+	}
 	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)
 	for _, s := range []struct {

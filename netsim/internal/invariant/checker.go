@@ -40,6 +40,8 @@ type Checker struct {
 	skipped        map[uint64]member.Set           // robots that an operator has skipped, by rollout
 	adversaries    map[string]bool                 // machines that were ever compromised
 	harmed         map[string]bool                 // see OnHarm
+	suspects       map[robotRelease]bool           // halves of failed pairs, either of which a robot may blame
+	failedAt       map[robotRelease]uint64         // the number of rollouts when the robot last reported a failure
 	groups         []*group                        // robots that switch together, oldest first
 	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
 	longestOutage  Outage
@@ -53,6 +55,7 @@ func New(cfg Config) *Checker {
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
 		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{},
 		adversaries: map[string]bool{}, harmed: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
+		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{},
 	}
 }
 
@@ -129,7 +132,7 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 		t.from = now
 	}
 	early := ""
-	if was.Trial && !was.Committed.IsZero() && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
+	if was.Trial && !was.Committed.IsZero() && !h.formality && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
 		early = fmt.Sprintf("%s commits %s after running it for %s", p.Robot.Name, what.Release, h.served+now-h.begun)
 	}
 	h.slot, h.out = what.Slot, 0
@@ -142,7 +145,7 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 func (c *Checker) leastTrial(release manifest.Digest) time.Duration {
 	least := c.cfg.MinHealthy
 	for _, s := range c.plans {
-		if s.plan.Release.Digest == release {
+		if s.plan.Release.Digest == release || s.plan.Settings.Digest == release {
 			least = min(least, time.Duration(s.plan.MinHealthySeconds)*time.Second)
 		}
 	}
@@ -181,6 +184,7 @@ func (c *Checker) Step() {
 	if now%livenessEvery < StepInterval {
 		c.noteAway()
 	}
+	c.noteGoodPairs()
 	c.measureOutage(now)
 	c.report(c.checkLeaders())
 	c.report(c.checkStuck(now))

@@ -47,6 +47,10 @@ func (*fakeRobot) StoppedByHand() bool            { return false }
 func (r *fakeRobot) State() PayloadState          { return r.state }
 func (r *fakeRobot) Verify(install.Payload) error { return r.corrupt }
 
+func (*fakeRobot) Values(manifest.Ref) map[string]string      { return nil }
+func (*fakeRobot) Works(manifest.Ref, map[string]string) bool { return true }
+func (*fakeRobot) AwaitsSecret() bool                         { return false }
+
 type unjoinedNode struct{ Node }
 
 func (unjoinedNode) View() *node.View { return nil }

@@ -81,7 +81,7 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	if v == nil || v.Me() == nil {
 		return false
 	}
-	if pin, err := member.ParsePin(v.Me().Labels[member.PinLabel(p.Component)]); err == nil && pin.Version == runs.Version {
+	if isPinned(v.Me(), p.Component, runs) {
 		return true
 	}
 	if o.Level < rollout.ChoiceLevel {

@@ -56,6 +56,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		if r == nil {
 			continue
 		}
+		list = append(list, c.checkActivePair(r, o, now, since, within)...)
 		for _, p := range r.Payloads {
 			text := c.Unsettled(p, o)
 			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
@@ -86,7 +87,7 @@ func (c *Checker) planOf(r *order.Rollout) *signedPlan {
 func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	s := p.State()
 	a := o.Component(p.Component)
-	if a == nil || a.Active.IsZero() || p.StoppedByHand() {
+	if a == nil || a.Active.IsZero() || p.StoppedByHand() || p.AwaitsSecret() {
 		return ""
 	}
 	rel := c.release(a.Active.Digest)
@@ -102,6 +103,7 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 		}
 	}
 	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.mayKeep(o, p, s.Committed) &&
+		!(p.isSettings() && c.keepsLastGoodPair(p.Robot, o)) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
 }

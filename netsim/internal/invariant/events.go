@@ -203,16 +203,19 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
 	h.trying, h.begun, h.served = to, c.now(), 0
-	if was.Committed.IsZero() {
+	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
+	h.formality = follows
+	if was.Committed.IsZero() || follows {
 		h.out = 0
 	} else if !resumes {
 		h.out = p.Robot.Starts()
 	}
-	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Effective(), stopped: haltReason(v)}
-	if !s.leavesBlocked() { // a rollback needs no voter
+	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Effective(), stopped: haltReason(v), follows: follows}
+	if !s.leavesBlocked() && !follows { // a rollback needs no voter
 		s.noVoter = c.noVoterReachable(p.Robot, v)
 	}
 	s.selected = slices.ContainsFunc(c.selections(p.Component, v.Self), func(x *rolloutHistory) bool { return x.last.Rollout.Release == to })
+	s.selected = s.selected || p.isSettings() && c.isCarried(to, v.Self)
 	if pr := proofOf(v); pr != nil {
 		s.proofErr = pr.check(c.orders.links)
 	}
@@ -238,6 +241,9 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		if text := c.tooManyCanaries(o, v.Self); text != "" {
 			list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
 		}
+	}
+	if follows {
+		return list
 	}
 	if text := c.outOfStep(p, s); text != "" {
 		list = append(list, newFinding("in-step", "%s", text))

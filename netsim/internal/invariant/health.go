@@ -75,7 +75,8 @@ func (c *Checker) OnHarm(name string) {
 	c.harmed[name] = true
 }
 
-// checkBlame checks that a robot reports a release as failed only if the release or a fault caused it.
+// checkBlame checks that a robot reports a release as failed only if the release, its pair or a fault
+// caused it. It also records the failure.
 func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 	if e.Kind != "phase" || e.Result != member.Failed.String() {
 		return nil
@@ -83,7 +84,14 @@ func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, r := range c.built() {
-		if r.Component == e.Component && r.Version == e.Release && r.spec.At(m.Model).Kind == scenario.OK && !c.harmed[m.Name] {
+		if r.Component != e.Component || r.Version != e.Release {
+			continue
+		}
+		here := robotRelease{m.Name, r.digest}
+		if c.orders.newest != nil {
+			c.failedAt[here] = c.orders.newest.Rollouts
+		}
+		if r.spec.At(m.Model).Kind == scenario.OK && !c.harmed[m.Name] && !c.suspects[here] {
 			return []finding{newFinding("blamed-for-its-own", "%s is a good release, but %s reports it as failed: %s", r.spec.Ref(), m.Name, e.Text)}
 		}
 	}

@@ -90,7 +90,7 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 func (c *Checker) trialLimit(p *Payload) time.Duration {
 	limit := c.cfg.HealthyDeadline
 	for _, plan := range c.plans {
-		if plan.plan.Component == p.Component {
+		if plan.plan.Component == p.Component || p.isSettings() && !plan.plan.Settings.IsZero() {
 			limit = max(limit, time.Duration(plan.plan.HealthyDeadlineSeconds)*time.Second)
 		}
 	}

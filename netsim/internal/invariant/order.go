@@ -20,6 +20,7 @@ type orders struct {
 	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
 	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
 	links    checkedLinks
+	history  []*order.Order // oldest first
 	newest   *order.Order
 	since    time.Duration // when newest was first seen
 }
@@ -169,6 +170,11 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 		return nil, nil
 	}
 	b.at[at] = d
+	i := len(b.history)
+	for i > 0 && at.Before(b.history[i-1].Pointer()) {
+		i--
+	}
+	b.history = slices.Insert(b.history, i, o)
 	if err := p.check(b.links); err != nil {
 		findings = append(findings, newFinding("one-order", "%s accepted a state that is not certified: %v", who, err))
 	}

@@ -9,29 +9,42 @@ import (
 
 // A Launch describes the start of a program on a robot that can have settings.
 type Launch struct {
-	Values map[string]string // the values that the program receives
-	// Settings is the release of the settings that applies on the robot, and Want holds the values
-	// that this release has for the program.
+	Release manifest.Ref
+	Values  map[string]string // the values that the program receives
+	// Kept is set if the node has passed no values, so that the driver uses those of the last start.
+	Kept bool
+	// Settings is the release of the settings that is linked on the robot.
 	Settings manifest.Ref
-	Want     map[string]string
 	// Skipped is set if this is the program's first start, and the robot has not tried the swarm's
 	// active settings.
 	Skipped bool
-	// Restart is set if the same release is still running, with the values Before.
+	// Restart is set if the same release is still running.
 	Restart bool
-	Before  map[string]string
 }
 
-// OnLaunch checks the values with which a program starts, and the need for a restart.
+// OnLaunch checks the release and values with which a program starts, and the need for a restart.
 func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	var list []finding
-	if wrong := DifferentValues(l.Values, l.Want); len(wrong) > 0 {
+	if v := p.Robot.LastView(); v != nil {
+		list = c.verifiedProblems(p.Robot, v)
+	}
+	settings := c.settingsOf(p, l.Values)
+	c.mu.Lock()
+	h := &c.historyOf(p).pairs
+	before := h.current()
+	list = append(list, c.checkPair(p, pair{l.Release, l.Values}, settings, l.Settings)...)
+	joint := h.joint && len(settings) > 0 // the link follows or precedes the program
+	c.mu.Unlock()
+	switch wrong := DifferentValues(l.Values, p.Values(l.Settings)); {
+	case l.Kept || len(wrong) > 0 && joint:
+	case len(wrong) > 0:
 		list = append(list, newFinding("own-settings", "%s starts %s with values of %v that differ from its settings %s", p.Robot.Name, p.Component, wrong, l.Settings.Version))
-	}
-	if l.Skipped {
+	case l.Skipped:
 		list = append(list, newFinding("own-settings", "%s starts %s for the first time before it has the active settings", p.Robot.Name, p.Component))
+	case p.AwaitsSecret():
+		list = append(list, newFinding("own-settings", "%s starts %s for the first time before its secrets are sealed for the robot", p.Robot.Name, p.Component))
 	}
-	if l.Restart && maps.Equal(l.Values, l.Before) {
+	if l.Restart && !l.Kept && maps.Equal(l.Values, before.values) {
 		list = append(list, newFinding("no-needless-restart", "%s restarts %s although its values have not changed", p.Robot.Name, p.Component))
 	}
 	c.report(list)

@@ -26,8 +26,11 @@ type switching struct {
 	stopped string
 	// noVoter is why no other voter can have permitted the switch, or empty.
 	noVoter string
-	// selected is true if a completed partial rollout has selected the robot for the release.
+	// selected is true if a completed partial rollout has selected the robot for the release, or if
+	// a rollout that has reached the robot carries it.
 	selected bool
+	// follows is true if the settings follow a joint switch, which needs no batch.
+	follows bool
 	// proofErr is the result of verifying the certificate of order.
 	proofErr error
 }
@@ -56,6 +59,9 @@ func (s *switching) forbidden() string {
 	}
 	if s.order.Quarantined(s.to.Digest) {
 		return "the release is blocked in swarm state " + s.order.Pointer().String()
+	}
+	if s.follows {
+		return ""
 	}
 	if r := s.rollout(); r != nil && !r.Status.Final() {
 		if r.Status == order.Running && r.Open.Has(int(s.me)) {
@@ -93,7 +99,7 @@ func (s *switching) ignoredHalt() string {
 	if s.stopped != "" && !s.isRollback() {
 		return s.stopped
 	}
-	if r := s.rollout(); r != nil && r.Status != order.Running && r.Status != order.Finished {
+	if r := s.rollout(); r != nil && r.Status != order.Running && r.Status != order.Finished && !s.follows {
 		return fmt.Sprintf("rollout %d is %s in swarm state %s", r.ID, r.Status, s.order.Pointer())
 	}
 	return ""

@@ -116,6 +116,13 @@ type Program interface {
 	Unhealthy() bool
 	// StoppedByHand reports whether a person has stopped the program.
 	StoppedByHand() bool
+	// Values returns the values that a release of the settings has for the program.
+	Values(settings manifest.Ref) map[string]string
+	// Works reports whether a release stays healthy on this robot if it is started with the values.
+	Works(release manifest.Ref, values map[string]string) bool
+	// AwaitsSecret reports whether the program has never run, and the robot's settings have a secret for
+	// it that is not sealed for the robot.
+	AwaitsSecret() bool
 }
 
 // ErrNotAgreed means that the owner has not signed a release for a robot.
@@ -135,6 +142,10 @@ type release struct {
 	*manifest.Release
 	digest manifest.Digest // cached
 	spec   *scenario.Release
+}
+
+func (r *release) ref() manifest.Ref {
+	return manifest.Ref{Version: r.Version, Counter: r.Counter, Digest: r.digest}
 }
 
 // fits reports whether the release has a variant for a model.

@@ -40,7 +40,7 @@ metrics: [{name: path_error_m, usual: 0.12, spread: 5%, noise: 20%, every: 30s},
 releases:
   - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
   - {version: "1.1", size: 2MiB, shared: 60.50%, behaviour: unhealthy-after 120s}
-  - {version: "1.2", behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}, {metric: path_error_m, diverges: true}]}
+  - {version: "1.2", requires: ID, rejects: [KEY], behaviour: fails-on cart-b, changes: [{metric: path_error_m, times: 1.75, model: cart-a}, {metric: speed_mps, gone: true}, {metric: path_error_m, diverges: true}]}
   - {version: "9", component: nav}
   - {version: "10", component: nav, behaviour: fails-after-reboot}
   - {version: "1", component: fleet-config, settings: [{name: ID, value: "{n}"}, {name: KEY, value: 007, labels: {site: hall}, component: nav, secret: true, behaviour: crash-after 3s}]}
@@ -87,7 +87,7 @@ story:
       despite_quarantine: true
       reason: "we know: why"
   - {publish: "1.2"}
-  - {ship: {version: nav/10, brief: true}}
+  - {ship: {version: nav/10, with_config: fleet-config/1, brief: true}}
   - {after: canary 1.1 + 5s, pause: ""}
   - {resume: on}
   - {renew: still here}
