@@ -75,7 +75,7 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	}
 	for _, r := range d.sv.Programs.Components {
 		d.sv.started.update(r.Name(), func(s *start) {
-			*s = start{Values: s.Values}
+			*s = start{Values: s.Values, Cleared: back && (!s.Changed || r.Uptime() > 0 && r.Lasted() == 0)}
 			if slices.Contains(affected, r) {
 				s.Changed, s.Release, s.Before = true, r.Status().Running.Digest, r.Uptime()
 			}

@@ -322,7 +322,8 @@ func (pg *Pairing) changeRelease(ctx context.Context, own, r *component.Runner, 
 }
 
 // offer records that a program may switch to a pair. A failure of only its release, or only its settings, is
-// no reason to refuse a pair that has not been tried, so offer requests retries.
+// no reason to refuse a pair that has not been tried, so offer requests retries. Settings that have failed
+// with another program would fail again.
 func (pg *Pairing) offer(ctx context.Context, own, r *component.Runner, before, now pair.Pair) error {
 	newValues := before.Settings.Values != now.Settings.Values
 	if newValues && r.Status().HasFailed(now.Release) {
@@ -330,7 +331,7 @@ func (pg *Pairing) offer(ctx context.Context, own, r *component.Runner, before, 
 			return err
 		}
 	}
-	if settings := now.Settings.Release.Digest; before.Release != now.Release && own.Status().HasFailed(settings) {
+	if settings := now.Settings.Release.Digest; before.Release != now.Release && own.Status().HasFailed(settings) && !pg.sv.started.get(r.Name()).Cleared {
 		if err := own.Dispatch(ctx, update.Retry{Release: settings, Reason: "retry with a new release"}); err != nil {
 			return err
 		}

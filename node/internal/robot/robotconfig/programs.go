@@ -199,6 +199,8 @@ type start struct {
 	Release manifest.Digest `json:"release,omitzero"`
 	// Before is how long that release had been running without a failure at the time of the switch.
 	Before time.Duration `json:"before,omitempty"`
+	// Cleared is set if the last switch was a rollback, and the program had not failed with the values.
+	Cleared bool `json:"cleared,omitempty"`
 }
 
 // A startLog stores the last start of each program. Losing its file is safe: programs that have values
