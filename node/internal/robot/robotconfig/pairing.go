@@ -247,22 +247,29 @@ func (pg *Pairing) resolve(own *component.Runner, program string, release manife
 }
 
 // keepRelease removes an override that would keep a program that stays on its release from getting its
-// target settings.
+// target settings. It also keeps the offered pair up to date.
 func (pg *Pairing) keepRelease(own, r *component.Runner, g goal) error {
 	to, x := pg.resolve(own, r.Name(), g.release)
 	if x == nil {
 		return nil
 	}
 	p, release := pg.sv.pairs.get(r.Name()), r.Status().Committed.Digest
-	if _, masked := p.Overrides.Lookup(release, to.Document); !masked {
+	_, masked := p.Overrides.Lookup(release, to.Document)
+	target, linked := pair.Pair{Release: release, Settings: to}, to.Document == pg.sv.linkedDocument()
+	if linked && p.Offered.Release == release && p.Offered.Settings.Values != to.Values { // a later failure is one with these values
+		p.Offered, p.Failed = target, nil
+	}
+	p.Overrides, _ = p.Overrides.Prepare(target, target)
+	switch err := pg.sv.pairs.set(r.Name(), p); {
+	case err != nil && masked:
+		return fmt.Errorf("store the settings of %s: %w", r.Name(), err)
+	case err != nil: // costs at most one retry, so it must not block a rollback on a full disk
+		pg.sv.Log.Warn("cannot record the values that the release runs with", "component", r.Name(), "err", err)
+		return nil
+	case !masked:
 		return nil
 	}
-	target := pair.Pair{Release: release, Settings: to}
-	p.Overrides, _ = p.Overrides.Prepare(target, target)
-	if err := pg.sv.pairs.set(r.Name(), p); err != nil {
-		return fmt.Errorf("store the settings of %s: %w", r.Name(), err)
-	}
-	if to.Document == pg.sv.linkedDocument() {
+	if linked {
 		pg.unmasked.Store(true)
 	}
 	pg.sv.OnChange()
@@ -325,8 +332,14 @@ func (pg *Pairing) changeRelease(ctx context.Context, own, r *component.Runner, 
 // no reason to refuse a pair that has not been tried, so offer requests retries. Settings that have failed
 // with another program would fail again.
 func (pg *Pairing) offer(ctx context.Context, own, r *component.Runner, before, now pair.Pair) error {
-	newValues := before.Settings.Values != now.Settings.Values
-	if newValues && r.Status().HasFailed(now.Release) {
+	p, failed := pg.sv.pairs.get(r.Name()), r.Status().HasFailed(now.Release)
+	if p.Offered.Release != now.Release {
+		p.Failed = nil
+	}
+	if failed && !slices.Contains(p.Failed, before.Settings.Values) {
+		p.Failed = append(slices.Clone(p.Failed[max(0, len(p.Failed)+1-maxFailedValues):]), before.Settings.Values)
+	}
+	if failed && !slices.Contains(p.Failed, now.Settings.Values) {
 		if err := r.Dispatch(ctx, update.Retry{Release: now.Release, Reason: "retry with new settings"}); err != nil {
 			return err
 		}
@@ -336,7 +349,6 @@ func (pg *Pairing) offer(ctx context.Context, own, r *component.Runner, before, 
 			return err
 		}
 	}
-	p := pg.sv.pairs.get(r.Name())
 	p.Offered = now
 	return pg.sv.pairs.set(r.Name(), p)
 }

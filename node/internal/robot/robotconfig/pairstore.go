@@ -19,6 +19,9 @@ import (
 // pairsFormat is the format of the file of pairs.
 const pairsFormat = 1
 
+// maxFailedValues bounds programPairs.Failed. A release is tried once more with older values.
+const maxFailedValues = 8
+
 type pairsFile struct {
 	Format   uint                    `json:"format"`
 	Programs map[string]programPairs `json:"programs"`
@@ -33,6 +36,8 @@ type programPairs struct {
 	// Offered is the last pair that the program was allowed to switch to. A failure of its release is a
 	// failure with these values.
 	Offered pair.Pair `json:"offered,omitzero"`
+	// Failed holds the digests of the last maxFailedValues values with which that release has failed.
+	Failed []string `json:"failed,omitempty"`
 }
 
 // sealedValues are a program's values, with the secrets encrypted to the robot's own key.
@@ -99,7 +104,7 @@ func (ps *pairStore) all() map[string]*values {
 
 // set replaces a program's entry, and returns when it is on disk. The values of each new override must be in known.
 func (ps *pairStore) set(program string, p programPairs, known ...*values) error {
-	if old := ps.get(program); old.Offered == p.Offered && slices.Equal(old.Overrides, p.Overrides) {
+	if old := ps.get(program); old.Offered == p.Offered && slices.Equal(old.Failed, p.Failed) && slices.Equal(old.Overrides, p.Overrides) {
 		return nil
 	}
 	key, err := ps.readKey()
