@@ -197,8 +197,10 @@ func (pg *Pairing) decide(ctx context.Context, v *verified.View, own, r *compone
 		w.Unconfigured = !due && !carried.IsZero()
 		d.event = w
 	}
-	// A rollback does not wait for newer settings, and settings do not wait for a program that they never restart.
-	if due && (w.Kind == update.Revert && d.goal.kind != update.Revert || !d.goal.carried && !canRestart(r) && r.Status().Installed()) {
+	_, staged := own.Status().SlotOf(d.goal.release)
+	overtakes := w.Kind == update.Revert && d.goal.due && d.goal.kind != update.Revert && !(staged && d.goal.allowed) // a rollback is urgent
+	independent := !d.goal.carried && !canRestart(r) && r.Status().Installed()
+	if due && (overtakes || independent) {
 		d.goal = goal{release: own.Status().Released()}
 	}
 	select {
@@ -231,6 +233,9 @@ func (pg *Pairing) decide(ctx context.Context, v *verified.View, own, r *compone
 		return d, nil // the technician's choice stays, and new settings apply to it
 	}
 	d.event, d.settingsWait, err = pg.changeRelease(ctx, own, r, w, d.goal)
+	if overtakes && !independent { // the next decision pairs them, once they are staged
+		d.settingsWait = fmt.Sprintf("%s %s", r.Name(), w.Release.Version)
+	}
 	return d, err
 }
 
