@@ -193,6 +193,9 @@ func (c *Checker) OffActivePair(m *Machine, o *order.Order) (problem string) {
 			return ""
 		}
 		if p.isSettings() {
+			if linked := p.State().Committed; linked != active && problem == "" {
+				problem = fmt.Sprintf("has settings %s instead of %s", linked.Version, active.Version)
+			}
 			continue
 		}
 		want, rel := pair{active, p.Values(settings)}, c.release(active.Digest)

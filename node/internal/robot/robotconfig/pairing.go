@@ -349,7 +349,8 @@ func (pg *Pairing) offer(ctx context.Context, own, r *component.Runner, before, 
 			return err
 		}
 	}
-	if settings := now.Settings.Release.Digest; before.Release != now.Release && own.Status().HasFailed(settings) && !pg.sv.started.get(r.Name()).Cleared {
+	settings, c := now.Settings.Release.Digest, own.Status()
+	if before.Release != now.Release && (c.HasFailed(settings) || c.Cause.Code == cause.Inconclusive) && !pg.sv.started.get(r.Name()).Cleared {
 		if err := own.Dispatch(ctx, update.Retry{Release: settings, Reason: "retry with a new release"}); err != nil {
 			return err
 		}
