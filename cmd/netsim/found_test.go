@@ -25,7 +25,7 @@ func TestFoundBugsStayAway(t *testing.T) {
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
 	e := exactEngine(t)
-	for _, path := range append(paths, "settings-faults", "settings-blamed", "pair-rename", "pair-power-cuts", "pair-rollbacks", "pair-catch-up", "pair-new-robot", "pair-failed") { // from the library
+	for _, path := range append(paths, "settings-faults", "settings-blamed", "pair-rename", "pair-power-cuts", "pair-rollbacks", "pair-catch-up", "pair-new-robot", "pair-failed", "pair-rollback-later") { // from the library
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".yaml"), func(t *testing.T) {
 			s, err := open(path)
 			require.NoError(t, err)
