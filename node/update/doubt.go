@@ -8,7 +8,7 @@ import (
 )
 
 // firstDoubtDelay is the delay before a release is tried again after a doubtful failure. Each later delay
-// is four times as long, up to maxRetry.
+// is at least four times as long, up to maxRetry.
 const firstDoubtDelay = 15 * time.Second
 
 // SetDoubt states whether a failure now may have another cause than the release. Such a failure is rolled
@@ -33,7 +33,8 @@ func (u *Updater) excuse(failure cause.Cause) cause.Cause {
 	if d.release != u.rec.Target.Digest {
 		*d = doubtedFailure{release: u.rec.Target.Digest}
 	}
-	d.delay = min(max(4*d.delay, firstDoubtDelay), maxRetry)
+	control := (CrashLoop + 1) * u.watch.lastRun // long enough for a crash loop with another cause
+	d.delay = min(max(4*d.delay, firstDoubtDelay, control), maxRetry)
 	d.until = u.now.Add(d.delay)
 	u.rec.Attempts, u.rec.Transitions = MaxAttempts, 0
 	return cause.Cause{Code: cause.Inconclusive, Detail: cause.DescribeRobot(failure)}
