@@ -124,6 +124,24 @@ func TestUnsupportedKeyDefersAnUpdateButNoRollback(t *testing.T) {
 	require.Regexp(t, "^unix://api .*/docker-compose .*compose-b/compose.json .* up --pull never", h.update(h.release(update.B, services)))
 }
 
+func TestMissingVariableDefersEvenARollback(t *testing.T) {
+	h := newFakeHost(t, "podman", "podman-compose")
+	h.update(h.release(update.A, "nav: {IMAGE}"))
+	back := h.release(update.B, "nav: {IMAGE, command: ['${BROKER:?}']}")
+	back.Rollback = true
+	require.ErrorIs(t, h.d.Install(bounded(t), back), ErrLater)
+
+	back.Config = &RobotConfig{Values: map[string]string{"BROKER": "base"}}
+	require.NoError(t, h.d.Install(bounded(t), back))
+	back.Config = &RobotConfig{}
+	err := h.d.Activate(bounded(t), back, false)
+	require.ErrorIs(t, err, ErrLater)
+	require.ErrorContains(t, err, "needs BROKER")
+	found, err := h.d.Find(bounded(t))
+	require.NoError(t, err)
+	require.True(t, found.Running && found.Slot == update.A, "%+v", found)
+}
+
 func TestDockerDefersWhatItCannotRun(t *testing.T) {
 	h := newFakeHost(t, "docker")
 	h.prints("docker.info", `{"ServerVersion":"20.10.24+dfsg1","MemoryLimit":false,"Runtimes":{"runc":{"path":"runc"}}}`)

@@ -30,6 +30,11 @@ func (d *DirSlot) Activate(ctx context.Context, p Payload, back bool) error {
 	if err := d.checkSwitch(p.Slot); err != nil && !back { // a rollback stops a bad payload in any case
 		return err
 	}
+	if l.compose != nil && !back { // the values may have changed since Install
+		if err := l.compose.CheckVariables(); err != nil {
+			return err
+		}
+	}
 	if back {
 		if before := d.runningContainer(ctx, p.Slot); before != nil {
 			return d.rollBackTo(ctx, before)

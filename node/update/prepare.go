@@ -15,7 +15,7 @@ import (
 func (u *Updater) onWanted(w Wanted) {
 	w.MinHealthy = cmp.Or(w.MinHealthy, DefaultMinHealthy)
 	w.HealthyDeadline = cmp.Or(w.HealthyDeadline, DefaultHealthyDeadline)
-	if u.wanted && w.Release.Digest != u.want.Release.Digest {
+	if u.wanted && (w.Release.Digest != u.want.Release.Digest || w.Paired && !u.want.Paired) {
 		u.prepTries, u.prepAt = 0, u.saveRetryAt
 	}
 	if u.rec.Phase == member.Staged && w.MayArm && !u.want.MayArm { // a new turn ends a deferral

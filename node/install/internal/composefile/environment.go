@@ -33,7 +33,7 @@ func (p *Project) resolveEnvironment(service string, t Tool, files map[string][]
 		return err
 	}
 	values, err := p.readEnvFiles(present) // the tool lacks the fleet's values, to which the files may refer
-	if err != nil && !errors.Is(err, errUnset) && !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) {
+	if err != nil && !errors.Is(err, ErrUnset) && !t.PodmanCompose && !t.Version.Before(Version{2, 0, 0}) {
 		s["env_file"] = present // the tool may understand a newer syntax
 		return nil
 	}

@@ -101,13 +101,14 @@ func Load(path string, env []string, values map[string]string) (*Project, error)
 	return p, nil
 }
 
-var errUnset = errors.New("set it with starling config set, or in robot.yaml")
+// ErrUnset is wrapped if a required variable has no value.
+var ErrUnset = errors.New("set it with starling config set, or in robot.yaml")
 
 // unsetVariable checks whether err reports a required variable that is not set. If so, it returns
-// an error that wraps errUnset. Otherwise it returns nil.
+// an error that wraps ErrUnset. Otherwise it returns nil.
 func unsetVariable(err error) error {
 	if unset, ok := errors.AsType[*template.MissingRequiredError](err); ok {
-		return fmt.Errorf("the compose file needs %s: %w", unset.Variable, errUnset)
+		return fmt.Errorf("the compose file needs %s: %w", unset.Variable, ErrUnset)
 	}
 	return nil
 }

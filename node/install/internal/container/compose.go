@@ -133,6 +133,15 @@ func (c *Compose) valueVariables() (env []string) {
 	return env
 }
 
+// CheckVariables defers a switch to c while a required variable has no value. Even a rollback must wait then,
+// because it would stop the running program and could not start this one.
+func (c *Compose) CheckVariables() error {
+	if errors.Is(c.loadErr, composefile.ErrUnset) {
+		return outcome.Refuse(c.loadErr.Error(), outcome.ErrLater)
+	}
+	return nil
+}
+
 // check returns an error if this robot cannot run the compose release as it is written.
 func (c *Compose) check(ctx context.Context, e *Engine) error {
 	if c.loadErr != nil {

@@ -27,7 +27,7 @@ import (
 const loadedFile = "loaded"
 
 // Install loads the images of a slot into the engine. For a compose release, it first checks that
-// this robot supports the release. If rollback is set, it skips that check.
+// this robot supports the release. If rollback is set, it checks only the variables.
 func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	dir := r.slotDir(spec.Slot)
 	held, err := r.imagesOf(spec.Slot)
@@ -38,8 +38,12 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	if err != nil {
 		return err
 	}
-	if ComposeFile(dir) != "" && !rollback {
-		if err := r.Compose(spec).check(ctx, e); err != nil {
+	if ComposeFile(dir) != "" {
+		c := r.Compose(spec)
+		if err = c.CheckVariables(); err == nil && !rollback {
+			err = c.check(ctx, e)
+		}
+		if err != nil {
 			return outcome.Refuse(err.Error(), outcome.ErrLater)
 		}
 	}
