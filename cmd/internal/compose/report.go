@@ -77,7 +77,7 @@ func (p *project) reportVariables() {
 	}
 	for _, name := range slices.Sorted(maps.Keys(unset)) {
 		if unset[name] {
-			p.report.warn(name, "is a required variable without a value: a robot that lacks it defers the release",
+			p.report.warn(name, "is a required variable that the release does not set: a robot without a setting for it defers the release",
 				advice)
 			p.report.need(name, "a value for this variable", advice)
 		} else {

@@ -141,6 +141,9 @@ func findFailingProgram(c *check) {
 		switch c.condition.Code {
 		case "program_down":
 			d.Text, d.Next = human.WithCause(program+" is down on "+robot, why), "find the cause with: starling logs "+robot
+			if r.Cause().Code == cause.AwaitsSecrets {
+				d.Next = "on the laptop of an owner, seal them: starling config apply"
+			}
 		case "keeps_ending":
 			d.Text = human.WithCause(program+" is crash-looping on "+robot, why)
 			d.Next = fmt.Sprintf("find the cause with: starling logs %s; for the next step, run: starling rollout explain %[1]s", robot)
