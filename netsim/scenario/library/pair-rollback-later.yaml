@@ -1,5 +1,5 @@
 name: pair-rollback-later
-about: A rename is rolled back after later settings, so the old release fails. New settings with the old name complete the rollback.
+about: A rename is rolled back after later settings, and new settings with the old name complete the rollback.
 seed: 1
 duration: 30m
 fleet: [{name: cart, count: 4}]
