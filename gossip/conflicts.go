@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/binary"
@@ -40,9 +41,11 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 				continue
 			}
 			asked[c] = now
-			if m.confirmConflict(ctx, list, c) {
+			if cloned, advertised := m.identify(ctx, list, c); cloned {
 				m.log.Error("two machines use the same member identity; check for a cloned disk or SD card", "member", c.Index, "addr", c.HostA, "other", c.HostB)
 				enqueue(m, m.conflicts, c)
+			} else if advertised == c.HostB && c.Index != m.cfg.Self {
+				m.unseenMoves.Store(c.Index, c) // the conflict recurs with the next state exchange
 			}
 		case <-m.replies: // discard late replies
 		case <-ctx.Done():
@@ -51,8 +54,9 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 	}
 }
 
-// confirmConflict queries both addresses of c and reports whether they are different instances.
-func (m *Membership) confirmConflict(ctx context.Context, list *memberlist.Memberlist, c Conflict) bool {
+// identify queries both addresses of c and reports whether they are different instances. It also returns
+// the address that the member advertises, or "" if no reply has included it.
+func (m *Membership) identify(ctx context.Context, list *memberlist.Memberlist, c Conflict) (cloned bool, advertised string) {
 	runs := map[string]uint64{}
 	if c.Index == m.cfg.Self {
 		runs[m.advertise.Load().String()] = m.instance
@@ -73,20 +77,20 @@ func (m *Membership) confirmConflict(ctx context.Context, list *memberlist.Membe
 			select {
 			case a := <-m.replies:
 				if addr, ok := nonces[a.nonce]; ok && a.from == c.Index {
-					runs[addr] = a.instance
+					runs[addr], advertised = a.instance, cmp.Or(a.address, advertised)
 				}
 				waiting = len(runs) < 2
 			case <-timeout:
 				waiting = false
 			case <-ctx.Done():
-				return false
+				return false, ""
 			}
 		}
 		if len(runs) == 2 {
-			return runs[c.HostA] != runs[c.HostB]
+			return runs[c.HostA] != runs[c.HostB], advertised
 		}
 	}
-	return false
+	return false, advertised
 }
 
 // answerQueries replies to identity queries from other members.
@@ -94,9 +98,11 @@ func (m *Membership) answerQueries(ctx context.Context, list *memberlist.Memberl
 	for {
 		select {
 		case a := <-m.queries:
-			body := identityReply{nonce: a.nonce, instance: m.instance, from: m.cfg.Self}.encode()
-			if err := list.SendToAddress(memberlist.Address{Addr: a.reply}, body); err != nil {
-				m.log.Debug("cannot respond to an identity check", "addr", a.reply, "err", err)
+			for _, address := range []string{m.advertise.Load().String(), ""} { // older builds read only the second
+				body := identityReply{nonce: a.nonce, instance: m.instance, from: m.cfg.Self, address: address}.encode()
+				if err := list.SendToAddress(memberlist.Address{Addr: a.reply}, body); err != nil {
+					m.log.Debug("cannot respond to an identity check", "addr", a.reply, "err", err)
+				}
 			}
 		case <-ctx.Done():
 			return nil

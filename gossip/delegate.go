@@ -132,7 +132,14 @@ func (d *delegate) NotifyConflict(known, other *memberlist.Node) {
 		return
 	}
 	c := Conflict{Index: i, HostA: hostPort(hostOf(known), known.Port), HostB: hostPort(hostOf(other), other.Port)}
-	enqueue(d.m, d.m.clashes, c)
+	if !d.m.unseenMoves.CompareAndDelete(i, c) {
+		enqueue(d.m, d.m.clashes, c)
+		return
+	}
+	// memberlist keeps an old address for as long as any member gets a response there, and has no call
+	// that replaces it. known is its own record, and it holds the lock of that record.
+	known.Addr, known.Port = other.Addr, other.Port
+	d.NotifyJoin(known)
 }
 
 // NotifyMsg is called for each broadcast or direct message.
@@ -148,7 +155,7 @@ func (d *delegate) NotifyMsg(b []byte) {
 		if a, err = decodeIdentityQuery(b); err == nil {
 			enqueue(d.m, d.m.queries, a)
 		}
-	case b[0] == kindIdentityReply:
+	case b[0] == kindIdentityReply, b[0] == kindAddressReply:
 		var a identityReply
 		if a, err = decodeIdentityReply(b); err == nil {
 			enqueue(d.m, d.m.replies, a)

@@ -70,6 +70,7 @@ type Membership struct {
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
 	keys          keyLock
+	unseenMoves   sync.Map // by member.Index: a Conflict whose HostB is the member's advertised address
 
 	delegateMu sync.Mutex // guards delegate; never held across calls of memberlist
 	delegate   *delegate  // of the running memberlist

@@ -17,6 +17,7 @@ const (
 	kindIdentityQuery = 3 // direct message: an identityQuery
 	kindIdentityReply = 4 // direct message: an identityReply
 	kindRecords       = 5 // user broadcast and stream: records of relayed members
+	kindAddressReply  = 6 // direct message: an identityReply with the advertised address
 )
 
 var errMessage = errors.New("gossip: unreadable message")
@@ -102,22 +103,31 @@ type identityReply struct {
 	nonce    uint64
 	instance uint64 // random, new for each Membership
 	from     member.Index
+	address  string // the member's advertised host:port; only in kindAddressReply
 }
 
 func (a identityReply) encode() []byte {
 	b := append(make([]byte, 0, 20), kindIdentityReply)
+	if a.address != "" {
+		b[0] = kindAddressReply
+	}
 	b = binary.BigEndian.AppendUint64(b, a.nonce)
 	b = binary.BigEndian.AppendUint64(b, a.instance)
-	return binary.BigEndian.AppendUint16(b, uint16(a.from))
+	return append(binary.BigEndian.AppendUint16(b, uint16(a.from)), a.address...)
 }
 
 func decodeIdentityReply(b []byte) (identityReply, error) {
-	if len(b) != 19 || b[0] != kindIdentityReply {
+	if len(b) < 19 || len(b) > 19+64 {
+		return identityReply{}, errMessage
+	}
+	_, err := parseAddrPort(string(b[19:]))
+	if !(b[0] == kindIdentityReply && len(b) == 19 || b[0] == kindAddressReply && err == nil) {
 		return identityReply{}, errMessage
 	}
 	return identityReply{
 		nonce:    binary.BigEndian.Uint64(b[1:]),
 		instance: binary.BigEndian.Uint64(b[9:]),
 		from:     member.Index(binary.BigEndian.Uint16(b[17:])),
+		address:  string(b[19:]),
 	}, nil
 }

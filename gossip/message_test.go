@@ -22,7 +22,8 @@ func FuzzMessages(f *testing.F) {
 	f.Add((&statement{}).encode(kindState))
 	f.Add(identityQuery{7, "10.0.0.1:7946"}.encode())
 	f.Add(identityQuery{7, "[fd00::1]:7946"}.encode())
-	f.Add(identityReply{7, 8, 9}.encode())
+	f.Add(identityReply{7, 8, 9, ""}.encode())
+	f.Add(identityReply{7, 8, 9, "10.0.0.1:7946"}.encode())
 	f.Add([]byte{kindPointer, 0x80, 0x00})
 	f.Add((&statement{left: manifest.Bitmap{}.With(member.MaxMembers)}).encode(kindState))
 	f.Fuzz(func(t *testing.T, b []byte) {

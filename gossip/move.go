@@ -50,7 +50,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 			m.log.Info("switching to a new address", "addr", at)
 		}
 		if !m.left.Load() {
-			// If this is lost, peers detect the old address as dead instead.
+			// If this is lost, peers detect the old address as dead, or resolveConflicts replaces it.
 			if err := list.Leave(moveLeaveRounds * m.cfg.Profile.memberlist().GossipInterval); err != nil {
 				m.log.Debug("cannot announce the new address to any member", "err", err)
 			}

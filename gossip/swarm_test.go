@@ -451,7 +451,7 @@ func TestPartitionHealsAmongTheDead(t *testing.T) {
 }
 
 // A robot restarts with the other of its two addresses. It still responds at the old one, but as
-// the same instance, so there is no conflict.
+// the same instance, so there is no conflict, and the others switch to the new address.
 func TestTwoAddressesAreNoConflict(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3, mesh)
@@ -463,6 +463,8 @@ func TestTwoAddressesAreNoConflict(t *testing.T) {
 		require.True(t, allAlive(nodes))
 		for _, n := range nodes {
 			require.Empty(t, n.Conflicts())
+			m, _ := n.Lookup(1)
+			require.Equal(t, "10.0.0.77", m.Host)
 		}
 	})
 }
