@@ -54,7 +54,7 @@ func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.
 		if err := r.Check(); err != nil {
 			return nil, err
 		}
-		fresh, err := checkVacant(known, listing(r))
+		fresh, err := checkVacant(known, set.removed, listing(r))
 		if err != nil {
 			return nil, err
 		}
@@ -213,9 +213,9 @@ func listing(r *manifest.Release) Listed {
 
 // checkVacant reports whether l is a new release that can be added to the list of known releases.
 // If the list already contains exactly this release, it returns false and no error. The error wraps
-// ErrTaken in two cases: the version of l is already published with different content, or a known
-// release of the same component has an equal or higher counter.
-func checkVacant(known []Listed, l Listed) (bool, error) {
+// ErrTaken in two cases: the version of l is or was published with different content, or a known or
+// removed release of the same component has an equal or higher counter.
+func checkVacant(known []Listed, removed removals, l Listed) (bool, error) {
 	var newest Listed
 	for _, k := range known {
 		switch {
@@ -227,6 +227,12 @@ func checkVacant(known []Listed, l Listed) (bool, error) {
 		case k.Ref.Counter >= newest.Ref.Counter:
 			newest = k
 		}
+	}
+	switch r := removed[l.Component]; {
+	case r.has(l.Ref.Version):
+		return false, fmt.Errorf("%w: %s %s was signed before, and has been removed from the list of releases", ErrTaken, l.Component, l.Ref.Version)
+	case r.counter > newest.Ref.Counter:
+		newest.Ref = manifest.Ref{Version: "a removed release", Counter: r.counter}
 	}
 	if l.Ref.Counter <= newest.Ref.Counter {
 		return false, fmt.Errorf("%w: %s %s has release counter %d, but %s already has counter %d: build the release with a counter of at least %d",
@@ -245,7 +251,7 @@ func targetOf(r *manifest.Release) (*metadata.TargetFiles, error) {
 }
 
 func targetOfListed(l Listed) (*metadata.TargetFiles, error) {
-	path := (&manifest.Release{Component: l.Component, Version: l.Ref.Version}).Target()
+	path := l.path()
 	c, err := json.Marshal(customFields{Component: l.Component, Version: l.Ref.Version, Counter: l.Ref.Counter})
 	if err != nil {
 		return nil, fmt.Errorf("encode the custom fields of %s: %w", path, err)

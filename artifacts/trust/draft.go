@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -19,10 +20,16 @@ import (
 var ErrDraft = errors.New("trust: the draft is not based on the current metadata")
 
 // A Change is a modification of the trust metadata that the owners are asked to sign. It consists
-// of the new set of keys and the releases to add.
+// of the new set of keys, and the releases to add and to remove.
 type Change struct {
 	Keyring
 	Releases []Listed
+	// Remove lists releases that leave the list. Their versions and counters stay in use.
+	Remove []Listed
+	// Counters replaces the highest counter of a component's removed releases, after Remove has been
+	// applied. It is for the recovery from a stolen key, which may have signed the highest possible
+	// counter. An entry has no effect if no release of the component has been removed.
+	Counters map[string]uint64
 }
 
 // Listing returns the targets entry for r.
@@ -60,20 +67,66 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 			return err
 		}
 	}
-	known := set.Releases()
+	p.renewTargets(at)
+	if err := p.changeReleases(set, c); err != nil {
+		return err
+	}
+	setHolders(p.targets, c.Holders)
+	return setDelegated(p.targets, c.Roles)
+}
+
+// changeReleases removes and adds the releases of c.
+func (p *parts) changeReleases(set *Set, c Change) error {
+	files, removed := p.targets.Signed.Targets, maps.Clone(set.removed)
+	for _, l := range slices.Compact(slices.SortedFunc(slices.Values(c.Remove), byCounter)) {
+		if !set.lists(l) {
+			return fmt.Errorf("%w: cannot remove %s %s, because it is not listed", ErrInvalid, l.Component, l.Ref.Version)
+		}
+		delete(files, l.path())
+		removed[l.Component] = removed[l.Component].with(l.Ref)
+	}
+	for component, counter := range c.Counters {
+		if r, ok := removed[component]; ok {
+			r.counter = counter
+			removed[component] = r
+		}
+	}
+	known := slices.DeleteFunc(set.Releases(), func(l Listed) bool { return files[l.path()] == nil })
+	removed.write(p.targets, known)
 	for _, l := range c.Releases {
-		if _, err := checkVacant(known, l); err != nil {
+		if _, err := checkVacant(known, removed, l); err != nil {
 			return err
 		}
 		t, err := targetOfListed(l)
 		if err != nil {
 			return err
 		}
-		known, p.targets.Signed.Targets[t.Path] = append(known, l), t
+		known, files[t.Path] = append(known, l), t
 	}
-	p.renewTargets(at)
-	setHolders(p.targets, c.Holders)
-	return setDelegated(p.targets, c.Roles)
+	return nil
+}
+
+// removedBy returns the Remove and Counters of the change that leads from base to the targets t,
+// whose releases are given as listed.
+func removedBy(base *Set, t *targetsMeta, listed []Listed) (remove []Listed, counters map[string]uint64) {
+	stays, implied := map[Listed]bool{}, maps.Clone(base.removed)
+	for _, l := range listed {
+		stays[l] = true
+	}
+	for _, l := range base.releases {
+		if !stays[l] {
+			remove, implied[l.Component] = append(remove, l), implied[l.Component].with(l.Ref)
+		}
+	}
+	for component, r := range removalsOf(t) {
+		if r.counter != implied[component].counter {
+			if counters == nil {
+				counters = map[string]uint64{}
+			}
+			counters[component] = r.counter
+		}
+	}
+	return remove, counters
 }
 
 // check rejects invalid keys, thresholds and holder names.
@@ -102,7 +155,8 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 		return c, nil, err
 	}
 	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
-	c.Releases = slices.DeleteFunc(v.Releases, func(l Listed) bool { return slices.Contains(base.releases, l) })
+	c.Remove, c.Counters = removedBy(base, theirs.targets, v.Releases)
+	c.Releases = slices.DeleteFunc(v.Releases, base.lists)
 	ours, err := parseBundle(base.bundle, false)
 	if err != nil {
 		return c, nil, err

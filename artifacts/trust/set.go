@@ -20,6 +20,11 @@ type Listed struct {
 	Bytes     int64 // length of the encoded release, not of any image
 }
 
+// path returns the name of l's target.
+func (l Listed) path() string {
+	return (&manifest.Release{Component: l.Component, Version: l.Ref.Version}).Target()
+}
+
 // byCounter orders releases by component, then counter.
 func byCounter(a, b Listed) int {
 	return cmp.Or(cmp.Compare(a.Component, b.Component), cmp.Compare(a.Ref.Counter, b.Ref.Counter))
@@ -41,6 +46,7 @@ type Set struct {
 	releases     []Listed            // sorted by byCounter
 	byName       map[releaseName]int // indexes of releases
 	byDigest     map[manifest.Digest]int
+	removed      removals
 	files        map[string]*metadata.TargetFiles
 	signedAt     time.Time
 	expires      time.Time
@@ -50,7 +56,7 @@ type Set struct {
 
 // newSet builds the Set for a verified bundle.
 func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, error) {
-	s := &Set{bundle: b.clone(), pin: pin, floor: floor, files: p.targets.Signed.Targets}
+	s := &Set{bundle: b.clone(), pin: pin, floor: floor, files: p.targets.Signed.Targets, removed: removalsOf(p.targets)}
 	s.ref = order.TrustRef{
 		Root: uint64(p.root().Signed.Version), Timestamp: uint64(p.timestamp.Signed.Version),
 		Snapshot: uint64(p.snapshot.Signed.Version), Targets: uint64(p.targets.Signed.Version), Digest: b.Digest(),
@@ -193,6 +199,11 @@ func (s *Set) Release(component, version string) (Listed, bool) {
 		return Listed{}, false
 	}
 	return s.releases[i], true
+}
+
+func (s *Set) lists(l Listed) bool {
+	there, ok := s.Release(l.Component, l.Ref.Version)
+	return ok && there == l
 }
 
 // ReleaseByDigest returns the release with this digest, if it is listed.

@@ -196,26 +196,33 @@ func (k *Keeper) baseSet() *trust.Set {
 
 // Extends reports whether next is a successor of prev that keeps all of prev's changes. Three
 // conditions must hold. The version numbers in next must follow those in prev. Every release that
-// prev lists must also be listed in next. If prev changed the roles, next must have the same roles
-// as prev.
+// prev lists must be listed in next or removed by it, and next must list none that prev has removed.
+// If prev changed the roles, next must have the same roles as prev.
 //
 // base is the earlier trust metadata that prev was derived from, and shows whether prev changed the
 // roles. If base is nil, next must always have the same roles as prev.
 func Extends(prev, next, base *trust.Set) bool {
 	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
-	return err == nil && len(unlisted(prev, next)) == 0 && (sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
+	return err == nil && len(unlisted(prev, next)) == 0 && len(stillListed(prev, next)) == 0 &&
+		(sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
 }
 
 func sameRoles(a, b *trust.Set) bool {
 	return slices.Equal(canonical.Encode(a.Roles()), canonical.Encode(b.Roles()))
 }
 
-// unlisted returns the releases that the first set lists and the second set does not.
+// unlisted returns the releases that the first set lists and the second set neither lists nor has
+// removed.
 func unlisted(in, from *trust.Set) []trust.Listed {
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
 		there, _ := from.Release(l.Component, l.Ref.Version)
-		return there == l
+		return there == l || from.Removed(l.Component, l.Ref.Version)
 	})
+}
+
+// stillListed returns the releases that the first set has removed and the second set lists.
+func stillListed(removedBy, in *trust.Set) []trust.Listed {
+	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool { return !removedBy.Removed(l.Component, l.Ref.Version) })
 }
 
 // LostTrust describes the local changes that the swarm's metadata lacks, and how to publish them.
