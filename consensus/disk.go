@@ -141,9 +141,14 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	d.mu.Lock()
 	d.drop(from)
 	d.mu.Unlock()
-	whole := from <= first && d.applied() == d.restored() // the log is being replaced by a snapshot
-	if d.running.Load() && from <= d.applied() && !whole {
+	switch {
+	case !d.running.Load() || from > d.applied():
+	case from > first || d.applied() != d.restored():
 		d.fail(fmt.Errorf("%w: the log entries from index %d on were replaced, but entry %d was already applied", ErrDiverged, from, d.applied()))
+	case last >= d.restored():
+		// A snapshot has replaced the log, but Raft still caches the index and term of the last entry. It
+		// would reject all further entries, and receive the snapshot endlessly (hashicorp/raft#697).
+		d.fail(fmt.Errorf("%w: a snapshot at index %d replaced uncommitted entries up to index %d", ErrDiverged, d.restored(), last))
 	}
 	return nil
 }

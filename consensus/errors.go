@@ -38,7 +38,8 @@ var (
 	ErrDamaged = errors.New("consensus: the Raft directory is damaged")
 	// ErrDiverged ends Run if this replica applied entries that the swarm did not, which a
 	// malicious leader can cause. Either the voters certified a different state, or Raft replaced
-	// entries that were already applied.
+	// entries that were already applied. It also ends Run if a snapshot has replaced uncommitted
+	// entries, which can happen to any deposed leader.
 	//
 	// Close the replica and reopen the same directory. The state is rebuilt from the last certified
 	// snapshot and the log, which Raft has repaired by then. If the error recurs, delete the

@@ -49,20 +49,10 @@ func newGuard(t *raft.NetworkTransport, term func() uint64, fits func(raft.Confi
 // Consumer implements raft.Transport.
 func (g *guard) Consumer() <-chan raft.RPC { return g.calls }
 
-// SetHeartbeatHandler implements raft.Transport. Heartbeats do not come through Consumer.
-func (g *guard) SetHeartbeatHandler(handle func(raft.RPC)) {
-	if handle == nil { // raft has shut down
-		g.NetworkTransport.SetHeartbeatHandler(nil)
-		return
-	}
-	g.NetworkTransport.SetHeartbeatHandler(func(call raft.RPC) {
-		if err := g.check(call.Command); err != nil {
-			call.Respond(nil, err)
-			return
-		}
-		handle(call)
-	})
-}
+// SetHeartbeatHandler implements raft.Transport. It installs no handler, so that heartbeats reach
+// Raft's main goroutine through Consumer. Raft's handler would change the term concurrently, and a
+// deposed leader could then write entries under its successor's term (hashicorp/raft#695).
+func (g *guard) SetHeartbeatHandler(func(raft.RPC)) {}
 
 // watch forwards valid requests to Raft until ctx ends.
 func (g *guard) watch(ctx context.Context) error {

@@ -23,6 +23,8 @@ type engine struct {
 	store *store
 	disk  *disk
 	tasks *tasks
+
+	transfers transfers
 }
 
 // tasks tracks short-lived goroutines, such as waits for Raft futures and handshakes.
@@ -63,7 +65,8 @@ func (t *tasks) end(limit time.Duration) {
 
 // Run takes part in consensus until ctx ends, then returns nil. It may be called only once.
 //
-// It ends early with ErrDamaged, ErrLost, ErrDiverged, or an error from Streams.Accept.
+// It ends early with ErrDamaged, ErrLost, ErrDiverged, or an error from Streams.Accept. It also ends
+// if Raft is stuck in a transfer of leadership; open the replica again.
 // order.ErrFork means that two orders were certified for one index: suspend updates and alert an
 // operator. rollout.ErrTooNew means that the swarm has a higher feature level: update this robot.
 func (r *Replica) Run(parent context.Context) error {

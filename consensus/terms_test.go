@@ -12,7 +12,6 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Heartbeats reach Raft through a separate handler.
 func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
