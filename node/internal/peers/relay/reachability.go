@@ -2,11 +2,9 @@ package relay
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"net"
-	"net/netip"
 	"slices"
 	"strconv"
 	"time"
@@ -199,34 +197,4 @@ func isAnchor(v *verified.View, m *member.Member) bool {
 		return m.Index == cluster.Founder
 	}
 	return v.Electorate.Has(m.Index)
-}
-
-// handleDialBack probes the requester's address. Only a node that the voters can reach does so. Robots
-// behind one NAT router would otherwise confirm each other.
-func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	addr, err := netip.ParseAddrPort(string(request))
-	if err != nil {
-		return nil, err
-	}
-	v := s.Cluster.View()
-	if r, me := s.verdict(), v.Me(); me == nil || r == model.OutboundOnly || r != model.Reachable && !isAnchor(v, me) {
-		return []byte{inconclusive}, nil
-	}
-	done, err := s.dialBacks.Acquire(ctx, peer)
-	if err != nil {
-		return nil, err
-	}
-	defer done()
-	if err = s.RPC.Control.Probe(ctx, addr.String(), peer); err == nil {
-		return []byte{dialedBack}, nil
-	}
-	s.Log.Debug("cannot dial back", "peer", s.Cluster.PeerName(peer), "addr", addr, "err", err)
-	if s.Discovery.Paths.BypassesTunnel(peer, addr.Addr()) {
-		return []byte{inconclusive}, nil
-	}
-	const roundTrips = 4 // twice those of a probe
-	if link, _ := s.RPC.Control.Link(peer); errors.Is(err, context.DeadlineExceeded) && roundTrips*link.RTT > s.Cluster.Timing.Dial {
-		return []byte{inconclusive}, nil // the link is congested
-	}
-	return []byte{notDialed}, nil
 }

@@ -41,8 +41,9 @@ type Config struct {
 // A Service is a node's part in relaying. The node runs CheckReachability and KeepSessions.
 type Service struct {
 	Config
-	dialBacks rpc.Slots
-	choice    choice
+	dialBacks  rpc.Slots
+	requesters requesters
+	choice     choice
 
 	mu           sync.Mutex
 	reachability model.Reachability
