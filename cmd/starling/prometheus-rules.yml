@@ -175,7 +175,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="rollout_stands"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout has made no progress for 10 minutes beyond its soak time."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout has made no progress for 10 minutes beyond its soak time, or has waited a week for update windows."
           next: "starling rollout explain shows what the rollout is waiting for."
       - alert: StarlingRobotsPending
         expr: max by (swarm, member, name) (starling_condition{code="rollout_missing"} * on (job, instance) group_left (swarm) starling_node_info)

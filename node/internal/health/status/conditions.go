@@ -219,7 +219,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "rollout_stands", Rule: "held", Severity: Warning,
-		Cause:  "A rollout has made no progress for 10 minutes beyond its soak time.",
+		Cause:  "A rollout has made no progress for 10 minutes beyond its soak time, or has waited a week for update windows.",
 		Remedy: "`starling rollout explain` shows what the rollout is waiting for.",
 		track:  trackStalled,
 	},

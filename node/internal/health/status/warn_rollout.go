@@ -34,7 +34,13 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 		return
 	}
 	p := sn.Plans[r.Plan]
-	if p == nil || waitsForWindow(r) || (!sn.watchesSwarm() && !v.IsVoter()) {
+	if p == nil || (!sn.watchesSwarm() && !v.IsVoter()) {
+		return
+	}
+	if waitsForWindow(r) {
+		warn(sn.windowWaitTime(v, p) >= maxWindowWait, "rollout_stands",
+			"check the robots' windows and clocks: starling rollout explain; to continue without a robot: starling rollout skip ROBOT",
+			"%s; update windows have held this stage for more than a week", text)
 		return
 	}
 	still, of := v.Now().Sub(sn.lastProgress(v.Order, p)), r.Open

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -17,6 +18,32 @@ const untilWindowOpens = "the update window opens"
 // waitsForWindow reports whether a rollout waits for the window of its plan or of its robots.
 func waitsForWindow(r *order.Rollout) bool {
 	return r.Status == order.Running && r.Code().IsWindowWait()
+}
+
+// maxWindowWait is how long a stage may wait for update windows before it counts as stalled. Every window
+// opens at least once a week.
+const maxWindowWait = 7 * 24 * time.Hour
+
+// windowWaitTime returns for how long the rollout has been waiting for update windows without a break. A
+// voter has the duration in its state. Other nodes know only the part that their history covers.
+func (sn *Snapshot) windowWaitTime(v *verified.View, p *rollout.Plan) time.Duration {
+	id, since := v.Order.Rollout.ID, sn.lastProgress(v.Order, p)
+	for _, e := range slices.Backward(sn.Events) {
+		if e.Kind != model.OrderEvent || e.Rollout != id {
+			continue
+		}
+		if e.Cause == nil || !e.Cause.Code.IsWindowWait() || e.Time.Unix() < p.Created {
+			break
+		}
+		if e.Time.Before(since) {
+			since = e.Time
+		}
+	}
+	waited := v.Now().Sub(since)
+	if s := sn.State; s != nil && s.Rollout != nil && s.Rollout.ID == id && s.Rollout.WindowWaitAt != 0 {
+		waited = max(waited, time.Duration(s.Clock-max(s.Rollout.WindowWaitAt, s.Rollout.StageAt))*time.Second)
+	}
+	return waited
 }
 
 // describeOpening returns a text such as " (r03: opens at Mon 2027-03-29 22:00 CEST)" if a rollout
