@@ -117,13 +117,22 @@ func (s *State) failure(g gate, bad member.Set) cause.Reason {
 // If robots of an earlier stage have been updated too, two robots must have signed failure reports,
 // so that a single robot cannot roll back the swarm. The same applies if all robots in bad switched
 // only during the final soak.
+//
+// From IntermittentLevel on, the final soak has no such exception, although its cohort is all robots.
+// A rollout to a single robot then follows that stage's own gate. Excused failures are no evidence.
 func (s *State) mayRevert(bad member.Set) bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
+	failures := s.robotsWith(touched, failed)
+	if s.Level >= IntermittentLevel {
+		if failures = minus(failures, r.Excused); r.Stage == order.Soak {
+			return failures.Count() >= 2 || touched.Count() == 1 && r.Plan.SoakGate.OnFail == Revert
+		}
+	}
 	if subset(touched, r.cohort()) && !subset(bad, r.Deferrals.Late) {
 		return true
 	}
-	return s.robotsWith(touched, failed).Count() >= min(2, touched.Count())
+	return failures.Count() >= min(2, touched.Count())
 }
 
 // passBlocker returns the reason why gate g cannot pass yet, or nil if it can.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -74,10 +75,20 @@ func (s *State) concerns(h *member.Health) error {
 	if s.predates(h) {
 		return errNotOurs
 	}
-	if at, found := r.record(h.Robot); found && h.Sequence <= r.Records[at].Sequence {
+	at, found := r.record(h.Robot)
+	if found && h.Sequence <= r.Records[at].Sequence {
+		return errNotOurs
+	}
+	if s.isEarlierAttempt(h, r.Plan.Release.Digest) && !(found && r.Records[at].Running) { // otherwise it has left the release just now
 		return errNotOurs
 	}
 	return nil
+}
+
+// isEarlierAttempt reports whether h is about a rollback of the release that belongs to an earlier rollout
+// than s.Rollout. A robot repeats that report, with the newest order, until it tries the release again.
+func (s *State) isEarlierAttempt(h *member.Health, release manifest.Digest) bool {
+	return s.Level >= IntermittentLevel && h.Release == release && h.RolledBackBefore(s.Rollout.ID)
 }
 
 // Lacks reports whether the verified report h contains evidence that is missing from the state: a

@@ -217,7 +217,7 @@ func (s *State) carriesBlocked(r *Rollout) bool {
 func (s *State) lacksSettingsFailure(h *member.Health) bool {
 	r := s.Rollout
 	return h.Component == fleetconfig.Component && h.Result == member.Failed && !r.Plan.Settings.IsZero() && h.Release == r.Plan.Settings.Digest &&
-		r.Opened.Has(int(h.Robot)) && !s.predates(h) && s.statusOf(h.Robot) != failed
+		r.Opened.Has(int(h.Robot)) && !s.predates(h) && !s.isEarlierAttempt(h, h.Release) && s.statusOf(h.Robot) != failed
 }
 
 // mergeSettingsFailure makes the robot of h count as failed. The rest of its record describes the program.

@@ -250,6 +250,8 @@ const (
 	healthyBeforeBits = math.MaxUint32 << healthyBeforeAt
 	healthyBeforeAt   = 9
 	temporaryBit      = 1 << (healthyBeforeAt + 32) // see MarkHeldTemporarily
+	attemptAt         = healthyBeforeAt + 33
+	maxAttempt        = 1<<(63-attemptAt) - 1 // see SetAttempt
 )
 
 // causeCodes numbers the causes, so new codes must be appended. Number 0 is a report without a code.
@@ -328,4 +330,19 @@ func (h *Health) MarkHeldTemporarily() { h.setExtra(temporaryBit, temporaryBit) 
 // older build, a hold looks like a missing permit.
 func (h *Health) NeedsPermit() bool {
 	return h.Held && h.extra()&temporaryBit == 0 && h.Program().Failing() && h.Phase != Trial && h.Phase != Reverting
+}
+
+// SetAttempt adds the ID of the rollout in which the robot tried the release that it is rolling back or has
+// rolled back. It does nothing in other phases, or if the ID has more than 21 bits.
+func (h *Health) SetAttempt(rollout uint64) {
+	if h.Phase >= Reverting && rollout <= maxAttempt {
+		h.setExtra(maxAttempt<<attemptAt, int64(rollout)<<attemptAt)
+	}
+}
+
+// RolledBackBefore reports whether the report is about the rollback of an attempt in an earlier rollout
+// than the given one. It is false if the report does not name the attempt.
+func (h *Health) RolledBackBefore(rollout uint64) bool {
+	attempt := uint64(h.extra()>>attemptAt) & maxAttempt
+	return h.Phase >= Reverting && attempt != 0 && attempt < rollout
 }

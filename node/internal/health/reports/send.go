@@ -229,7 +229,7 @@ func deferPinned(v *verified.View, h *member.Health, c cause.Cause) cause.Cause 
 		return c
 	}
 	r := v.Order.Rollout
-	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed {
+	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed && !h.RolledBackBefore(r.ID) {
 		return c
 	}
 	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {

@@ -67,6 +67,7 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) (c *model.R
 			continue
 		}
 		switch about := h.Release == r.Release.Digest; {
+		case about && h.RolledBackBefore(r.ID) && !r.Opened.Has(int(m.Index)): // it gets a new trial
 		case about && h.Result == member.Failed:
 			c.Failed++
 		case hasCommitted(&h, r) && h.Program().NotRunning():

@@ -30,3 +30,16 @@ func TestProgressAloneIsToldNowAndThen(t *testing.T) {
 		require.Equal(t, 5, n.told)
 	})
 }
+
+func TestARollbackNamesItsRollout(t *testing.T) {
+	r, _ := newLone(t)
+	r.current.Store(&Snapshot{Status: update.Status{Phase: member.Reverted, Result: member.Failed, Rollout: 25_000}})
+	h := r.Health()
+	h.MarkHeldTemporarily()
+	require.Zero(t, h.HealthyBefore())
+	require.False(t, h.RolledBackBefore(25_000))
+	require.True(t, h.RolledBackBefore(25_001))
+
+	r.current.Store(&Snapshot{Status: update.Status{Phase: member.Committed, Result: member.Failed, Rollout: 1}})
+	require.False(t, r.Health().RolledBackBefore(2), "a running release that is unhealthy now counts in any rollout")
+}

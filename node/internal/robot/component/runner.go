@@ -177,6 +177,7 @@ func (r *Runner) Report() (*member.Health, Snapshot) {
 	}
 	h.SetProgram(s.Program)
 	h.SetCause(s.Cause)
+	h.SetAttempt(s.Rollout)
 	if h.Held && s.Program.Failing() && (!s.Held || r.cfg.Gate.State().Mode != install.GatePermit) {
 		h.MarkHeldTemporarily()
 	}

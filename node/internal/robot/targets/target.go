@@ -126,6 +126,15 @@ func (ho *Host) Towards(ctx context.Context, v *verified.View, component string,
 	}
 	if r := v.Order.Rollout; r != nil {
 		w.Rollout, w.Unrelated = r.ID, r.Release != t.Release && (w.Kind != update.Revert || r.Release != running)
+		if w.Unrelated && t.Cause == rollout.InRollout { // settings that a rollout carries
+			carried, err := ho.Carried(ctx, v, r.Release)
+			if err != nil {
+				return nil, err
+			}
+			if w.Unrelated = carried != t.Release; w.Unrelated {
+				w.Rollout = v.Order.Rollouts // the order may show an older rollout, and a failure must not seem to predate its own
+			}
+		}
 		if r.Release.Digest == t.Release.Digest {
 			switch p, err := ho.Documents.Plan(ctx, v, r.Plan); {
 			case err == nil:
