@@ -23,6 +23,9 @@ var ErrDraft = errors.New("trust: the draft is not based on the current metadata
 // of the new set of keys, and the releases to add and to remove.
 type Change struct {
 	Keyring
+	// RenewRoot creates a new root, with a new expiry date, even if its keys are unchanged.
+	RenewRoot bool
+
 	Releases []Listed
 	// Remove lists releases that leave the list. Their versions and counters stay in use.
 	Remove []Listed
@@ -55,11 +58,7 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if err := c.check(); err != nil {
 		return err
 	}
-	if !sameKeys(c.Owner.Keys, set.owner.Keys) || c.Owner.Threshold != set.owner.Threshold ||
-		!sameKeys(c.Release, set.releaseKeys) || !sameKeys(c.Operator, set.operator.Keys) {
-		if len(p.roots) == MaxRoots {
-			return fmt.Errorf("%w: the trust metadata has reached the limit of %d root versions", ErrInvalid, MaxRoots)
-		}
+	if c.RenewRoot || c.changesRoot(set) {
 		if err := p.renewRoot(set.bundle, at); err != nil {
 			return err
 		}
@@ -129,6 +128,12 @@ func removedBy(base *Set, t *targetsMeta, listed []Listed) (remove []Listed, cou
 	return remove, counters
 }
 
+// changesRoot reports whether k differs from the keys in the root of set.
+func (k *Keyring) changesRoot(set *Set) bool {
+	return !sameKeys(k.Owner.Keys, set.owner.Keys) || k.Owner.Threshold != set.owner.Threshold ||
+		!sameKeys(k.Release, set.releaseKeys) || !sameKeys(k.Operator, set.operator.Keys)
+}
+
 // check rejects invalid keys, thresholds and holder names.
 func (k *Keyring) check() error {
 	if err := errors.Join(k.Owner.Check(), k.Roles.Check(), envelope.Keys{Keys: k.Operator, Threshold: 1}.Check()); err != nil {
@@ -157,6 +162,7 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
 	c.Remove, c.Counters = removedBy(base, theirs.targets, v.Releases)
 	c.Releases = slices.DeleteFunc(v.Releases, base.lists)
+	c.RenewRoot = v.Version > base.ref.Root && !c.changesRoot(base)
 	ours, err := parseBundle(base.bundle, false)
 	if err != nil {
 		return c, nil, err
@@ -166,11 +172,15 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 		return c, nil, fmt.Errorf("%w: %v", ErrDraft, err)
 	}
 	old := base.bundle.Roots
-	if len(ours.roots) != len(theirs.roots) || !slices.EqualFunc(old, draft.Roots[:len(old)], bytes.Equal) ||
+	kept := func(a, b *rootMeta) bool {
+		i := a.Signed.Version - 1
+		return a.Signed.Version == b.Signed.Version && (i == int64(len(old)) || bytes.Equal(old[i], draft.Roots[i]))
+	}
+	if !slices.EqualFunc(ours.roots, theirs.roots, kept) ||
 		!sameSigned(ours.root(), theirs.root()) || !sameSigned(ours.targets, theirs.targets) {
 		return c, nil, fmt.Errorf("%w: the draft has targets version %d and root version %d, the current versions are %d and %d", ErrDraft, v.Targets, v.Version, base.ref.Targets, base.ref.Root)
 	}
-	if len(old) == len(ours.roots) { // the root is unchanged
+	if len(old) == len(draft.Roots) { // the root is unchanged
 		return c, v.Needs[len(v.Needs)-1:], nil
 	}
 	return c, v.Needs, nil

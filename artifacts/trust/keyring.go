@@ -145,7 +145,7 @@ func (s *Set) TakenOut(e *envelope.Envelope) (root uint64, at time.Time) {
 		operators.Keys = slices.DeleteFunc(operators.Keys, func(k envelope.Key) bool { return slices.Contains(s.operator.Keys, k) })
 		if operators.Threshold = 1; err == nil && e.Verify(e.Scope, operators) == nil {
 			at, _ = signedAt(p.roots[i+1])
-			return uint64(i) + 2, at
+			return uint64(p.roots[i+1].Signed.Version), at
 		}
 	}
 	return root, at

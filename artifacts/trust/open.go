@@ -50,14 +50,16 @@ func pinned(pin manifest.Digest, b *Bundle) (*parts, error) {
 	return parseBundle(b, false)
 }
 
-// compareRoots checks that the root chain of p extends that of old.
+// compareRoots checks that the root chain of p extends that of old. Where p omits a root of old, it
+// must have that root's owners, so that former owners cannot omit their own removal.
 func compareRoots(p, old *parts) error {
-	for i, r := range old.roots {
-		if i >= len(p.roots) {
-			return fmt.Errorf("%w: received root version %d, but version %d is stored", ErrRollback, len(p.roots), len(old.roots))
+	for _, r := range old.roots {
+		version := r.Signed.Version
+		if is := p.root().Signed.Version; version > is {
+			return fmt.Errorf("%w: received root version %d, but version %d is stored", ErrRollback, is, old.root().Signed.Version)
 		}
-		if !sameSigned(r, p.roots[i]) {
-			return fmt.Errorf("%w: root version %d", ErrFork, i+1)
+		if at := p.rootAt(version); !sameOwners(r, at) || at.Signed.Version == version && !sameSigned(r, at) {
+			return fmt.Errorf("%w: root version %d", ErrFork, version)
 		}
 	}
 	return nil
@@ -81,9 +83,11 @@ func (v *verifier) roots() error {
 		return err
 	}
 	v.tm.RefTime = time.Time{} // disables expiry checks; see Set.Expired
-	for i, data := range v.bundle.Roots[1:] {
-		err := call(fmt.Sprintf("root %d", i+2), func() error {
-			_, err := v.tm.UpdateRoot(data)
+	for _, r := range v.new.roots[1:] {
+		version := r.Signed.Version
+		v.tm.Root.Signed.Version = version - 1 // go-tuf accepts no omitted versions
+		err := call(fmt.Sprintf("root %d", version), func() error {
+			_, err := v.tm.UpdateRoot(v.bundle.Roots[version-1])
 			return err
 		})
 		if err != nil {

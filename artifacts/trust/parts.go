@@ -34,7 +34,7 @@ const (
 // parts is a parsed bundle, which is well-formed but not verified. timestamp and snapshot are nil
 // in a draft of the first version.
 type parts struct {
-	roots     []*rootMeta // roots[i] is version i+1
+	roots     []*rootMeta // by version, without the omitted ones
 	timestamp *timestampMeta
 	snapshot  *snapshotMeta
 	targets   *targetsMeta
@@ -46,11 +46,14 @@ func (p *parts) root() *rootMeta { return p.roots[len(p.roots)-1] }
 // parseBundle parses b. Unless draft is true, it returns ErrUnsigned for a draft that has no
 // timestamp and snapshot yet.
 func parseBundle(b *Bundle, draft bool) (*parts, error) {
-	if b.Format != Format || len(b.Roots) == 0 || len(b.Roots) > MaxRoots {
-		return nil, fmt.Errorf("%w: invalid format (%d) or number of root versions (%d)", ErrMalformed, b.Format, len(b.Roots))
+	if err := b.checkRootCount(); err != nil {
+		return nil, err
 	}
 	p := &parts{}
 	for i, data := range b.Roots {
+		if len(data) == 0 && i > 0 && i < len(b.Roots)-2 {
+			continue
+		}
 		r, err := parse[metadata.RootType](fmt.Sprintf("root %d", i+1), data)
 		if err != nil {
 			return nil, err
@@ -59,6 +62,9 @@ func parseBundle(b *Bundle, draft bool) (*parts, error) {
 			return nil, err
 		}
 		p.roots = append(p.roots, r)
+	}
+	if err := p.checkChain(b.Format); err != nil {
+		return nil, err
 	}
 	var err error
 	if p.targets, err = parse[metadata.TargetsType](metadata.TARGETS, b.Targets); err != nil {
@@ -86,11 +92,14 @@ func parseBundle(b *Bundle, draft bool) (*parts, error) {
 
 // bundle is the inverse of parseBundle.
 func (p *parts) bundle() (*Bundle, error) {
-	b := &Bundle{Format: Format}
+	b := &Bundle{Format: p.chainFormat()}
 	for _, r := range p.roots {
 		data, err := r.ToBytes(false)
 		if err != nil {
 			return nil, fmt.Errorf("encode root: %w", err)
+		}
+		for int64(len(b.Roots))+1 < r.Signed.Version {
+			b.Roots = append(b.Roots, []byte{})
 		}
 		b.Roots = append(b.Roots, data)
 	}

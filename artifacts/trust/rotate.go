@@ -26,8 +26,8 @@ type RootChange struct {
 
 // RotateRoot appends a new root to the root chain of b. The new root has new keys, or only a new
 // expiry. RotateRoot then re-signs the targets, snapshot and timestamp. Both the old and the new
-// owners must sign the root, and CoSign can add missing signatures later. Old roots stay in the
-// chain, so that a robot that was offline can verify each rotation.
+// owners must sign the root, and CoSign can add missing signatures later. Each change of
+// owners stays in the chain, so that a robot that was offline can verify it.
 //
 // Rotating the operator keys also makes robots forget the version numbers that the old keys signed.
 // This recovers from a fast-forward attack, in which a stolen key signs very high version numbers.
@@ -35,9 +35,6 @@ func RotateRoot(b *Bundle, change RootChange, signers Signers, now time.Time) (*
 	set, p, err := reopen(b)
 	if err != nil {
 		return nil, err
-	}
-	if len(p.roots) == MaxRoots {
-		return nil, fmt.Errorf("%w: the trust metadata has reached the limit of %d root versions: start a new trust root with Init", ErrInvalid, MaxRoots)
 	}
 	owner, operator := set.Owner(), set.Operator()
 	if len(change.Owner) > 0 {
@@ -161,6 +158,9 @@ func Redate(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 
 // renewRoot appends an unsigned copy of the newest root to the chain, as the next version.
 func (p *parts) renewRoot(b *Bundle, at time.Time) error {
+	if err := p.makeRoomForRoot(b); err != nil {
+		return err
+	}
 	// Parse the old root again, so that the new root shares no maps with it.
 	root, err := parse[metadata.RootType]("root", b.Roots[len(b.Roots)-1])
 	if err != nil {
@@ -174,5 +174,8 @@ func (p *parts) renewRoot(b *Bundle, at time.Time) error {
 	}
 	maps.Copy(root.Signed.UnrecognizedFields, stamp(at))
 	p.roots = append(p.roots, root)
+	if omitted := p.omissions(); omitted != nil {
+		root.Signed.UnrecognizedFields[omittedField] = omitted
+	}
 	return nil
 }

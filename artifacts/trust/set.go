@@ -48,6 +48,7 @@ type Set struct {
 	byDigest     map[manifest.Digest]int
 	removed      removals
 	files        map[string]*metadata.TargetFiles
+	rootDates    []time.Time // signing times, oldest first
 	signedAt     time.Time
 	expires      time.Time
 	ownerExpires time.Time // earliest expiry of the parts that owners sign
@@ -82,6 +83,10 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 		if s.publisher, err = p.publisher(); err != nil {
 			return nil, err
 		}
+	}
+	for _, r := range p.roots {
+		at, _ := signedAt(r) // parse has validated the time
+		s.rootDates = append(s.rootDates, at)
 	}
 	s.signedAt = p.signedAt()
 	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()

@@ -137,7 +137,7 @@ func need[T metadata.Roles](document string, m *metadata.Metadata[T], root *root
 // new root.
 func (p *parts) needs() ([]Need, error) {
 	root, n := p.root(), len(p.roots)
-	name := fmt.Sprintf("root %d", n)
+	name := fmt.Sprintf("root %d", root.Signed.Version)
 	var out []Need
 	for _, by := range p.roots[max(0, n-2):] {
 		d, err := need(name, root, by, metadata.ROOT)
@@ -168,7 +168,7 @@ func (p *parts) signOwner(keys []crypto.Signer) (int, error) {
 	lacks := func(name string) bool {
 		return slices.ContainsFunc(lacking, func(d Need) bool { return d.Document == name })
 	}
-	if lacks(fmt.Sprintf("root %d", n)) {
+	if lacks(fmt.Sprintf("root %d", root.Signed.Version)) {
 		held := map[envelope.Key]string{}
 		for _, by := range p.roots[max(0, n-2):] {
 			more, err := holders(by.Signed.Keys, by.Signed.Roles[metadata.ROOT].KeyIDs)

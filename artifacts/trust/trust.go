@@ -41,11 +41,11 @@ import (
 )
 
 const (
-	// Format is the newest bundle format this build reads and writes.
+	// Format is the format of a bundle with all its roots; see ShortenedFormat.
 	Format = 1
 	// MaxBundleBytes bounds an encoded bundle. It is enough for about 3,000 releases.
 	MaxBundleBytes = 1 << 20
-	// MaxRoots bounds the root chain; each rotation adds one.
+	// MaxRoots bounds the roots in a bundle. Each rotation adds one, and then omits an old one.
 	MaxRoots = 256
 	// MaxKeys bounds the keys of one role.
 	MaxKeys = 16
@@ -103,8 +103,8 @@ var (
 // has accepted it.
 type Bundle struct {
 	Format uint `cbor:"0,keyasint"`
-	// Roots is the chain of 1 to MaxRoots roots. Roots[i] is version i+1. Like the other parts,
-	// each root is JSON.
+	// Roots is the chain of roots. Roots[i] is version i+1. Like the other parts, each root is
+	// JSON. In ShortenedFormat, some entries between the first and the last two are empty.
 	Roots [][]byte `cbor:"1,keyasint"`
 	// Timestamp and Snapshot are empty in a draft of the very first version.
 	Timestamp []byte `cbor:"2,keyasint"`
@@ -122,13 +122,24 @@ func (b *Bundle) Digest() manifest.Digest { return manifest.Sum(b.Encode()) }
 // ErrMalformed.
 func DecodeBundle(data []byte) (*Bundle, error) {
 	var b Bundle
-	if err := canonical.DecodeFormat(data, MaxBundleBytes, "trust bundle", Format, &b); err != nil {
+	if err := canonical.DecodeFormat(data, MaxBundleBytes, "trust bundle", ShortenedFormat, &b); err != nil {
 		return nil, err
 	}
-	if len(b.Roots) == 0 || len(b.Roots) > MaxRoots {
-		return nil, fmt.Errorf("%w: %d root versions, expected 1 to %d", ErrMalformed, len(b.Roots), MaxRoots)
+	if err := b.checkRootCount(); err != nil {
+		return nil, err
 	}
 	return &b, nil
+}
+
+func (b *Bundle) checkRootCount() error {
+	limit := MaxRoots
+	if b.Format == ShortenedFormat {
+		limit = MaxRootVersion
+	}
+	if len(b.Roots) == 0 || len(b.Roots) > limit {
+		return fmt.Errorf("%w: %d root versions, expected 1 to %d", ErrMalformed, len(b.Roots), limit)
+	}
+	return nil
 }
 
 // clone returns a deep copy, so that a Set shares no memory with its caller.

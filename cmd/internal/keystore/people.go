@@ -251,6 +251,9 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	for _, l := range c.Releases {
 		lines = append(lines, fmt.Sprintf("authorize release %s %s (%s)", l.Component, l.Ref.Version, l.Ref.Digest))
 	}
+	if c.RenewRoot {
+		lines = append(lines, "renew the owner-signed trust metadata for a year")
+	}
 	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
 	lines = append(lines, keyLines(before, after, ReleaseRole, &envelope.Keys{Keys: before.Release}, &envelope.Keys{Keys: after.Release}, nil)...)

@@ -40,6 +40,8 @@ type Change struct {
 	now      time.Time
 	// stolen means that a thief may be using the removed key, so the change waits for nothing.
 	stolen bool
+	// renewRoot extends the validity of the root even if no key changes.
+	renewRoot bool
 	// Confirmed is called after the user has confirmed the change, before it is signed. It may be nil.
 	Confirmed func() error
 }
@@ -100,7 +102,7 @@ func (a *Change) Edit(ctx context.Context, edit func(*keystore.People) error) er
 // propose drafts and signs a change with the edited keys. If the change then has enough signatures,
 // propose applies it. Otherwise, propose writes a draft for the other owners to sign.
 func (a *Change) propose(ctx context.Context) error {
-	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring}, a.now)
+	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring, RenewRoot: a.renewRoot}, a.now)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package keychange
 import (
 	"context"
 	"crypto/ed25519"
+	"errors"
 	"strings"
 	"time"
 
@@ -58,7 +59,9 @@ func Renew(ctx context.Context, c *cli.Env, today string) error {
 	if err != nil {
 		return err
 	}
-	if set, err = trust.Open(set.Root(), next, nil, time.Time{}); err != nil {
+	if set, err = trust.Open(set.Root(), next, nil, time.Time{}); errors.Is(err, trust.ErrUnsigned) && today == "" {
+		return draftRenewal(ctx, c)
+	} else if err != nil {
 		return err
 	}
 	out := &RenewResult{Schema: "starling.renewed/v1", Expires: set.Expires(), OwnerExpires: set.OwnerExpires(), Text: "not published yet, because the agent is not running. The renewal is published with the next release that is signed on this laptop"}
@@ -83,6 +86,16 @@ func Renew(ctx context.Context, c *cli.Env, today string) error {
 			c.Hint("the owner-signed part expires soon. To renew it, copy the owner key to %s and run the command again", h.KeyFile(trust.RoleOwner))
 		}
 	})
+}
+
+// draftRenewal writes a draft of the renewal, for the other owners who must sign it.
+func draftRenewal(ctx context.Context, c *cli.Env) error {
+	a, err := Begin(ctx, c, false)
+	if err != nil {
+		return err
+	}
+	a.renewRoot = true
+	return a.propose(ctx)
 }
 
 // resign renews the signatures of the trust metadata. It always renews the operator-signed part. If

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -20,6 +21,18 @@ import (
 // another laptop has replaced. Sign the change again, so that it is based on the current version.
 // Released commands match its text in an agent's responses, so the text must not change.
 var ErrOvertaken = cause.New(cause.Overtaken, legacy.OvertakenText)
+
+// checkTrustFormat refuses locally signed trust metadata that some members may be unable to read.
+func checkTrustFormat(v *View, data []byte) error {
+	if v.Order == nil || v.Order.Level >= rollout.IntermittentLevel {
+		return nil
+	}
+	if b, err := trust.DecodeBundle(data); err == nil && b.Format == trust.ShortenedFormat { // acceptTrust reports any error
+		return fmt.Errorf("%w: the chain of root versions is full, and shortening it requires feature level %d; update Starling on all members, then run: starling swarm upgrade",
+			trust.ErrInvalid, rollout.IntermittentLevel)
+	}
+	return nil
+}
 
 // storedBase is the content of the file "trust-base". It records that the metadata with digest
 // Undecided was accepted before any order referred to it, and which metadata was decided at that
