@@ -154,7 +154,7 @@ type Blocked struct {
 }
 
 // quarantine blocks a release, and the settings that its rollout has carried. If the list is full, the
-// oldest entry is dropped.
+// oldest entry is dropped. From IntermittentLevel on, obsolete entries are dropped first.
 func (s *State) quarantine(component string, r manifest.Ref) {
 	if component != fleetconfig.Component {
 		s.blockCarried(r.Digest)
@@ -165,6 +165,11 @@ func (s *State) quarantine(component string, r manifest.Ref) {
 	}
 	if s.Level >= ChoiceLevel {
 		s.Blocked = append(s.Blocked, Blocked{Component: component, Counter: r.Counter, Digest: r.Digest})
+		if len(s.Blocked) > maxBlocked && s.Level >= IntermittentLevel {
+			if i := slices.IndexFunc(s.Blocked, s.isObsolete); i >= 0 {
+				s.Blocked = slices.Delete(slices.Clone(s.Blocked), i, i+1)
+			}
+		}
 		s.Blocked = slices.Clone(s.Blocked[max(0, len(s.Blocked)-maxBlocked):])
 		return
 	}
@@ -172,6 +177,13 @@ func (s *State) quarantine(component string, r manifest.Ref) {
 	if n := len(s.Quarantine); n > order.MaxQuarantine {
 		s.Quarantine = slices.Clone(s.Quarantine[n-order.MaxQuarantine:])
 	}
+}
+
+// isObsolete reports whether robots leave b's release anyway, and no rollback can return to it.
+func (s *State) isObsolete(b Blocked) bool {
+	c := s.component(b.Component)
+	return c != nil && b.Counter < c.Active.Counter && b.Digest != c.Previous.Digest &&
+		!slices.ContainsFunc(s.fallbacks(c.Name), func(r manifest.Ref) bool { return r.Digest == b.Digest })
 }
 
 // Kept is a release that some robots run although it is newer than the active release.
