@@ -218,6 +218,18 @@ func (t *Table) Merge(h *Health, sealed []byte) bool {
 	return true
 }
 
+// Forget removes the reports of a member, whose index has passed to another machine.
+func (t *Table) Forget(i Index) {
+	t.rows = slices.DeleteFunc(t.rows, func(k row) bool {
+		if k.robot == i {
+			delete(t.newest, k)
+			delete(t.failed, k)
+		}
+		return k.robot == i
+	})
+	delete(t.components, i)
+}
+
 // Newest returns the newest report of a member on a component.
 func (t *Table) Newest(i Index, component string) (Report, bool) {
 	r, ok := t.newest[row{i, component}]

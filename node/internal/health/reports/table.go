@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -41,6 +42,10 @@ func (h *Table) Merge(r *member.Health, sealed []byte) bool { return h.mergeAt(r
 func (h *Table) mergeAt(r *member.Health, sealed []byte, now time.Time) bool {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if was, known := h.robots[r.Robot]; known && r.Boot != was.latest.Boot && signerOf(sealed) != signerOf(was.latest.Sealed) {
+		h.t.Forget(r.Robot) // a new member has the index of a revoked one, and its own sequence numbers
+		delete(h.robots, r.Robot)
+	}
 	if !h.t.Merge(r, sealed) {
 		return false
 	}
@@ -56,6 +61,14 @@ func (h *Table) mergeAt(r *member.Health, sealed []byte, now time.Time) bool {
 	}
 	h.robots[r.Robot], h.all = s, nil
 	return true
+}
+
+// signerOf returns the key that has signed a verified report.
+func signerOf(sealed []byte) (key envelope.Key) {
+	if e, err := envelope.Decode(sealed, envelope.Health); err == nil {
+		key, _ = e.Signer()
+	}
+	return key
 }
 
 // clone returns a table with the newest reports of h.
