@@ -12,8 +12,15 @@ import (
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 )
 
-// maxStoredSecrets bounds the file of secrets. Those that were in a slot least recently are dropped.
-const maxStoredSecrets = 128
+// maxStoredSecrets and maxStoredBytes bound the values in the file of secrets. Those that were in a slot
+// least recently are dropped. The file outlasts ten years with a new token each day.
+const maxStoredSecrets, maxStoredBytes = 4096, 2 << 20
+
+// A storedSecret is an entry of that file. Its ciphertext is kept, so that it is encrypted only once.
+type storedSecret struct {
+	value  string
+	sealed *fleetconfig.Secret // nil until it is first saved
+}
 
 // A program's log outlives the slots, and may hold any secret that the program has ever had. The robot
 // therefore stores its secrets, encrypted to its own key, only to redact them.
@@ -28,7 +35,11 @@ func (sv *Service) recallSecrets() {
 	if err != nil {
 		sv.Log.Warn("cannot read the earlier secrets; logs may show them", "err", err)
 	}
-	sv.Cluster.Secrets.Add(sv.stored...)
+	values := make([]string, len(sv.stored))
+	for i, s := range sv.stored {
+		values[i] = s.value
+	}
+	sv.Cluster.Secrets.Add(values...)
 }
 
 // rememberSecrets makes the node redact the secrets of a version, before any program can receive them.
@@ -49,36 +60,61 @@ func (sv *Service) rememberSecrets(next *version, key ed25519.PrivateKey) {
 
 	sv.storing <- struct{}{}
 	defer func() { <-sv.storing }()
-	if !slices.ContainsFunc(all, func(value string) bool { return !slices.Contains(sv.stored, value) }) {
+	stored, added := withSecrets(sv.stored, all)
+	if !added {
 		return
 	}
-	all = slices.Compact(slices.Sorted(slices.Values(all)))
-	all = append(all, slices.DeleteFunc(slices.Clone(sv.stored), func(value string) bool { return slices.Contains(all, value) })...)
-	sv.stored = all[:min(len(all), maxStoredSecrets)]
+	sv.stored = stored
 	if err := saveSecrets(sv.secretsPath(), sv.stored, key); err != nil {
 		sv.Log.Warn("cannot store the secrets; logs may show them once they are replaced", "err", err)
 	}
 }
 
-func loadSecrets(path string, key ed25519.PrivateKey) (values []string, err error) {
+// withSecrets returns the stored secrets with the given values in front, within the bounds. It also
+// reports whether any value is new.
+func withSecrets(stored []storedSecret, values []string) (out []storedSecret, added bool) {
+	rest := slices.Clone(stored)
+	for _, value := range slices.Compact(slices.Sorted(slices.Values(values))) {
+		if i := slices.IndexFunc(rest, func(s storedSecret) bool { return s.value == value }); i >= 0 {
+			out = append(out, rest[i])
+			rest = slices.Delete(rest, i, i+1)
+		} else {
+			out, added = append(out, storedSecret{value: value}), true
+		}
+	}
+	out = append(out, rest...)
+	size := 0
+	for i, s := range out {
+		if size += len(s.value); i == maxStoredSecrets || size > maxStoredBytes {
+			return out[:i], added
+		}
+	}
+	return out, added
+}
+
+func loadSecrets(path string, key ed25519.PrivateKey) (all []storedSecret, err error) {
 	sealed, _, err := statedir.Load[[]fleetconfig.Secret](path)
 	for _, s := range sealed {
 		if value, unread := s.Open(key); unread == nil {
-			values = append(values, value)
+			all = append(all, storedSecret{value, &s})
 		} else {
 			err = unread
 		}
 	}
-	return values, err
+	return all, err
 }
 
-func saveSecrets(path string, values []string, key ed25519.PrivateKey) error {
-	sealed := make([]*fleetconfig.Secret, len(values))
+// saveSecrets encrypts the entries that are not sealed yet, and writes the file.
+func saveSecrets(path string, all []storedSecret, key ed25519.PrivateKey) error {
+	sealed := make([]*fleetconfig.Secret, len(all))
 	errs := []error{os.MkdirAll(filepath.Dir(path), 0o700)}
-	for i, value := range values {
-		var err error
-		sealed[i], err = fleetconfig.NewSecret(value, []envelope.Key{envelope.KeyOf(key)})
-		errs = append(errs, err)
+	for i := range all {
+		if s := &all[i]; s.sealed == nil {
+			var err error
+			s.sealed, err = fleetconfig.NewSecret(s.value, []envelope.Key{envelope.KeyOf(key)})
+			errs = append(errs, err)
+		}
+		sealed[i] = all[i].sealed
 	}
 	if err := errors.Join(errs...); err != nil {
 		return err

@@ -64,7 +64,7 @@ type Service struct {
 	pairs   pairStore
 	pairing Pairing
 	storing chan struct{}     // semaphore that guards stored
-	stored  []string          // the values in the file of secrets, most recently used first
+	stored  []storedSecret    // the entries of the file of secrets, most recently used first
 	exited  chan install.Exit // capacity 1; an exit is dropped while another is pending
 	changed chan struct{}     // capacity 1; signals a change of a program
 }
