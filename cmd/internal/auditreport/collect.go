@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -17,6 +18,10 @@ import (
 // audit log segments that are fetched to explain how the robot got its releases.
 const maxQueried, maxEarlier = 32, 8
 
+// maxFetchedBytes bounds the segments of a File together. They share the bound, because each contains
+// all changes of voters in its generation, which take tens of MiB after years of daily shifts.
+const maxFetchedBytes = MaxFileBytes - 16<<20
+
 // A Collector fetches audit segments through the local node.
 type Collector struct {
 	Request func(context.Context, *audit.Request) (*audit.Page, error)
@@ -24,6 +29,8 @@ type Collector struct {
 	// member that their records name as a voter.
 	First        []member.Member
 	FollowVoters bool
+
+	fetched *atomic.Uint64 // the size of the segments so far, during Collect
 }
 
 // Collect downloads audit log segments from members and adds them to f. f must already contain the
@@ -34,6 +41,7 @@ func (c Collector) Collect(ctx context.Context, f *File) error {
 	if err != nil {
 		return err
 	}
+	c.fetched = new(atomic.Uint64)
 	queried := map[envelope.Key]bool{}
 	for next := c.First; len(next) > 0; {
 		var round []member.Member
@@ -116,10 +124,12 @@ func (c Collector) fetch(ctx context.Context, m member.Member, at int64, have []
 		return nil, err
 	case page.Head.Segment == 0:
 		return nil, fmt.Errorf("%s has no audit log", m.ID)
-	case page.Head.Bytes > min(audit.MaxBytes, MaxFileBytes/maxQueried):
+	case page.Head.Bytes > audit.MaxBytes:
 		return nil, fmt.Errorf("%s sent an audit log segment that exceeds the size limit", m.ID)
 	case slices.Contains(have, page.Head.Segment):
 		return nil, nil
+	case c.fetched.Add(page.Head.Bytes) > maxFetchedBytes:
+		return nil, fmt.Errorf("the audit log of %s was not downloaded: the records of the other recorders fill the size limit", m.ID)
 	}
 	p := &Segment{Head: page.Head, Signature: page.Signature, Data: page.Data}
 	for uint64(len(p.Data)) < p.Head.Bytes && len(page.Data) == audit.MaxPageBytes {

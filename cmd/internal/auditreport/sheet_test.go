@@ -214,6 +214,19 @@ func TestEarlierSegmentsAreFetchedForHowItCameAbout(t *testing.T) {
 	require.Equal(t, []string{"b sent an audit log without a valid signature"}, s.Notes)
 }
 
+// After years of daily shifts, the changes of voters make each segment this large.
+func TestALargeSegmentIsFetched(t *testing.T) {
+	o := newOrchard(t)
+	p := o.part("a", runs(10, "new", "r07"), audit.Record{Kind: 200, Time: minute(11), Data: make([]byte, 20<<20)}, beat(60))
+	c := Collector{First: o.roster.Members[1:2], Request: func(_ context.Context, q *audit.Request) (*audit.Page, error) {
+		return &audit.Page{Head: p.Head, Signature: p.Signature, Data: p.Data[q.Offset:min(len(p.Data), int(q.Offset)+audit.MaxPageBytes)]}, nil
+	}}
+	f := o.file(45)
+	require.NoError(t, c.Collect(t.Context(), f))
+	require.Empty(t, f.Missing)
+	require.Len(t, f.Segments, 1)
+}
+
 func TestAChangedFileIsRefused(t *testing.T) {
 	o := newOrchard(t)
 	export := func(by string) []byte {
