@@ -94,6 +94,11 @@ type Config struct {
 	// the slots. When usage exceeds StoreHigh, unused images are removed, oldest first, until it is
 	// below StoreLow. A zero StoreHigh disables automatic removal.
 	StoreHigh, StoreLow Watermark
+	// AuditBytes is the size of the audit log, beyond which its oldest records are deleted. Zero selects
+	// 5% of the disk, and at least 64 MiB. Status warns six months before records younger than
+	// AuditKeep are deleted. Zero is ten years.
+	AuditBytes int64
+	AuditKeep  time.Duration
 	// Measure configures the machine's built-in metrics, metric sources and thresholds.
 	Measure Measure
 	// NoReserve disables the 1 MiB file in Dir that reserves space for essential writes on a full

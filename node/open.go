@@ -56,6 +56,7 @@ func (n *Node) open() (err error) {
 	const silentReports = 4 // after this many missed reports, the audit records a robot as silent
 	audit := auditlog.New(auditlog.Config{
 		Dir: c.Dir.Path("audit"), Key: c.PrivateKey, View: c.View, Docs: c.Docs, Want: n.documents.Want, Image: n.images.Cache.At,
+		Size: cfg.AuditBytes, Keep: cfg.AuditKeep,
 		Batch: c.Timing.Retry, Silence: silentReports * max(c.Timing.Report, c.Timing.IdleReport), Log: cfg.Log,
 		ExtraSilence: func(i member.Index) time.Duration {
 			if m, _ := c.Gossip.Lookup(i); m.Metered {

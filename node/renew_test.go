@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"fmt"
+	"path/filepath"
 	"slices"
 	"testing"
 	"time"
@@ -11,6 +12,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -86,4 +89,40 @@ func TestStatusAsksForARenewalWhenRevokedMembersFillTheRoster(t *testing.T) {
 	s.wait("the node leads", func() bool { return s.op.Status().Self.Leader })
 	require.NoError(t, s.op.Renew(s.ctx))
 	require.False(t, warns())
+}
+
+// A renewal keeps the selections of partial rollouts, but not for the next robot in a revoked robot's slot.
+func TestARenewalKeepsTheSwarmState(t *testing.T) {
+	t.Parallel()
+	s := &swarm{t: t}
+	s.begin(time.Minute, 0, "1.0.0")
+	_, err := s.op.SetVoters(s.ctx, VotersRequest{Names: []member.ID{"op"}})
+	require.NoError(t, err)
+	stays, leaves := s.addRobot("r01"), s.addRobot("r02")
+	s.wait("all on 1.0.0", s.all("1.0.0"))
+	kept, reused := stays.View().Self, leaves.View().Self
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.publish(rel, star)
+	require.NoError(t, s.tryRollOut(rel, func(p *rollout.Plan) {
+		p.Choose(rollout.Choice{Generation: 1, Only: member.Set{}.With(int(kept)).With(int(reused))})
+	}))
+	s.wait("the rollout completes", func() bool { return s.status() == order.Finished })
+	require.True(t, s.op.voter.Replica().State().Selections.Includes(reused))
+	s.kill(leaves)
+	_, err = s.op.Revoke(s.ctx, "r02")
+	require.NoError(t, err)
+
+	require.NoError(t, s.op.Renew(s.ctx))
+	state := s.op.voter.Replica().State()
+	require.EqualValues(t, 2, state.Generation)
+	require.True(t, state.Selections.Includes(kept))
+	require.False(t, state.Selections.Includes(reused))
+
+	next := s.addRobot("r03")
+	s.wait("the new robot reports the active release", func() bool {
+		r, _, ok := s.op.reports.Health.Newest(reused, "app")
+		return ok && r.Running == s.op.View().Order.Component("app").Active.Digest
+	})
+	require.Equal(t, reused, next.View().Self)
 }

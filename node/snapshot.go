@@ -91,6 +91,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	}
 	m.InvalidOperatorKey, m.RenewalDue = c.OperatorNode && !n.admin.KeyIsValid(v), admin.RenewalReason(v)
 	m.WriteError, m.SpaceError = n.history.WriteErrorText(), store.Admit(n.cfg.Dir, 1, n.cfg.ReserveBytes)
+	m.AuditShortage = n.records.Recorder.Shortage(v)
 	m.FormerComponents = n.programs.FormerRunning()
 	m.ReserveLeft, m.ReserveUsed = n.reserve.Used()
 	m.Breaches, m.FailingSources = n.metrics.Board.Problems(s.Now)

@@ -304,7 +304,7 @@ func (s *swarm) publish(rel *manifest.Release, star string) {
 
 func (s *swarm) rollOut(rel *manifest.Release) { require.NoError(s.t, s.tryRollOut(rel)) }
 
-func (s *swarm) tryRollOut(rel *manifest.Release) error {
+func (s *swarm) tryRollOut(rel *manifest.Release, edits ...func(*rollout.Plan)) error {
 	v := s.op.cluster.ReadyView()
 	var active manifest.Ref
 	if c := v.Order.Component(rel.Component); c != nil {
@@ -312,6 +312,9 @@ func (s *swarm) tryRollOut(rel *manifest.Release) error {
 	}
 	p := s.plan(active, rel.Ref())
 	p.Component = rel.Component
+	for _, edit := range edits {
+		edit(p)
+	}
 	sealed := p.Seal().Sign(s.operator)
 	x, err := rollout.NewExtract(p, rel, v.Roster, v.RosterRef, v.Trust.Ref().Digest)
 	require.NoError(s.t, err)

@@ -295,8 +295,20 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="renew"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}The swarm can soon add no more members or replace no more voters. A re-bootstrap resets both limits."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within about six months, the swarm can add no more members or replace no more voters. A re-bootstrap resets both limits."
           next: "Run starling bootstrap --renew on the operator's laptop."
+      - alert: StarlingRootVersions
+        expr: max by (swarm, member, name) (starling_condition{code="root_versions"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Keys have changed so often that the trust metadata is near its limit of root versions."
+          next: "Below feature level 7, update Starling and run starling swarm upgrade. Otherwise change keys less often."
+      - alert: StarlingAuditLog
+        expr: max by (swarm, member, name) (starling_condition{code="audit_log"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within about six months, this machine's audit log is full and deletes records that are younger than audit.keep (ten years)."
+          next: "Raise audit.size or free disk space. To accept the deletion, lower audit.keep."
       - alert: StarlingInstallsNothing
         expr: max by (swarm, member, name) (starling_condition{code="installs_nothing"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

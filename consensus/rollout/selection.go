@@ -60,6 +60,21 @@ func (s *State) pruneSelections() {
 	}
 }
 
+// Deselect returns a copy of s that selects none of the given robots for any release, so that their
+// indexes can pass to new members. All rollouts must have ended.
+func (s *State) Deselect(robots member.Set) *State {
+	s = s.Clone()
+	s.Selections = slices.Clone(s.Selections)
+	for i := range s.Selections {
+		s.Selections[i].Robots = minus(s.Selections[i].Robots, robots)
+	}
+	s.pruneSelections()
+	if r := s.Rollout; r != nil { // the order shows its robots, which counts as a selection; see For
+		r.Recalled = union(r.Recalled, intersect(r.Opened, robots))
+	}
+	return s
+}
+
 // Includes reports whether robot i is selected for any release.
 func (all Selections) Includes(i member.Index) bool {
 	return slices.ContainsFunc(all, func(e Selection) bool { return e.Robots.Has(int(i)) })

@@ -25,8 +25,8 @@ import (
 const (
 	// Format is the format number of segments and messages.
 	Format = 1
-	// MaxBytes and MaxSegments bound one machine's audit log. Beyond them, the oldest segments are
-	// deleted.
+	// MaxBytes bounds a segment, and is the smallest default size of one machine's audit log. The log
+	// may have MaxSegments for each MaxBytes of its size. Beyond that, the oldest segments are deleted.
 	MaxBytes, MaxSegments = 64 << 20, 256
 	// MaxOpeningBytes bounds the record of an Opening.
 	MaxOpeningBytes = 512

@@ -68,6 +68,7 @@ func (c *Config) faults() (all faults) {
 	if err := c.Store.check(); err != nil {
 		all.bad("store", "store: %v", err)
 	}
+	all = append(all, c.Audit.faults()...)
 	all = append(append(all, c.Alerts.faults()...), c.Scraped.faults()...)
 	for _, err := range c.checkTransfer() {
 		all.bad("transfer", "transfer: %v", err)
@@ -209,6 +210,7 @@ func (s *source) missingUnits(doc *yamlfile.Document) (all faults) {
 		hint  string
 	}{
 		{"reserve", 64 << 10, ""},
+		{"audit.size", 1 << 20, ""},
 		{"store.high", 1 << 20, shareHint},
 		{"store.low", 1 << 20, shareHint},
 		{"transfer.max_rate.up", 1000, ""},

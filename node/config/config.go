@@ -59,6 +59,8 @@ type Config struct {
 	Reserve Bytes `yaml:"reserve"`
 	// Store limits the image cache, which holds imported images and delta packs.
 	Store Store `yaml:"store"`
+	// Audit limits the audit log.
+	Audit Audit `yaml:"audit"`
 	// Transfer limits how image transfers use this machine's network links.
 	Transfer Transfer `yaml:"transfer"`
 	// Network adapts the node to restrictive networks.

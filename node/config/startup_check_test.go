@@ -18,6 +18,7 @@ func TestCheckRefusesSlipsThatLoadTolerates(t *testing.T) {
 	for _, c := range []struct{ text, variable, want string }{
 		{"reserve: 64", "", `robot.yaml:2:1: reserve: "64"`},
 		{"store: {high: 85}", "", "85%"},
+		{"audit: {size: 10GiB, keep: 730d}", "", ""},
 		{"store: {high: 1GiB, low: 75}", "", `store.low: "75"`},
 		{"transfer: {max-rate: {up: 200}}", "", `transfer.max_rate.up: "200"`},
 		{"", "STARLING_STORE_HIGH=85", "STARLING_STORE_HIGH: store.high"},

@@ -49,6 +49,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 		Addresses: c.Network.Addresses.Items(), InterfaceKinds: interfaceKinds(c.Network.Interfaces),
 	}
 	out.StoreHigh, out.StoreLow = node.Watermark(c.Store.High), node.Watermark(c.Store.Low)
+	out.AuditBytes, out.AuditKeep = int64(c.Audit.Size), c.Audit.Keep
 	out.Measure, out.Window = measure(c, log), c.Window
 	if !c.TrustClock {
 		out.ClockSynchronized = clockSynchronized(queryClock, log)

@@ -25,7 +25,7 @@ const warningsTimeout = 2 * time.Second
 
 // expiryWarnings are the codes of warnings about upcoming expiry. They are printed after other
 // commands, because a user who only ships releases would never see them in "starling status".
-var expiryWarnings = []string{"renew", "trust_expires", "trust_expired"}
+var expiryWarnings = []string{"renew", "root_versions", "audit_log", "trust_expires", "trust_expired"}
 
 // printExpiryWarnings warns about expiring trust metadata or a revoked operator. It runs after a
 // command has changed something through an operator's node.

@@ -44,6 +44,8 @@ const (
 	OperatorFile = "operator.yaml"
 	// RobotFile configures a robot's node.
 	RobotFile = "robot.yaml"
+	// FreezeExpiryFile holds the date on which the last freeze file from this laptop expires.
+	FreezeExpiryFile = "freeze-file.expires"
 )
 
 // The source file of the fleet configuration.

@@ -128,6 +128,13 @@ func prepareFreezes(c *cli.Env, path, reason string) error {
 	if err := safefile.Write(path, append(data, '\n'), 0o600); err != nil {
 		return err
 	}
+	h, err := c.Home()
+	if err == nil {
+		err = safefile.Write(h.Path(swarmdir.FreezeExpiryFile), []byte(s.Until.Format(time.DateOnly)+"\n"), 0o600)
+	}
+	if err != nil {
+		c.Note("warning: \"starling status\" cannot remind you to replace the freeze file: %v", err)
+	}
 	s.Freezes = nil
 	return c.Result(s, func() {
 		c.Print("Saved freeze file %s for swarm %s. Replace it before %s.\nUpdates are NOT frozen by this command. Anyone who has the file can freeze them without a key.", path, swarm, s.Until.Format(time.DateOnly))

@@ -1,14 +1,22 @@
 package inspectcmd
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -42,6 +50,7 @@ limits, peer faults, TCP congestion control and the swarm state's version.`,
 				return err
 			}
 			s.Warnings = append(s.Warnings, keyWarnings(ctx, c, &operator.Operator{Client: cl, Status: s})...)
+			s.Warnings = append(s.Warnings, freezeFileWarnings(c, time.Now())...)
 			members := &node.Nodes{}
 			if s.Joined && !c.JSON {
 				if members, err = cl.Nodes(ctx); err != nil {
@@ -89,6 +98,31 @@ func watchStatus(ctx context.Context, c *cli.Env, all func(func(*node.Status, er
 		return nil // --timeout has ended the watch, as requested
 	}
 	return ctx.Err()
+}
+
+// freezeFileWarnings returns a warning if the last freeze file from this laptop expires soon. Its
+// holder would otherwise find out in an emergency.
+func freezeFileWarnings(c *cli.Env, now time.Time) []node.Warning {
+	const notice = 90 * 24 * time.Hour
+	h, err := c.Home()
+	if err != nil { // status also works without a swarm directory
+		return nil
+	}
+	path := h.Path(swarmdir.FreezeExpiryFile)
+	data, err := bounded.ReadFile(path, "a date", 64)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission) { // the latter for other users of a robot
+		return nil
+	}
+	w := node.Warning{Code: "freeze_file_expires", Next: "run \"starling freeze --prepare FILE\" and replace all copies; if you no longer use a freeze file, delete " + path}
+	switch until, malformed := time.Parse(time.DateOnly, strings.TrimSpace(string(data))); {
+	case err != nil || malformed != nil:
+		w.Text = fmt.Sprintf("cannot read the expiry date of the freeze file: %v", cmp.Or(err, malformed))
+	case until.Sub(now) > notice:
+		return nil
+	default:
+		w.Text = "the freeze file is valid only until " + until.Format(time.DateOnly)
+	}
+	return []node.Warning{w}
 }
 
 // keyWarnings returns warnings about unfinished key rotations in the swarm directory. The agent

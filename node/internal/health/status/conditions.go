@@ -404,11 +404,21 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "renew", Rule: "trust", Severity: Warning, scope: wholeSwarm,
-		Cause:  "The swarm can soon add no more members or replace no more voters. A re-bootstrap resets both limits.",
+		Cause:  "Within about six months, the swarm can add no more members or replace no more voters. A re-bootstrap resets both limits.",
 		Remedy: "Run `starling bootstrap --renew` on the operator's laptop.",
-		warn: func(c *localCheck) {
-			c.warn(c.machine.RenewalDue != "", "renew", "on the operator's laptop, run: starling bootstrap --renew", "%s", c.machine.RenewalDue)
-		},
+		warn:   warnRenewal,
+	},
+	{
+		Code: "root_versions", Rule: "trust", Severity: Warning, scope: wholeSwarm,
+		Cause:  "Keys have changed so often that the trust metadata is near its limit of root versions.",
+		Remedy: "Below feature level 7, update Starling and run `starling swarm upgrade`. Otherwise change keys less often.",
+		warn:   warnRootVersions,
+	},
+	{
+		Code: "audit_log", Rule: "node", Severity: Warning,
+		Cause:  "Within about six months, this machine's audit log is full and deletes records that are younger than `audit.keep` (ten years).",
+		Remedy: "Raise `audit.size` or free disk space. To accept the deletion, lower `audit.keep`.",
+		warn:   warnAuditLog,
 	},
 	{
 		Code: "installs_nothing", Rule: "node", Severity: Warning,
@@ -571,6 +581,11 @@ var Conditions = []Condition{
 		Code:   "rotation_unfinished",
 		Cause:  "A key rotation was interrupted.",
 		Remedy: "Run `starling key rotate` again. Only the command detects this, because nodes do not read key files.",
+	},
+	{
+		Code:   "freeze_file_expires",
+		Cause:  "The last freeze file that was created on this laptop expires within 90 days, or has expired.",
+		Remedy: "Run `starling freeze --prepare FILE`. Only the command detects this, because nodes do not know of freeze files.",
 	},
 }
 

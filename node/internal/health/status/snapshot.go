@@ -91,6 +91,7 @@ type Machine struct {
 	RosterPending      bool // the roster here derives from the order's, and is not decided yet
 	InvalidOperatorKey bool
 	RenewalDue         string // why the swarm needs a new generation soon, or empty
+	AuditShortage      string // why the audit log needs more space, or empty
 
 	WriteError  string // why the disk refuses writes
 	ReserveUsed bool

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -41,6 +42,11 @@ type Config struct {
 	// Want requests a document from other members. Image returns a local image, or nil.
 	Want  func(join.DocumentKind, manifest.Digest) bool
 	Image func(manifest.Digest) *store.Image
+	// Size is the size of the log in bytes, beyond which the oldest records are deleted. Zero selects a
+	// twentieth of the disk, and at least audit.MaxBytes.
+	Size int64
+	// Keep is the age below which records should not be deleted; see Recorder.Shortage. Zero is ten years.
+	Keep time.Duration
 	// Batch is how long records are buffered. It bounds the loss in a power cut.
 	Batch time.Duration
 	// Silence is how long a robot must send no report to be recorded as silent.
@@ -72,6 +78,8 @@ type Recorder struct {
 	queued  int
 	dropped bool
 
+	retention atomic.Pointer[retention] // nil until a segment has been written
+
 	// The fields below are owned by Run.
 	segments  segmentStore
 	state               // the current content of the log
@@ -83,7 +91,7 @@ type Recorder struct {
 
 // New returns a Recorder. It does not access the disk.
 func New(cfg Config) *Recorder {
-	return &Recorder{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan func()), segments: segmentStore{dir: cfg.Dir, maxBytes: audit.MaxBytes, minGrowth: minGrowth}}
+	return &Recorder{cfg: cfg, wake: make(chan struct{}, 1), requests: make(chan func()), segments: segmentStore{dir: cfg.Dir, budget: budget{size: cfg.Size, disk: store.Disk}, minGrowth: minGrowth}}
 }
 
 // shouldRecord reports whether the node with this view keeps an audit log.
@@ -242,7 +250,9 @@ func (r *Recorder) flush(now time.Time, v *verified.View) {
 			err = r.segments.add([]audit.Record{{Kind: audit.Missed, Time: now}})
 		}
 	}
-	if err != nil && !r.failing {
+	if err == nil {
+		r.publishRetention(now, v.Root)
+	} else if !r.failing {
 		r.cfg.Log.Error("cannot write the audit log", "err", err)
 	}
 	r.failing, r.wrote = err != nil, now

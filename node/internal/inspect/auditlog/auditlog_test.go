@@ -64,7 +64,7 @@ func (b *bench) run(most, least int64) {
 	}
 	r := New(Config{Dir: b.dir, Key: b.keys[0], View: func() *verified.View { return b.view }, Batch: time.Second, Silence: 4 * time.Minute, Log: slog.New(slog.DiscardHandler)})
 	r.cfg.ExtraSilence = b.extraSilence
-	r.segments.maxBytes, r.segments.minGrowth = most, least
+	r.segments.budget.size, r.segments.minGrowth = most, least
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- r.Run(ctx) }()

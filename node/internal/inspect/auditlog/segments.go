@@ -26,8 +26,11 @@ const minGrowth, maxGrowth = 256 << 10, 4 << 20
 // A segmentStore manages the segment files, which are append-only. If a power cut or a full disk
 // leaves a segment's end unreadable, that segment is kept unchanged and a new one is started.
 type segmentStore struct {
-	dir                 string
-	maxBytes, minGrowth int64 // the limit for all segments, and the minimum growth of one
+	dir       string
+	budget    budget
+	minGrowth int64 // the minimum growth of one segment
+
+	used, limit int64 // the size of all segments, and its limit at the last trim
 
 	number    uint64          // number of the newest segment
 	last      manifest.Digest // digest of its last complete record
@@ -119,6 +122,9 @@ func (s *segmentStore) add(all []audit.Record) error {
 		return err
 	}
 	s.last, s.remaining = last, s.remaining-int64(len(data))
+	if s.used += int64(len(data)); s.used <= s.limit { // listing thousands of segments is expensive
+		return nil
+	}
 	return s.trim()
 }
 
@@ -139,14 +145,36 @@ func (s *segmentStore) begin(now time.Time, o audit.Opening, carried []audit.Rec
 // trim removes the oldest segments while the size or count limit is exceeded.
 func (s *segmentStore) trim() error {
 	all, err := s.list()
-	var sum int64
+	if err != nil {
+		return err
+	}
+	s.used = sizeOf(all)
+	if s.limit, err = s.budget.limit(s.dir, s.used); err != nil {
+		return err
+	}
+	count := audit.MaxSegments * (1 + (s.limit-1)/audit.MaxBytes)
+	for ; err == nil && len(all) > 1 && (s.used > s.limit || int64(len(all)) > count); all = all[1:] {
+		s.used, err = s.used-all[0].bytes, os.Remove(s.path(all[0].number))
+	}
+	return err
+}
+
+func sizeOf(all []segment) (sum int64) {
 	for _, g := range all {
 		sum += g.bytes
 	}
-	for ; err == nil && len(all) > 1 && (sum > s.maxBytes || len(all) > audit.MaxSegments); all = all[1:] {
-		sum, err = sum-all[0].bytes, os.Remove(s.path(all[0].number))
+	return sum
+}
+
+// openedAt returns the time at which a segment was opened. The result ok is false if the segment is
+// damaged, or belongs to another swarm.
+func (s *segmentStore) openedAt(number uint64, root manifest.Digest) (at time.Time, ok bool, err error) {
+	data, err := s.read(number, 0, audit.MaxOpeningBytes)
+	first, _, _ := audit.Parse(data)
+	if _, ok = parseOpening(first, root); ok {
+		at = first[0].Time
 	}
-	return err
+	return at, ok, err
 }
 
 // covering returns the number of this swarm's newest segment that was opened no later than the
@@ -155,11 +183,10 @@ func (s *segmentStore) trim() error {
 func (s *segmentStore) covering(root manifest.Digest, at time.Time) (number uint64, err error) {
 	all, err := s.list()
 	for i := len(all) - 1; i >= 0 && err == nil; i-- {
-		var data []byte
-		data, err = s.read(all[i].number, 0, audit.MaxOpeningBytes)
-		first, _, _ := audit.Parse(data)
-		if _, ours := parseOpening(first, root); ours {
-			if number = all[i].number; !first[0].Time.After(at) {
+		var opened time.Time
+		var ours bool
+		if opened, ours, err = s.openedAt(all[i].number, root); ours {
+			if number = all[i].number; !opened.After(at) {
 				break
 			}
 		}

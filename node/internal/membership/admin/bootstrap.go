@@ -5,7 +5,9 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -334,6 +336,21 @@ func (cr carrier) run(ctx context.Context) error {
 		case <-again:
 		}
 	}
+}
+
+// await waits until the leader has responded to the stored Carry. A rollout that starts earlier would
+// make the voters discard it.
+func (cr carrier) await(ctx context.Context) error {
+	const timeoutCalls = 6 // multiples of Timing.Call: one minute with profile lan
+	ctx, cancel := context.WithTimeout(ctx, timeoutCalls*cr.Cluster.Timing.Call)
+	defer cancel()
+	for ctx.Err() == nil {
+		if _, err := os.Stat(cr.Cluster.Dir.Path(carryFile)); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		async.Sleep(ctx, cr.Cluster.Timing.Retry/8)
+	}
+	return fmt.Errorf("%w: the swarm was re-bootstrapped, but the voters have not received its state yet; keep this node running, and start no rollout until \"starling status\" shows a quorum", model.ErrRequest)
 }
 
 // propose sends the stored Carry to the leader, and removes the file once the leader has responded.

@@ -3,30 +3,69 @@ package admin
 import (
 	"context"
 	"fmt"
-	"slices"
+	"sort"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/health/forecast"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-// The swarm should start a new generation (see Service.Renew) when at most fewSlots roster slots
-// are free, or after three quarters of the allowed changes of voters.
+// fewSlots is the number of free roster slots at which a renewal is due, whatever the rate.
 const fewSlots = member.MaxMembers / 16
 
 // RenewalReason returns the reason why a new generation should start soon, or "" if there is none.
 func RenewalReason(v *verified.View) string {
-	switch changes := len(v.Chain); {
-	case v.Order == nil || v.Roster == nil:
-	case changes >= consensus.ChainLimit(v.Order.Level)*3/4:
-		return fmt.Sprintf("the voters have changed %d times since the last bootstrap; after %d changes, lost voters can no longer be replaced", changes, consensus.ChainLimit(v.Order.Level))
-	case slotsLeft(v.Roster) <= fewSlots && slices.ContainsFunc(v.Roster.Members, reclaimable):
-		return fmt.Sprintf("the member list has space for only %d more members; revoked members keep their entries until the swarm is re-bootstrapped", slotsLeft(v.Roster))
+	if v.Order == nil || v.Roster == nil {
+		return ""
+	}
+	if u := voterChanges(v); u.Due() {
+		return u.String()
+	}
+	if u := rosterUsage(v); u.Added > 0 && (u.Soon() || u.Limit-u.Used <= fewSlots) {
+		return u.String()
 	}
 	return ""
+}
+
+// generationAge returns the time since the last bootstrap.
+func generationAge(v *verified.View) time.Duration {
+	return v.Now().Sub(time.Unix(v.Genesis.Order.Time, 0))
+}
+
+func voterChanges(v *verified.View) forecast.Usage {
+	since := v.Now().Add(-forecast.Window).Unix()
+	older := sort.Search(len(v.Chain), func(i int) bool { return v.Chain[i].Order.Time > since })
+	return forecast.Usage{
+		What: "the number of voter changes since the last bootstrap", Effect: "lost voters can no longer be replaced",
+		Used: int64(len(v.Chain)), Limit: int64(consensus.ChainLimit(v.Order.Level)),
+		Added: int64(len(v.Chain) - older), Period: min(generationAge(v), forecast.Window),
+	}
+}
+
+// rosterUsage counts the slots that are taken. Only revoked members count as growth, because a renewal
+// frees no other slots. With many labels, the size of the document limits the slots.
+func rosterUsage(v *verified.View) forecast.Usage {
+	u := forecast.Usage{What: "the member list", Limit: member.MaxMembers, Period: generationAge(v)}
+	for _, m := range v.Roster.Members {
+		if !isFreeSlot(&m) {
+			u.Used++
+		}
+		if reclaimable(m) {
+			u.Added++
+		}
+	}
+	if size := len(v.SealedRoster); size > 0 {
+		u.Limit = min(u.Limit, int64(len(v.Roster.Members)*envelope.MaxBytes(envelope.Roster)/size))
+	}
+	u.Effect = fmt.Sprintf("no machine can join, although a re-bootstrap would free the entries of %s", human.Count(int(u.Added), "revoked member"))
+	return u
 }
 
 // reclaimable reports whether starting a new generation with Renew would free the roster index of
@@ -40,23 +79,34 @@ func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) && 
 // First, a quorum of voters must confirm that this node knows all their decisions. They give this
 // confirmation to only one operator at a time. Otherwise two operators could each start the same
 // generation, which would make every robot suspend updates.
+//
+// From rollout.IntermittentLevel on, the new generation continues from the replicated state.
 func (ad *Service) Renew(ctx context.Context) error {
 	if err := ad.requireDecidedRoster(ctx); err != nil {
 		return err
 	}
-	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
+	var carried *rollout.State
+	err := ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order == nil:
 			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
 		case v.Order.Rollout != nil && v.Order.Rollout.Status < order.Finished:
-			return fmt.Errorf("%w: rollout %d is in progress; wait for it to end or run \"starling rollback\", then try again", model.ErrRequest, v.Order.Rollout.ID)
+			return errInProgress(v.Order.Rollout.ID)
 		}
 		v, err := ad.Voter.ConfirmNewest(ctx, v, false)
 		if err != nil {
 			return err
 		}
+		if carried, err = ad.stateToRenew(ctx, v); err != nil {
+			return err
+		}
 		g := v.NextGenesis(v.Electorate.Voters, "renewed by the operator")
-		if r := ad.Voter.Replica(); r != nil {
+		if carried != nil {
+			announceCarry(g, carried)
+			if err := ad.carrier().prepare(g, carried, ad.Signer()); err != nil {
+				return fmt.Errorf("store the swarm state for the next generation: %w", err)
+			}
+		} else if r := ad.Voter.Replica(); r != nil {
 			g.Counters = r.State().Counters
 		}
 		if err := ad.writeGenesis(ctx, g, nil); err != nil {
@@ -64,6 +114,37 @@ func (ad *Service) Renew(ctx context.Context) error {
 		}
 		return ad.freeSlots(ctx, ad.Cluster.View())
 	})
+	if err != nil || carried == nil {
+		return err
+	}
+	return ad.carrier().await(ctx)
+}
+
+func errInProgress(id uint64) error {
+	return fmt.Errorf("%w: rollout %d is in progress; wait for it to end or run \"starling rollback\", then try again", model.ErrRequest, id)
+}
+
+// stateToRenew returns the state from which the next generation continues, or nil if the genesis holds
+// all that can be kept. The state selects no revoked robot, because a new robot may get its slot.
+func (ad *Service) stateToRenew(ctx context.Context, v *verified.View) (*rollout.State, error) {
+	s := ad.stateToCarry(ctx, v)
+	switch {
+	case s == nil && (!canCarry(v) || ad.awaitsCarry(ctx, v)):
+		return nil, nil
+	case s == nil:
+		return nil, fmt.Errorf("%w: nothing was changed, because no voter has sent the swarm state; try again in a minute", model.ErrRequest)
+	case !s.Rollout.Status.Final():
+		return nil, errInProgress(s.Rollout.ID)
+	case len(s.Beside) > 0:
+		return nil, errInProgress(s.Beside[0].ID)
+	}
+	var revoked member.Set
+	for _, m := range v.Roster.Members {
+		if m.Revoked {
+			revoked = revoked.With(int(m.Index))
+		}
+	}
+	return s.Deselect(revoked), nil
 }
 
 // requireDecidedRoster waits until the voters have decided on the local roster, and fails on a

@@ -233,17 +233,6 @@ func (ad *Service) freeSlots(ctx context.Context, v *verified.View) error {
 	return ad.SignRoster(ctx, v, next)
 }
 
-// slotsLeft returns how many members can still join in this generation.
-func slotsLeft(r *member.Roster) int {
-	left := member.MaxMembers - len(r.Members)
-	for i := range r.Members {
-		if isFreeSlot(&r.Members[i]) {
-			left++
-		}
-	}
-	return left
-}
-
 // SetIntermittentPower signs a roster that states whether the robots' power is cut routinely.
 func (ad *Service) SetIntermittentPower(ctx context.Context, intermittent bool) error {
 	isSet := func(r *member.Roster) bool { return policy.Of(r).IntermittentPower == intermittent }

@@ -147,9 +147,14 @@ func (ad *Service) votersRespond(ctx context.Context, v *verified.View) bool {
 	return running >= order.Quorum(len(v.Electorate.Voters))
 }
 
+// canCarry reports whether v's generation has a state that the next one can continue from.
+func canCarry(v *verified.View) bool {
+	return v.Order.Level >= rollout.IntermittentLevel && v.Order.Rollout != nil && v.Alarm == ""
+}
+
 // stateToCarry returns the replicated state as of v's order, or nil if it is not available.
 func (ad *Service) stateToCarry(ctx context.Context, v *verified.View) *rollout.State {
-	if v.Order.Level < rollout.IntermittentLevel || v.Order.Rollout == nil || v.Alarm != "" {
+	if !canCarry(v) {
 		return nil
 	}
 	if err := ad.StateCopy.Refresh(ctx, v); err != nil {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus"
@@ -45,7 +46,7 @@ var sizeLimits = map[string]int64{
 	"docs/roster":   8 * 128, "docs/trust": 8 * 64,
 	"history": 16 << 10, // two files
 	"metrics": 2 << 10,  // two weeks of 64 metrics
-	"audit":   64 << 10, // audit.MaxBytes; the oldest segments are removed
+	"audit":   64 << 10, // audit.MaxBytes, on a small disk; the oldest segments are removed
 	"invites": 256,      // 256 invites that are no longer valid
 	"raft":    4 << 10,  // the logs and snapshots of two generations
 	"state/":  4,        // the current and the previous update record
@@ -186,17 +187,28 @@ func (d *longRun) measure() sizes {
 
 // RenewalReason warns before a generation's limits are reached.
 func TestRenewSoon(t *testing.T) {
-	v := &verified.View{Order: &order.Order{Generation: 3}, Roster: &member.Roster{Members: make([]member.Member, 20)}}
-	v.Chain = make([]order.Proven, 95)
+	const day = 24 * time.Hour
+	v := &verified.View{Order: &order.Order{Generation: 3}, Genesis: &order.Genesis{}, Roster: &member.Roster{Members: make([]member.Member, 20)}, Learnt: time.Now()}
+	changes := func(n int, every time.Duration) {
+		began := time.Now().Add(-time.Duration(n) * every)
+		v.Genesis.Order.Time, v.Chain = began.Unix(), make([]order.Proven, n)
+		for i := range v.Chain {
+			v.Chain[i].Order = &order.Order{Time: began.Add(time.Duration(i+1) * every).Unix()}
+		}
+	}
+	changes(95, 30*day)
 	require.Empty(t, RenewalReason(v))
-	v.Chain = append(v.Chain, order.Proven{})
-	require.Contains(t, RenewalReason(v), "96 times since the last bootstrap")
+	changes(96, 30*day)
+	require.Contains(t, RenewalReason(v), "is at 96 of 128")
+	changes(40, day)
+	require.Contains(t, RenewalReason(v), "is at 40 of 128, and at the present rate reaches the limit in about 2 months")
 	v.Order.Level = order.Level
-	v.Chain = make([]order.Proven, 10*365*6) // ten years with a change of shift every day
+	changes(10*365*6, day/6) // ten years with a change of shift every day
 	require.Empty(t, RenewalReason(v))
-	v.Chain = make([]order.Proven, consensus.ChainLimit(order.Level)*3/4)
-	require.Contains(t, RenewalReason(v), "after 32768 changes")
-	v.Chain = nil
+	changes(consensus.ChainLimit(order.Level)*3/4, day/6)
+	require.Contains(t, RenewalReason(v), "of 32768")
+
+	changes(1, 3650*day)
 	v.Roster.Members = make([]member.Member, member.MaxMembers-fewSlots)
 	for i := range v.Roster.Members {
 		v.Roster.Members[i].Index, v.Roster.Members[i].JoinedAt = member.Index(i), 1
@@ -204,7 +216,18 @@ func TestRenewSoon(t *testing.T) {
 	v.Roster.Members[0].Revoked = true
 	require.Empty(t, RenewalReason(v), "a renewal would free no slot")
 	v.Roster.Members[3].Revoked = true
-	require.Contains(t, RenewalReason(v), "space for only 64 more members")
+	require.Contains(t, RenewalReason(v), "the member list is at 960 of 1024")
 	v.Roster.Members[7] = member.Member{Index: 7, Revoked: true}
 	require.Empty(t, RenewalReason(v), "a free one")
+
+	v.Roster.Members = v.Roster.Members[:500]
+	require.Empty(t, RenewalReason(v))
+	v.SealedRoster = make([]byte, envelope.MaxBytes(envelope.Roster)-10_000)
+	require.Contains(t, RenewalReason(v), "is at 499 of 519", "labels fill the document")
+	v.SealedRoster = nil
+	for i := range 200 {
+		v.Roster.Members[100+i].Revoked = true
+	}
+	changes(1, 60*day)
+	require.Contains(t, RenewalReason(v), "in about 5 months")
 }
