@@ -40,7 +40,11 @@ func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().NodeByID(id) }
 
 // Releases lists the releases in the trust metadata.
-func (n *Node) Releases() *Releases { return n.images.MarkInUse(n.snapshot().Releases()) }
+func (n *Node) Releases() *Releases {
+	s := n.snapshot()
+	s.StateCopy = n.stateCopy.State()
+	return n.images.MarkInUse(s.Releases())
+}
 
 // Rollouts lists the current rollouts and the past rollouts in this node's history. A past rollout
 // has the last state that this node observed.

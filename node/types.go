@@ -62,6 +62,7 @@ type (
 	RunsOn            = model.RunsOn
 	Seed              = model.Seed
 	Self              = model.Self
+	SigningView       = model.SigningView
 	Status            = model.Status
 	SwarmComponent    = model.SwarmComponent
 	Transfer          = model.Transfer

@@ -45,6 +45,11 @@ func Init(owner []envelope.Key, ownerThreshold int, operator []envelope.Key, sig
 // same bytes are skipped. If all are skipped, the result equals b. Errors are ErrTaken, ErrSigner,
 // and those of manifest.Release.Check and Open.
 func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.Time) (*Bundle, error) {
+	return Replace(b, nil, releases, signers, now)
+}
+
+// Replace is like Publish, and also removes releases from the list; see Change.Remove.
+func Replace(b *Bundle, remove []Listed, releases []*manifest.Release, signers Signers, now time.Time) (*Bundle, error) {
 	set, p, err := reopen(b)
 	if err != nil {
 		return nil, err
@@ -66,11 +71,16 @@ func Publish(b *Bundle, releases []*manifest.Release, signers Signers, now time.
 			return nil, err
 		}
 	}
-	if len(known) == len(set.releases) {
+	if len(known) == len(set.releases) && len(remove) == 0 {
 		return b.clone(), nil
 	}
 	at := later(wholeSecond(now), set.SignedAt())
 	p.renewTargets(at)
+	if len(remove) > 0 {
+		if err := p.changeReleases(set, Change{Remove: remove}); err != nil {
+			return nil, err
+		}
+	}
 	return p.signAndFinish(signers, at)
 }
 

@@ -84,6 +84,12 @@ func (v *verifier) roots() error {
 	}
 	v.tm.RefTime = time.Time{} // disables expiry checks; see Set.Expired
 	for _, r := range v.new.roots[1:] {
+		if hasDigestSignature(r) {
+			if err := v.digestRoot(r); err != nil {
+				return err
+			}
+			continue
+		}
 		version := r.Signed.Version
 		v.tm.Root.Signed.Version = version - 1 // go-tuf accepts no omitted versions
 		err := call(fmt.Sprintf("root %d", version), func() error {
@@ -166,6 +172,9 @@ func (v *verifier) updateSnapshot(data []byte, trusted bool) error {
 // sign. Without the extra comparison, rotating the operator keys would therefore allow a rollback.
 func (v *verifier) targets() error {
 	signed := func(t *targetsMeta) error {
+		if hasDigestSignature(t) {
+			return checkSigned(metadata.TARGETS, t, v.tm.Root, metadata.TARGETS)
+		}
 		return call(metadata.TARGETS, func() error { return v.tm.Root.VerifyDelegate(metadata.TARGETS, t) })
 	}
 	if err := signed(v.new.targets); err != nil {
@@ -179,6 +188,9 @@ func (v *verifier) targets() error {
 		if err := checkLeap(metadata.TARGETS, was, is); err != nil {
 			return err
 		}
+	}
+	if hasDigestSignature(v.new.targets) {
+		return v.digestTargets()
 	}
 	err := call(metadata.TARGETS, func() error {
 		_, err := v.tm.UpdateTargets(v.bundle.Targets)

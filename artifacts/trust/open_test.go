@@ -427,7 +427,7 @@ func TestForeignTargetsArePassedOver(t *testing.T) {
 func TestDecodeBundleLimits(t *testing.T) {
 	b := initSolo(t)
 	future := *b
-	future.Format = ShortenedFormat + 1
+	future.Format = DigestFormat + 1
 	_, err := DecodeBundle(future.Encode())
 	require.ErrorIs(t, err, canonical.ErrFuture)
 	_, err = DecodeBundle(append(b.Encode(), 0))

@@ -73,6 +73,9 @@ func parseBundle(b *Bundle, draft bool) (*parts, error) {
 	if err := checkTargets(p.targets); err != nil {
 		return nil, err
 	}
+	if b.Format != p.format() {
+		return nil, fmt.Errorf("%w: the format is %d, but the content has format %d", ErrMalformed, b.Format, p.format())
+	}
 	if len(b.Timestamp) == 0 && len(b.Snapshot) == 0 {
 		if draft {
 			return p, nil
@@ -92,7 +95,7 @@ func parseBundle(b *Bundle, draft bool) (*parts, error) {
 
 // bundle is the inverse of parseBundle.
 func (p *parts) bundle() (*Bundle, error) {
-	b := &Bundle{Format: p.chainFormat()}
+	b := &Bundle{Format: p.format()}
 	for _, r := range p.roots {
 		data, err := r.ToBytes(false)
 		if err != nil {
@@ -113,7 +116,7 @@ func (p *parts) bundle() (*Bundle, error) {
 		return nil, fmt.Errorf("encode metadata: %w", err)
 	}
 	if n := len(b.Encode()); n > MaxBundleBytes {
-		return nil, fmt.Errorf("%w: the bundle has %d bytes, the limit is %d", ErrInvalid, n, MaxBundleBytes)
+		return nil, fmt.Errorf("%w: it has %d bytes, the limit is %d", ErrFull, n, MaxBundleBytes)
 	}
 	return b, nil
 }

@@ -115,7 +115,7 @@ func (p *parts) omissions() any {
 
 // checkChain checks that p, which was encoded in the given format, omits the roots that it should.
 func (p *parts) checkChain(format uint) error {
-	if format != p.chainFormat() || len(p.roots) > MaxRoots {
+	if format < p.chainFormat() || len(p.roots) > MaxRoots {
 		return fmt.Errorf("%w: invalid format (%d) or number of roots (%d)", ErrMalformed, format, len(p.roots))
 	}
 	if want := p.omissions(); want != nil && p.root().Signed.UnrecognizedFields[omittedField] != want {

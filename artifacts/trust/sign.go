@@ -24,10 +24,26 @@ type Signers struct {
 	// External holds owner keys and release keys whose private part may be outside this process, as
 	// in a hardware security module. They must be Ed25519 keys. Their signatures are verified.
 	External []crypto.Signer
+	// Digests makes the External keys that are not an ed25519.PrivateKey sign a message of 97 bytes,
+	// which holds a digest of the document. The bundle then has DigestFormat. A root stays in the
+	// bundle, so it is signed whole if it has at most PortableMessageBytes.
+	Digests bool
 }
 
+// A digestSigner is a key that makes digest signatures.
+type digestSigner struct{ crypto.Signer }
+
 // owners returns all keys that may sign the root or the targets.
-func (s Signers) owners() []crypto.Signer { return append(asSigners(s.Owner), s.External...) }
+func (s Signers) owners() []crypto.Signer {
+	all := asSigners(s.Owner)
+	for _, k := range s.External {
+		if _, local := k.(ed25519.PrivateKey); s.Digests && !local {
+			k = digestSigner{k}
+		}
+		all = append(all, k)
+	}
+	return all
+}
 
 func asSigners(keys []ed25519.PrivateKey) (all []crypto.Signer) {
 	for _, k := range keys {
@@ -72,18 +88,22 @@ func sign[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]strin
 			return 0, err
 		}
 		id, ok := held[key]
-		if !ok || slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id && ed25519.Verify(key[:], msg, s.Signature) }) {
+		if !ok || slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return verifies(s, key, id, msg) }) {
 			continue
 		}
-		sig, err := signer.Sign(rand.Reader, msg, crypto.Hash(0))
-		if err != nil {
-			return 0, fmt.Errorf("sign with key %s: %w", key.Short(), err)
+		made, signed := metadata.Signature{KeyID: id}, msg
+		_, isRoot := any(m).(*rootMeta)
+		if _, digest := signer.(digestSigner); digest && (!isRoot || len(msg) > PortableMessageBytes) {
+			made.KeyID, signed = digestPrefix+id, digestMessage(msg)
 		}
-		if !ed25519.Verify(key[:], msg, sig) {
+		if made.Signature, err = signer.Sign(rand.Reader, signed, crypto.Hash(0)); err != nil {
+			return 0, &SignerError{Key: key, Bytes: len(signed), Err: err}
+		}
+		if !verifies(made, key, id, msg) {
 			return 0, fmt.Errorf("%w: the signer of key %s returned an invalid signature", ErrUnsigned, key.Short())
 		}
-		m.Signatures = slices.DeleteFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id })
-		m.Signatures = append(m.Signatures, metadata.Signature{KeyID: id, Signature: sig})
+		m.Signatures = slices.DeleteFunc(m.Signatures, func(s metadata.Signature) bool { return s.KeyID == id || s.KeyID == digestPrefix+id })
+		m.Signatures = append(m.Signatures, made)
 		n++
 	}
 	slices.SortStableFunc(m.Signatures, func(a, b metadata.Signature) int { return cmp.Compare(a.KeyID, b.KeyID) })
@@ -100,7 +120,7 @@ func signedBy[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]s
 	var out []envelope.Key
 	for k, id := range held {
 		for _, s := range m.Signatures {
-			if s.KeyID == id && ed25519.Verify(k[:], msg, s.Signature) {
+			if verifies(s, k, id, msg) {
 				out = append(out, k)
 				break
 			}

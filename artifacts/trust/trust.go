@@ -20,6 +20,9 @@
 // The root may list release keys, which sign the targets but not the root. They suit machines that
 // sign releases unattended.
 //
+// Releases leave the list with Replace or a Change; Set.Obsolete selects old ones. Their counters and
+// versions stay in use. Keys outside the process can sign a digest of fixed size; see Signers.Digests.
+//
 // The authoring functions (Init, Publish, CoSign, Renew, Redate, RotateRoot, Delegate) derive new
 // bundles and sign them with the given keys. They are deterministic. With k-of-n owner keys, a
 // change with fewer than k signatures is a draft, which Open rejects. CoSign adds signatures, and
@@ -43,7 +46,7 @@ import (
 const (
 	// Format is the format of a bundle with all its roots; see ShortenedFormat.
 	Format = 1
-	// MaxBundleBytes bounds an encoded bundle. It is enough for about 3,000 releases.
+	// MaxBundleBytes bounds an encoded bundle. Old releases leave it; see Set.Obsolete.
 	MaxBundleBytes = 1 << 20
 	// MaxRoots bounds the roots in a bundle. Each rotation adds one, and then omits an old one.
 	MaxRoots = 256
@@ -91,6 +94,9 @@ var (
 	// ErrInvalid is wrapped by errors for invalid arguments of an authoring function, such as keys
 	// and thresholds.
 	ErrInvalid = errors.New("trust: invalid argument")
+	// ErrFull is returned for a change that would exceed MaxBundleBytes. It wraps ErrInvalid. Remove
+	// the obsolete releases in the same change.
+	ErrFull = fmt.Errorf("%w: the trust metadata is full", ErrInvalid)
 
 	// ErrPassphrase is returned for a wrong or missing passphrase.
 	ErrPassphrase = errors.New("trust: wrong passphrase")
@@ -122,7 +128,7 @@ func (b *Bundle) Digest() manifest.Digest { return manifest.Sum(b.Encode()) }
 // ErrMalformed.
 func DecodeBundle(data []byte) (*Bundle, error) {
 	var b Bundle
-	if err := canonical.DecodeFormat(data, MaxBundleBytes, "trust bundle", ShortenedFormat, &b); err != nil {
+	if err := canonical.DecodeFormat(data, MaxBundleBytes, "trust bundle", DigestFormat, &b); err != nil {
 		return nil, err
 	}
 	if err := b.checkRootCount(); err != nil {
@@ -133,7 +139,7 @@ func DecodeBundle(data []byte) (*Bundle, error) {
 
 func (b *Bundle) checkRootCount() error {
 	limit := MaxRoots
-	if b.Format == ShortenedFormat {
+	if b.Format >= ShortenedFormat {
 		limit = MaxRootVersion
 	}
 	if len(b.Roots) == 0 || len(b.Roots) > limit {

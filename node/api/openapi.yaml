@@ -3459,6 +3459,9 @@ components:
           items:
             $ref: '#/components/schemas/ReleaseView'
           description: sorted by component, then by counter
+        signing:
+          $ref: '#/components/schemas/SigningView'
+          description: '`signing` is absent on older agents, and until the node has joined.'
     ReplaceRequest:
       type: object
       description: A ReplaceRequest holds the settings of the new computer's invite. Its fields have the same meaning as in InviteRequest.
@@ -3966,6 +3969,40 @@ components:
           items:
             type: string
           description: '`relays` names this node''s relays. It may be empty for a moment while the node changes them.'
+    SigningView:
+      type: object
+      description: A SigningView holds what a signer of trust metadata must know about the swarm.
+      required: [level, selections_known, complete]
+      properties:
+        level:
+          type: integer
+          description: '`level` is the swarm''s feature level. Before the bootstrap, it is the level of this node.'
+        older:
+          type: array
+          items:
+            type: string
+          description: '`older` lists the members that cannot verify a signature of a digest, and `unknown` those whose version this node does not know.'
+        unknown:
+          type: array
+          items:
+            type: string
+          description: '`older` lists the members that cannot verify a signature of a digest, and `unknown` those whose version this node does not know.'
+        keep:
+          type: array
+          items:
+            type: string
+          description: '`keep` lists the releases that robots run, are pinned to, or may roll back to.'
+        targets:
+          type: array
+          items:
+            type: string
+          description: '`targets` lists the releases of partial and concurrent rollouts. It may be incomplete unless `selections_known` is true.'
+        selections_known:
+          type: boolean
+          description: '`targets` lists the releases of partial and concurrent rollouts. It may be incomplete unless `selections_known` is true.'
+        complete:
+          type: boolean
+          description: '`complete` is true if this node is up to date with a quorum, and has reports of all online robots.'
     Status:
       type: object
       description: Status is the state of a swarm as one node sees it. Ages are in seconds before `time`.

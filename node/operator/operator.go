@@ -136,6 +136,9 @@ func (v *Operator) FindRelease(component, version string) (trust.Listed, error) 
 	if ok {
 		return l, nil
 	}
+	if v.Trust.Removed(component, version) {
+		return l, problem(api.Usage, "ship its files with a new --version", "%s %s has been removed from the list of releases", component, version)
+	}
 	var known []string
 	for _, k := range v.Trust.Releases() {
 		if k.Component == component {

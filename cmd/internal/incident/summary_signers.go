@@ -45,6 +45,10 @@ func (s *summary) release(d manifest.Digest) {
 		return
 	}
 	rel, err := s.trust.VerifyRelease(data)
+	if old, bad := manifest.DecodeRelease(data); err != nil && bad == nil && s.trust.Removed(old.Component, old.Version) {
+		s.printf("%s: NOT VERIFIED: %s %s has been removed from the list of releases; for its signature, see starling audit", d, old.Component, old.Version)
+		return
+	}
 	if err != nil {
 		s.printf("%s: NO VALID OWNER SIGNATURE: %v", d, err)
 		return

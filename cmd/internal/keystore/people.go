@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -254,6 +255,7 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	if c.RenewRoot {
 		lines = append(lines, "renew the owner-signed trust metadata for a year")
 	}
+	lines = append(lines, describeRemovals(c.Remove)...)
 	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
 	lines = append(lines, keyLines(before, after, ReleaseRole, &envelope.Keys{Keys: before.Release}, &envelope.Keys{Keys: after.Release}, nil)...)
@@ -272,6 +274,19 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	}
 	slices.Sort(renamed)
 	return append(lines, renamed...)
+}
+
+// describeRemovals returns one line for each component of the given releases, which must be sorted.
+func describeRemovals(all []trust.Listed) (lines []string) {
+	for len(all) > 0 {
+		n := slices.IndexFunc(all, func(l trust.Listed) bool { return l.Component != all[0].Component })
+		if n < 0 {
+			n = len(all)
+		}
+		lines = append(lines, fmt.Sprintf("remove %s of %s from the list (oldest: %s, newest: %s)", human.Count(n, "unused release"), all[0].Component, all[0].Ref.Version, all[n-1].Ref.Version))
+		all = all[n:]
+	}
+	return lines
 }
 
 // keyLines describes how the keys of one role have changed. The parameters was and is hold the old

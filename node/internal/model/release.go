@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -78,6 +79,26 @@ type Releases struct {
 	Time     time.Time     `json:"time"`
 	Trust    TrustView     `json:"trust"`
 	Releases []ReleaseView `json:"releases"` // sorted by component, then by counter
+	// Signing is absent on older agents, and until the node has joined.
+	Signing *SigningView `json:"signing,omitempty"`
+}
+
+// A SigningView holds what a signer of trust metadata must know about the swarm.
+type SigningView struct {
+	// Level is the swarm's feature level. Before the bootstrap, it is the level of this node.
+	Level uint `json:"level"`
+	// Older lists the members that cannot verify a signature of a digest, and Unknown those whose
+	// version this node does not know.
+	Older   []member.ID `json:"older,omitempty"`
+	Unknown []member.ID `json:"unknown,omitempty"`
+	// Keep lists the releases that robots run, are pinned to, or may roll back to.
+	Keep []manifest.Digest `json:"keep,omitempty"`
+	// Targets lists the releases of partial and concurrent rollouts. It may be incomplete unless
+	// SelectionsKnown is true.
+	Targets         []manifest.Digest `json:"targets,omitempty"`
+	SelectionsKnown bool              `json:"selections_known"`
+	// Complete is true if this node is up to date with a quorum, and has reports of all online robots.
+	Complete bool `json:"complete"`
 }
 
 // A TrustView describes this node's trust metadata, and whether the swarm has the same version.

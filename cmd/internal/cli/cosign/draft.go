@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -229,7 +230,9 @@ func signTrust(ctx context.Context, c *cli.Env, h swarmdir.Dir, d *Draft, r *Rev
 	}
 	b, err := trust.DecodeBundle(d.Trust)
 	if err == nil {
-		b, err = trust.CoSign(b, trust.Signers{External: signers}, time.Now())
+		b, err = ownersign.Sign(ctx, c, b, trust.Signers{External: signers}, func(keys trust.Signers) (*trust.Bundle, error) {
+			return trust.CoSign(b, keys, time.Now())
+		})
 	}
 	if err != nil {
 		return false, err

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -44,7 +45,11 @@ func CollectRelease(ctx context.Context, c *cli.Env, h swarmdir.Dir, set *trust.
 		return nil, err
 	}
 	path := file + ".draft"
-	fresh, err := trust.Draft(set.Bundle(), trust.Change{Keyring: set.Keyring(), Releases: []trust.Listed{trust.Listing(rel)}}, now)
+	remove, err := ownersign.MakeRoom(ctx, c, set, rel)
+	if err != nil {
+		return nil, err
+	}
+	fresh, err := trust.Draft(set.Bundle(), trust.Change{Keyring: set.Keyring(), Releases: []trust.Listed{trust.Listing(rel)}, Remove: remove}, now)
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -102,7 +103,11 @@ func (a *Change) Edit(ctx context.Context, edit func(*keystore.People) error) er
 // propose drafts and signs a change with the edited keys. If the change then has enough signatures,
 // propose applies it. Otherwise, propose writes a draft for the other owners to sign.
 func (a *Change) propose(ctx context.Context) error {
-	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring, RenewRoot: a.renewRoot}, a.now)
+	remove, err := ownersign.MakeRoom(ctx, a.c, a.Operator.Trust, nil)
+	if err != nil {
+		return err
+	}
+	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring, RenewRoot: a.renewRoot, Remove: remove}, a.now)
 	if err != nil {
 		return err
 	}

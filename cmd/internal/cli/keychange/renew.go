@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -100,8 +101,9 @@ func draftRenewal(ctx context.Context, c *cli.Env) error {
 
 // resign renews the signatures of the trust metadata. It always renews the operator-signed part. If
 // the owner-signed part expires within ownerRenewalWindow and the owner key is present, resign
-// renews that part too. If redate is set and the metadata is dated in the future, resign signs the
-// metadata again with the current time, which requires the owner key.
+// renews that part too, and likewise if a member cannot verify its signature. If redate is set and the
+// metadata is dated in the future, resign signs it again with the current time, which requires the
+// owner key.
 func resign(ctx context.Context, c *cli.Env, h swarmdir.Dir, base *trust.Bundle, set *trust.Set, now time.Time, redate bool) (*trust.Bundle, error) {
 	operator, err := c.Keys().Open(h, trust.RoleOperator)
 	if err != nil {
@@ -110,18 +112,32 @@ func resign(ctx context.Context, c *cli.Env, h swarmdir.Dir, base *trust.Bundle,
 	signers := trust.Signers{Operator: []ed25519.PrivateKey{operator}}
 	late := redate && set.SignedAt().Sub(now) > cli.ClockSlack
 	hasOwner := c.Keys().Signer != "" || !safefile.Missing(h.KeyFile(trust.RoleOwner))
-	if late || set.OwnerExpires().Sub(now) < ownerRenewalWindow && hasOwner {
-		if signers.External, err = c.Keys().OpenOwner(ctx, h, set.Owner().Keys); err != nil {
+	unreadable, err := ownersign.ExcludesMembers(ctx, c, set)
+	if err != nil {
+		return nil, err
+	}
+	if !late && !(hasOwner && (unreadable || set.OwnerExpires().Sub(now) < ownerRenewalWindow)) {
+		return trust.Renew(base, signers, now)
+	}
+	if signers.External, err = c.Keys().OpenOwner(ctx, h, set.Owner().Keys); err != nil {
+		return nil, err
+	}
+	var remove []trust.Listed
+	if set.Owner().Threshold == 1 { // otherwise the result is a draft
+		if remove, err = ownersign.MakeRoom(ctx, c, set, nil); err != nil {
 			return nil, err
 		}
 	}
-	switch {
-	case late:
-		return trust.Redate(base, signers, now)
-	case len(signers.External) > 0:
-		return trust.RotateRoot(base, trust.RootChange{}, signers, now)
-	}
-	return trust.Renew(base, signers, now)
+	return ownersign.Sign(ctx, c, base, signers, func(signers trust.Signers) (*trust.Bundle, error) {
+		roomy, err := trust.Replace(base, remove, nil, signers, now)
+		switch {
+		case err != nil:
+			return nil, err
+		case late:
+			return trust.Redate(roomy, signers, now)
+		}
+		return trust.RotateRoot(roomy, trust.RootChange{}, signers, now)
+	})
 }
 
 // correctSwarmTime checks whether the swarm's orders (the voters' signed decisions) are dated in

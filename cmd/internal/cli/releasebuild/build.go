@@ -279,15 +279,13 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 	if err != nil {
 		return problem.New(api.Usage, "add --counter N (1 for the first release, then one higher for each release)", "cannot get the next release counter from the local node: %s", problem.Of(err).Reason)
 	}
-	spec.Counter = 1
-	for _, l := range v.Trust.Releases() {
-		if l.Component == o.Component {
-			if l.Ref.Version == o.Version {
-				return problem.New(api.Refused, "build with a new --version", "%s %s is already signed (release counter %d)", o.Component, o.Version, l.Ref.Counter)
-			}
-			spec.Counter = max(spec.Counter, l.Ref.Counter+1)
-		}
+	if l, ok := v.Trust.Release(o.Component, o.Version); ok {
+		return problem.New(api.Refused, "build with a new --version", "%s %s is already signed (release counter %d)", o.Component, o.Version, l.Ref.Counter)
 	}
+	if v.Trust.Removed(o.Component, o.Version) {
+		return problem.New(api.Refused, "build with a new --version", "%s %s was signed before, and has been removed from the list of releases", o.Component, o.Version)
+	}
+	spec.Counter = v.Trust.Counter(o.Component) + 1
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -90,6 +91,7 @@ func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string,
 		}
 		return trust.Renew(base, trust.Signers{Operator: []ed25519.PrivateKey{operator}}, now)
 	}
+	ownersign.WarnOfReuse(c, set, rel)
 	if alone, err := cosign.SignsAlone(c, h, set); err != nil {
 		return nil, err
 	} else if !alone && listed {
@@ -106,7 +108,7 @@ func publish(ctx context.Context, c *cli.Env, t *keychange.Current, file string,
 		return nil, err
 	}
 	signers := trust.Signers{External: owners, Operator: []ed25519.PrivateKey{operator}}
-	return trust.Publish(base, []*manifest.Release{rel}, signers, now)
+	return ownersign.Publish(ctx, c, set, rel, signers, now)
 }
 
 // isPublished reports whether the swarm already has an owner's signature on rel that needs no

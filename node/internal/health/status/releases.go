@@ -22,6 +22,9 @@ func (sn *Snapshot) Releases() *model.Releases {
 		Root: ref.Root, Targets: ref.Targets, Digest: ref.Digest.String(), Expires: v.Trust.Expires(),
 		Expired: v.Trust.Expired(v.Now()), Published: v.Order != nil && v.Order.Trust == ref,
 	}
+	if v.Roster != nil {
+		out.Signing = sn.signing(v)
+	}
 	for _, l := range v.Trust.Releases() {
 		w := model.ReleaseView{ReleaseName: *model.ReleaseByRef(l.Component, l.Ref), Variants: []string{}, Held: []string{}}
 		if o := v.Order; o != nil {

@@ -46,7 +46,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 			r := pastRollout(e)
 			if e.Settings != "" && v.Trust != nil {
 				l, _ := v.Trust.Release(fleetconfig.Component, e.Settings)
-				r.Settings = model.ReleaseByRef(fleetconfig.Component, l.Ref)
+				r.Settings = &model.ReleaseName{Component: fleetconfig.Component, Version: e.Settings, Counter: l.Ref.Counter, Digest: l.Ref.Digest} // it may have left the list
 			}
 			r.Text, r.Reason = sn.withFullQuote(v, r.Component, r.Cause, r.Text), sn.withFullQuote(v, r.Component, r.Cause, r.Reason)
 			inferOutcome(&r, v, slices.ContainsFunc(out.Rollouts, func(o model.RolloutView) bool { return o.Component == r.Component && o.ID > r.ID }))

@@ -43,6 +43,8 @@ type Snapshot struct {
 	Term  uint64
 	// Selections are the partial rollouts with which robots may catch up, as far as this node knows.
 	Selections rollout.Selections
+	// StateCopy is this node's copy of the replicated state. It may be outdated or nil.
+	StateCopy *rollout.State
 	// Bootstrap describes what the swarm is waiting for while it has no voters.
 	Bootstrap model.BootstrapWait
 

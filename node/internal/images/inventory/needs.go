@@ -120,6 +120,9 @@ func (n *Needs) InUse(component string, release manifest.Digest) string {
 	return n.undecided[component]
 }
 
+// Requires reports whether a release is known to be in use.
+func (n *Needs) Requires(release manifest.Digest) bool { return n.inUse[release].Reason != "" }
+
 // Releases yields the releases that are known to be in use.
 func (n *Needs) Releases() iter.Seq[manifest.Digest] { return maps.Keys(n.inUse) }
 

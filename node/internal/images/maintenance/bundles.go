@@ -87,6 +87,9 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 		if im.Cluster.OperatorNode {
 			offer = im.Cluster.Keeper.OfferLocal
 		}
+		if err := im.checkRemovals(rel, md); err != nil {
+			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
+		}
 		if err := offer(ctx, &join.MetaReply{Trust: md}); err != nil && !im.isSuperseded(err, b.ReleaseBytes()) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
@@ -100,6 +103,34 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 	}
 	im.History.Record(model.Event{Kind: "imported", Release: rel.Version, Text: out.Text})
 	return out, b.Close()
+}
+
+// checkRemovals refuses a release that has left the list. It also refuses newer trust metadata that
+// omits a release in use, which a machine without contact with the swarm may have removed as obsolete.
+func (im *Images) checkRemovals(rel *manifest.Release, metadata []byte) error {
+	v := im.Cluster.ReadyView()
+	if v == nil || v.Trust == nil {
+		return nil
+	}
+	if v.Trust.Removed(rel.Component, rel.Version) {
+		return fmt.Errorf("%w: %s has been removed from the list of releases; ship its files with a new version", model.ErrRequest, rel.Describe())
+	}
+	b, err := trust.DecodeBundle(metadata)
+	if err != nil || !im.Cluster.OperatorNode {
+		return nil // the keeper reports invalid metadata, and only an operator's node publishes it
+	}
+	next, err := trust.Open(v.Root, b, v.Trust.Bundle(), v.TimeFloor())
+	if err != nil {
+		return nil
+	}
+	needs := im.needs(v)
+	for _, l := range v.Trust.Releases() {
+		if d := l.Ref.Digest; needs.Requires(d) && next.Removed(l.Component, l.Ref.Version) {
+			return fmt.Errorf("%w: it omits %s %s, which is in use (%s); sign the file again on a machine whose agent is connected to the swarm",
+				model.ErrRequest, l.Component, l.Ref.Version, needs.InUse(l.Component, d))
+		}
+	}
+	return nil
 }
 
 // isSuperseded reports whether err is harmless for an import. Two conditions must hold. First, err

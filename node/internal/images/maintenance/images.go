@@ -86,6 +86,9 @@ func (im *Images) MarkInUse(list *model.Releases) *model.Releases {
 		needs := im.needs(v)
 		for i, r := range list.Releases {
 			list.Releases[i].InUse = needs.InUse(r.Component, r.Digest)
+			if s := list.Signing; s != nil && needs.Requires(r.Digest) && !slices.Contains(s.Keep, r.Digest) {
+				s.Keep = append(s.Keep, r.Digest)
+			}
 		}
 	}
 	return list

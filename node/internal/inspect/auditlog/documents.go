@@ -28,6 +28,7 @@ const (
 func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	was := r.seen
 	if was == nil || was.Trust != v.Trust {
+		r.keepProofs(at, was, v)
 		signers := v.Trust.Owner()
 		signers.Keys = append(signers.Keys, v.Trust.ReleaseKeys()...)
 		keys := manifest.Sum(canonical.Encode([]any{v.Trust.Roles(), signers}))
@@ -59,6 +60,20 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	}
 	if v.Proven.Certificate != nil {
 		r.recordIfChanged(audit.Order, at, "", proof(v.Proven))
+	}
+}
+
+// keepProofs records the previous trust metadata for each release that has left the list, although a
+// robot runs it as far as this node knows. Later segments can then still prove the owners' signature.
+func (r *Recorder) keepProofs(at time.Time, was, v *verified.View) {
+	if was == nil {
+		return
+	}
+	for _, d := range r.releases(was) {
+		_, before := was.Trust.ReleaseByDigest(d)
+		if _, now := v.Trust.ReleaseByDigest(d); before && !now {
+			r.record(audit.Trust, at, proofPrefix+d.String(), was.Trust.Bundle().Encode())
+		}
 	}
 }
 

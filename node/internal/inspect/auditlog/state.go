@@ -21,6 +21,9 @@ import (
 // needed to verify what they signed.
 const maxTrusts = 4
 
+// proofPrefix and the digest of a release name the last trust metadata that listed that release.
+const proofPrefix = "release:"
+
 // state is the current content of the audit log: the records that no later record has superseded.
 type state struct {
 	current map[subject]held
@@ -114,24 +117,27 @@ func (s *state) carryOver(v *verified.View) (out []audit.Record) {
 	var all []held
 	for k, h := range s.current {
 		release, _, _ := strings.Cut(k.name, "/")
-		if k.kind >= audit.Release && k.kind <= audit.Settings && !needed[release] {
+		release, isProof := strings.CutPrefix(release, proofPrefix)
+		if (isProof || k.kind >= audit.Release && k.kind <= audit.Settings) && !needed[release] {
 			delete(s.current, k)
 		} else {
 			all = append(all, h)
 		}
 	}
 	slices.SortStableFunc(all, func(a, b held) int { return cmp.Compare(a.count, b.count) })
-	var rest []audit.Record
+	var proofs, rest []audit.Record
 	for _, h := range all {
 		if h.Kind != audit.Trust {
 			rest = append(rest, h.Record)
+		} else if strings.HasPrefix(h.Name, proofPrefix) {
+			proofs = append(proofs, h.Record)
 		} else if out = append(out, h.Record); len(out) > maxTrusts {
 			delete(s.current, subject{audit.Trust, out[0].Name})
 			out = out[1:]
 		}
 	}
 	clear(s.requested)
-	return append(out, rest...)
+	return slices.Concat(proofs, out, rest)
 }
 
 // Each robot's records are rate-limited to a burst of reportBurst and then one per reportEvery. A

@@ -86,7 +86,7 @@ func (ad *Service) storePublished(v *verified.View, p *Publication) error {
 	roles := v.Roles()
 	if len(p.Trust) > 0 {
 		set, err := openTrust(v, p.Trust)
-		if err != nil {
+		if err := errors.Join(err, v.CheckTrustFormat(p.Trust)); err != nil {
 			return err
 		}
 		if _, err := ad.Cluster.Docs.Put(join.TrustDocument, p.Trust); err != nil {

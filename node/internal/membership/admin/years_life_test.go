@@ -50,9 +50,11 @@ type longRun struct {
 	keys     map[member.Index]ed25519.PrivateKey
 	app      *update.Updater
 	record   *recordfile.File
-	sequence uint64 // last sequence number of health reports
-	counter  uint64 // last counter of freeze tokens
-	count    struct{ orders, releases, joined, seats, people, generations, cuts int }
+	sequence uint64       // last sequence number of health reports
+	counter  uint64       // last counter of freeze tokens
+	shelved  member.Index // the robot that is off throughout
+	signing  signingLog
+	count    struct{ orders, releases, rollouts, joined, seats, people, generations, cuts int }
 }
 
 // A machine has the services that write files, and no network.
@@ -194,7 +196,7 @@ func (d *longRun) alive() []member.Member {
 func (d *longRun) retire() {
 	voters := d.voters.leader().State().Electorate
 	for _, m := range d.alive() {
-		if !voters.Has(m.Index) {
+		if !voters.Has(m.Index) && m.Index != d.shelved {
 			require.NoError(d.t, d.op.Do(d.t.Context(), func(ctx context.Context, v *verified.View) error { return d.op.revoke(ctx, v, m.Index) }))
 			return
 		}
@@ -333,8 +335,8 @@ func (d *longRun) drive(events ...update.Event) {
 
 // ship rolls out a release to all robots. A bad release fails on the first batch.
 func (d *longRun) ship(bad bool) {
-	d.count.releases++
-	n := uint64(d.count.releases)
+	d.count.rollouts++
+	n := d.op.Cluster.View().Trust.Counter("app") + 1
 	image := make([]byte, 64<<10) // the manifest of an image of 100 MB
 	for i := range image {
 		image[i] = byte(rand.Uint32())
@@ -342,7 +344,7 @@ func (d *longRun) ship(bad bool) {
 	rel := &manifest.Release{Format: manifest.ReleaseFormat, Component: "app", Version: fmt.Sprintf("1.%d", n), Counter: n, Variants: []manifest.Variant{
 		{Name: "all", Manifest: manifest.Sum(image), ManifestBytes: uint64(len(image)), Bytes: 100 << 20, Driver: "dirslot"},
 	}}
-	d.storeTrust(trust.Publish(d.op.Cluster.View().Trust.Bundle(), []*manifest.Release{rel}, d.signers(), time.Now()))
+	d.storeTrust(d.sign(d.op.Cluster.View().Trust, rel).Bundle(), nil)
 	d.publish()
 
 	v, s := d.op.Cluster.View(), d.voters.leader().State()
@@ -418,7 +420,7 @@ func (d *longRun) replaceVoter() {
 		out = e.Voters[1+d.count.seats%3]
 	}
 	for _, m := range d.alive() {
-		if !e.Has(m.Index) {
+		if !e.Has(m.Index) && m.Index != d.shelved {
 			d.voters.swap(v, out.Key, order.Voter{Member: m.Index, Key: m.Key, Server: fmt.Sprintf("%s-v%d", m.ID, e.Version+1)}, d.keys)
 			d.count.seats++
 			d.propagate()

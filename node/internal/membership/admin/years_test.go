@@ -36,7 +36,7 @@ var sizeLimits = map[string]int64{
 	"addresses":     3 << 10,  // twelve addresses and four names per roster slot
 	"absences":      128,      // one entry per roster slot
 	"reports":       1 << 10,  // one report per roster slot
-	"trust":         64,       // 300 bytes for each release, 2 KiB for each root
+	"trust":         64,       // 200 bytes for each release in the list, 2 KiB for each root
 	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members
 	"orders":        256,      // 1.1 KiB per change of voters, at most 128 per generation
 	"chain":         48 << 10, // 1.1 KiB per change of voters, at most consensus.ChainLimit per generation
@@ -58,20 +58,24 @@ var sizeLimits = map[string]int64{
 //	STARLING_YEARS=10 go test -v -run TestTenYears ./node/internal/membership/admin
 //
 // An operator's laptop and a voting robot have their own files and state machines, but no network.
-// A document is signed every day. Robots join and leave, voters and signers change, releases are
-// rolled out and rolled back, and power fails. The test logs all sizes after a month and at the
-// end.
+// An external key signs seven releases or settings every day, 25,550 in ten years. Robots join and
+// leave, voters and signers change, releases are rolled out and rolled back, and power fails. One robot
+// is off throughout. The test logs all sizes after a month and at the end.
 func TestTenYears(t *testing.T) {
 	slowtest.Skip(t)
-	days := 100
+	days, perDay := 100, releasesPerShortDay
 	if text := os.Getenv("STARLING_YEARS"); text != "" {
 		years, err := strconv.Atoi(text)
 		require.NoError(t, err)
-		days = 365 * years
+		days, perDay = 365*years, releasesPerDay
 	}
 	synctest.Test(t, func(t *testing.T) {
 		d := newLongRun(t, 40)
 		defer d.voters.end()
+		d.signing = signingLog{perDay: perDay, messages: map[int]int{}}
+		off := d.node(d.joined(d.alive()[4].Index)) // it is off from now on
+		d.pull(off)
+		d.shelved = off.Cluster.View().Self
 		var month sizes
 		for day := 1; day <= days; day++ {
 			d.day(day)
@@ -80,6 +84,11 @@ func TestTenYears(t *testing.T) {
 			}
 		}
 		end := d.measure()
+		d.checkSigning(days)
+		d.pull(off)
+		active := off.Cluster.View().Order.Component("app").Active
+		_, err := off.Cluster.View().Trust.VerifyRelease(d.op.Cluster.Releases.Get(active.Digest).Encode())
+		require.NoError(t, err, "the robot that was off accepts the active release")
 		all := d.alive()
 		late := d.node(d.joined(all[len(all)-1].Index))
 		require.LessOrEqual(t, d.pull(late), 3, "who joins then asks a few times, and knows all")
@@ -115,6 +124,7 @@ func (d *longRun) day(n int) {
 	if every(180) {
 		d.rotatePlanSigner()
 	}
+	d.signDaily()
 	d.publish()
 	if every(30) {
 		d.boot()
@@ -122,7 +132,7 @@ func (d *longRun) day(n int) {
 		d.renew()
 	}
 	if every(36) {
-		d.ship(d.count.releases%7 == 5)
+		d.ship(d.count.rollouts%7 == 5)
 	}
 	if every(90) {
 		d.freeze()

@@ -166,7 +166,7 @@ func (k *Keeper) Offer(ctx context.Context, r *join.MetaReply) error {
 // OfferLocal is like Offer, for documents that this node's operator has created. They are accepted
 // before the swarm has decided on them.
 func (k *Keeper) OfferLocal(ctx context.Context, r *join.MetaReply) error {
-	if err := checkTrustFormat(k.View(), r.Trust); err != nil {
+	if err := k.View().CheckTrustFormat(r.Trust); err != nil {
 		return err
 	}
 	return k.put(ctx, offer{reply: r, own: true})

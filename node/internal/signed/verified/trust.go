@@ -22,14 +22,18 @@ import (
 // Released commands match its text in an agent's responses, so the text must not change.
 var ErrOvertaken = cause.New(cause.Overtaken, legacy.OvertakenText)
 
-// checkTrustFormat refuses locally signed trust metadata that some members may be unable to read.
-func checkTrustFormat(v *View, data []byte) error {
+// CheckTrustFormat refuses to publish trust metadata that some members may be unable to read.
+func (v *View) CheckTrustFormat(data []byte) error {
 	if v.Order == nil || v.Order.Level >= rollout.IntermittentLevel {
 		return nil
 	}
-	if b, err := trust.DecodeBundle(data); err == nil && b.Format == trust.ShortenedFormat { // acceptTrust reports any error
-		return fmt.Errorf("%w: the chain of root versions is full, and shortening it requires feature level %d; update Starling on all members, then run: starling swarm upgrade",
-			trust.ErrInvalid, rollout.IntermittentLevel)
+	if b, err := trust.DecodeBundle(data); err == nil && b.Format >= trust.ShortenedFormat { // acceptTrust reports any error
+		why := "the chain of root versions is full, and shortening it"
+		if b.Format == trust.DigestFormat {
+			why = "an external key has signed a digest, which"
+		}
+		return fmt.Errorf("%w: %s requires feature level %d; update Starling on all members, then run: starling swarm upgrade",
+			trust.ErrInvalid, why, rollout.IntermittentLevel)
 	}
 	return nil
 }

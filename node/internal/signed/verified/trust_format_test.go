@@ -16,7 +16,7 @@ func TestAShortenedRootChainWaitsForItsLevel(t *testing.T) {
 	b.Format = trust.ShortenedFormat
 	l.hears(l.ordered(func(o *order.Order) { o.Level = rollout.IntermittentLevel - 1 }))
 	require.ErrorContains(t, l.OfferLocal(t.Context(), metadata(&b)), "starling swarm upgrade")
-	require.NoError(t, checkTrustFormat(l.View(), l.start.Encode()))
+	require.NoError(t, l.View().CheckTrustFormat(l.start.Encode()))
 	l.hears(l.ordered(func(o *order.Order) { o.Level = rollout.IntermittentLevel }))
-	require.NoError(t, checkTrustFormat(l.View(), b.Encode()))
+	require.NoError(t, l.View().CheckTrustFormat(b.Encode()))
 }

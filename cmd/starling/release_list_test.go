@@ -1,0 +1,157 @@
+package main_test
+
+import (
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node"
+)
+
+// A swarm whose trust metadata the released build has filled recovers once the laptop is upgraded.
+// Released robots read the shortened list.
+func TestReleasedSwarmRecoversFromFullMetadata(t *testing.T) {
+	released := build(os.Getenv(releasedEnv))
+	if released == "" {
+		t.Skipf("%s is not set: bash .ci/promise/check runs this", releasedEnv)
+	}
+	t.Parallel()
+	todays := buildToday(t)
+	s := newMixed(t, released)
+	s.signOld("full", -1)
+	s.restart(todays, s.operator)
+	s.ship(todays, todays, "1.1")
+	require.Less(t, len(s.trust().Releases()), 2*trust.RecentReleases)
+	s.restart(todays, s.robots...)
+
+	s.signOld("again", -1)
+	s.cli(todays, "key", "rotate", "operator", "--yes")
+	for _, m := range s.all() {
+		m.until("follows the rotation", func(st *node.Status) bool { return st.Order.Generation == 2 && st.Quorum.OK })
+	}
+	s.ship(todays, todays, "1.2")
+}
+
+// awsStandIn implements the two calls of the manual's script as AWS documents them, with the limit of
+// 4,096 bytes.
+const awsStandIn = `#!/bin/sh -e
+cd "$(dirname "$0")"
+case "$*" in
+"kms get-public-key --key-id "*" --query PublicKey --output text") openssl pkey -in kms.pem -pubout -outform DER | openssl base64 -A ;;
+"kms sign --key-id "*" --message fileb://"*" --message-type RAW --signing-algorithm ED25519_SHA_512 --query Signature --output text")
+	wc -c <"${6#fileb://}" >>sizes
+	[ "$(wc -c <"${6#fileb://}")" -le 4096 ]
+	openssl pkeyutl -sign -rawin -inkey kms.pem -in "${6#fileb://}" | openssl base64 -A ;;
+*) exit 252 ;;
+esac
+echo
+`
+
+// Signing a release removes the old ones that are not in use, also with a key in AWS KMS.
+func TestOldReleasesLeaveTheList(t *testing.T) {
+	slowtest.Skip(t)
+	if _, err := exec.LookPath("openssl"); err != nil {
+		t.Skip("the stand-in for AWS KMS needs openssl")
+	}
+	t.Parallel()
+	todays := buildToday(t)
+	s := newMixed(t, todays)
+	s.ship(todays, todays, "1.1")
+	s.ship(todays, todays, "1.2")
+
+	manual, err := os.ReadFile("../docs/guides/keys.md")
+	require.NoError(t, err)
+	script := regexp.MustCompile("(?s)```sh\n(#![^`]*aws kms[^`]*)```").FindSubmatch(manual)
+	require.NotNil(t, script)
+	require.NoError(t, os.WriteFile(s.path("kms-sign"), script[1], 0o700))
+	require.NoError(t, os.WriteFile(s.path("aws"), []byte(awsStandIn), 0o700))
+	signer := fmt.Sprintf("PATH=%s:$PATH sh -e %s", s.dir, s.path("kms-sign"))
+	out, err := exec.CommandContext(t.Context(), "sh", "-ec", fmt.Sprintf("cd %s; openssl genpkey -algorithm ed25519 -out kms.pem; %s public-key >kms.pub", s.dir, signer)).CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	s.cli(todays, "key", "add", "release", "ci", s.path("kms.pub"), "--yes")
+
+	s.signOld("old", 60)
+	s.source("2.0")
+	s.cli(todays, "release", "build", s.path("2.0"), "--version", "2.0", "--fallback", "old.3", "-o", s.path("2.0.star"))
+	s.operator.until("has the state that names partial rollouts", func(*node.Status) bool {
+		all, err := s.operator.client.Releases(t.Context())
+		return err == nil && all.Signing.Complete && all.Signing.SelectionsKnown
+	})
+	s.cli(todays, "release", "sign", s.path("2.0.star"), "--signer", "command:"+signer)
+	sizes, err := os.ReadFile(s.path("sizes"))
+	require.NoError(t, err)
+	require.Equal(t, []string{"97"}, strings.Fields(string(sizes)))
+
+	// 1.2 is active, and 1.1 is the previous release, whose fallback is 1.0.
+	set := s.trust()
+	for version, stays := range map[string]bool{"1.0": true, "1.1": true, "1.2": true, "old.3": true, "old.11": true, "2.0": true, "old.1": false, "old.10": false} {
+		_, listed := set.Release("app", version)
+		require.Equal(t, stays, listed, version)
+		require.Equal(t, !stays, set.Removed("app", version), version)
+	}
+	s.ship(todays, todays, "2.1")
+}
+
+// trust returns the trust metadata of the operator's node.
+func (s *mixed) trust() *trust.Set {
+	data, err := s.operator.client.Trust(s.t.Context())
+	require.NoError(s.t, err)
+	b, err := trust.DecodeBundle(data)
+	require.NoError(s.t, err)
+	set, err := trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+	require.NoError(s.t, err)
+	return set
+}
+
+// signOld publishes the releases prefix.1 to prefix.n at once, and removes none. If n is negative, it
+// publishes releases until the trust metadata is full.
+func (s *mixed) signOld(prefix string, n int) {
+	key := func(role string) []ed25519.PrivateKey {
+		data, err := os.ReadFile(s.path("home", "keys", role+".key"))
+		require.NoError(s.t, err)
+		k, _, err := trust.OpenKey(data, []byte("correct horse"))
+		require.NoError(s.t, err)
+		return []ed25519.PrivateKey{k}
+	}
+	set, keys := s.trust(), trust.Signers{Owner: key(trust.RoleOwner), Operator: key(trust.RoleOperator)}
+	b, signed := set.Bundle(), 0
+	for signed != n {
+		batch := n
+		if n < 0 {
+			batch = max(1, (trust.MaxBundleBytes-len(b.Encode()))/200) // an entry has a little less than 200 bytes
+		}
+		var releases []*manifest.Release
+		for range batch {
+			signed++
+			releases = append(releases, &manifest.Release{
+				Format: manifest.ReleaseFormat, Component: "app", Version: fmt.Sprint(prefix, ".", signed), Counter: set.Counter("app") + uint64(signed),
+				Variants: []manifest.Variant{{Name: "all", Manifest: manifest.Sum(nil), ManifestBytes: 900, Bytes: 1 << 20, Driver: "dirslot"}},
+			})
+		}
+		next, err := trust.Publish(b, releases, keys, time.Now())
+		if errors.Is(err, trust.ErrFull) && batch == 1 {
+			break
+		}
+		require.NoError(s.t, err)
+		b = next
+	}
+	_, err := s.operator.client.PublishTrust(s.t.Context(), b.Encode())
+	require.NoError(s.t, err)
+	for _, m := range s.all() {
+		m.until("has the releases", func(*node.Status) bool {
+			all, err := m.client.Releases(s.t.Context())
+			return err == nil && all.Trust.Published && all.Trust.Digest == b.Digest().String()
+		})
+	}
+}
