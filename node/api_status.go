@@ -3,6 +3,7 @@ package node
 import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/status"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
@@ -42,7 +43,7 @@ func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().N
 // Releases lists the releases in the trust metadata.
 func (n *Node) Releases() *Releases {
 	s := n.snapshot()
-	s.StateCopy = n.stateCopy.State()
+	s.StateCopy, s.IsSpare = n.stateCopy.State(), cluster.IsSpare
 	return n.images.MarkInUse(s.Releases())
 }
 

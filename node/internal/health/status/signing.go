@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -30,7 +29,7 @@ func (sn *Snapshot) signing(v *verified.View) *model.SigningView {
 	}
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
-		if m.Revoked || m.Index == v.Self || cluster.IsJob(m) {
+		if m.Revoked || m.Index == v.Self || sn.IsSpare != nil && sn.IsSpare(m) {
 			continue
 		}
 		g, heard := sn.Members[m.Index]

@@ -45,6 +45,8 @@ type Snapshot struct {
 	Selections rollout.Selections
 	// StateCopy is this node's copy of the replicated state. It may be outdated or nil.
 	StateCopy *rollout.State
+	// IsSpare reports whether a member is a CI job or a spare node in a backup. It may be nil.
+	IsSpare func(*member.Member) bool
 	// Bootstrap describes what the swarm is waiting for while it has no voters.
 	Bootstrap model.BootstrapWait
 
