@@ -134,7 +134,7 @@ func (x *Exchange) handleWarnings(_ context.Context, peer envelope.Key, _ []byte
 	}
 	all, l := x.OwnWarnings(), warningList{Format: format}
 	for _, w := range all[:min(len(all), maxWarnings)] {
-		if !x.Cluster.IsOperator(peer) {
+		if !x.Cluster.IsPerson(peer) {
 			w.Text, w.Next = "", ""
 		}
 		l.Warnings = append(l.Warnings, warning{Code: w.Code, Text: human.OneLine(w.Text, maxWarningText), Next: human.OneLine(w.Next, maxWarningText)})

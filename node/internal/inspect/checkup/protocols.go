@@ -94,7 +94,7 @@ func (rs *Responder) Protocols() []rpc.Protocol {
 
 func (rs *Responder) handleDescribe(ctx context.Context, peer envelope.Key, q *describeRequest) (*description, error) {
 	d := rs.describeSelf(rs.Cluster.View())
-	if q.Machine && rs.Cluster.IsOperator(peer) {
+	if q.Machine && rs.Cluster.IsPerson(peer) {
 		done, err := rs.RPC.Inspections.Acquire(ctx, peer)
 		if err != nil {
 			return nil, err

@@ -47,7 +47,7 @@ func (ip *Inspector) handleDetails(_ context.Context, peer envelope.Key, request
 	if err := selfreport.CheckRequest(request); err != nil {
 		return nil, err
 	}
-	return ip.localDetails(ip.Cluster.ReadyView(), ip.Cluster.IsOperator(peer)).Encode(), nil
+	return ip.localDetails(ip.Cluster.ReadyView(), ip.Cluster.IsPerson(peer)).Encode(), nil
 }
 
 // localDetails collects this machine's details. v is nil until the node is ready. If why is true,

@@ -87,7 +87,7 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 // handleEvidence responds with a piece of evidence, or with a refusal if the peer is not an
 // operator.
 func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, q *EvidenceRequest) (*EvidencePiece, error) {
-	if !rd.Cluster.IsOperator(peer) {
+	if !rd.Cluster.IsPerson(peer) {
 		return &EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}, nil
 	}
 	return rd.readEvidence(ctx, q), nil

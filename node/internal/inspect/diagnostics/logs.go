@@ -82,7 +82,7 @@ func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
 // handleLogs responds with a page of logs, or with a refusal if the peer is not an operator.
 func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
-	if rd.Cluster.IsOperator(peer) {
+	if rd.Cluster.IsPerson(peer) {
 		var q LogsRequest
 		if err := errors.Join(canonical.DecodeFormat(request, logs.MaxRequestBytes, "logs", logs.Format, &q), q.Check()); err != nil {
 			return nil, err

@@ -102,7 +102,7 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 // handleAudit responds with a page of audit records, or with a refusal if the peer is not an
 // operator.
 func (rd *Records) handleAudit(ctx context.Context, peer envelope.Key, q *audit.Request) (*audit.Page, error) {
-	if !rd.Cluster.IsOperator(peer) {
+	if !rd.Cluster.IsPerson(peer) {
 		return &audit.Page{Format: audit.Format, Refusal: "only an operator's node may request the audit records of another member"}, nil
 	}
 	return rd.Recorder.ReadPage(ctx, q), nil

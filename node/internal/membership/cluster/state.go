@@ -138,6 +138,12 @@ func (cl *State) IsOperator(k envelope.Key) bool {
 	return m != nil && m.Role == member.Operator
 }
 
+// IsPerson is like IsOperator, but false for the node of a CI job, which may only ship.
+func (cl *State) IsPerson(k envelope.Key) bool {
+	m := cl.View().Member(k)
+	return m != nil && m.Role == member.Operator && !IsJob(m)
+}
+
 // IsEager reports whether this node may send extra packets to reduce latency. Extra packets are
 // cheap in a small swarm whose members have separate links. On a shared radio or in a large swarm,
 // they would add to the congestion that causes the delays.

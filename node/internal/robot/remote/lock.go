@@ -1,7 +1,6 @@
 package remote
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 
@@ -12,19 +11,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
-
-// checkPerson returns an error if a CI job has sent or signed a verified command. Only a person can judge
-// whether a robot is in a safe state.
-func checkPerson(v *verified.View, peer envelope.Key, e *envelope.Envelope) error {
-	if cluster.IsJob(v.Member(peer)) || !signedByPerson(v.Roles(), e) {
-		return errors.New("only an operator may override the update lock, and a CI job may not")
-	}
-	return nil
-}
 
 // signedByPerson reports whether e has a signature by a key with the role plan and another role. A job's
 // key has only the role plan. Signatures by keys without that role have not been verified.

@@ -84,11 +84,11 @@ func TestNoCommandEndsAHold(t *testing.T) {
 	})
 }
 
-func TestACIJobCannotPermit(t *testing.T) {
+func TestACIJobCannotSendCommands(t *testing.T) {
 	lockTest(t, install.GatePermit, func(t *testing.T, r robot, gate *install.Gate) {
 		r.Cluster.View().Roster.Members[0].Labels = map[string]string{cluster.SpareLabel: cluster.SpareCI}
-		require.Contains(t, r.send(r.lockAttempt(control.Permit)).Refusal, "a CI job may not")
-		require.Empty(t, r.send(r.attempt()).Refusal, "it may still restart programs")
+		require.Equal(t, operatorsOnly, r.send(r.lockAttempt(control.Permit)).Refusal)
+		require.Equal(t, operatorsOnly, r.send(r.attempt()).Refusal)
 		synctest.Wait()
 		require.False(t, gate.State().Open)
 	})

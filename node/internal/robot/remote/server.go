@@ -98,7 +98,7 @@ func (s *Server) handle(_ context.Context, peer envelope.Key, q *request) (*resp
 	a := response{Format: causeFormat, Sole: len(s.Programs.Components) == 1}
 	var err error
 	switch {
-	case !s.Cluster.IsOperator(peer):
+	case !s.Cluster.IsPerson(peer):
 		err = errors.New(operatorsOnly)
 	case q.Step == stepTicket:
 		var r *component.Runner
@@ -141,6 +141,8 @@ func (s *Server) accept(peer envelope.Key, signed []byte) ([]byte, error) {
 		return nil, errors.New("the command is not signed by an operator key that the robot trusts")
 	case err != nil:
 		return nil, fmt.Errorf("invalid command: %w", err)
+	case !signedByPerson(v.Roles(), e):
+		return nil, errors.New("the command is signed by a CI job, which may only ship releases")
 	case c.Robot != s.Cluster.Key():
 		return nil, errors.New("the command is for another robot")
 	case !s.tickets.Redeem(peer, c.Ticket):
@@ -150,13 +152,10 @@ func (s *Server) accept(peer envelope.Key, signed []byte) ([]byte, error) {
 	if j.program, err = find(s.Programs, c.Component); err != nil {
 		return nil, err
 	}
-	if c.Action.OnLock() {
-		err = checkPerson(v, peer, e)
-	} else {
-		err = checkRestartable(j.program)
-	}
-	if err != nil {
-		return nil, err
+	if !c.Action.OnLock() {
+		if err := checkRestartable(j.program); err != nil {
+			return nil, err
+		}
 	}
 	for _, sig := range e.Signatures {
 		if slices.Contains(v.Roles().Plan.Keys, sig.Key) { // other signatures have not been verified

@@ -186,7 +186,7 @@ func sanitizeVariables(a *variablesResponse) error {
 }
 
 func (sv *Service) handleVariables(_ context.Context, peer envelope.Key, _ *variablesRequest) (*variablesResponse, error) {
-	if !sv.Cluster.IsOperator(peer) {
+	if !sv.Cluster.IsPerson(peer) {
 		return &variablesResponse{Format: variablesFormat, Refusal: variablesOperatorsOnly}, nil
 	}
 	return sv.localVariables(), nil

@@ -132,7 +132,7 @@ func (rt *Retrier) handle(ctx context.Context, peer envelope.Key, q *retryReques
 	c := rt.Host.Cluster
 	a := &retryResponse{Format: retryFormat}
 	switch {
-	case !c.IsOperator(peer):
+	case !c.IsPerson(peer):
 		a.Refusal = retryOperatorsOnly
 	case q.Ticket == "":
 		a = rt.respond(ctx, q.Component, "")

@@ -272,11 +272,11 @@ func (vt *Voter) raiseLevel(ctx context.Context, r *consensus.Replica) {
 }
 
 // decideLevelRequest handles peer's request to raise the feature level. It returns the decision to
-// propose, or else the verdict to respond with. The request must come from an operator's node, but
-// needs no signature. That is safe because a compromised operator's node could only cause a delay
-// with such a request, and a compromised leader can already do that.
+// propose, or else the verdict to respond with. The request must come from an operator's node other
+// than a CI job's, but needs no signature. That is safe because a compromised operator's node could
+// only cause a delay with such a request, and a compromised leader can already do that.
 func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level uint) (d *rollout.Decision, code VerdictCode, why string) {
-	if m := vt.Cluster.View().Member(peer); m == nil || m.Role != member.Operator {
+	if !vt.Cluster.IsPerson(peer) {
 		return nil, Refused, "only an operator's node may raise the feature level"
 	}
 	l := vt.leaderLevels(s)

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -167,9 +166,8 @@ func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewReq
 func (vt *Voter) handleRenewal(_ context.Context, peer envelope.Key, q *renewRequest) (*renewResponse, error) {
 	a := renewResponse{Format: renewFormat}
 	v, r := vt.Cluster.View(), vt.Replica()
-	m := v.Member(peer)
 	switch {
-	case m == nil || m.Role != member.Operator:
+	case !vt.Cluster.IsPerson(peer):
 		a.Refusal = "only an operator may re-bootstrap the swarm"
 	case r == nil || v.Generation() != q.Generation:
 		a.Refusal = "not a voter in this generation of the swarm"
