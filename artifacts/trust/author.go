@@ -59,6 +59,9 @@ func Replace(b *Bundle, remove []Listed, releases []*manifest.Release, signers S
 		if err := r.Check(); err != nil {
 			return nil, err
 		}
+		if err := set.checkNotWithdrawn(listing(r)); err != nil {
+			return nil, err
+		}
 		fresh, err := checkVacant(known, set.removed, listing(r))
 		if err != nil {
 			return nil, err
@@ -81,6 +84,7 @@ func Replace(b *Bundle, remove []Listed, releases []*manifest.Release, signers S
 			return nil, err
 		}
 	}
+	recordSigner(p.targets, set.signerLabel(signers.publicKeys()), known[len(set.releases):])
 	return p.signAndFinish(signers, at)
 }
 
@@ -115,6 +119,11 @@ func Renew(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
+	return p.renew(signers, later(wholeSecond(now), p.signedAt()))
+}
+
+// renew implements Renew with the given signing time.
+func (p *parts) renew(signers Signers, at time.Time) (*Bundle, error) {
 	lacking, err := p.unmetNeeds()
 	if err != nil {
 		return nil, err
@@ -123,7 +132,7 @@ func Renew(b *Bundle, signers Signers, now time.Time) (*Bundle, error) {
 		d := lacking[0]
 		return nil, fmt.Errorf("%w: %s has %d of %d owner signatures", ErrUnsigned, d.Document, len(d.Signed), d.Keys.Threshold)
 	}
-	if err := p.renewSnapshot(signers.Operator, later(wholeSecond(now), p.signedAt())); err != nil {
+	if err := p.renewSnapshot(signers.Operator, at); err != nil {
 		return nil, err
 	}
 	return p.finished()

@@ -33,6 +33,14 @@ type Change struct {
 	// applied. It is for the recovery from a stolen key, which may have signed the highest possible
 	// counter. An entry has no effect if no release of the component has been removed.
 	Counters map[string]uint64
+	// Withdraw lists releases that may never be listed or installed again; see Set.Withdrawal.
+	Withdraw []Listed
+	// ForgetVersions makes the version names of all removed releases available again.
+	ForgetVersions bool
+	// Redate dates the change with the given time, even if the metadata has a later date.
+	Redate bool
+	// unrecorded is true for the draft of an older version, which records no signers.
+	unrecorded bool
 }
 
 // Listing returns the targets entry for r.
@@ -46,7 +54,11 @@ func Draft(b *Bundle, c Change, now time.Time) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := p.change(set, c, later(wholeSecond(now), set.SignedAt())); err != nil {
+	at := wholeSecond(now)
+	if !c.Redate {
+		at = later(at, set.SignedAt())
+	}
+	if err := p.change(set, c, at); err != nil {
 		return nil, err
 	}
 	return p.bundle()
@@ -70,6 +82,9 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if err := p.changeReleases(set, c); err != nil {
 		return err
 	}
+	if len(set.releaseKeys) == 0 && len(c.Release) > 0 && !c.unrecorded { // the owners have signed all releases so far
+		recordSigner(p.targets, byOwner, set.releases)
+	}
 	setHolders(p.targets, c.Holders)
 	return setDelegated(p.targets, c.Roles)
 }
@@ -91,8 +106,16 @@ func (p *parts) changeReleases(set *Set, c Change) error {
 		}
 	}
 	known := slices.DeleteFunc(set.Releases(), func(l Listed) bool { return files[l.path()] == nil })
+	if c.ForgetVersions {
+		removed.forgetVersions()
+	}
 	removed.write(p.targets, known)
+	recordSigner(p.targets, "", nil)
+	addWithdrawn(p.targets, c.Withdraw)
 	for _, l := range c.Releases {
+		if err := set.checkNotWithdrawn(l); err != nil {
+			return err
+		}
 		if _, err := checkVacant(known, removed, l); err != nil {
 			return err
 		}
@@ -163,6 +186,9 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	c.Remove, c.Counters = removedBy(base, theirs.targets, v.Releases)
 	c.Releases = slices.DeleteFunc(v.Releases, base.lists)
 	c.RenewRoot = v.Version > base.ref.Root && !c.changesRoot(base)
+	c.Withdraw = slices.DeleteFunc(withdrawnOf(theirs.targets), func(l Listed) bool { return base.Withdrawn(l.Ref.Digest) })
+	c.ForgetVersions = (len(c.Remove) > 0 || base.removed.hasVersions()) && !removalsOf(theirs.targets).hasVersions()
+	c.unrecorded = len(base.releases) > 0 && len(c.Release) > len(base.releaseKeys) && maps.Equal(signersOf(theirs.targets), base.signers)
 	ours, err := parseBundle(base.bundle, false)
 	if err != nil {
 		return c, nil, err
@@ -195,7 +221,12 @@ func Finish(base *Set, draft *Bundle, signers Signers, now time.Time) (*Bundle, 
 	}
 	b := draft.clone()
 	b.Snapshot, b.Timestamp = base.bundle.Snapshot, base.bundle.Timestamp
-	return Renew(b, signers, now)
+	p, err := parseBundle(b, true)
+	if err != nil {
+		return nil, err
+	}
+	at, _ := signedAt(p.targets) // not the date of base, which the draft may correct
+	return p.renew(signers, later(wholeSecond(now), at))
 }
 
 // A Preview describes the content of a draft for the person who is asked to sign it.

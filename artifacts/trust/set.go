@@ -47,6 +47,9 @@ type Set struct {
 	byName       map[releaseName]int // indexes of releases
 	byDigest     map[manifest.Digest]int
 	removed      removals
+	withdrawn    []Listed
+	signers      map[string]string // see signersField
+	promoted     []envelope.Key
 	files        map[string]*metadata.TargetFiles
 	rootDates    []time.Time // signing times, oldest first
 	signedAt     time.Time
@@ -88,6 +91,7 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 		at, _ := signedAt(r) // parse has validated the time
 		s.rootDates = append(s.rootDates, at)
 	}
+	s.withdrawn, s.signers, s.promoted = withdrawnOf(p.targets), signersOf(p.targets), p.promotedKeys(s.owner.Keys)
 	s.signedAt = p.signedAt()
 	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
 	s.expires = earlier(s.ownerExpires, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()
@@ -120,12 +124,14 @@ func rootRole(r *rootMeta, name string) (envelope.Keys, error) {
 
 // signedAt returns the latest signing time of the newest root, the targets, the snapshot and the
 // timestamp. It ignores older roots: an older root has a later time only if it was signed with a
-// wrong clock and Redate has since replaced it.
+// wrong clock and Redate has since replaced it. It also ignores parts that only a CI job's keys have
+// signed, because a job may not change the swarm's date.
 func (p *parts) signedAt() time.Time {
-	at, _ := signedAt(p.targets) // parse has validated the times
-	t, _ := signedAt(p.root())
-	at = later(at, t)
-	if p.timestamp != nil {
+	at, _ := signedAt(p.root()) // parse has validated the times
+	if t, _ := signedAt(p.targets); t.After(at) && !p.signedByReleaseKey() {
+		at = t
+	}
+	if p.timestamp != nil && !p.publishedByJob() {
 		t, _ := signedAt(p.timestamp)
 		u, _ := signedAt(p.snapshot)
 		at = later(later(at, t), u)
@@ -181,7 +187,8 @@ func (s *Set) Operator() envelope.Keys {
 }
 
 // SignedAt returns the latest signing time of any part, by the signer's clock. It serves as a lower
-// bound for the current time. It is zero if no part records a time.
+// bound for the current time. It is zero if no part records a time. Parts that only a release key
+// or a CI job has signed do not count.
 func (s *Set) SignedAt() time.Time { return s.signedAt }
 
 // Expires returns the earliest expiry of any part.
@@ -230,6 +237,9 @@ func (s *Set) VerifyRelease(doc []byte) (*manifest.Release, error) {
 	r, err := manifest.DecodeRelease(doc)
 	if err != nil {
 		return nil, err
+	}
+	if err := s.checkNotWithdrawn(Listed{Component: r.Component, Ref: manifest.Ref{Version: r.Version, Digest: manifest.Sum(doc)}}); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotListed, err)
 	}
 	l, ok := s.Release(r.Component, r.Version)
 	if !ok {

@@ -41,7 +41,7 @@ func TestAttack(t *testing.T) {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, filepath.Base(file)), slices.Concat(swarm, row), 0o600))
 	}
 	params := scriptParams(t, dir)
-	params.Cmds["lastword"] = lastWord
+	params.Cmds["lastword"], params.Cmds["unpack"], params.Cmds["misuse"] = lastWord, unpackCredential, misuse
 	testscript.Run(t, params)
 }
 

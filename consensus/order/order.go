@@ -224,6 +224,8 @@ type Order struct {
 	Halt       uint64            `cbor:"12,keyasint"` // highest freeze counter that the voters have seen
 	Rollout    *Rollout          `cbor:"13,keyasint"` // nil before the first
 	Rollouts   uint64            `cbor:"14,keyasint"` // how many were ever started
+
+	alsoBlocked []manifest.Digest // see WithBlocked
 }
 
 // Encode returns the order's bytes.
@@ -261,7 +263,36 @@ func (o *Order) Component(name string) *Component {
 }
 
 // Quarantined reports whether the release with digest d may not run.
-func (o *Order) Quarantined(d manifest.Digest) bool { return slices.Contains(o.Quarantine, d) }
+func (o *Order) Quarantined(d manifest.Digest) bool {
+	return slices.Contains(o.Quarantine, d) || slices.Contains(o.alsoBlocked, d)
+}
+
+// WithBlocked returns a copy of o for which Quarantined also reports the given releases. They are not
+// part of the encoding, so the copy has the same digest.
+func (o *Order) WithBlocked(releases []manifest.Digest) *Order {
+	out := *o
+	out.alsoBlocked = releases
+	return &out
+}
+
+// Without returns c after the owners have withdrawn releases. usable lists the component's remaining
+// releases that are not blocked, oldest first. If the active release was withdrawn, the previous
+// release becomes active, or else the newest older release, or none. Its security floor no longer applies.
+func (c Component) Without(withdrawn func(manifest.Digest) bool, usable []manifest.Ref) Component {
+	if withdrawn(c.Previous.Digest) {
+		c.Previous = manifest.Ref{}
+	}
+	if !withdrawn(c.Active.Digest) {
+		return c
+	}
+	var to manifest.Ref
+	for _, r := range usable {
+		if r.Counter < c.Active.Counter && (to.IsZero() || to != c.Previous) {
+			to = r
+		}
+	}
+	return Component{Name: c.Name, Active: to, Floor: min(c.Floor, to.Counter)}
+}
 
 // Decode parses and validates an order. It does not verify any signature.
 func Decode(data []byte) (*Order, error) {

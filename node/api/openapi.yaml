@@ -3459,6 +3459,11 @@ components:
           items:
             $ref: '#/components/schemas/ReleaseView'
           description: sorted by component, then by counter
+        withdrawn:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReleaseName'
+          description: '`withdrawn` lists the releases that the owners have withdrawn, oldest first.'
         signing:
           $ref: '#/components/schemas/SigningView'
           description: '`signing` is absent on older agents, and until the node has joined.'

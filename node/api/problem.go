@@ -154,6 +154,8 @@ var causes = []struct {
 	{envelope.ErrUnsigned, BadSignature, "sign the document with an authorized key"},
 	{trust.ErrUnsigned, BadSignature, "sign the document with the missing owner keys"},
 	{trust.ErrRoot, BadSignature, "the file belongs to another owner: check that it is the right file for this swarm"},
+	{trust.ErrWithdrawn, Refused, "choose another release from starling release ls, or ship a new version"},
+	{trust.ErrForbidden, Refused, "check the keys and roles with: starling key ls"},
 	{trust.ErrNotListed, BadSignature, "sign and publish the release first, or get newer trust metadata"},
 	{manifest.ErrDigest, BadSignature, "download or build the file again"},
 	{trust.ErrRollback, Refused, "get the current trust metadata and try again"},

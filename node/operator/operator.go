@@ -136,6 +136,11 @@ func (v *Operator) FindRelease(component, version string) (trust.Listed, error) 
 	if ok {
 		return l, nil
 	}
+	for _, w := range v.Trust.WithdrawnReleases() {
+		if w.Component == component && w.Ref.Version == version {
+			return l, withdrawnError(component, version)
+		}
+	}
 	if v.Trust.Removed(component, version) {
 		return l, problem(api.Usage, "ship its files with a new --version", "%s %s has been removed from the list of releases", component, version)
 	}
@@ -150,6 +155,10 @@ func (v *Operator) FindRelease(component, version string) (trust.Listed, error) 
 		has = "signed versions: " + strings.Join(known, ", ")
 	}
 	return l, problem(api.Usage, "list releases with starling release ls; to add a release, run: starling release sign FILE.star", "release %s %s not found in swarm %s (%s)", component, version, v.Status.Swarm, has)
+}
+
+func withdrawnError(component, version string) error {
+	return problem(api.Refused, "choose another release from starling release ls, or ship a new version", "%s %s was withdrawn, and can never be installed again", component, version)
 }
 
 // FetchRelease returns a published release and its encoding, verified against the trust metadata.

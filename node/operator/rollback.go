@@ -123,6 +123,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 	}
 	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, r.From.Ref())}
+	if v.Trust.Withdrawn(w.to.Digest) {
+		return nil, withdrawnError(comp, w.to.Version)
+	}
 	if beyond {
 		what, w.from, w.partial = was.Version, was, in.To == v.Swarm().Active(comp)
 	}

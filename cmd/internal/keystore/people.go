@@ -3,6 +3,7 @@ package keystore
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -171,14 +172,6 @@ func (p *People) AddReleaseKey(name string, key envelope.Key) error {
 	return p.Add(r, name, key)
 }
 
-// RemoveNonOperators removes every key that is not an operator's from the roles that only operators
-// have. A thief with a release key can add such keys, and "starling key ls" does not list them.
-func (p *People) RemoveNonOperators() {
-	for _, role := range []*envelope.Keys{&p.Roles.Plan, &p.Roles.Roster, &p.Roles.Genesis} {
-		role.Keys = slices.DeleteFunc(role.Keys, func(k envelope.Key) bool { return !slices.Contains(p.Operator, k) })
-	}
-}
-
 // IsJob reports whether key has exactly the roles that AddJob grants.
 func (p *People) IsJob(key envelope.Key) bool {
 	return slices.Contains(p.Operator, key) && !slices.ContainsFunc(p.Delegated(), func(role *envelope.Keys) bool {
@@ -255,7 +248,18 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 	if c.RenewRoot {
 		lines = append(lines, "renew the owner-signed trust metadata for a year")
 	}
-	lines = append(lines, describeRemovals(c.Remove)...)
+	lines = append(lines, describeRemovals(slices.DeleteFunc(slices.Clone(c.Remove), func(l trust.Listed) bool {
+		return slices.ContainsFunc(c.Withdraw, func(w trust.Listed) bool { return w.Ref == l.Ref })
+	}))...)
+	for _, l := range c.Withdraw {
+		lines = append(lines, fmt.Sprintf("withdraw release %s %s (%s)", l.Component, l.Ref.Version, l.Ref.Digest.Short()))
+	}
+	for _, component := range slices.Sorted(maps.Keys(c.Counters)) {
+		lines = append(lines, fmt.Sprintf("free the release counters of %s above %d", component, c.Counters[component]))
+	}
+	if c.ForgetVersions {
+		lines = append(lines, "free the version names of removed releases")
+	}
 	operators := keyLines(before, after, trust.RoleOperator, Roles[1].Keys(&before.Keyring), Roles[1].Keys(&after.Keyring), nil)
 	lines = append(append(lines, keyLines(before, after, trust.RoleOwner, &before.Owner, &after.Owner, nil)...), operators...)
 	lines = append(lines, keyLines(before, after, ReleaseRole, &envelope.Keys{Keys: before.Release}, &envelope.Keys{Keys: after.Release}, nil)...)

@@ -39,11 +39,29 @@ func TestReleaseKeyHasNoOtherRole(t *testing.T) {
 	require.ErrorContains(t, p.AddReleaseKey("nightly", envelope.Key{5}), "requires the signatures of 2 owners")
 }
 
-func TestRemoveNonOperators(t *testing.T) {
-	p, thief := withJob(t), envelope.Key{9}
-	for _, role := range p.Delegated()[:3] {
-		role.Keys = append(role.Keys, thief)
+func TestRestoreRoles(t *testing.T) {
+	thief, marshal := envelope.Key{9}, envelope.Key{8}
+	sound := func() *People {
+		p := withJob(t)
+		p.Roles.Estop.Keys, p.Holders[marshal] = []envelope.Key{marshal, operatorKey}, "marshal"
+		return p
 	}
-	p.RemoveNonOperators()
-	require.Equal(t, withJob(t), p)
+	robbed := func() *People {
+		p := sound()
+		for _, role := range p.Delegated() {
+			*role = envelope.Keys{Keys: []envelope.Key{thief, jobKey, marshal}, Threshold: 2}
+		}
+		p.Holders[releaseKey] = "hidden"
+		return p
+	}
+	for _, p := range []*People{sound(), robbed()} {
+		p.RestoreRoles(sound(), nil, envelope.Key{})
+		require.Equal(t, sound(), p)
+	}
+
+	p := robbed() // the laptop has saved the thief's roles
+	p.RestoreRoles(robbed(), []string{"ci"}, operatorKey)
+	require.True(t, p.IsJob(jobKey))
+	require.Equal(t, envelope.Only(operatorKey), p.Roles.Genesis)
+	require.Equal(t, sound().Roles.Plan, p.Roles.Plan)
 }

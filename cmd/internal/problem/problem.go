@@ -67,6 +67,7 @@ var causes = []struct {
 }{
 	{trust.ErrPassphrase, api.Usage, "try again with the correct passphrase, or check --passphrase-file"},
 	{trust.ErrKeyFile, api.Usage, "restore the key file from a backup"},
+	{trust.ErrWithdrawn, api.Refused, "build the release with a new --version"},
 	{trust.ErrTaken, api.Refused, "build the release with a new --version and a higher --counter"},
 	{trust.ErrFull, api.Refused, "start an agent of this version, so that old releases can be removed, and run the command again: starling agent"},
 	{trust.ErrSigner, api.Refused, "select the directory that holds this swarm's keys with --dir"},

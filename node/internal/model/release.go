@@ -36,6 +36,11 @@ func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	if l, ok := v.Trust.ReleaseByDigest(d); ok {
 		return ReleaseByRef(l.Component, l.Ref)
 	}
+	for _, l := range v.Trust.WithdrawnReleases() {
+		if l.Ref.Digest == d {
+			return ReleaseByRef(l.Component, l.Ref)
+		}
+	}
 	return out
 }
 
@@ -79,6 +84,8 @@ type Releases struct {
 	Time     time.Time     `json:"time"`
 	Trust    TrustView     `json:"trust"`
 	Releases []ReleaseView `json:"releases"` // sorted by component, then by counter
+	// Withdrawn lists the releases that the owners have withdrawn, oldest first.
+	Withdrawn []ReleaseName `json:"withdrawn,omitempty"`
 	// Signing is absent on older agents, and until the node has joined.
 	Signing *SigningView `json:"signing,omitempty"`
 }

@@ -169,6 +169,12 @@ func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
 	return e, &t, nil
 }
 
+// Withdrawn returns the releases that the draft withdraws.
+func (r *Review) Withdrawn() []trust.Listed { return r.change.Withdraw }
+
+// Removed returns the releases that leave the list, including those that the draft withdraws.
+func (r *Review) Removed() []trust.Listed { return r.change.Remove }
+
 // missingKeys returns the keys whose signatures could help to meet an unmet threshold.
 func (r *Review) missingKeys() (keys []envelope.Key) {
 	for _, n := range r.needs {

@@ -38,7 +38,9 @@ type Change struct {
 	Home     swarmdir.Dir
 	Operator *operator.Operator
 	people   *keystore.People // the current keys, which the command edits
+	releases trust.Change     // the releases to withdraw; its keys are ignored
 	now      time.Time
+	redate   bool // the trust metadata is dated in the future, perhaps by a thief
 	// stolen means that a thief may be using the removed key, so the change waits for nothing.
 	stolen bool
 	// renewRoot extends the validity of the root even if no key changes.
@@ -76,7 +78,11 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 	if stolen && dated.Order != nil && dated.Order.Time.After(time.Now()) { // the thief may have bootstrapped the swarm with any date
 		dated.Order = nil
 	}
-	if a.now, err = c.SigningTime(time.Now(), a.Operator.Trust, &dated); err != nil {
+	set := a.Operator.Trust
+	if a.redate = stolen && len(set.ReleaseKeys()) > 0 && time.Until(set.SignedAt()) > cli.ClockSlack; a.redate {
+		set = nil
+	}
+	if a.now, err = c.SigningTime(time.Now(), set, &dated); err != nil {
 		return nil, err
 	}
 	a.people = keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
@@ -107,7 +113,10 @@ func (a *Change) propose(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b, err := trust.Draft(a.Operator.Trust.Bundle(), trust.Change{Keyring: a.people.Keyring, RenewRoot: a.renewRoot, Remove: remove}, a.now)
+	change := a.releases
+	change.Keyring, change.RenewRoot, change.Redate = a.people.Keyring, a.renewRoot, a.redate
+	change.Remove = slices.Concat(change.Remove, a.spareRollbackTargets(remove))
+	b, err := trust.Draft(a.Operator.Trust.Bundle(), change, a.now)
 	if err != nil {
 		return err
 	}
@@ -132,6 +141,9 @@ func (a *Change) propose(ctx context.Context) error {
 		return a.apply(ctx, d, r)
 	}
 	file, then := cosign.UnusedName("keys"), ""
+	if !a.stolen && len(change.Withdraw) > 0 {
+		file = cosign.UnusedName("withdraw")
+	}
 	if a.stolen {
 		then = " --stolen"
 	}
@@ -139,19 +151,29 @@ func (a *Change) propose(ctx context.Context) error {
 }
 
 // removesSigner reports whether the change removes a key that may have signed the swarm's current
-// genesis, roster, plans or freeze.
+// genesis, roster, plans or freeze, or a stolen key that may have signed releases.
 func (a *Change) removesSigner(r *cosign.Review) bool {
 	was := a.Operator.Trust.Roles()
 	gone := func(was, is envelope.Keys) bool {
 		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
 	}
 	is := r.People.Roles
+	if a.stolen && gone(envelope.Keys{Keys: a.Operator.Trust.ReleaseKeys()}, envelope.Keys{Keys: r.People.Release}) {
+		return true
+	}
 	return gone(was.Plan, is.Plan) || gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
 }
 
 // confirm describes a change and its consequences, and prompts for confirmation.
 func (a *Change) confirm(r *cosign.Review) error {
-	lines := slices.Clone(r.Lines)
+	effects, err := a.withdrawalEffects(r.Withdrawn(), r.Removed())
+	if err != nil {
+		return err
+	}
+	lines := slices.Concat(r.Lines, effects)
+	if a.redate {
+		lines = append(lines, fmt.Sprintf("set the swarm's date back from %s to %s", cli.FormatDay(a.Operator.Trust.SignedAt()), cli.FormatDay(a.now)))
+	}
 	if names := a.revoked(r); len(names) > 0 {
 		lines = append(lines, "revoke these members: "+strings.Join(names, ", "))
 	}
@@ -161,6 +183,10 @@ func (a *Change) confirm(r *cosign.Review) error {
 			if !a.stolen {
 				return problem.New(api.Refused, fmt.Sprintf("if the key was stolen, add --stolen. Otherwise, try again after: starling rollout wait %d", o.ID),
 					"cannot change keys now: the change would end rollout %d (%s), which is still in progress", o.ID, &o.Release)
+			}
+			if slices.ContainsFunc(r.Withdrawn(), func(l trust.Listed) bool { return l.Ref == o.Release.Ref() }) {
+				lines = append(lines, fmt.Sprintf("end rollout %d: robots that have installed %s roll back", o.ID, &o.Release))
+				continue
 			}
 			lines = append(lines, DescribeEnd(a.Operator, o))
 		}
@@ -345,7 +371,11 @@ func (a *Change) finish(ctx context.Context, out *Result) error {
 	return a.c.Result(out, func() {
 		a.c.Print("Done: %s.", out.Text)
 		if a.stolen {
-			a.c.Print("Changes made with the stolen key are NOT undone. Review them with:\n  starling node ls\n  starling release ls\n  starling invite ls")
+			changes := "Changes"
+			if a.releases.ForgetVersions {
+				changes = "Other changes"
+			}
+			a.c.Print("%s made with the stolen key are NOT undone. Review them with:\n  starling node ls\n  starling release ls\n  starling invite ls", changes)
 		}
 		if operator {
 			a.c.Print("Freeze files signed with the old key no longer work. To create a new file, run: starling freeze --prepare FILE")

@@ -46,15 +46,29 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 	})
 }
 
-// RemoveKey removes a person from a role.
-func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool) error {
+// RemoveKey removes a person from a role. If a release key was stolen, it also withdraws the releases
+// that the key has signed after those that after names.
+func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool, after []string) error {
 	r, err := keystore.RoleNamed(role)
 	if err != nil {
 		return err
 	}
-	return Edit(ctx, c, stolen, func(p *keystore.People) error {
-		if stolen && role == keystore.ReleaseRole {
-			p.RemoveNonOperators()
+	theft := stolen && role == keystore.ReleaseRole
+	if len(after) > 0 && !theft {
+		return problem.Usage("--after is only for: starling key rm release NAME --stolen")
+	}
+	a, err := Begin(ctx, c, stolen)
+	if err != nil {
+		return err
+	}
+	return a.Edit(ctx, func(p *keystore.People) error {
+		if theft || stolen && role == trust.RoleOperator && len(p.Release) > 0 {
+			a.restoreRoles()
+		}
+		if key, ok := p.Find(p.Release, name); ok && theft {
+			if err := a.withdrawStolen(ctx, key, after); err != nil {
+				return err
+			}
 		}
 		return p.Remove(r, name)
 	})

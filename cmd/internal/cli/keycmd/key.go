@@ -95,6 +95,10 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 		return err
 	}
 	p := keystore.PeopleOf(set, roster)
+	for _, k := range set.PromotedKeys() {
+		c.Note("warning: an older version of starling has made the release key of %s an owner key, which can change keys and decrypt secrets", p.Name(k))
+		c.Note("hint: run \"starling key rm owner %s\", authorize a new release key, and give all secrets new values", p.Name(k))
+	}
 	out := &KeyList{Schema: "starling.keys/v1", Here: []localKey{}}
 	for _, r := range keystore.Roles {
 		keys := r.Keys(&p.Keyring)

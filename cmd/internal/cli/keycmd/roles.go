@@ -134,19 +134,27 @@ person, then remove the previous person with "starling key rm".` + keychange.Dra
 
 func keyRm(c *cli.Env) *cobra.Command {
 	var stolen bool
+	var after []string
 	cmd := &cobra.Command{
 		Use:   "rm ROLE NAME",
 		Short: "Remove a person's key from a role",
 		Long: `Remove a person's key from a role. For the role "operator", this is the same as
-"starling operator rm".` + keychange.DraftHelp,
+"starling operator rm".
+
+For the role "release", --stolen also withdraws the releases that the key has
+signed, rolls them back, and repairs the roles, the release counters and the
+swarm's date. Name the last release that you trust with --after, once for each
+component. Otherwise all releases of the key are withdrawn.` + keychange.DraftHelp,
 		Example: `  starling key rm owner ana
   starling key rm freeze marshal
-  starling key rm operator ana --stolen`,
+  starling key rm operator ana --stolen
+  starling key rm release ci --stolen --after app/1.4`,
 		Args: cobra.ExactArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keychange.RemoveKey(cmd.Context(), c, args[0], args[1], stolen)
+			return keychange.RemoveKey(cmd.Context(), c, args[0], args[1], stolen, after)
 		},
 	}
+	cmd.Flags().StringArrayVar(&after, "after", nil, "with a stolen release key, withdraw only what was signed after this `RELEASE` of its component (can be repeated)")
 	keychange.StolenFlag(cmd, &stolen)
 	return cmd
 }

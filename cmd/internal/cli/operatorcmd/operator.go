@@ -240,7 +240,7 @@ that name stays valid. To remove it, run "starling key rm ROLE NAME".` + keychan
   starling operator rm ana --yes --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return keychange.RemoveKey(cmd.Context(), c, trust.RoleOperator, args[0], stolen)
+			return keychange.RemoveKey(cmd.Context(), c, trust.RoleOperator, args[0], stolen, nil)
 		},
 	}
 	keychange.StolenFlag(cmd, &stolen)

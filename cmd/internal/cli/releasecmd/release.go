@@ -24,7 +24,7 @@ func NewRelease(c *cli.Env) *cobra.Command {
 	sign := releaseSign(c)
 	sign.Aliases = []string{"publish"}
 	return cli.Group("release", "Build, sign, inspect, import and export releases",
-		releaseBuild(c), releaseCheck(c), sign, releaseImport(c), releaseExport(c), releaseRm(c), releaseVerify(c), releaseLs(c), releaseShow(c), releaseDiff(c), releasePack(c))
+		releaseBuild(c), releaseCheck(c), sign, releaseImport(c), releaseExport(c), releaseRm(c), releaseWithdraw(c), releaseVerify(c), releaseLs(c), releaseShow(c), releaseDiff(c), releasePack(c))
 }
 
 func releaseSign(c *cli.Env) *cobra.Command {
@@ -104,7 +104,7 @@ func releaseLs(c *cli.Env) *cobra.Command {
 }
 
 func printReleases(c *cli.Env, all *node.Releases) {
-	if len(all.Releases) == 0 {
+	if len(all.Releases)+len(all.Withdrawn) == 0 {
 		c.Print("no signed releases")
 		c.Hint("starling release build PATH --version V -o FILE.star")
 		return
@@ -116,6 +116,9 @@ func printReleases(c *cli.Env, all *node.Releases) {
 			r.Component + "/" + r.Version, fmt.Sprint(r.Counter), r.Digest.Short(), cli.OrDash(releaseStatus(r)),
 			cli.OrDash(strings.Join(r.Variants, " ")), cli.OrDash(strings.Join(r.Held, " ")), r.Notes,
 		})
+	}
+	for _, r := range all.Withdrawn {
+		rows = append(rows, []string{r.Component + "/" + r.Version, fmt.Sprint(r.Counter), r.Digest.Short(), "withdrawn", "-", "-", ""})
 	}
 	c.Table(rows)
 	word := "published to the swarm"

@@ -25,6 +25,9 @@ func (sn *Snapshot) Releases() *model.Releases {
 	if v.Roster != nil {
 		out.Signing = sn.signing(v)
 	}
+	for _, l := range v.Trust.WithdrawnReleases() {
+		out.Withdrawn = append(out.Withdrawn, *model.ReleaseByRef(l.Component, l.Ref))
+	}
 	for _, l := range v.Trust.Releases() {
 		w := model.ReleaseView{ReleaseName: *model.ReleaseByRef(l.Component, l.Ref), Variants: []string{}, Held: []string{}}
 		if o := v.Order; o != nil {

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
@@ -269,18 +270,30 @@ func nextHaltCounter(v *verified.View, counter uint64, stolen bool) uint64 {
 }
 
 // resetHostileValues corrects values in a new generation's initial state that an attacker may have
-// set and that no rollout could repair. It lowers an unsupported feature level and removes
-// components that the owners never signed. It also lowers a security floor (the lowest release
-// counter that may run) that is above the counter of every signed release.
+// set and that no rollout could repair. It lowers an unsupported feature level, rolls back withdrawn
+// releases, and removes components that the owners never signed. It also lowers a security floor (the
+// lowest release counter that may run) that is above the counter of every signed release.
 func resetHostileValues(o *order.Order, v *verified.View) {
 	o.Level, o.Halt = min(o.Level, order.Level), v.HaltCounter
-	newest := map[string]uint64{}
+	newest, usable := map[string]uint64{}, map[string][]manifest.Ref{}
 	for _, l := range v.Trust.Releases() { // sorted by component, then counter
-		newest[l.Component] = l.Ref.Counter
+		if newest[l.Component] = l.Ref.Counter; !o.Quarantined(l.Ref.Digest) {
+			usable[l.Component] = append(usable[l.Component], l.Ref)
+		}
 	}
-	o.Components = slices.DeleteFunc(slices.Clone(o.Components), func(c order.Component) bool { return newest[c.Name] == 0 })
-	for i := range o.Components {
-		c := &o.Components[i]
-		c.Floor = min(c.Floor, newest[c.Name])
+	var kept []order.Component
+	var running rollout.Withdrawal // older builds leave a withdrawn release only if the order blocks it
+	for _, c := range o.Components {
+		recent := []manifest.Ref{c.Previous, c.Active}
+		if r := v.Order.Rollout; r != nil && r.Component == c.Name {
+			recent = append(recent, r.Release)
+		}
+		recent = slices.DeleteFunc(recent, func(r manifest.Ref) bool { return !v.Withdrawn(r.Digest) })
+		if newest[c.Name] > 0 || len(recent) > 0 {
+			c = c.Without(v.Withdrawn, usable[c.Name])
+			c.Floor = min(c.Floor, newest[c.Name])
+			kept, running.Releases = append(kept, c), append(running.Releases, recent...)
+		}
 	}
+	o.Components, o.Quarantine = append(o.Components[:0:0], kept...), running.Amend(o, nil).Quarantine
 }

@@ -142,7 +142,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	}
 	reason = cmp.Or(reason, "rolled back by hand")
 	s, v := r.Status(), ps.Cluster.ReadyView()
-	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && v.Order.Quarantined(s.Before.Digest) {
+	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && (v.Order.Quarantined(s.Before.Digest) || v.Withdrawn(s.Before.Digest)) {
 		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, model.ErrBlocked)
 	}
 	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {

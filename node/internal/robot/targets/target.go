@@ -46,7 +46,9 @@ func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string
 	if t.Cause == rollout.Stay {
 		return update.Unwanted{Reason: t.Reason}, nil
 	}
-	if t.Cause == rollout.GoingBack && !v.Halted && ho.Programs.FailedWith(component, t.Release.Digest) { // the rollback target has failed here, so only another release can help
+	// If the rollback target has failed here, only another release can help. After a withdrawal, no
+	// member may have the target's image any more.
+	if t.Cause == rollout.GoingBack && !v.Halted && (ho.Programs.FailedWith(component, t.Release.Digest) || v.Withdrawn(running.Digest)) {
 		if turn, ok := rollout.Turn(v.Order, v.Self, component); ok {
 			t = turn
 		}
@@ -55,6 +57,9 @@ func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string
 		return update.Unwanted{Reason: p.String()}, nil
 	}
 	if t.Cause == rollout.GoingBack && t.Release.IsZero() {
+		if r := ho.Programs.Named(component); r != nil && v.Withdrawn(r.Status().Before.Digest) {
+			return update.Unwanted{Reason: "the previous release was withdrawn, so there is no release to roll back to"}, nil
+		}
 		return update.Back{Reason: t.Reason}, nil
 	}
 	return ho.Towards(ctx, v, component, running, t, settings)
@@ -87,6 +92,9 @@ func (ho *Host) keepsSettings(v *verified.View) bool {
 func (ho *Host) Towards(ctx context.Context, v *verified.View, component string, running manifest.Ref, t rollout.Target, settings uint64) (update.Event, error) {
 	if v.Trust == nil {
 		return nil, errors.New("no trust metadata yet")
+	}
+	if v.Withdrawn(t.Release.Digest) {
+		return update.Unwanted{Reason: fmt.Sprintf("release %s was withdrawn", t.Release.Version)}, nil
 	}
 	behind := v.Order.Level > ho.Cluster.Level()
 	rel, err := ho.Documents.Release(ctx, v, t.Release)

@@ -208,6 +208,7 @@ func (k *Keeper) publish() {
 		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
 		v.Withdrawals, v.Order = k.withdrawals.amend(v.Order, k.docs)
+		v.Order = blockWithdrawn(v.Order, v.Trust)
 	}
 	v.KeysInUse = k.rotation.ring(v.GossipKeys)
 	old := k.view.Load()
@@ -245,6 +246,9 @@ func (v *View) same(w *View) bool {
 func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
 	if !keep {
 		return k.acceptParts(r, false)
+	}
+	if err := k.checkBootstrapOwners(r); err != nil {
+		return err
 	}
 	if b := k.successionTrust(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
 		return k.acceptAtomically(r, b)

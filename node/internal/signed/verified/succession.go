@@ -143,3 +143,21 @@ func (k *Keeper) clampHalt(*join.MetaReply, bool) error {
 	k.haltKeys = k.state.Trust
 	return k.halt.Lower(halt.Ceiling(k.halt.Sealed(), k.state.Swarm, k.state.Trust))
 }
+
+// checkBootstrapOwners refuses a re-bootstrap whose root promotes a release key to an owner. Once voters
+// have certified an order on top of it, the swarm has that root, and a refusal would only isolate this
+// node.
+func (k *Keeper) checkBootstrapOwners(r *join.MetaReply) error {
+	if k.ledger == nil || len(r.Trust) == 0 || len(r.Genesis) == 0 || len(r.Order)+len(r.Chain) > 0 {
+		return nil
+	}
+	b, err := trust.DecodeBundle(r.Trust)
+	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
+		return nil // acceptTrust reports any error
+	}
+	s, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor())
+	if err != nil {
+		return nil
+	}
+	return k.state.Trust.CheckOwners(s)
+}

@@ -82,6 +82,11 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 		k.bundle, k.state.Trust = b, s
 		return nil
 	}
+	if k.own && k.ledger != nil { // the voters would refuse it, and the next local signature would adopt it
+		if err := k.state.Trust.CheckNext(s); err != nil {
+			return fmt.Errorf("trust metadata rejected: %w", err)
+		}
+	}
 	base := k.base
 	if k.bundle != nil && !k.undecided {
 		base = k.bundle

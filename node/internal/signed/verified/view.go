@@ -28,8 +28,8 @@ type View struct {
 	// Genesis and Order are nil until the generation has started.
 	Genesis    *order.Genesis
 	GenesisRef manifest.Digest
-	// Order is the newest certified order, as amended by the pending withdrawals. Its digest is
-	// meaningless to other members; see Certified.
+	// Order is the newest certified order, as amended by the pending withdrawals and by the releases
+	// that the owners have withdrawn. Its digest is meaningless to other members; see Certified.
 	Order      *order.Order
 	Electorate *order.Electorate
 	// Halted is true if updates are frozen or the halt file is unreadable. Alarm is set if this

@@ -75,6 +75,13 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 			a.Text = human.Clip("the leader cannot download the documents to publish: "+err.Error(), 1<<10)
 			return a
 		}
+		if err := vt.checkPublished(r.State(), d.Publish); errors.Is(err, consensus.ErrNotHere) {
+			a.Text = human.Clip("the leader cannot check the change yet: "+err.Error(), 1<<10)
+			return a
+		} else if err != nil {
+			a.fail(Refused, fmt.Errorf("%w: %w", consensus.ErrRefused, err))
+			return a
+		}
 	}
 	if d.Kind == rollout.KindWithdraw {
 		if err := vt.addActiveRelease(ctx, r.State(), d); err != nil {
@@ -116,12 +123,8 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 // If the decision is based on an earlier state, fetchPublished downloads nothing. Apply refuses
 // such a decision, however often a member repeats it.
 func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from envelope.Key, sealed []byte) error {
-	e, err := envelope.Decode(sealed, envelope.Publish)
+	w, err := decodePublish(sealed)
 	if err != nil {
-		return err
-	}
-	var w rollout.Publish
-	if err := e.Open(rollout.PublishFormat, &w); err != nil {
 		return err
 	}
 	if w.ExpectTrust != s.Trust.Digest || w.ExpectRoster != s.Roster.Digest {

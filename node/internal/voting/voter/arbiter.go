@@ -103,7 +103,7 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, nee
 		return "the voter's swarm state is outdated", noGrant
 	case a.Order != v.Certified().Digest():
 		return "the swarm states differ", noGrant
-	case v.Order.Quarantined(a.Release):
+	case v.Order.Quarantined(a.Release) || v.Withdrawn(a.Release):
 		return "the release is blocked", noGrant
 	}
 	if r := v.Order.Rollout; r != nil && r.Release.Digest == a.Release && !r.Status.Final() {
