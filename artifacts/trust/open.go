@@ -3,6 +3,7 @@ package trust
 import (
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -20,6 +21,16 @@ import (
 // defect in stored yields the same errors as a defect in b; only the message tells them apart. A
 // caller whose stored bundle is corrupt may pass nil, which gives up the rollback protection.
 func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
+	return openWithin(MaxLeap, rootDigest, b, stored, floor)
+}
+
+// CatchUp is like Open, but lets b be any number of versions ahead of stored. It is for a machine that
+// may have missed years of changes, which others have checked step by step.
+func CatchUp(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
+	return openWithin(math.MaxInt64, rootDigest, b, stored, floor)
+}
+
+func openWithin(maxLeap int64, rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
 	p, err := pinned(rootDigest, b)
 	if err != nil {
 		return nil, err
@@ -33,7 +44,7 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 			return nil, err
 		}
 	}
-	v := verifier{new: p, old: old, bundle: b, stored: stored}
+	v := verifier{new: p, old: old, bundle: b, stored: stored, maxLeap: maxLeap}
 	for _, step := range []func() error{v.roots, v.timestamp, v.snapshot, v.targets} {
 		if err := step(); err != nil {
 			return nil, err
@@ -71,6 +82,7 @@ func compareRoots(p, old *parts) error {
 type verifier struct {
 	new, old       *parts
 	bundle, stored *Bundle // stored and old may both be nil
+	maxLeap        int64
 	tm             *trustedmetadata.TrustedMetadata
 }
 
@@ -126,7 +138,7 @@ func (v *verifier) timestamp() error {
 	case err != nil:
 		return err
 	}
-	return checkLeap(metadata.TIMESTAMP, was, is)
+	return v.checkLeap(metadata.TIMESTAMP, was, is)
 }
 
 func (v *verifier) updateTimestamp(data []byte) error {
@@ -154,7 +166,7 @@ func (v *verifier) snapshot() error {
 	case err != nil || before == nil:
 		return err
 	}
-	return checkLeap(metadata.SNAPSHOT, before.Signed.Version, v.new.snapshot.Signed.Version)
+	return v.checkLeap(metadata.SNAPSHOT, before.Signed.Version, v.new.snapshot.Signed.Version)
 }
 
 func (v *verifier) updateSnapshot(data []byte, trusted bool) error {
@@ -185,7 +197,7 @@ func (v *verifier) targets() error {
 		if is < was {
 			return fmt.Errorf("%w: received targets version %d, but version %d is stored", ErrRollback, is, was)
 		}
-		if err := checkLeap(metadata.TARGETS, was, is); err != nil {
+		if err := v.checkLeap(metadata.TARGETS, was, is); err != nil {
 			return err
 		}
 	}
@@ -202,8 +214,8 @@ func (v *verifier) targets() error {
 	return err
 }
 
-func checkLeap(what string, was, is int64) error {
-	if is-was > MaxLeap {
+func (v *verifier) checkLeap(what string, was, is int64) error {
+	if is-was > v.maxLeap {
 		return fmt.Errorf("%w: received %s version %d, but version %d is stored", ErrLeap, what, is, was)
 	}
 	return nil

@@ -139,6 +139,17 @@ func TestRenewSettlesAFork(t *testing.T) {
 	require.True(t, ok)
 }
 
+func TestCatchUpAfterManyVersions(t *testing.T) {
+	b := publish(t, initSolo(t), day1, release("app", "1.0", 1))
+	later := forge(t, b, soloKeys, func(p *parts) {
+		p.timestamp.Signed.Version, p.snapshot.Signed.Version, p.targets.Signed.Version = 3*MaxLeap, 3*MaxLeap, 3*MaxLeap
+	})
+	_, err := CatchUp(pin(b), later, b, day0)
+	require.NoError(t, err)
+	_, err = CatchUp(pin(b), b, later, day0)
+	require.ErrorIs(t, err, ErrRollback)
+}
+
 // An attacker with the operator key fast-forwards the versions, so that robots would reject all
 // genuine metadata. A new root with a new operator key recovers from that.
 func TestFastForwardAndRecovery(t *testing.T) {

@@ -107,7 +107,7 @@ func (d *Draft) VerifyBase(known *trust.Set) (*trust.Set, error) {
 	if set.Ref().Targets <= known.Ref().Targets {
 		return known, nil
 	}
-	return trust.Open(known.Root(), b, known.Bundle(), time.Time{})
+	return trust.CatchUp(known.Root(), b, known.Bundle(), time.Time{})
 }
 
 // Review compares the draft with base.

@@ -112,7 +112,7 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided {
 		before = k.base
 	}
-	s, err := trust.Open(k.state.Root, b, before, k.state.TimeFloor())
+	s, err := trust.CatchUp(k.state.Root, b, before, k.state.TimeFloor())
 	if err != nil {
 		return fmt.Errorf("trust metadata rejected: %w", err)
 	}
