@@ -3,7 +3,6 @@ package trust
 import (
 	"errors"
 	"fmt"
-	"math"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -24,13 +23,13 @@ func Open(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set,
 	return openWithin(MaxLeap, rootDigest, b, stored, floor)
 }
 
-// CatchUp is like Open, but lets b be any number of versions ahead of stored. It is for a machine that
-// may have missed years of changes, which others have checked step by step.
+// CatchUp is like Open, for a reader that may have missed years of changes since stored. A new change
+// must pass Open before the swarm accepts it.
 func CatchUp(rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
-	return openWithin(math.MaxInt64, rootDigest, b, stored, floor)
+	return openWithin(maxCatchUp, rootDigest, b, stored, floor)
 }
 
-func openWithin(maxLeap int64, rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
+func openWithin(leap int64, rootDigest manifest.Digest, b, stored *Bundle, floor time.Time) (*Set, error) {
 	p, err := pinned(rootDigest, b)
 	if err != nil {
 		return nil, err
@@ -44,7 +43,7 @@ func openWithin(maxLeap int64, rootDigest manifest.Digest, b, stored *Bundle, fl
 			return nil, err
 		}
 	}
-	v := verifier{new: p, old: old, bundle: b, stored: stored, maxLeap: maxLeap}
+	v := verifier{new: p, old: old, bundle: b, stored: stored, leap: leap}
 	for _, step := range []func() error{v.roots, v.timestamp, v.snapshot, v.targets} {
 		if err := step(); err != nil {
 			return nil, err
@@ -82,7 +81,7 @@ func compareRoots(p, old *parts) error {
 type verifier struct {
 	new, old       *parts
 	bundle, stored *Bundle // stored and old may both be nil
-	maxLeap        int64
+	leap           int64   // the largest increase of a version
 	tm             *trustedmetadata.TrustedMetadata
 }
 
@@ -215,7 +214,7 @@ func (v *verifier) targets() error {
 }
 
 func (v *verifier) checkLeap(what string, was, is int64) error {
-	if is-was > v.maxLeap {
+	if is-was > v.leap {
 		return fmt.Errorf("%w: received %s version %d, but version %d is stored", ErrLeap, what, is, was)
 	}
 	return nil

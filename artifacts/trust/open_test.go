@@ -148,6 +148,9 @@ func TestCatchUpAfterManyVersions(t *testing.T) {
 	require.NoError(t, err)
 	_, err = CatchUp(pin(b), b, later, day0)
 	require.ErrorIs(t, err, ErrRollback)
+	exhausted := forge(t, b, soloKeys, func(p *parts) { p.timestamp.Signed.Version = 2 * maxCatchUp })
+	_, err = CatchUp(pin(b), exhausted, b, day0)
+	require.ErrorIs(t, err, ErrLeap)
 }
 
 // An attacker with the operator key fast-forwards the versions, so that robots would reject all

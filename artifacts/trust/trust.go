@@ -55,6 +55,8 @@ const (
 	// MaxLeap bounds how far a version may exceed the stored one. A larger jump is an attempt to
 	// exhaust the version numbers.
 	MaxLeap = 10_000
+	// maxCatchUp replaces MaxLeap in CatchUp. It allows for millions of changes that each leap.
+	maxCatchUp = 1 << 36
 )
 
 var (

@@ -74,7 +74,11 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 			return err
 		}
 	}
-	s, err := trust.Open(k.state.Root, b, k.bundle, k.state.TimeFloor())
+	open := trust.CatchUp // a node without an order cannot know how many changes it has missed
+	if k.own {
+		open = trust.Open
+	}
+	s, err := open(k.state.Root, b, k.bundle, k.state.TimeFloor())
 	if err != nil {
 		return fmt.Errorf("trust metadata rejected: %w", err)
 	}
@@ -224,7 +228,7 @@ func (k *Keeper) baseSet() *trust.Set {
 // base is the earlier trust metadata that prev was derived from, and shows whether prev changed the
 // roles. If base is nil, next must always have the same roles as prev.
 func Extends(prev, next, base *trust.Set) bool {
-	_, err := trust.Open(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
+	_, err := trust.CatchUp(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
 	return err == nil && len(unlisted(prev, next)) == 0 && len(stillListed(prev, next)) == 0 &&
 		(sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
 }
