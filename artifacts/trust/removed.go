@@ -129,3 +129,11 @@ func (s *Set) MayBeForgotten(component, version string) bool {
 	r := s.removed[component]
 	return len(r.names) == maxRemovedNames*fingerprintChars && compareVersions(version, r.highest) <= 0
 }
+
+// MayHaveRemoved reports whether l was removed or withdrawn, or is so much older than the removed
+// releases that its version would be forgotten.
+func (s *Set) MayHaveRemoved(l Listed) bool {
+	r := s.removed[l.Component]
+	old := r.counter > l.Ref.Counter && r.counter-l.Ref.Counter >= maxRemovedNames
+	return r.has(l.Ref.Version) || s.Withdrawn(l.Ref.Digest) || old && s.MayBeForgotten(l.Component, l.Ref.Version)
+}

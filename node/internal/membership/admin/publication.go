@@ -126,13 +126,17 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: bundle}); err != nil {
 		return false, err
 	}
+	base := before.Trust
+	if before.Order != nil && before.Order.Trust != base.Ref() {
+		base = nil // it has unpublished changes itself
+	}
 	for {
 		v := ad.Cluster.View()
 		if v.Order == nil {
 			return false, nil // the genesis will include it
 		}
-		if v.Trust.Ref() != ours.Ref() && !verified.Extends(ours, v.Trust, before.Trust) {
-			return false, fmt.Errorf("%w: %s", verified.ErrOvertaken, verified.LostTrust(ours, v.Trust))
+		if v.Trust.Ref() != ours.Ref() && !verified.Extends(ours, v.Trust, base) {
+			return false, fmt.Errorf("%w: %s", verified.ErrOvertaken, verified.LostTrust(ours, v.Trust, base))
 		}
 		if v.Order.Trust == v.Trust.Ref() || v.Order.Trust == ours.Ref() {
 			return true, nil

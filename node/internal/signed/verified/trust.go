@@ -141,7 +141,7 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	lost := k.undecided && !Extends(ours, s, base)
 	k.bundle, k.state.Trust = b, s
 	if lost && k.OnSuperseded != nil {
-		k.OnSuperseded(k.state.ID, LostTrust(ours, s))
+		k.OnSuperseded(k.state.ID, LostTrust(ours, s, base))
 	}
 	return k.markDecided()
 }
@@ -222,14 +222,14 @@ func (k *Keeper) baseSet() *trust.Set {
 
 // Extends reports whether next is a successor of prev that keeps all of prev's changes. Three
 // conditions must hold. The version numbers in next must follow those in prev. Every release that
-// prev lists must be listed in next or removed by it, and next must list none that prev has removed.
+// prev has added must be listed in next or removed by it, and next must list none that prev has removed.
 // If prev changed the roles, next must have the same roles as prev.
 //
-// base is the earlier trust metadata that prev was derived from, and shows whether prev changed the
-// roles. If base is nil, next must always have the same roles as prev.
+// base is the earlier trust metadata that prev was derived from, and shows what prev has changed. If
+// base is nil, all releases and roles of prev count as changes.
 func Extends(prev, next, base *trust.Set) bool {
 	_, err := trust.CatchUp(prev.Root(), next.Bundle(), prev.Bundle(), prev.SignedAt())
-	return err == nil && len(unlisted(prev, next)) == 0 && len(stillListed(prev, next)) == 0 &&
+	return err == nil && len(unlisted(prev, next, base)) == 0 && len(stillListed(prev, next, base)) == 0 &&
 		(sameRoles(prev, next) || (base != nil && sameRoles(prev, base)))
 }
 
@@ -237,24 +237,38 @@ func sameRoles(a, b *trust.Set) bool {
 	return slices.Equal(canonical.Encode(a.Roles()), canonical.Encode(b.Roles()))
 }
 
-// unlisted returns the releases that the first set lists and the second set neither lists nor has
-// removed.
-func unlisted(in, from *trust.Set) []trust.Listed {
+// unlisted returns the releases that the first set has added to base, and that the second set neither
+// lists nor has removed. The second set need not remember that it has removed a release of base, which
+// may be nil.
+func unlisted(in, from, base *trust.Set) []trust.Listed {
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
-		there, _ := from.Release(l.Component, l.Ref.Version)
-		return there == l || from.Removed(l.Component, l.Ref.Version)
+		return lists(from, l) || lists(base, l) || from.MayHaveRemoved(l)
 	})
 }
 
-// stillListed returns the releases that the first set has removed and the second set lists.
-func stillListed(removedBy, in *trust.Set) []trust.Listed {
-	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool { return !removedBy.Removed(l.Component, l.Ref.Version) })
+// stillListed returns the releases that the first set has removed or withdrawn, and that the second set
+// lists. base, which may be nil, reveals the removals that the first set has forgotten.
+func stillListed(removedBy, in, base *trust.Set) []trust.Listed {
+	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
+		gone := removedBy.Removed(l.Component, l.Ref.Version) || removedBy.Withdrawn(l.Ref.Digest) || lists(base, l) && !lists(removedBy, l)
+		return !gone
+	})
+}
+
+// lists reports whether s, which may be nil, lists l.
+func lists(s *trust.Set, l trust.Listed) bool {
+	if s == nil {
+		return false
+	}
+	there, _ := s.Release(l.Component, l.Ref.Version)
+	return there == l
 }
 
 // LostTrust describes the local changes that the swarm's metadata lacks, and how to publish them.
-func LostTrust(ours, swarms *trust.Set) string {
+// base is as in Extends.
+func LostTrust(ours, swarms, base *trust.Set) string {
 	var names []string
-	for _, l := range unlisted(ours, swarms) {
+	for _, l := range unlisted(ours, swarms, base) {
 		names = append(names, l.Component+" "+l.Ref.Version)
 	}
 	const more = 4 // keep the message to one line
