@@ -25,6 +25,9 @@ const (
 	maxChainBytes = MaxBundleBytes / 4 * 3
 	// recentRoots is the number of newest roots that are never omitted.
 	recentRoots = 16
+	// maxOwnerChanges is the number of changes of owners that always fit into MaxRoots, next to the
+	// recent roots and those around the addition of each operator.
+	maxOwnerChanges = 200
 	// omittedField is the field of the newest root with which the owners sign the omissions. Otherwise
 	// an operator key could erase the history of the keys.
 	omittedField = "x-starling-omitted"
@@ -147,4 +150,16 @@ func (s *Set) RootsSince(t time.Time) (n int, since time.Time) {
 func (s *Set) RootCapacity() int {
 	roots := s.bundle.Roots
 	return min(MaxRoots, len(roots)+(maxChainBytes-chainBytes(s.bundle))/len(roots[len(roots)-1]))
+}
+
+// OwnerChanges returns the number of all changes of owners, and of those from t on. Their roots cannot be
+// omitted. limit estimates how many fit into the bundle, which is fewer if the roots are large.
+func (s *Set) OwnerChanges(t time.Time) (all, recent, limit int) {
+	for _, at := range s.ownerDates {
+		if !at.Before(t) {
+			recent++
+		}
+	}
+	roots := s.bundle.Roots
+	return len(s.ownerDates), recent, min(maxOwnerChanges, maxChainBytes/len(roots[len(roots)-1])-recentRoots)
 }

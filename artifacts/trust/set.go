@@ -52,6 +52,7 @@ type Set struct {
 	promoted     []envelope.Key
 	files        map[string]*metadata.TargetFiles
 	rootDates    []time.Time // signing times, oldest first
+	ownerDates   []time.Time // signing times of the roots that change the owners
 	signedAt     time.Time
 	expires      time.Time
 	ownerExpires time.Time // earliest expiry of the parts that owners sign
@@ -87,9 +88,12 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 			return nil, err
 		}
 	}
-	for _, r := range p.roots {
+	for i, r := range p.roots {
 		at, _ := signedAt(r) // parse has validated the time
 		s.rootDates = append(s.rootDates, at)
+		if i > 0 && !sameOwners(p.roots[i-1], r) {
+			s.ownerDates = append(s.ownerDates, at)
+		}
 	}
 	s.withdrawn, s.signers, s.promoted = withdrawnOf(p.targets), signersOf(p.targets), p.promotedKeys(s.owner.Keys)
 	s.signedAt = p.signedAt()

@@ -301,7 +301,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="root_versions"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Keys have changed so often that the trust metadata is near its limit of root versions."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Keys have changed so often that the trust metadata is near its limit of root versions or of changes of owners."
           next: "Below feature level 7, update Starling and run starling swarm upgrade. Otherwise change keys less often."
       - alert: StarlingAuditLog
         expr: max by (swarm, member, name) (starling_condition{code="audit_log"} * on (job, instance) group_left (swarm) starling_node_info)

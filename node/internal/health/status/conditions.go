@@ -410,7 +410,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "root_versions", Rule: "trust", Severity: Warning, scope: wholeSwarm,
-		Cause:  "Keys have changed so often that the trust metadata is near its limit of root versions.",
+		Cause:  "Keys have changed so often that the trust metadata is near its limit of root versions or of changes of owners.",
 		Remedy: "Below feature level 7, update Starling and run `starling swarm upgrade`. Otherwise change keys less often.",
 		warn:   warnRootVersions,
 	},

@@ -34,6 +34,11 @@ func warnRootVersions(c *localCheck) {
 	if levelOf(c.View) < rollout.IntermittentLevel {
 		u.Limit, next = int64(set.RootCapacity()), upgradeHint
 	}
+	if !u.Due() {
+		all, recent, limit := set.OwnerChanges(since)
+		u.What, u.Used, u.Added, u.Limit = "the number of changes of owners", int64(all), int64(recent), int64(limit)
+		next = "change and rotate owner keys less often; for a signer that changes often, use: starling key add release"
+	}
 	c.warn(u.Due(), "root_versions", next, "%s", u)
 }
 

@@ -39,4 +39,18 @@ func TestDailyKeyChangesWarnUntilTheSwarmIsUpgraded(t *testing.T) {
 	require.Contains(t, all[0].Next, "starling swarm upgrade")
 	f.View.Order.Level++
 	require.Empty(t, f.warningsOf("root_versions"))
+
+	// The upgrade does not lift the limit on changes of owners.
+	for range 29 {
+		owner := clustertest.NewKey(t)
+		signers.Owner = append(signers.Owner, owner)
+		b, err = trust.RotateRoot(b, trust.RootChange{Owner: []envelope.Key{envelope.KeyOf(owner)}, OwnerThreshold: 1}, signers, time.Now())
+		require.NoError(t, err)
+		signers.Owner = signers.Owner[1:]
+	}
+	rotate(0)
+	all = f.warningsOf("root_versions")
+	require.Len(t, all, 1)
+	require.Contains(t, all[0].Text, "changes of owners is at 29 of 200, and at the present rate reaches the limit in about 5 months")
+	require.Contains(t, all[0].Next, "starling key add release")
 }
