@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"context"
+	"crypto/ed25519"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
@@ -20,8 +21,10 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // In scripts, "join --service" and "adopt" change files below $WORK/root. A fake systemctl runs the
@@ -93,7 +96,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			_, noIP := exec.LookPath("ip")
 			return os.Geteuid() == 0 && noTun == nil && noIP == nil, nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sshagent": sshAgent, "sample": sampleCmd},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sshagent": sshAgent, "sample": sampleCmd, "postdate": postdate},
 	}
 }
 
@@ -218,6 +221,24 @@ func damage(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(err)
 	data[len(data)/2] ^= 1
 	ts.Check(os.WriteFile(path, data, 0o644))
+}
+
+// postdate implements the script command "postdate DIR DAYS". It renews the trust metadata of DIR's agent
+// with the operator key and a later date, which commands then sign with.
+func postdate(ts *testscript.TestScript, _ bool, args []string) {
+	days, err := strconv.Atoi(args[1])
+	ts.Check(err)
+	key, _, err := trust.OpenKey([]byte(ts.ReadFile(args[0]+"/keys/operator.key")), []byte(ts.Getenv("STARLING_PASSPHRASE")))
+	ts.Check(err)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	v := &operator.Operator{Client: api.Dial(ts.MkAbs(args[0] + "/node/api.sock"))}
+	defer v.Client.Close()
+	ts.Check(v.Refresh(ctx))
+	b, err := trust.Renew(v.Trust.Bundle(), trust.Signers{Operator: []ed25519.PrivateKey{key}}, time.Now().AddDate(0, 0, days))
+	ts.Check(err)
+	_, err = v.Client.PublishTrust(ctx, b.Encode())
+	ts.Check(err)
 }
 
 // program implements the script command "program FILE SHIFT". It writes 2 MiB that resemble a
