@@ -125,7 +125,8 @@ func (im *Images) checkRemovals(rel *manifest.Release, metadata []byte) error {
 	}
 	needs := im.needs(v)
 	for _, l := range v.Trust.Releases() {
-		if d := l.Ref.Digest; needs.Requires(d) && next.Removed(l.Component, l.Ref.Version) {
+		d := l.Ref.Digest
+		if _, listed := next.ReleaseByDigest(d); needs.Requires(d) && !listed && !next.Withdrawn(d) {
 			return fmt.Errorf("%w: it omits %s %s, which is in use (%s); sign the file again on a machine whose agent is connected to the swarm",
 				model.ErrRequest, l.Component, l.Ref.Version, needs.InUse(l.Component, d))
 		}
