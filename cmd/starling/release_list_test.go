@@ -13,9 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -69,6 +71,10 @@ func TestOldReleasesLeaveTheList(t *testing.T) {
 	s := newMixed(t, todays)
 	s.ship(todays, todays, "1.1")
 	s.ship(todays, todays, "1.2")
+	s.source("1.3")
+	s.cli(todays, "ship", s.path("1.3"), "--version", "1.3", "--only", "r2", "--yes",
+		"--soak", "1s", "--exposure", "1s", "--wave-soak", "0s", "--final-soak", "0s", "--min-healthy", "1s")
+	s.cli(todays, "rollout", "wait", "--for", "done")
 
 	manual, err := os.ReadFile("../docs/guides/keys.md")
 	require.NoError(t, err)
@@ -82,24 +88,46 @@ func TestOldReleasesLeaveTheList(t *testing.T) {
 	s.cli(todays, "key", "add", "release", "ci", s.path("kms.pub"), "--yes")
 
 	s.signOld("old", 60)
+	_, err = s.operator.client.SetLabels(t.Context(), "r1", map[string]string{member.PinLabel("app"): member.Pin{Version: "old.5"}.Label()})
+	require.NoError(t, err)
 	s.source("2.0")
 	s.cli(todays, "release", "build", s.path("2.0"), "--version", "2.0", "--fallback", "old.3", "-o", s.path("2.0.star"))
 	s.operator.until("has the state that names partial rollouts", func(*node.Status) bool {
 		all, err := s.operator.client.Releases(t.Context())
 		return err == nil && all.Signing.Complete && all.Signing.SelectionsKnown
 	})
+	all, err := s.operator.client.Releases(t.Context())
+	require.NoError(t, err)
+	partial, _ := s.trust().Release("app", "1.3")
+	require.Contains(t, all.Signing.Targets, partial.Ref.Digest, "it must also stay for a robot that has not installed it yet")
 	s.cli(todays, "release", "sign", s.path("2.0.star"), "--signer", "command:"+signer)
 	sizes, err := os.ReadFile(s.path("sizes"))
 	require.NoError(t, err)
 	require.Equal(t, []string{"97"}, strings.Fields(string(sizes)))
 
-	// 1.2 is active, and 1.1 is the previous release, whose fallback is 1.0.
+	// 1.2 is active, and 1.1 is the previous release, whose fallback is 1.0. Only r2 has 1.3.
 	set := s.trust()
-	for version, stays := range map[string]bool{"1.0": true, "1.1": true, "1.2": true, "old.3": true, "old.11": true, "2.0": true, "old.1": false, "old.10": false} {
+	for version, stays := range map[string]bool{
+		"1.0": true, "1.1": true, "1.2": true, "1.3": true, "old.3": true, "old.5": true, "old.11": true, "2.0": true, "old.1": false, "old.10": false,
+	} {
 		_, listed := set.Release("app", version)
 		require.Equal(t, stays, listed, version)
 		require.Equal(t, !stays, set.Removed("app", version), version)
 	}
+
+	// A machine without contact with the swarm may remove a release in use. The import refuses its file.
+	pinned, _ := set.Release("app", "old.5")
+	b, err := trust.Replace(set.Bundle(), []trust.Listed{pinned}, nil, s.signers(), time.Now())
+	require.NoError(t, err)
+	require.NoError(t, bundle.SetMetadata(s.path("2.0.star"), b.Encode()))
+	_, err = s.operator.client.Import(t.Context(), s.path("2.0.star"))
+	require.ErrorContains(t, err, "it omits app old.5, which is in use (pinned on r1)")
+	s.cli(todays, "release", "build", s.path("2.0"), "--version", "old.1", "--counter", "1000", "-o", s.path("old.star"))
+	require.NoError(t, bundle.SetMetadata(s.path("old.star"), set.Bundle().Encode()))
+	_, err = s.operator.client.Import(t.Context(), s.path("old.star"))
+	require.ErrorContains(t, err, "has been removed from the list")
+
+	s.cli(todays, "pin", "r1", "--clear")
 	s.ship(todays, todays, "2.1")
 }
 
@@ -114,9 +142,8 @@ func (s *mixed) trust() *trust.Set {
 	return set
 }
 
-// signOld publishes the releases prefix.1 to prefix.n at once, and removes none. If n is negative, it
-// publishes releases until the trust metadata is full.
-func (s *mixed) signOld(prefix string, n int) {
+// signers returns the keys of the operator's laptop.
+func (s *mixed) signers() trust.Signers {
 	key := func(role string) []ed25519.PrivateKey {
 		data, err := os.ReadFile(s.path("home", "keys", role+".key"))
 		require.NoError(s.t, err)
@@ -124,7 +151,13 @@ func (s *mixed) signOld(prefix string, n int) {
 		require.NoError(s.t, err)
 		return []ed25519.PrivateKey{k}
 	}
-	set, keys := s.trust(), trust.Signers{Owner: key(trust.RoleOwner), Operator: key(trust.RoleOperator)}
+	return trust.Signers{Owner: key(trust.RoleOwner), Operator: key(trust.RoleOperator)}
+}
+
+// signOld publishes the releases prefix.1 to prefix.n at once, and removes none. If n is negative, it
+// publishes releases until the trust metadata is full.
+func (s *mixed) signOld(prefix string, n int) {
+	set, keys := s.trust(), s.signers()
 	b, signed := set.Bundle(), 0
 	for signed != n {
 		batch := n
