@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -29,6 +30,8 @@ const (
 	turnInterval = 5 * time.Second
 	// catchUpTimeout is how long a temporary node waits for a quorum and for the voters' metadata.
 	catchUpTimeout = 2 * time.Minute
+	// reportsTimeout is how much longer it waits for the robots' reports if releases may be obsolete.
+	reportsTimeout = 10 * time.Second
 	// maxSocketDir leaves room for a socket's name within the 103 bytes that its path may have.
 	maxSocketDir = 90
 	// pollInterval is the time between two checks of the temporary node.
@@ -68,6 +71,7 @@ func (t *tempNode) connect(ctx context.Context) (*operator.Operator, error) {
 	if err := t.catchUp(ctx, n); err != nil {
 		return nil, err
 	}
+	awaitReports(ctx, n.Releases)
 	v, err := t.c.Connect(ctx)
 	if err != nil {
 		return nil, err
@@ -185,6 +189,24 @@ func (t *tempNode) catchUp(ctx context.Context, n *node.Node) error {
 			return problem.Ended(ctx, "nothing was changed: %s", why)
 		case <-timeout:
 			return problem.New(api.NoQuorum, "check the voters with starling status, and that the member accepts connections on TCP ports 7947 and 7948; to choose voters that are always on, run on an operator's laptop: starling voters set NAME", "nothing was changed: %s", why)
+		}
+	}
+}
+
+// awaitReports waits briefly until the node knows which releases the robots use. A job that signs
+// earlier still ships its release, but removes no old ones from the list.
+func awaitReports(ctx context.Context, releases func() *node.Releases) {
+	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
+	defer cancel()
+	for {
+		all := releases()
+		if len(all.Releases) <= trust.RecentReleases || all.Signing != nil && all.Signing.Complete {
+			return
+		}
+		select {
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+			return
 		}
 	}
 }
