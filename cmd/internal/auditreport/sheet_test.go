@@ -291,9 +291,12 @@ func TestKeysAppearByName(t *testing.T) {
 	keys := first.Keyring()
 	keys.Holders[operator] = "lee"
 	keys.Replace(operator, successor)
+	release := envelope.Key{1}
+	keys.Release, keys.Holders[release] = []envelope.Key{release}, "ci"
 	draft, err := trust.Draft(first.Bundle(), trust.Change{Keyring: keys}, noon)
 	require.NoError(t, err)
 	s.trust = open(trust.CoSign(draft, signers, noon))
 	require.Equal(t, "lee", s.nameOfKey(s.trust, successor))
+	require.Equal(t, "ci", s.nameOfKey(s.trust, release))
 	require.Equal(t, "lee (key "+operator.Short()+", since revoked)", s.nameOfKey(first, operator))
 }

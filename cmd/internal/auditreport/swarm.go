@@ -156,7 +156,7 @@ func (s *swarm) nameOfKey(then *trust.Set, k envelope.Key) string {
 func hasRole(set *trust.Set, k envelope.Key) bool {
 	keys := set.Keyring()
 	has := func(role *envelope.Keys) bool { return slices.Contains(role.Keys, k) }
-	return has(&keys.Owner) || slices.Contains(keys.Operator, k) || slices.ContainsFunc(keys.Delegated(), has)
+	return has(&keys.Owner) || slices.Contains(keys.Release, k) || slices.Contains(keys.Operator, k) || slices.ContainsFunc(keys.Delegated(), has)
 }
 
 func names(all []Signer) string {

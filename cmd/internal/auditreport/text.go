@@ -119,7 +119,7 @@ func (p *page) component(c *Component) {
 		p.row("built", "by %s with %s%s", b.By.Name, b.Tool, human.WithCause("", b.Source))
 	}
 	if int(c.OwnersNeeded) < len(c.Owners) {
-		p.row("signed", "by at least %d of the owners: %s", c.OwnersNeeded, names(c.Owners))
+		p.row("signed", "by at least %d of the authorized signers: %s", c.OwnersNeeded, names(c.Owners))
 	} else if c.Owners != nil {
 		p.row("signed", "by owner %s", names(c.Owners))
 	}
