@@ -108,6 +108,17 @@ func (p *People) keySets(r Role) []*envelope.Keys {
 	return []*envelope.Keys{r.Keys(&p.Keyring)}
 }
 
+// newKeyCommand returns the command that generates a key for the role r.
+func newKeyCommand(r Role) string {
+	switch r.Name {
+	case trust.RoleOwner:
+		return "starling key new owner"
+	case ReleaseRole:
+		return "ssh-keygen -t ed25519 -f FILE"
+	}
+	return "starling key new operator"
+}
+
 // Add grants the role r to key, which belongs to the person called name.
 func (p *People) Add(r Role, name string, key envelope.Key) error {
 	if err := CheckName(name); err != nil {
@@ -121,9 +132,9 @@ func (p *People) Add(r Role, name string, key envelope.Key) error {
 	case known && holder != name:
 		return problem.New(api.Refused, "ask "+name+" to send the public key again", "key %s belongs to %s", key.Short(), holder)
 	case known && !p.HasRole(key):
-		return problem.New(api.Refused, "generate a new key: starling key new "+r.Name, "key %s was revoked and cannot be added again", key.Short())
+		return problem.New(api.Refused, "generate a new key: "+newKeyCommand(r), "key %s was revoked and cannot be added again", key.Short())
 	case r.Name == trust.RoleOwner && p.HasRole(key), r.Name != trust.RoleOwner && slices.Contains(p.Owner.Keys, key):
-		return problem.New(api.Refused, "generate a separate key on that person's laptop: starling key new "+r.Name, "an owner key cannot have any other role, because operator keys stay decrypted while the agent runs")
+		return problem.New(api.Refused, "generate a separate key on that person's laptop: "+newKeyCommand(r), "an owner key cannot have any other role, because operator keys stay decrypted while the agent runs")
 	case r.Name == ReleaseRole && p.HasRole(key), slices.Contains(p.Release, key):
 		return problem.New(api.Refused, "use a separate key for each role", "a release key cannot have any other role")
 	case r.Name == ReleaseRole && p.Owner.Threshold > 1:

@@ -30,6 +30,10 @@ func Withdraw(ctx context.Context, c *cli.Env, names []string, component string)
 		if !listed && slices.ContainsFunc(a.Operator.Trust.WithdrawnReleases(), func(l trust.Listed) bool { return l.Component == comp && l.Ref.Version == version }) {
 			continue
 		}
+		if !listed && a.Operator.Trust.Removed(comp, version) {
+			return problem.New(api.Usage, "a removed release cannot be rolled out again; to check whether robots still run it, run: starling node ls",
+				"nothing was changed: %s %s has already been removed from the list of releases", comp, version)
+		}
 		l, err := a.Operator.FindRelease(comp, version)
 		if err != nil {
 			return err
