@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -185,8 +186,11 @@ func Pinned(v *verified.View, m *member.Member, component string, runs manifest.
 	if err != nil || (!p.Until.IsZero() && v.Now().After(p.Until)) {
 		return member.Pin{}, false
 	}
-	l, ok := v.Trust.Release(component, p.Version)
-	return p, ok && l.Ref.Digest == runs
+	isPinned := func(l trust.Listed) bool {
+		return l.Component == component && l.Ref.Version == p.Version && l.Ref.Digest == runs
+	}
+	l, _ := v.Trust.Release(component, p.Version)
+	return p, isPinned(l) || slices.ContainsFunc(v.Trust.WithdrawnReleases(), isPinned)
 }
 
 // InOpenBatch reports whether the open batch allows this robot to switch to a release.
