@@ -146,7 +146,6 @@ signed, rolls them back, and repairs the roles, the release counters and the
 swarm's date. Name the last release that you trust with --after, once for each
 component. Otherwise all releases of the key are withdrawn.` + keychange.DraftHelp,
 		Example: `  starling key rm owner ana
-  starling key rm freeze marshal
   starling key rm operator ana --stolen
   starling key rm release ci --stolen --after app/1.4`,
 		Args: cobra.ExactArgs(2),
