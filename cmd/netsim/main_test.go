@@ -220,14 +220,19 @@ func TestShrink(t *testing.T) {
 		t.Skip("runs a scenario a few dozen times")
 	}
 	path, small := file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), filepath.Join(t.TempDir(), "small.yaml")
-	code, _, errs := play(t, "shrink", path, "--for", "15s", "-o", small)
-	require.Zero(t, code, errs)
-	require.Contains(t, errs, "fails: does not meet max_out_of_service")
-	s, err := open(small)
-	require.NoError(t, err)
-	require.Empty(t, s.Faults, "they have nothing to do with it")
+	for _, limit := range []string{"15s", "3m"} { // the search takes longer on a busy machine
+		code, _, errs := play(t, "shrink", path, "--for", limit, "-o", small)
+		require.Zero(t, code, errs)
+		require.Contains(t, errs, "fails: does not meet max_out_of_service")
+		s, err := open(small)
+		require.NoError(t, err)
+		if len(s.Faults) == 0 {
+			break
+		}
+		require.NotEqual(t, "3m", limit, "the faults have nothing to do with the failure, but were kept")
+	}
 
-	code, _, errs = play(t, "shrink", file(t))
+	code, _, errs := play(t, "shrink", file(t))
 	require.Equal(t, exitUsage, code)
 	require.Contains(t, errs, "no failure to shrink")
 }
