@@ -1,6 +1,7 @@
 package node
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"testing"
@@ -65,10 +66,14 @@ func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
 
 	star := filepath.Join(s.dir, "1.1.0.star")
 	next := s.build("1.1.0", star)
-	require.Equal(t, map[member.ID]int64{"r01": 0, "r02": 0, "r03": 0, "small": 0}, lacks(next), "nobody has signed it yet")
+	// On a busy machine, any robot may miss the deadline of one request.
+	reports := func(what string, want map[member.ID]int64) {
+		s.wait(what, func() bool { return maps.Equal(want, lacks(next)) })
+	}
+	reports("all robots respond for an unsigned release", map[member.ID]int64{"r01": 0, "r02": 0, "r03": 0, "small": 0})
 	busy, err := s.robots[0].rpc.Inspections.Acquire(s.ctx, s.op.cluster.Key())
 	require.NoError(t, err)
-	require.Equal(t, map[member.ID]int64{"r02": 0, "r03": 0, "small": 0}, lacks(next), "r01 does not answer in time")
+	reports("all robots but the busy r01 respond", map[member.ID]int64{"r02": 0, "r03": 0, "small": 0})
 	busy()
 	leave(300 << 10)
 	said := needs(next)
