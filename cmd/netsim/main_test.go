@@ -214,23 +214,40 @@ func TestSweep(t *testing.T) {
 	require.Empty(t, s.Failures)
 }
 
+// shrinkTo runs shrink until the scenario has at most the given number of faults, and returns the
+// scenario and the messages. output names the file to write, or is empty for standard output.
+func shrinkTo(t *testing.T, faults int, path, output string) (small *scenario.Scenario, errs string) {
+	t.Helper()
+	for _, limit := range []string{"20s", "3m"} { // the search takes longer on a busy machine
+		args := []string{"shrink", path, "--for", limit}
+		if output != "" {
+			args = append(args, "-o", output)
+		}
+		code, out, messages := play(t, args...)
+		require.Zero(t, code, messages)
+		if output != "" {
+			written, err := os.ReadFile(output)
+			require.NoError(t, err)
+			out = string(written)
+		}
+		s, err := scenario.Parse("small", []byte(out))
+		require.NoError(t, err, out)
+		if small, errs = s, messages; len(s.Faults) <= faults {
+			break
+		}
+	}
+	return small, errs
+}
+
 func TestShrink(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("runs a scenario a few dozen times")
 	}
 	path, small := file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`), filepath.Join(t.TempDir(), "small.yaml")
-	for _, limit := range []string{"15s", "3m"} { // the search takes longer on a busy machine
-		code, _, errs := play(t, "shrink", path, "--for", limit, "-o", small)
-		require.Zero(t, code, errs)
-		require.Contains(t, errs, "fails: does not meet max_out_of_service")
-		s, err := open(small)
-		require.NoError(t, err)
-		if len(s.Faults) == 0 {
-			break
-		}
-		require.NotEqual(t, "3m", limit, "the faults have nothing to do with the failure, but were kept")
-	}
+	s, errs := shrinkTo(t, 0, path, small)
+	require.Contains(t, errs, "fails: does not meet max_out_of_service")
+	require.Empty(t, s.Faults, "the faults have nothing to do with the failure")
 
 	code, _, errs := play(t, "shrink", file(t))
 	require.Equal(t, exitUsage, code)
@@ -245,14 +262,11 @@ func TestShrinkOfWhatDidNotCome(t *testing.T) {
 		t.Skip("runs a scenario a few dozen times")
 	}
 	path := file(t, "crash: {restart: 2s}", "crash: {}", "done 1.1, pick: cart-2", "canary 1.1, pick: cart-2")
-	code, out, errs := play(t, "shrink", path, "--for", "20s")
-	require.Zero(t, code, errs)
+	small, errs := shrinkTo(t, 1, path, "")
 	require.Contains(t, errs, "fails: does not meet active 1.1; 1.1 is ")
-	small, err := scenario.Parse("small", []byte(out))
-	require.NoError(t, err, out)
-	require.Len(t, small.Faults, 1, out)
-	require.NotNil(t, small.Faults[0].Crash, out)
-	require.Len(t, small.Story, 1, out)
+	require.Len(t, small.Faults, 1)
+	require.NotNil(t, small.Faults[0].Crash)
+	require.Len(t, small.Story, 1)
 	require.Equal(t, time.Minute, small.Duration)
 	require.Equal(t, []scenario.Ref{"1.1"}, small.Expect.Active)
 }
