@@ -81,8 +81,8 @@ var commonMTUs = []int{576, 1200, 1280, 1360, 1400, 1420, 1460, 1492, twoFullPac
 // known as a path MTU black hole. It returns 0 if full-size packets arrive, and otherwise the largest
 // common packet size that does. A small MTU that the network reports with ICMP is not a black hole.
 //
-// It tests only the direction towards the listener, which may be an older build. An error means that
-// the result is unknown.
+// It tests only the direction towards the listener, which may be an older build, and only packets up
+// to the segment size of the sockets at both ends. An error means that the result is unknown.
 func (h *Host) ProbeMTU(ctx context.Context, addr string) (limit int, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

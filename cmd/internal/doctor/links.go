@@ -29,7 +29,7 @@ func (r *report) checkMTU() {
 			hint := fmt.Sprintf(`lower the MTU on %s (sudo ip link set dev INTERFACE mtu %d), clamp the TCP MSS on the router or tunnel, or let ICMP "packet too big" through the firewall`, r.self.ID, limit)
 			r.add(MTU, Error, "mtu_black_hole", p.Peer, hint, "packets of more than about %d bytes are silently dropped between %s and "+names+", so connections stall", limit, r.self.ID)
 		case p.Outbound.FullPackets == node.CheckupOK || p.Inbound.FullPackets == node.CheckupOK:
-			r.add(MTU, OK, "full_packets", p.Peer, "", "full-size packets pass between %s and "+names, r.self.ID)
+			r.add(MTU, OK, "full_packets", p.Peer, "", "Starling's largest packets pass between %s and "+names, r.self.ID)
 		case p.Outbound.Bulk == node.CheckupOK:
 			r.add(MTU, Skipped, "not_checked", p.Peer, "", "the packet size to "+names+" could not be measured, because the link is too slow or unstable")
 		}

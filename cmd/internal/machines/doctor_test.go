@@ -82,9 +82,9 @@ func TestDoctor(t *testing.T) {
 
 	router.firewall("output", "icmp type destination-unreachable drop")
 	for subnet, card := range map[string]string{"10.77.0.0/24": "eth0", "10.88.0.0/24": "eth1"} {
-		l.ip("-n", router.id, "route", "replace", subnet, "dev", card, "mtu", "lock", "1300")
+		l.ip("-n", router.id, "route", "replace", subnet, "dev", card, "mtu", "lock", "1240")
 	}
-	laptop.prints("starling doctor r3", 1, `^error +mtu +packets of more than about 1280 bytes are silently dropped between \S+ and r3`)
+	laptop.prints("starling doctor r3", 1, `^error +mtu +packets of more than about 1200 bytes are silently dropped between \S+ and r3`)
 	router.firewall("output", "")
 	laptop.prints("starling doctor r3", 0, `^ok +mtu`)
 

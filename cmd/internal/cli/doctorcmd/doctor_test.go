@@ -58,7 +58,7 @@ ok       node    lee is running in swarm orchard, at 10.0.0.1
 error    ports   r1 cannot reach TCP port 7947 (bulk) of lee: no response; releases cannot be downloaded from there
                  hint: open the port on lee (with ufw: sudo ufw allow 7947/tcp), and in any firewall on the way
 ok       ports   lee can connect to r1
-ok       mtu     full-size packets pass between lee and r1
+ok       mtu     Starling's largest packets pass between lee and r1
 
 1 error, 0 warnings
 `, out)

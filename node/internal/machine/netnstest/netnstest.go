@@ -49,3 +49,26 @@ func IP(t *testing.T, args ...string) {
 		t.Fatalf("ip %v: %v: %s", args, err, out)
 	}
 }
+
+// The addresses that InsideBlackHole adds. They are local, but are not loopback addresses.
+const IPv4, IPv6 = "10.77.0.1", "fd77::1"
+
+// InsideBlackHole is like Inside, but the namespace has an MTU of 1,500 bytes and silently drops
+// packets of more than 1,280 bytes. Without the nft command, the test is skipped.
+func InsideBlackHole(t *testing.T) bool {
+	t.Helper()
+	if _, err := exec.LookPath("nft"); err != nil {
+		t.Skip("the command nft is not installed (package nftables)")
+	}
+	if !Inside(t) {
+		return false
+	}
+	IP(t, "link", "set", "lo", "mtu", "1500", "gso_max_segs", "1") // the filter must see single packets
+	IP(t, "addr", "add", IPv4, "dev", "lo")
+	IP(t, "addr", "add", IPv6, "dev", "lo", "nodad")
+	const rules = "add table inet t; add chain inet t c { type filter hook input priority 0; }; add rule inet t c meta length > 1280 drop"
+	if out, err := exec.Command("nft", rules).CombinedOutput(); err != nil {
+		t.Fatalf("nft %s: %v: %s", rules, err, out)
+	}
+	return true
+}

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -105,7 +106,7 @@ func (f *visit) fetch(ctx context.Context, addr string) (docs []byte, err error)
 	defer cancel()
 	var remote string // addr with an IP address as its host
 	h, err := p2p.New(p2p.Config{Key: f.Key, DialTimeout: f.timing.Dial, Dial: func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
+		conn, err := mss.Dialer(nil).DialContext(ctx, "tcp", addr)
 		if err == nil {
 			remote = conn.RemoteAddr().String()
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/dnssd"
@@ -18,7 +19,8 @@ import (
 
 // OSNetwork is the operating system's network. It marks packets with the DSCP of their traffic
 // class, which Wi-Fi (WMM), switches and modems use for prioritisation. On systems that do not
-// support marking, all packets have the same priority.
+// support marking, all packets have the same priority. On Linux, its TCP packets have at most
+// 1,280 bytes, so that they cross paths that silently drop larger packets.
 type OSNetwork struct {
 	// Unmarked disables DSCP marking.
 	Unmarked bool
@@ -86,7 +88,8 @@ func (n OSNetwork) ListenPacket(ctx context.Context, addr string, class pace.Cla
 
 // Listen opens a TCP listener.
 func (n OSNetwork) Listen(ctx context.Context, addr string, class pace.Class) (net.Listener, error) {
-	c := net.ListenConfig{Control: n.dscpControlFunc(class), KeepAlive: noKeepAlive}
+	c := mss.ListenConfig(n.dscpControlFunc(class))
+	c.KeepAlive = noKeepAlive
 	l, err := c.Listen(ctx, "tcp", addr)
 	if err != nil {
 		return nil, listenError(addr, err)
@@ -96,7 +99,8 @@ func (n OSNetwork) Listen(ctx context.Context, addr string, class pace.Class) (n
 
 // Dial opens a TCP connection.
 func (n OSNetwork) Dial(ctx context.Context, addr string, class pace.Class) (net.Conn, error) {
-	d := net.Dialer{Control: n.dscpControlFunc(class), KeepAlive: noKeepAlive}
+	d := mss.Dialer(n.dscpControlFunc(class))
+	d.KeepAlive = noKeepAlive
 	return d.DialContext(ctx, "tcp", addr)
 }
 
