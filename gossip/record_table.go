@@ -211,6 +211,16 @@ func (m *Membership) Relays(i member.Index) []member.Index {
 	return r.liveRelays(m.table.all())
 }
 
+// LastRelays returns the relays that the record of member i names, including those that are offline. A
+// relay that loses the member removes itself, so an offline relay in the list has failed first.
+func (m *Membership) LastRelays(i member.Index) []member.Index {
+	r, ok := m.records.get(i)
+	if !ok {
+		return nil
+	}
+	return slices.DeleteFunc(r.Relays[:], func(relay member.Index) bool { return relay == noRelay })
+}
+
 // acceptRecords merges valid records, and broadcasts the changes.
 func (m *Membership) acceptRecords(records ...record) {
 	for _, r := range records {

@@ -27,11 +27,15 @@ type siteMachine struct {
 	all                 *sites
 	site                string
 	lan, tunnel, public netip.Addr
+	twoPorts            bool              // the gossip port is not forwarded from the public address
 	kind                InterfaceKind     // of the local network
 	sockets             map[string]string // loopback addresses by network and port, such as "tcp7947"
 }
 
 var siteTunnel = netip.MustParsePrefix("10.8.0.0/24")
+
+// siteNAT is the source of connections to a public address, as the listener sees it.
+var siteNAT = netip.MustParseAddr("198.51.100.1")
 
 // add creates a machine. The address in the tunnel may be empty.
 func (s *sites) add(site, lan, tunnel string, kind InterfaceKind) *siteMachine {
@@ -86,8 +90,8 @@ func (m *siteMachine) route(network, addr string) (socket string, from, to netip
 			return socket, m.lan, o.lan, nil
 		case host == o.tunnel.String() && m.tunnel.IsValid() && !m.all.tunnelDown.Load():
 			return socket, m.tunnel, o.tunnel, nil
-		case host == o.public.String():
-			return socket, netip.MustParseAddr("198.51.100.1"), o.lan, nil
+		case host == o.public.String() && !(o.twoPorts && port == "7946"):
+			return socket, siteNAT, o.lan, nil
 		}
 	}
 	return "", from, to, syscall.EHOSTUNREACH
@@ -128,6 +132,9 @@ func (m *siteMachine) Dial(ctx context.Context, addr string, _ pace.Class) (net.
 	}
 	if _, err := c.Write(append(from.AsSlice(), to.AsSlice()...)); err != nil {
 		return nil, errors.Join(err, c.Close())
+	}
+	if from == siteNAT {
+		from = m.lan
 	}
 	return siteConn{c, m.all, from, netip.MustParseAddrPort(addr).Addr()}, nil
 }

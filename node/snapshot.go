@@ -22,6 +22,7 @@ func (n *Node) snapshot() *status.Snapshot {
 		return s
 	}
 	s.Members, s.LeftUnheard, s.Selections = c.Members(), c.Gossip.LeftUnheard, n.stateCopy.Selections()
+	s.LostRelays = n.discovery.LastRelays.Lost
 	s.Health, s.Causes = n.archive.LastKnown(s.View, s.Members), n.reports.Causes
 	s.Release, s.Served, s.Seeded = c.Releases.Get, n.transfer.Exchange.Stats, n.images.Seeded
 	if s.View.Electorate != nil {
@@ -71,7 +72,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 		Components: n.programs.Views(), Transfer: n.transfer.View(), Mirrored: n.mirror.View(),
 	}
 	if v == nil {
-		m.Joining = &status.Joining{Invite: n.cfg.Invite, WaitReason: n.joiner.WaitReason(), Queued: n.joiner.Queued.Load()}
+		m.Joining = &status.Joining{Invite: n.cfg.Invite, WaitReason: n.joiner.WaitReason(), Queued: n.joiner.Queued.Load(), OperatorOffline: n.joiner.OperatorOffline.Load()}
 		m.Joining.Membership, m.Joining.Err = c.Dir.Membership() // from disk, because Run may be writing the field
 		return m
 	}

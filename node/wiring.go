@@ -131,9 +131,9 @@ func (w *wiring) decisions() {
 	})
 	n.admin = admin.New(admin.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
-		RelayAddresses: n.relay.InviteAddresses,
-		StateCopy:      n.stateCopy,
-		Disconnect:     func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
+		InviteAddresses: n.relay.InviteAddresses,
+		StateCopy:       n.stateCopy,
+		Disconnect:      func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
 	})
 	n.packer = maintenance.NewPacker(n.images, n.admin.Signer)
 	n.reserve = &maintenance.Reserve{Cluster: c, History: n.history, OnWritable: n.reports.SendNow, Log: log}
@@ -196,7 +196,7 @@ func (w *wiring) callbacks() {
 	n := w.n
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
 	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.OnCommit("") }
-	n.discovery.Contact = n.syncer.Pull
+	n.discovery.Contact, n.rpc.LostRelays = n.syncer.Pull, n.discovery.LastRelays.Lost
 	n.documents.OnPlan = n.transfer.ApplyLimits
 	n.documents.OnWanted = func(k join.DocumentKind, err error) {
 		if k == join.PlanDocument {

@@ -47,6 +47,8 @@ const (
 	JoinRequested Code = "join_requested"
 	// JoinAwaitsQuorum means that the node was admitted, but too few voters are reachable to confirm it.
 	JoinAwaitsQuorum Code = "join_awaits_quorum"
+	// JoinAwaitsOperator means that a member responds, but cannot reach the operator's node.
+	JoinAwaitsOperator Code = "join_awaits_operator"
 	// JoinRefused means that the node needs a new invite.
 	JoinRefused Code = "join_refused"
 	// JoinKeyRejected means that the node's key is revoked or in use, so it must join as a new member.

@@ -8,6 +8,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/libp2p/go-libp2p/core/network"
+
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
@@ -26,6 +28,10 @@ const (
 	maxCircuits, maxPeerCircuits = 1024, 256
 	spliceBytes                  = 16 << 10
 )
+
+// ErrNoCircuit is returned by OpenAt, together with ErrUnreachable and ErrWrongKey, when the host at the
+// address is a relay that cannot reach the peer. The peer is probably offline.
+var ErrNoCircuit = errors.New("p2p: the relay cannot reach the peer")
 
 // RelayConfig lets a Host connect through relays, and act as a relay.
 type RelayConfig struct {
@@ -82,7 +88,7 @@ func (h *Host) routeThrough(relays []envelope.Key, peer envelope.Key) route {
 			if err == nil {
 				return opened{raw: raw}
 			}
-			errs = append(errs, err)
+			errs = append(errs, fmt.Errorf("through %s: %v", relay.Short(), err))
 		}
 		return opened{err: errors.Join(errs...)}
 	}}
@@ -109,23 +115,26 @@ func (h *Host) awaitConnectBack(ctx context.Context, peer envelope.Key, ask func
 }
 
 // openCircuit returns a raw connection to peer through relay, which is dialed at addr unless that is
-// empty. Its errors wrap nothing, because they say nothing about the peer.
+// empty. Its errors describe the relay, so callers must not pass them on as the peer's.
 func (h *Host) openCircuit(ctx context.Context, addr string, relay, peer envelope.Key) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, openTimeout)
 	defer cancel()
 	s, err := h.tryOpen(ctx, addr, relay, CircuitProtocol, nil)
-	if err == nil {
-		stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
-		if _, err = s.Write(peer[:]); err == nil {
-			_, err = io.ReadFull(s, make([]byte, 1))
-		}
-		if stop() && err == nil {
-			return circuitConn{s}, nil
-		}
-		_ = s.Reset()
-		err = errors.New("the relay cannot reach the peer")
+	if err != nil {
+		return nil, err
 	}
-	return nil, fmt.Errorf("through %s: %v", relay.Short(), err)
+	stop := context.AfterFunc(ctx, func() { _ = s.Reset() })
+	if _, err = s.Write(peer[:]); err == nil {
+		_, err = io.ReadFull(s.s, make([]byte, 1)) // Stream.Read hides the code of a reset
+	}
+	if stop() && err == nil {
+		return circuitConn{s}, nil
+	}
+	_ = s.Reset()
+	if err = openError(err); errors.Is(err, ErrRefused) {
+		return nil, err
+	}
+	return nil, ErrNoCircuit
 }
 
 // serveCircuit splices s to a new stream to the requested peer.
@@ -153,10 +162,12 @@ func (h *Host) extendCircuit(ctx context.Context, s *Stream) (to envelope.Key, o
 	if _, err := io.ReadFull(s, to[:]); err != nil {
 		return to, nil, err
 	}
-	if to == s.Peer() || !h.cfg.Relay.Allow(s.Peer(), to) {
-		return to, nil, ErrRefused
+	known := h.cfg.Known(s.Peer())
+	// A stranger that has arrived through a circuit must not extend it, or it could build loops.
+	if to == s.Peer() || !known && s.c.isRelayed() || !h.cfg.Relay.Allow(s.Peer(), to) {
+		return to, nil, errors.Join(ErrRefused, s.reset(network.StreamGated))
 	}
-	if h.cfg.Known(s.Peer()) && !h.countAsCircuit(s) { // a stranger keeps its low limit of streams
+	if known && !h.countAsCircuit(s) { // a stranger keeps its low limit of streams
 		return to, nil, ErrBusy
 	}
 	if out, err = h.Open(ctx, to, circuitEndProtocol); err != nil {
@@ -247,6 +258,9 @@ func (h *Host) dialAt(ctx context.Context, addr string, peer envelope.Key) (*con
 	}
 	c, again := h.dialShared(ctx, peer, []route{{open: func(ctx context.Context) opened {
 		raw, err := h.openCircuit(ctx, addr, other.key, peer)
+		if err != nil && !errors.Is(err, ErrNoCircuit) && !errors.Is(err, ErrBusy) {
+			err = fmt.Errorf("through %s: %v", other.key.Short(), err)
+		}
 		return opened{raw: raw, err: err}
 	}}})
 	if again != nil {

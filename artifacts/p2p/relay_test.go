@@ -140,11 +140,15 @@ func TestOpenAtTheAddressOfARelay(t *testing.T) {
 				c.Listener, c.Dial, c.Relay = n.listen(fmt.Sprintf("10.0.0.%d:7000", robot)), n.dial, &RelayConfig{TryStrangerAt: try}
 			})
 			_, err := stranger.OpenAt(soon(t), "10.0.0.1:7000", z.Key(), echoProtocol)
-			if try {
-				require.NoError(t, err)
-			} else {
+			if !try {
 				require.ErrorIs(t, err, ErrWrongKey)
+				continue
 			}
+			require.NoError(t, err)
+			_, err = stranger.openCircuit(soon(t), "", z.Key(), n.relay.Key())
+			require.ErrorIs(t, err, ErrRefused, "a stranger cannot extend its circuit")
+			_, err = stranger.OpenAt(soon(t), "10.0.0.1:7000", envelope.KeyOf(keyNumber(4)), echoProtocol)
+			require.ErrorIs(t, err, ErrNoCircuit, "the peer is offline")
 		}
 	})
 }

@@ -2479,7 +2479,7 @@ components:
           type: array
           items:
             type: string
-          description: '`addresses` are the host:port addresses at which robots reach this node''s bulk listener. If it is empty, the node detects its own addresses.'
+          description: '`addresses` are the host:port addresses at which robots reach this node''s bulk listener. If it is empty, the node lists its own addresses, and those of members that can relay to it.'
     LabelsRequest:
       type: object
       description: A LabelsRequest changes labels of a member.
@@ -2888,6 +2888,11 @@ components:
         metered:
           type: boolean
           description: '`metered` reports that the member is online over a metered link.'
+        lost_relays:
+          type: array
+          items:
+            type: string
+          description: '`lost_relays` names the relays whose failure separates the observing node from this member, which may still be running. They are the member''s last relays, or else those of the observing node.'
     NodeView:
       type: object
       description: A NodeView describes one member. `state` is its gossip state, or "unheard" if this node has had no contact with it since starting. Voters and operators' nodes receive the reports of all robots. On other nodes, `reports` is empty for every other member.
@@ -2945,6 +2950,11 @@ components:
         metered:
           type: boolean
           description: '`metered` reports that the member is online over a metered link.'
+        lost_relays:
+          type: array
+          items:
+            type: string
+          description: '`lost_relays` names the relays whose failure separates the observing node from this member, which may still be running. They are the member''s last relays, or else those of the observing node.'
     Nodes:
       type: object
       description: Nodes lists all members of the roster as one node sees them.

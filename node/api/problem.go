@@ -132,6 +132,7 @@ var causes = []struct {
 	{node.ErrClock, Refused, "set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today DATE"},
 	{node.ErrNoMember, Usage, "starling node ls"},
 	{node.ErrNobodyThere, Unreachable, "try the address of another member, which starling status shows on that member"},
+	{model.ErrRelayLost, Partly, "check the power and the network connection of the relay; the member may still be running, and reconnects automatically"},
 	{node.ErrNoAnswer, Partly, "check that the member is online (starling node ls), and test the connection: starling doctor ROBOT"},
 	{node.ErrNotSpoken, Refused, "try again in a minute; if that fails, update Starling on that member, or log in to it"},
 	{node.ErrNoMetrics, Refused, "update Starling on that member"},

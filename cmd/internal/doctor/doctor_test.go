@@ -165,6 +165,8 @@ func TestDiagnose(t *testing.T) {
 			m.Trial, m.Invite, m.Stopped = false, nil, &api.Problem{Reason: "cannot connect", Next: "start the agent"}
 		}}, "error not_running this machine; skipped not_checked this machine", "1.0 GiB free on this machine"},
 		{"one address of an invite works", []change{invited(timeout, ok)}, "note not_joined this machine", "responds at 10.0.1.1:7947"},
+		{"a relay cannot reach the laptop", []change{invited(timeout, node.CheckupWrongKey), func(m *Measurements) { m.Checkup.Paths[1].Request = node.CheckupNoRoute }},
+			"note not_joined this machine; error invite_unreachable 10.0.1.1:7947", "the operator's laptop is offline"},
 		{"the laptop's node is stopped", []change{invited(node.CheckupRefused), func(m *Measurements) { m.Now = m.Now.Add(2 * time.Hour) }},
 			"error invite_expired this machine; note not_joined this machine; error invite_unreachable 10.0.0.1:7947", "run starling agent on the laptop"},
 	} {

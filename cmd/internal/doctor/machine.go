@@ -157,6 +157,11 @@ func (r *report) checkInvite() {
 			"the invite expired on %s, according to this machine's clock", r.Invite.Expires.Local().Format(time.DateOnly))
 	}
 	works := slices.ContainsFunc(r.Checkup.Paths, func(p node.CheckupPath) bool { return p.Outbound.Bulk == node.CheckupOK })
+	if i := slices.IndexFunc(r.Checkup.Paths, func(p node.CheckupPath) bool { return p.Request == node.CheckupNoRoute }); i >= 0 && !works {
+		r.add(Ports, Error, "invite_unreachable", r.Checkup.Paths[i].Peer, "switch on the laptop, connect it to the network, and run there: starling agent",
+			"the operator's laptop is offline: the swarm responds at "+names+", but cannot reach it")
+		return
+	}
 	for _, p := range r.Checkup.Paths {
 		switch result := p.Outbound.Bulk; {
 		case result == node.CheckupOK:

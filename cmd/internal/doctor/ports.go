@@ -100,7 +100,12 @@ func (r *report) addUnreachable(p node.CheckupPath, alone bool) {
 	}
 	hint := "check the power and the network connection of " + names + ", and run there: sudo starling doctor"
 	cause := causes[p.Outbound.Control]
+	lostRelay := slices.IndexFunc(r.Status.Warnings, func(w node.Warning) bool {
+		return w.Code == "relay_offline" && slices.Contains(w.Robots(), string(p.Peer.ID))
+	})
 	switch {
+	case lostRelay >= 0:
+		cause, hint = r.Status.Warnings[lostRelay].Text, r.Status.Warnings[lostRelay].Next
 	case p.Peer.Host == "":
 		cause, hint = "no address is known", "switch on "+names+", or give this node the address of any member: starling node reach ADDRESS"
 	case p.Peer.Online && (p.Peer.Relayed || r.self.Relayed):

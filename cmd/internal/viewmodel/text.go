@@ -26,7 +26,7 @@ var phaseFormats = map[member.Phase]string{
 }
 
 // Link describes how a member is connected, such as "relayed, metered". It returns "" for an
-// ordinary connection and for a member that is offline.
+// ordinary connection, and for an offline member unless the failure of a relay is the reason.
 func Link(w *node.NodeView) string {
 	switch {
 	case w.Relayed && w.Metered:
@@ -36,7 +36,7 @@ func Link(w *node.NodeView) string {
 	case w.Metered:
 		return "metered"
 	}
-	return ""
+	return w.DescribeLostRelays()
 }
 
 // Role describes a member's role, and whether its update lock is locked.

@@ -16,6 +16,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
+// StartOperatorHint is the next step for a machine that cannot join because the operator's node is offline.
+const StartOperatorHint = "switch on the operator's laptop, connect it to the network, and run there: starling agent; if it is running, run there: starling doctor"
+
 // ChooseVotersHint is the next step that restores a quorum without the offline voters.
 const ChooseVotersHint = "to continue without the offline voters, run on the operator's laptop: starling voters set laptop (or name members that are online)"
 
@@ -52,6 +55,7 @@ var ErrNoVoters = fmt.Errorf("node: the swarm has not been bootstrapped yet: %d 
 // Errors of queries to a member. Their texts are worded to be printed after the member's name.
 var (
 	ErrNoAnswer  = errors.New("does not respond")
+	ErrRelayLost = errors.New("is reachable only through relays")
 	ErrNotSpoken = cause.New(cause.OlderMember, legacy.OlderMemberText)
 )
 

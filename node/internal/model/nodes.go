@@ -3,6 +3,7 @@ package model
 import (
 	"runtime"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -60,6 +61,32 @@ type NodeView struct {
 	Relayed bool `json:"relayed,omitempty"`
 	// Metered reports that the member is online over a metered link.
 	Metered bool `json:"metered,omitempty"`
+	// LostRelays names the relays whose failure separates the observing node from this member, which may
+	// still be running. They are the member's last relays, or else those of the observing node.
+	LostRelays []member.ID `json:"lost_relays,omitempty"`
+}
+
+// DescribeLostRelays returns a clause such as "relay base is offline", or "" if LostRelays is empty.
+func (w *NodeView) DescribeLostRelays() string { return DescribeLostRelays(w.LostRelays) }
+
+// DescribeLostRelays is like the method of NodeView.
+func DescribeLostRelays(relays []member.ID) string {
+	switch len(relays) {
+	case 0:
+		return ""
+	case 1:
+		return "relay " + JoinRelays(relays) + " is offline"
+	}
+	return "relays " + JoinRelays(relays) + " are offline"
+}
+
+// JoinRelays lists the relays of one member, as in "base and r2".
+func JoinRelays(relays []member.ID) string {
+	var names []string
+	for _, id := range relays {
+		names = append(names, string(id))
+	}
+	return strings.Join(names, " and ")
 }
 
 // Online reports whether the member's gossip state is alive or suspect.

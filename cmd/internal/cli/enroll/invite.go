@@ -46,7 +46,7 @@ type InviteOptions struct {
 func (o *InviteOptions) DeliveryFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
-	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node (can be repeated; default the node's own addresses)")
+	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node (can be repeated; default its own addresses, and those of relays and base stations)")
 	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text, and write a file only if -o is given")
 	f.StringVarP(&o.Out, "out", "o", "", "write the invite to this `file` (default invite.json, or invite-ID.json if that exists)")
 }

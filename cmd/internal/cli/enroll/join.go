@@ -131,8 +131,11 @@ func notJoined(ctx context.Context, s *node.Status, why string, i *join.Invite, 
 			"this machine has not joined swarm %s yet: %s", i.Swarm, join.Wait.Text())
 	}
 	why = cmp.Or(why, "no response from "+strings.Join(i.Addrs, " or "))
-	return problem.New(api.ProblemOf(ctx.Err()).Code,
-		"check that starling agent is running on the operator's laptop and is reachable, then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
+	first := "check that starling agent is running on the operator's laptop and is reachable"
+	if NotJoinedFor(s, cause.JoinAwaitsOperator) {
+		first = "switch on the operator's laptop, connect it to the network, and start starling agent there"
+	}
+	return problem.New(api.ProblemOf(ctx.Err()).Code, first+", then "+again+"; the invite is valid until "+i.Expires.Local().Format("2006-01-02 15:04"),
 		"this machine has not joined swarm %s: %s", i.Swarm, why)
 }
 

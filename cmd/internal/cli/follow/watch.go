@@ -294,7 +294,11 @@ func isUpdated(rep *node.ReportView) bool {
 // not involved.
 func robotText(n *node.NodeView, r *node.RolloutView) string {
 	if !n.Online() && slices.Contains(r.Open, string(n.ID)) {
-		return "is " + string(n.Presence()) + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
+		state := string(n.Presence())
+		if why := n.DescribeLostRelays(); why != "" {
+			state = "unreachable (" + why + ")"
+		}
+		return "is " + state + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
 	}
 	if rep := reportOn(n, r); rep != nil {
 		return viewmodel.DescribeReport(rep)

@@ -183,6 +183,11 @@ func wasRunning(n *node.NodeView, component string) bool {
 // send fills in the result of the command on one robot. It does not wait for the timeout of a robot that
 // is known to be offline.
 func (r *programResult) send(ctx context.Context, v *operator.Operator, q operator.ProgramRequest, n *node.NodeView) {
+	if why := n.DescribeLostRelays(); why != "" {
+		r.Outcome, r.Code, r.Text = unreachable, api.Partly, fmt.Sprintf("%s has not received the command, because %s", n.ID, why)
+		r.Next = "check the power and the network connection of the relay, then run the command again"
+		return
+	}
 	if p := n.Presence(); p == node.PresenceOffline || p == node.PresenceShutDown {
 		r.Outcome, r.Code, r.Text = unreachable, api.Partly, fmt.Sprintf("%s is %s, and has not received the command", n.ID, p)
 		return

@@ -103,7 +103,7 @@ func (a *Assessment) countRobots() (online, all int) {
 func (a *Assessment) offlineProblem(s *model.Status) []model.Warning {
 	names := a.names(func(m *MemberHealth) bool {
 		return m.missed && m.Presence == model.Offline && !slices.ContainsFunc(s.Warnings, func(w model.Warning) bool {
-			return w.Code == "silent" && slices.Contains(w.Robots(), string(m.ID))
+			return (w.Code == "silent" || w.Code == "relay_offline") && slices.Contains(w.Robots(), string(m.ID))
 		})
 	})
 	if len(names) == 0 || s.Warns(cutOff...) {

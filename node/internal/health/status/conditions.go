@@ -161,6 +161,12 @@ var Conditions = []Condition{
 		Remedy: "Check the network and the firewall. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",
 	},
 	{
+		Code:   "relay_offline",
+		Cause:  "All relays of a member are offline, so the member cannot be reached.",
+		Remedy: "Check the power and the network of the relay. This warning raises no alert by itself: each unreachable robot raises the alert `silent`.",
+		warn:   warnLostRelays,
+	},
+	{
 		Code: "no_leader", Rule: "quorum", Severity: Critical,
 		Cause:  "A quorum is online but has elected no leader for a minute.",
 		Remedy: "Let the voters connect to each other: turn off client isolation and open the control port.",

@@ -33,6 +33,7 @@ var causation = []struct {
 	anyRobot bool
 }{
 	{causes: []string{"no_network", "revoked", "turned_away"}, effects: []string{"no_quorum"}, anyRobot: true},
+	{causes: []string{"relay_offline"}, effects: slices.Concat([]string{"silent"}, waitCodes)},
 	{causes: cutOff, effects: slices.Concat([]string{"silent", "quorum_at_risk"}, waitCodes), anyRobot: true},
 	{causes: []string{"secrets_unsealed"}, effects: slices.Concat(programCodes, updateCodes, waitCodes)},
 	{causes: []string{offlineCode, "silent", "disk_refuses", "robot_full", "no_inodes", "window_unusable"}, effects: waitCodes},

@@ -174,7 +174,11 @@ func (sn *Snapshot) explainUnreachable(w *model.NodeView, x *model.Explanation) 
 	if w.State != model.Unheard {
 		text = fmt.Sprintf("has been unreachable from %s for %s", x.SeenBy, seconds(w.SinceSeconds))
 	}
-	explainAs(x, "out_of_reach", "switch on the robot or check its network connection; it then updates automatically", "%s %s", w.ID, text)
+	next := "switch on the robot or check its network connection; it then updates automatically"
+	if len(w.LostRelays) > 0 {
+		text, next = text+": "+w.DescribeLostRelays(), lostRelayHint(w.LostRelays)+"; the robot then reconnects and updates automatically"
+	}
+	explainAs(x, "out_of_reach", next, "%s %s", w.ID, text)
 }
 
 const oneAtATime = "voters update one at a time"

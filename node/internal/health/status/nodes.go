@@ -62,6 +62,9 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 			addReport(&w, view)
 		}
 		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
+		if !w.Revoked && !w.Self && w.Presence() != model.ShutDown {
+			w.LostRelays = sn.lostRelays(m.Index)
+		}
 		out.Nodes = append(out.Nodes, w)
 	}
 	return out

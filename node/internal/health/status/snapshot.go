@@ -32,9 +32,11 @@ type Snapshot struct {
 
 	Members     map[member.Index]gossip.Member
 	LeftUnheard func(member.Index) bool // see gossip.Membership
-	Health      *reports.Table
-	Causes      *reports.Causes // may be nil
-	Events      []model.Event   // oldest first
+	// LostRelays returns the offline relays that separate this node from a member. It may be nil.
+	LostRelays func(member.Index) []member.ID
+	Health     *reports.Table
+	Causes     *reports.Causes // may be nil
+	Events     []model.Event   // oldest first
 	// Leader is the presumed Raft leader, if LeaderKnown.
 	Leader      member.Index
 	LeaderKnown bool
@@ -114,4 +116,6 @@ type Joining struct {
 	Invite     *join.Invite
 	WaitReason string
 	Queued     bool // admitted by the operator's node, and waiting for the voters
+	// OperatorOffline is set if a member responds, but cannot reach the operator's node.
+	OperatorOffline bool
 }

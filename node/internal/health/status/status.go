@@ -194,11 +194,13 @@ func (j *Joining) describe(s *model.Status) {
 			warn("not_joined", s.Text, quorumHint)
 			break
 		}
+		next := "check that starling agent runs on the operator's laptop and that this machine is on the same network; if the laptop's address has changed, create a new invite there: starling invite"
 		if j.WaitReason == "" {
 			s.NotJoined.Code = cause.JoinRequested
+		} else if j.OperatorOffline {
+			s.NotJoined.Code, next = cause.JoinAwaitsOperator, model.StartOperatorHint
 		}
-		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "),
-			"check that starling agent runs on the operator's laptop and that this machine is on the same network; if the laptop's address has changed, create a new invite there: starling invite")
+		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "), next)
 	default:
 		s.Text = j.Err.Error()
 		warn("not_joined", s.Text, "starling join FILE")

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -65,6 +66,11 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if m.Alone && mayBeAlone(sn.View, s) {
 		return
 	}
+	if lost := sn.lostRelays(sn.View.Self); len(lost) > 0 && (m.Alone || m.Relay.Reachability == model.OutboundOnly) {
+		warn(true, "no_relay", "check this machine's uplink; "+lostRelayHint(lost)+"; if a relay's address has changed, run: starling node reach ADDRESS",
+			"this node is cut off from the swarm, because it has no relay: %s or unreachable from here", model.DescribeLostRelays(lost))
+		return
+	}
 	if m.Relay.Reachability == model.OutboundOnly && m.Relay.Problem != "" {
 		warn(true, "no_relay", "switch on a member that accepts connections, or update Starling on it; if its address has changed, run: starling node reach ADDRESS",
 			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)
@@ -88,6 +94,46 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	}
 	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open (starling doctor tests them); then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
 		"this node (%s) cannot reach any other member (0 of %d)%s", self.Host, s.Members.Total-1, text)
+}
+
+func (sn *Snapshot) lostRelays(i member.Index) []member.ID {
+	if sn.LostRelays == nil {
+		return nil
+	}
+	return sn.LostRelays(i)
+}
+
+func lostRelayHint(relays []member.ID) string {
+	return "check the power and the network connection of " + model.JoinRelays(relays)
+}
+
+// warnLostRelays warns about the members that are cut off because their relays are offline.
+func warnLostRelays(c *localCheck) {
+	if c.View.Roster == nil || c.status.Warns("no_network", "no_relay", "revoked", "turned_away") {
+		return
+	}
+	var outages [][]member.ID
+	cutOff := map[string][]string{}
+	isMissed := func(id member.ID) bool {
+		m := c.View.Roster.ByID(id)
+		return m == nil || !c.status.MayBeOffline(m.Role.String())
+	}
+	for _, m := range c.View.Roster.Members {
+		if g, heard := c.Members[m.Index]; m.Revoked || m.Role == member.Operator || m.Index == c.View.Self || heard && g.State != gossip.Dead {
+			continue
+		}
+		if lost := c.lostRelays(m.Index); len(lost) > 0 && (isMissed(m.ID) || slices.ContainsFunc(lost, isMissed)) {
+			key := model.JoinRelays(lost)
+			if cutOff[key] = append(cutOff[key], string(m.ID)); len(cutOff[key]) == 1 {
+				outages = append(outages, lost)
+			}
+		}
+	}
+	for _, lost := range outages {
+		names := cutOff[model.JoinRelays(lost)]
+		c.warn(true, "relay_offline", lostRelayHint(lost)+"; to tolerate a failure, make another member reachable from outside",
+			"%s, so %s cannot be reached, but may still be running", model.DescribeLostRelays(lost), robotList(names)).about(names...)
+	}
 }
 
 // warnRevoked warns that this machine is revoked. There are two signs of that: this node's roster

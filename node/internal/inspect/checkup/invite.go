@@ -16,7 +16,8 @@ import (
 )
 
 // CheckInvite probes the operator's node at each address of an invite, which may be that of a relay. It
-// needs no node and no identity, and does not use up the invite.
+// needs no node and no identity, and does not use up the invite. Path.Request is NoRoute for a relay that
+// cannot reach the operator's node.
 func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
 	t, ok := cluster.Profiles[i.Profile]
 	if !ok {
@@ -50,19 +51,19 @@ func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
 				return
 			}
 			p.Outbound.FullPackets, p.Outbound.MaxPacketBytes = probePacketSize(ctx, h, addr)
-			if p.Outbound.Bulk == WrongKey && relaysTo(ctx, h, addr, i.Operator) {
+			if p.Outbound.Bulk != WrongKey {
+				return
+			}
+			// Behind a relay, the operator's node proves its key, and then refuses the protocol.
+			switch _, err := h.CallAt(ctx, addr, i.Operator, describeProtocol.Name, nil, 0); {
+			case errors.Is(err, p2p.ErrRefused):
 				p.Outbound.Bulk = OK
+			case errors.Is(err, p2p.ErrNoCircuit):
+				p.Request = NoRoute
 			}
 		})
 	}
 	probes.Wait()
 	cancel()
 	return paths, <-ran
-}
-
-// relaysTo reports whether the member at addr is a relay for the operator's node. That node proves its
-// key, and then refuses the protocol.
-func relaysTo(ctx context.Context, h *p2p.Host, addr string, operator envelope.Key) bool {
-	_, err := h.CallAt(ctx, addr, operator, describeProtocol.Name, nil, 0)
-	return errors.Is(err, p2p.ErrRefused)
 }

@@ -3,6 +3,7 @@ package diagnostics
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -79,6 +80,9 @@ func (ip *Inspector) Link(v *verified.View, m *member.Member) Link {
 
 func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*selfreport.Measurements, error) {
 	if g, ok := ip.Cluster.Members()[m.Index]; !ok || g.State != gossip.Alive && g.State != gossip.Suspect {
+		if why := ip.RPC.WhyNoResponse(m.ID); errors.Is(why, model.ErrRelayLost) {
+			return nil, fmt.Errorf("%s %w: %w", m.ID, model.ErrNoAnswer, why)
+		}
 		return nil, fmt.Errorf("%s is offline or unreachable", m.ID)
 	}
 	limited, cancel := context.WithTimeout(ctx, linksTimeout)

@@ -252,7 +252,7 @@ func (mt *Metrics) requestMetrics(ctx context.Context, to envelope.Key, d measur
 		if errors.Is(err, rpc.ErrRateLimited) {
 			return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, rpc.ErrRateLimited)
 		}
-		return nil, ErrMetricsUnheard
+		return nil, fmt.Errorf("%w: %w", ErrMetricsUnheard, mt.RPC.WhyNoResponse(member.ID(mt.Cluster.PeerName(to))))
 	}
 	return measure.ParseReport(data)
 }

@@ -224,7 +224,7 @@ type InviteRequest struct {
 	Role   string `json:"role"`
 	NoVote bool   `json:"no_vote"`
 	// Addresses are the host:port addresses at which robots reach this node's bulk listener. If it
-	// is empty, the node detects its own addresses.
+	// is empty, the node lists its own addresses, and those of members that can relay to it.
 	Addresses []string `json:"addresses"`
 }
 
@@ -262,7 +262,7 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 		return nil, fmt.Errorf(`%w: invalid role %q: expected "robot" or "base"`, model.ErrRequest, r.Role)
 	}
 	if len(r.Addresses) == 0 {
-		if r.Addresses = append(ad.RelayAddresses(), ad.Discovery.InviteAddresses(v)...); len(r.Addresses) == 0 {
+		if r.Addresses = ad.InviteAddresses(v); len(r.Addresses) == 0 {
 			return nil, fmt.Errorf("%w: this machine has no network connection, so robots cannot reach it; connect it to the robots' network, or specify an address", model.ErrRequest)
 		}
 	}

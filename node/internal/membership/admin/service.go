@@ -44,8 +44,8 @@ type Config struct {
 	History   *history.Log
 	// NodeByID returns the status of a member.
 	NodeByID func(member.ID) (*model.NodeView, error)
-	// RelayAddresses returns the addresses through which robots reach this node while it is relayed.
-	RelayAddresses func() []string
+	// InviteAddresses returns the default addresses of an invite.
+	InviteAddresses func(*verified.View) []string
 	// Disconnect ends the image transfers with a revoked member.
 	Disconnect func(envelope.Key)
 	Log        *slog.Logger

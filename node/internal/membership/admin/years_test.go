@@ -35,6 +35,7 @@ var sizeLimits = map[string]int64{
 	"peers":         256,      // one address per roster slot
 	"addresses":     3 << 10,  // twelve addresses and four names per roster slot
 	"absences":      128,      // one entry per roster slot
+	"relays":        128,      // one entry per roster slot
 	"reports":       1 << 10,  // one report per roster slot
 	"trust":         64,       // 200 bytes for each release in the list, 2 KiB for each root
 	"roster":        128,      // 110 bytes per member; a renewal is due from 960 members

@@ -52,8 +52,13 @@ type Joiner struct {
 
 	// Queued is true while the operator's node has admitted this node, but the voters have not
 	// decided on it.
-	Queued     atomic.Bool
-	waitReason atomic.Pointer[string]
+	Queued atomic.Bool
+	// OperatorOffline is true while a member responds, but cannot reach the operator's node.
+	OperatorOffline atomic.Bool
+	waitReason      atomic.Pointer[string]
+	// responded is the address of the latest response. It is tried first, because a request to any other
+	// address would reuse its connection, and make that address appear to work. Join owns it.
+	responded string
 }
 
 // errWait means that the operator's node has admitted this node, but the voters have not decided on
@@ -86,16 +91,20 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		}
 		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
 		if !search {
-			lastResponse = time.Now()
+			lastResponse, jn.responded = time.Now(), addr
 		}
 		next := "check that \"starling agent\" is running on the operator's laptop, and that this machine can reach the laptop; if the laptop is behind NAT, run \"starling node reach\" there with this machine's address"
 		why := jn.describeWait(err)
 		explanation := why
+		offline := search && errors.Is(err, p2p.ErrNoCircuit)
 		if errors.Is(err, errWait) {
 			explanation, next = join.Wait.Text(), "bring an offline voter back online"
+		} else if offline {
+			next = model.StartOperatorHint
 		}
 		jn.Log.Warn("cannot join the swarm yet; retrying", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
+		jn.OperatorOffline.Store(offline)
 		jn.setWaitReason(why)
 		select {
 		case <-ctx.Done():
@@ -118,11 +127,21 @@ func retryDelay(t cluster.Timing, unreachable time.Duration) time.Duration {
 // errOwnAddresses means that an invite has no address that leads to another node.
 var errOwnAddresses = errors.New("all addresses in the invite point to this machine")
 
+// A noCircuitError means that the member at addr cannot reach the operator's node.
+type noCircuitError struct {
+	error
+	addr string
+}
+
+func (e *noCircuitError) Unwrap() error { return e.error }
+
 // describeWait returns the reason that status shows after a join request has failed with err.
 func (jn *Joiner) describeWait(err error) string {
 	i := jn.Invite
 	why := "the operator's node at " + strings.Join(i.Addrs, ", ") + " " + rpc.WhyUnreachable(err)
-	switch {
+	switch relay, viaRelay := errors.AsType[*noCircuitError](err); {
+	case viaRelay:
+		why = "the operator's laptop is offline: the swarm responds at " + relay.addr + ", but only the laptop that created the invite can admit this machine"
 	case errors.Is(err, errOwnAddresses):
 		why = fmt.Sprintf("%v (%s), and the operator's node was not found on the local network", err, strings.Join(i.Addrs, ", "))
 	case jn.Discovery.HasNoNetwork():
@@ -147,7 +166,11 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 	if search {
 		searching.Go(func() { found = jn.Discovery.Neighbours(ctx, i.Swarm) })
 	}
-	r, addr, err := jn.requestJoinAt(ctx, i.Addrs, i, q)
+	addrs := i.Addrs
+	if jn.responded != "" {
+		addrs = withFirst(jn.responded, addrs)
+	}
+	r, addr, err := jn.requestJoinAt(ctx, addrs, i, q)
 	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || errors.Is(err, p2p.ErrBusy) || ctx.Err() != nil {
 		return r, addr, err
 	}
@@ -158,7 +181,7 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 			near = append(near, a)
 		}
 	}
-	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) {
+	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) || errors.Is(again, p2p.ErrNoCircuit) {
 		return r, addr, again
 	}
 	return nil, "", err
@@ -174,6 +197,12 @@ func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Inv
 		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
 		data, err := jn.RPC.Bulk.CallAt(ctx, addr, i.Operator, join.Protocol, q.Encode(), join.MaxReplyBytes)
 		cancel()
+		if errors.Is(err, p2p.ErrBusy) { // the other addresses lead to the same node
+			return nil, addr, err
+		}
+		if errors.Is(err, p2p.ErrNoCircuit) {
+			err = &noCircuitError{err, addr}
+		}
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -193,6 +222,11 @@ func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Inv
 	return nil, "", errors.Join(errs...)
 }
 
+// withFirst returns a copy of addrs that begins with first.
+func withFirst(first string, addrs []string) []string {
+	return append([]string{first}, slices.DeleteFunc(slices.Clone(addrs), func(a string) bool { return a == first })...)
+}
+
 // saveMembership records in the state directory that this node has joined a swarm.
 func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) error {
 	if err := halt.Create(jn.Cluster.Dir.Path("halt"), i.Swarm); err != nil {
@@ -202,7 +236,7 @@ func (jn *Joiner) saveMembership(i *join.Invite, r *join.Reply, addr string) err
 		return err
 	}
 	// The address that has worked comes first. It may have been found on the local network.
-	addrs := append([]string{addr}, slices.DeleteFunc(slices.Clone(i.Addrs), func(a string) bool { return a == addr || jn.Discovery.IsOwnAddress(a) })...)
+	addrs := slices.DeleteFunc(withFirst(addr, i.Addrs), jn.Discovery.IsOwnAddress)
 	jn.Cluster.SetMembership(statedir.Membership{
 		Format: 1, Swarm: i.Swarm, Root: i.Root, Index: r.Index, ID: r.ID, Operator: i.Operator, Addrs: addrs,
 	})

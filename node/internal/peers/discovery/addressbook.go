@@ -119,12 +119,15 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 	for {
 		select {
 		case <-ctx.Done():
-			return errors.Join(ds.Book.Save(), ds.Absences.Save(), ds.Paths.directory.save(ds.Cluster.View()))
+			return errors.Join(ds.Book.Save(), ds.Absences.Save(), ds.LastRelays.save(), ds.Paths.directory.save(ds.Cluster.View()))
 		case <-ds.Cluster.Gossip.Changes():
 			members, changed := ds.Cluster.Gossip.Members(), false
 			for i, m := range members {
 				if i < len(seen) && seen[i] == m {
 					continue
+				}
+				if m.Relayed {
+					ds.LastRelays.observe(m.Index)
 				}
 				if m.Index != ds.Cluster.View().Self && m.Meta.Bulk != 0 {
 					ds.Book.Learn(join.Address{Member: m.Index, Host: m.Host, Gossip: m.Port, Bulk: m.Meta.Bulk, Control: m.Meta.Control}, false)
@@ -144,7 +147,7 @@ func (ds *Service) TrackMembers(ctx context.Context) error {
 			}
 		case <-tick.C:
 			v := ds.Cluster.View()
-			if err := errors.Join(ds.Book.Save(), ds.Paths.directory.save(v)); err != nil {
+			if err := errors.Join(ds.Book.Save(), ds.LastRelays.save(), ds.Paths.directory.save(v)); err != nil {
 				ds.Log.Warn("cannot save the members' addresses", "err", err)
 			}
 			ds.Absences.Observe(v.Now(), ds.Cluster.Started, v, ds.Cluster.Members())

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
@@ -31,36 +32,56 @@ func (p *Paths) keep(key envelope.Key, host string) {
 	p.directory.update(key, func(e *directoryEntry) { e.given = host })
 }
 
-// keepInviteAddress keeps the address through which this node has joined, unless it is on a local
-// network. The member there is the operator's node or one of its relays.
-func (p *Paths) keepInviteAddress(ctx context.Context) {
-	addrs := p.cfg.Cluster.Membership.Addrs
-	if len(addrs) == 0 {
-		return
+// keepInviteAddresses keeps the addresses of the invite at which members respond, unless this node has
+// joined on a local network. The first address is the one through which it has joined. The others lead
+// to further relays, which may be the only ones that are online at the next start.
+func (p *Paths) keepInviteAddresses(ctx context.Context) {
+	ms := &p.cfg.Cluster.Membership
+	hasGiven := func(key envelope.Key) bool { return p.directory.lookup(key).given != "" }
+	attempts, isNew := 1, !slices.ContainsFunc(p.otherMembers(), hasGiven)
+	if isNew {
+		attempts = maxAttempts
 	}
-	host, _, err := net.SplitHostPort(addrs[0])
-	ip, _ := netip.ParseAddr(host) // it may be a name
-	kept := func(key envelope.Key) bool { return p.directory.lookup(key).given != "" }
-	if err != nil || p.machine.Load().isLocal(ip) || slices.ContainsFunc(p.otherMembers(), kept) {
-		return
-	}
-	for _, a := range p.book.All() {
-		if key := p.cfg.Cluster.View().KeyOf(a.Member); hostPort(a.Host, a.Bulk) == addrs[0] && !key.IsZero() {
-			p.keep(key, host)
+	var probes sync.WaitGroup
+	defer probes.Wait()
+	book := p.book.All()
+	for n, addr := range ms.Addrs {
+		host, _, err := net.SplitHostPort(addr)
+		ip, _ := netip.ParseAddr(host) // it may be a name
+		unusable := err != nil || p.machine.Load().isLocal(ip)
+		var advertiser envelope.Key
+		if i := slices.IndexFunc(book, func(a join.Address) bool { return hostPort(a.Host, a.Bulk) == addr }); i >= 0 {
+			advertiser = p.cfg.Cluster.View().KeyOf(book[i].Member)
+		}
+		isKnown := func(key envelope.Key) bool { return slices.Contains(p.Outside(key), host) }
+		switch joinedAt := n == 0 && isNew; {
+		case unusable && n == 0:
 			return
+		case joinedAt && !advertiser.IsZero():
+			p.keep(advertiser, host)
+		case joinedAt || !unusable && advertiser.IsZero() && !slices.ContainsFunc(p.otherMembers(), isKnown):
+			probes.Go(func() {
+				if key, ok := p.awaitMember(ctx, addr, attempts); ok && (joinedAt || key != ms.Operator && !hasGiven(key)) {
+					p.keep(key, host)
+				}
+			})
 		}
 	}
-	for attempt := range maxAttempts {
-		key, err := p.identify(ctx, addrs[0])
+}
+
+// awaitMember is like identify, but retries with backoff.
+func (p *Paths) awaitMember(ctx context.Context, addr string, attempts int) (key envelope.Key, ok bool) {
+	for attempt := range attempts {
+		key, err := p.identify(ctx, addr)
 		if err == nil {
-			p.keep(key, host)
-			return
+			return key, true
 		}
-		p.cfg.Log.Debug("no member at the invite's address", "addr", addrs[0], "err", err)
+		p.cfg.Log.Debug("no member at the invite's address", "addr", addr, "err", err)
 		if errors.Is(err, p2p.ErrRefused) || !async.Sleep(ctx, p.cfg.Cluster.Timing.Retry<<attempt) {
-			return
+			break
 		}
 	}
+	return key, false
 }
 
 // bulkPort is the default bulk port.

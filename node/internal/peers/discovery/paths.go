@@ -60,7 +60,7 @@ func (p *Paths) Run(ctx context.Context) error {
 	loops.Go(func() { p.directory.queue.run(ctx, backoff, p.exchange) })
 	loops.Go(func() { p.probes.run(ctx, backoff, p.findShortcut) })
 	loops.Go(func() { p.reroutes.run(ctx, backoff, p.reroute) })
-	loops.Go(func() { p.keepInviteAddress(ctx) })
+	loops.Go(func() { p.keepInviteAddresses(ctx) })
 	loops.Wait()
 	return nil
 }
@@ -202,7 +202,7 @@ func (p *Paths) memberChanged(key envelope.Key, was, is gossip.Member) {
 	if moved || returned && (e.failed || e.refused || hasFurther && was.Host != "") {
 		p.directory.expire(key)
 	}
-	if returned && hasFurther {
+	if returned && (hasFurther || len(p.cfg.Addresses) > 0) {
 		p.directory.want(key)
 	}
 	p.checkShortcut(key)

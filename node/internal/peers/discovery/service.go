@@ -44,6 +44,8 @@ type Service struct {
 	Paths    *Paths
 	Absences Absences
 	Clones   Clones
+	// LastRelays may be used once the node is ready.
+	LastRelays *LastRelays
 
 	// Contact sends an authenticated request to the member with this key at a bulk address. It must
 	// be set before gossip starts.
@@ -63,6 +65,7 @@ type Service struct {
 func New(cfg Config) *Service {
 	ds := &Service{Config: cfg, recheck: make(chan struct{}, 1), recheckNow: make(chan chan<- bool)}
 	ds.Paths = newPaths(&ds.Config, ds.RecheckAddress)
+	ds.LastRelays = &LastRelays{cluster: cfg.Cluster, byMember: map[member.Index]lastRelays{}}
 	return ds
 }
 
@@ -79,6 +82,9 @@ func (ds *Service) Open() {
 	}
 	if err := ds.Absences.Open(ds.Cluster.Dir.Path("absences")); err != nil {
 		ds.Log.Warn("cannot read the saved list of offline members; starting without it", "err", err)
+	}
+	if err := ds.LastRelays.open(ds.Cluster.Dir.Path("relays")); err != nil {
+		ds.Log.Warn("cannot read the saved list of relays; starting without it", "err", err)
 	}
 }
 

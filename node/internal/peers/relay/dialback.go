@@ -3,8 +3,10 @@ package relay
 import (
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -32,7 +34,8 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 		return nil, err
 	}
 	v, t := s.Cluster.View(), s.Cluster.Timing
-	if r, me := s.verdict(), v.Me(); me == nil || r == model.OutboundOnly || r != model.Reachable && !isAnchor(v, me) {
+	r, me := s.verdict(), v.Me()
+	if me == nil || r != model.Reachable && !isAnchor(v, me) {
 		return []byte{inconclusive}, nil
 	}
 	m := v.Member(peer)
@@ -44,6 +47,12 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 		return nil, err
 	}
 	defer done()
+	if r == model.OutboundOnly {
+		if s.confirmsBase(ctx, m) {
+			return []byte{dialedBack}, nil
+		}
+		return []byte{inconclusive}, nil
+	}
 	known := s.awaitAddress(ctx, peer, addr)
 	if unknownFor := s.requesters.noteAddress(m.Index, known); known {
 		err = s.RPC.Control.Probe(ctx, addr.String(), peer)
@@ -52,7 +61,7 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 	} else {
 		err = errors.New("this node does not know that address for the member")
 	}
-	if err == nil {
+	if err == nil || r != model.Reachable && s.confirmsBase(ctx, m) {
 		return []byte{dialedBack}, nil
 	}
 	s.Log.Debug("cannot dial back", "peer", s.Cluster.PeerName(peer), "addr", addr, "err", err)
@@ -64,6 +73,19 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 		return []byte{inconclusive}, nil // the link is congested
 	}
 	return []byte{notDialed}, nil
+}
+
+// confirmsBase reports whether m is a base station that this node reaches at an outside address, while
+// this node is an operator's node and the only anchor. Such a laptop may be behind NAT itself. It would
+// otherwise leave the swarm without any member that can give a verdict or be a relay.
+func (s *Service) confirmsBase(ctx context.Context, m *member.Member) bool {
+	at, known := s.Discovery.Book.Lookup(m.Index)
+	if e := s.Cluster.View().Electorate; !known || !s.Cluster.OperatorNode || m.Role != member.Base || e != nil && len(e.Voters) > 1 {
+		return false
+	}
+	return slices.ContainsFunc(s.Discovery.Paths.Outside(m.Key), func(host string) bool {
+		return s.RPC.Control.Probe(ctx, net.JoinHostPort(host, strconv.Itoa(int(at.Control))), m.Key) == nil
+	})
 }
 
 // awaitAddress reports whether addr is one of the addresses at which this node dials the member anyway.

@@ -4,6 +4,7 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -13,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -74,7 +74,7 @@ func (s *Service) State() model.RelayState {
 		state.Wanted, state.Relays = s.wanted(), s.Cluster.Gossip.Relays(v.Self)
 	}
 	if state.Wanted && len(state.Relays) == 0 {
-		state.Problem = s.choice.problem()
+		state.Problem = cmp.Or(model.DescribeLostRelays(s.Discovery.LastRelays.Lost(s.Cluster.View().Self)), s.choice.problem())
 	}
 	return state
 }
@@ -95,6 +95,9 @@ func (s *Service) setVerdict(r model.Reachability) {
 	before := s.reachability
 	s.reachability = r
 	s.mu.Unlock()
+	if r == model.Reachable {
+		s.Discovery.LastRelays.ForgetOwn()
+	}
 	switch {
 	case r == before:
 		return
@@ -113,6 +116,7 @@ func (s *Service) HostConfig(class pace.Class) *p2p.RelayConfig {
 	cfg := &p2p.RelayConfig{Relays: s.relaysTo, Allow: s.mayRelay}
 	if class == pace.Bulk {
 		cfg.ConnectBack, cfg.TryStrangerAt = s.askToConnect, true
+		cfg.Allow = func(from, to envelope.Key) bool { return s.mayRelay(from, to) || s.mayRelayJoin(from, to) }
 		cfg.Pace = func(ctx context.Context, bytes int) error { return s.RPC.Limiter.Wait(ctx, pace.Bulk, bytes) }
 	}
 	return cfg
@@ -148,19 +152,12 @@ func (s *Service) relaysTo(peer envelope.Key) (keys []envelope.Key) {
 	return keys
 }
 
-// mayRelay allows connections from and to the members for which this node is a relay. A non-member may
-// only connect to a relayed operator's node, which lets it do nothing but join.
+// mayRelay allows connections between members if this node is a relay for one of them.
 func (s *Service) mayRelay(from, to envelope.Key) bool {
 	v := s.Cluster.View()
 	source, target := v.Member(from), v.Member(to)
-	if target == nil {
-		return false
-	}
-	relays := s.Cluster.Gossip.Relays(target.Index)
-	if source == nil {
-		return target.Role == member.Operator && len(relays) > 0 && !s.wanted()
-	}
-	return slices.Contains(relays, v.Self) || slices.Contains(s.Cluster.Gossip.Relays(source.Index), v.Self)
+	return source != nil && target != nil &&
+		(slices.Contains(s.Cluster.Gossip.Relays(target.Index), v.Self) || slices.Contains(s.Cluster.Gossip.Relays(source.Index), v.Self))
 }
 
 func (s *Service) askToConnect(ctx context.Context, peer envelope.Key) error {

@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -155,20 +154,6 @@ func (s *Service) handleSession(_ context.Context, stream *p2p.Stream) {
 	}
 	err := s.Cluster.Gossip.Relay(m.Index, stream)
 	s.Log.Debug("relay session ended", "peer", m.ID, "err", err)
-}
-
-// InviteAddresses returns the bulk addresses of this node's relays. Robots join through those, because
-// they cannot connect to this node.
-func (s *Service) InviteAddresses() (out []string) {
-	for _, i := range s.Cluster.Gossip.Relays(s.Cluster.View().Self) {
-		g, _ := s.Cluster.Gossip.Lookup(i)
-		for _, host := range slices.Concat(s.Discovery.Paths.Further(s.Cluster.View().KeyOf(i)), []string{s.choice.hostOf(i)}) {
-			if addr := net.JoinHostPort(host, strconv.Itoa(int(g.Meta.Bulk))); host != "" && g.Meta.Bulk != 0 && !slices.Contains(out, addr) {
-				out = append(out, addr)
-			}
-		}
-	}
-	return out
 }
 
 // candidates lists the members that could be this node's relays.

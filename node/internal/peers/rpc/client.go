@@ -30,6 +30,8 @@ type Client struct {
 	Log     *slog.Logger
 	// HasSeat reports whether a member may use the protocols that are for voters only.
 	HasSeat func(*verified.View, *member.Member) bool
+	// LostRelays returns the offline relays that separate this node from a member. It may be nil.
+	LostRelays func(member.Index) []member.ID
 	// Limiter applies the rate limits. It must be set before the hosts run.
 	Limiter interface {
 		Wait(ctx context.Context, c pace.Class, bytes int) error

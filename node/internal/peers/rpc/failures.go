@@ -72,7 +72,27 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 		return cause.Errorf(unreachable, "%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
 	}
 	rc.Log.Debug("cannot send a request to a member", "member", who, "err", err)
-	return cause.Errorf(unreachable, "%s %w: it is offline or unreachable, or its link is too slow", who, model.ErrNoAnswer)
+	return cause.Errorf(unreachable, "%s %w: %w", who, model.ErrNoAnswer, rc.WhyNoResponse(member.ID(who)))
+}
+
+// WhyNoResponse explains to users why a member does not respond. The error wraps model.ErrRelayLost if the
+// failure of relays is the reason.
+func (rc *Client) WhyNoResponse(id member.ID) error {
+	const usual = "it is offline or unreachable, or its link is too slow"
+	m, err := rc.Member(id)
+	if err != nil || rc.LostRelays == nil {
+		return errors.New(usual)
+	}
+	if lost := rc.LostRelays(m.Index); len(lost) > 0 {
+		return fmt.Errorf("it %w, and %s", model.ErrRelayLost, model.DescribeLostRelays(lost))
+	}
+	v := rc.Cluster.View()
+	for _, i := range []member.Index{m.Index, v.Self} { // gossip takes seconds to detect a relay's failure
+		if relays := rc.Cluster.Gossip.Relays(i); len(relays) == 1 && relays[0] != v.Self && relays[0] != m.Index {
+			return fmt.Errorf("%s, or the only relay, %s, has failed", usual, v.NameOf(relays[0]))
+		}
+	}
+	return errors.New(usual)
 }
 
 // WhyUnreachable returns a short explanation for users of why a connection to an address failed.
@@ -80,6 +100,8 @@ func WhyUnreachable(err error) string {
 	switch {
 	case errors.Is(err, p2p.ErrBusy):
 		return "is busy with other connections"
+	case errors.Is(err, p2p.ErrNoCircuit):
+		return "is offline (the member at its address cannot reach it)"
 	case errors.Is(err, p2p.ErrWrongKey):
 		return "responds with an unexpected key (another machine may have this address)"
 	case errors.As(err, new(*net.DNSError)):

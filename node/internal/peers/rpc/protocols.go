@@ -10,9 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -63,8 +61,8 @@ func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string,
 }
 
 // Admit decides whether a peer may open a protocol. A peer that is not in the roster may only
-// request to join, on an operator node or through a relay to one. Handlers of voter-only protocols check the peer's
-// role again.
+// request to join, on an operator node or through a circuit to one; RelayConfig.Allow checks the
+// circuit's destination. Handlers of voter-only protocols check the peer's role again.
 func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	switch ready, joining := rc.Cluster.IsReady(), rc.protocol(protocol).Joining; {
 	case !ready && joining:
@@ -82,7 +80,7 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	}
 	v := rc.Cluster.View()
 	m := v.Member(peer)
-	if m == nil && protocol == p2p.CircuitProtocol && rc.hasRelayedOperator(v) {
+	if m == nil && protocol == p2p.CircuitProtocol {
 		return nil
 	}
 	if m == nil {
@@ -92,12 +90,6 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 		return fmt.Errorf("%w: %s is not a voter", model.ErrStranger, m.ID)
 	}
 	return nil
-}
-
-func (rc *Client) hasRelayedOperator(v *verified.View) bool {
-	return slices.ContainsFunc(v.Roster.Members, func(m member.Member) bool {
-		return m.Role == member.Operator && len(rc.Cluster.Gossip.Relays(m.Index)) > 0
-	})
 }
 
 // Apart from images and documents, only outgoing requests wait for the rate limiter, in
