@@ -104,11 +104,12 @@ func (b *bench) once(ctx context.Context, s setup) (result, error) {
 }
 
 // systems returns the systems that are named in picked and can run on this machine. It prints the
-// reason for each named system that it skips. If picked is empty, all systems are considered.
+// reason for each named system that it skips. If picked is empty, all systems are considered,
+// except for the plain servers, whose congestion control may need root.
 func (b *bench) systems(picked []string, limited bool) []system {
 	var out []system
 	for _, s := range systems {
-		if len(picked) > 0 && !slices.Contains(picked, s.name) {
+		if (len(picked) > 0 || s.congestion != "") && !slices.Contains(picked, s.name) {
 			continue
 		}
 		why := s.missing()
@@ -149,6 +150,8 @@ type system struct {
 	// ownLimit is true if the system can limit its own uplink as accurately as the kernel, so that
 	// rate-limited cases can run without root.
 	ownLimit bool
+	// congestion is the TCP congestion control of a plain server, and empty for other systems.
+	congestion string
 }
 
 var systems = []system{
@@ -156,7 +159,12 @@ var systems = []system{
 	{name: "torrent", pkg: "torrent", ownLimit: true},
 	{name: "libtorrent", script: "rasterbar/member.py", needs: []string{"libtorrent"}},
 	{name: "aria2", pkg: "aria2", needs: []string{"aria2c"}},
+	{name: serverCubic, pkg: "server", congestion: "cubic"},
+	{name: serverBBR, pkg: "server", congestion: "bbr"},
 }
+
+// The plain servers send one TCP copy per robot from the laptop.
+const serverCubic, serverBBR = "server-cubic", "server-bbr"
 
 func find(name string) (system, error) {
 	for _, s := range systems {

@@ -42,9 +42,9 @@ func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink in
 }
 
 // newFleetOn is like newFleet, but uses the given network. The fleet takes ownership of the
-// network.
-func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
-	f, err := b.newOperator(ctx, self, network)
+// network. initFlags are further flags for "starling init".
+func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork, initFlags ...string) (*fleet, error) {
+	f, err := b.newOperator(ctx, self, network, initFlags...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,13 +59,13 @@ func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwo
 
 // newOperator creates a fleet whose robots have not been started yet. The fleet takes ownership of
 // network.
-func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork) (*fleet, error) {
+func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork, initFlags ...string) (*fleet, error) {
 	dir, err := os.MkdirTemp(b.dir, "fleet-")
 	if err != nil {
 		return nil, errors.Join(err, network.close())
 	}
 	f := &fleet{b: b, dir: dir, self: self, robots: len(network.members) - 1, netns: network}
-	if err := f.bootstrap(ctx); err != nil {
+	if err := f.bootstrap(ctx, initFlags); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
@@ -93,8 +93,8 @@ func (f *fleet) socket(i int) string {
 }
 
 // bootstrap starts the operator's node, ships release 1.0 and writes an invite.
-func (f *fleet) bootstrap(ctx context.Context) error {
-	if _, err := f.run(ctx, "init", "orchard", "--dir", f.home()); err != nil {
+func (f *fleet) bootstrap(ctx context.Context, initFlags []string) error {
+	if _, err := f.run(ctx, append([]string{"init", "orchard", "--dir", f.home()}, initFlags...)...); err != nil {
 		return err
 	}
 	if err := f.start(0, "agent", "--dir", f.home()); err != nil {

@@ -304,7 +304,7 @@ func (f *fleet) follow(ctx context.Context, i int, version string, began time.Ti
 
 // forecastLinkCases lists the link cases that have a scenario of the same name in the directory
 // swarms.
-var forecastLinkCases = []linkCase{delayCase, lossCase, burstsCase, canaryCase}
+var forecastLinkCases = []linkCase{delayCase, lossCase, burstsCase, canaryCase, weakUplinksCase, oneChannelCase}
 
 // forecast prints netsim's prediction for case c side by side with the results of real rollouts.
 func (c linkCase) forecast(b *bench, ctx context.Context) error {
@@ -345,7 +345,7 @@ func (c linkCase) phases(ctx context.Context, b *bench, im *image, round int) (a
 	ctx, cancel := context.WithTimeoutCause(ctx, b.limit, errTimeLimit)
 	defer cancel()
 	began := time.Now()
-	each := make([][]phase, linkRobots+1)
+	each := make([][]phase, t.robots+1)
 	_, _, err = t.rollOut(ctx, func(ctx context.Context, i int) (err error) {
 		each[i], err = t.follow(ctx, i, nextVersion, began)
 		return err

@@ -1,28 +1,35 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 )
 
-// A linkCase is a transfer from one laptop to linkRobots robots over an emulated link.
+// A linkCase is a transfer from one laptop to several robots over an emulated link.
 type linkCase struct {
 	name, about string
 	uplink      uplink
 	link        link
 	sizeMiB     int
+	// robots is the size of the fleet. Zero means linkRobots.
+	robots int
+	// initFlags are further flags for "starling init".
+	initFlags []string
 	// canary limits the transfer to the first robot, which downloads alone.
 	canary bool
 	// aim is the target time as a multiple of the best possible time. Zero means no target.
 	aim    float64
 	rivals []string
-	// neighbour is the direction of a UDP stream that runs before and during the transfer. Nil
-	// means no stream.
-	neighbour *direction
+	// noSlowerThan names a rival whose time is a second target. It may be empty.
+	noSlowerThan string
+	// neighbour is a UDP stream that runs before and during the transfer. Nil means no stream.
+	neighbour *flow
 	// stability polls all nodes for suspected members and leader changes during the transfer.
 	stability bool
 }
@@ -33,33 +40,57 @@ const (
 	leadIn = 5 * time.Second
 	// A competing system that needs more than slowRival times the best possible time runs for only
 	// one round.
-	slowRival = 4
+	slowRival = 10
 )
 
 const ms = time.Millisecond
 
-var bitTorrents = []string{"aria2", "libtorrent"}
+var (
+	mainRivals = []string{"aria2", serverCubic, serverBBR}
+	allRivals  = slices.Concat(mainRivals, []string{"libtorrent"})
+)
 
 var (
 	delayCase = linkCase{
-		name: "link-delay", about: "32 MiB, 20 Mbit/s, 60 ms round trip", aim: 1.2, rivals: bitTorrents,
+		name: "link-delay", about: "32 MiB, 20 Mbit/s, 60 ms round trip", aim: 1.2, rivals: allRivals,
 		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms},
 	}
 	lossCase = linkCase{
-		name: "link-loss", about: "32 MiB, 20 Mbit/s, 60 ms round trip, 2 % loss", aim: 1.25, rivals: bitTorrents,
+		name: "link-loss", about: "32 MiB, 20 Mbit/s, 60 ms round trip, 2 % loss", aim: 1.25, rivals: allRivals,
 		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms, Loss: 0.02},
 	}
 	burstsCase = linkCase{
-		name: "link-bursts", about: "32 MiB, 20 Mbit/s, 70 ms round trip, 10 % loss in bursts", aim: 1.4, rivals: bitTorrents,
+		name: "link-bursts", about: "32 MiB, 20 Mbit/s, 70 ms round trip, 10 % loss in bursts", aim: 1.4, rivals: allRivals,
 		sizeMiB: 32, uplink: radioUplink(20), link: link{Delay: 30 * ms, Jitter: 10 * ms, Loss: 0.1, Burst: 3},
 	}
 	canaryCase = linkCase{
-		name: "link-canary", about: "16 MiB to one canary, 5 Mbit/s, 250 ms round trip, 15 % loss in bursts", aim: 1.6, rivals: bitTorrents,
+		name: "link-canary", about: "16 MiB to one canary, 5 Mbit/s, 250 ms round trip, 15 % loss in bursts", aim: 1.6, rivals: allRivals,
 		sizeMiB: 16, uplink: radioUplink(5), link: link{Delay: 100 * ms, Jitter: 50 * ms, Loss: 0.15, Burst: 3}, canary: true,
 	}
 	fadesCase = linkCase{
-		name: "link-fades", about: "64 MiB, 20 Mbit/s, each robot unreachable for 5 s in every 20 s", aim: 1.5, rivals: bitTorrents,
+		name: "link-fades", about: "64 MiB, 20 Mbit/s, each robot unreachable for 5 s in every 20 s", aim: 1.5, rivals: allRivals,
 		sizeMiB: 64, uplink: radioUplink(20), link: link{Delay: 5 * ms, FadeEvery: 20 * time.Second, FadeFor: 5 * time.Second},
+	}
+	farCase = linkCase{
+		name: "link-far", about: "32 MiB, 10 Mbit/s, 300 ms round trip, 20 % loss", aim: 1.5, rivals: mainRivals,
+		sizeMiB: 32, uplink: radioUplink(10), link: link{Delay: 150 * ms, Loss: 0.2},
+	}
+	slowCase = linkCase{
+		name: "link-slow", about: "12 MiB, 2 Mbit/s, 600 ms round trip, 3 % loss, profile mesh", aim: 1.4, rivals: mainRivals,
+		sizeMiB: 12, uplink: radioUplink(2), link: link{Delay: 300 * ms, Loss: 0.03}, initFlags: []string{"--profile", "mesh"},
+	}
+	weakUplinksCase = linkCase{
+		name: "weak-uplinks", about: "24 MiB to 6 robots that send 1 Mbit/s, the laptop 40 Mbit/s, 50 ms round trip, 1 % loss",
+		aim: 1.25, noSlowerThan: serverBBR, rivals: mainRivals,
+		sizeMiB: 24, robots: 6, link: link{Delay: 25 * ms, Loss: 0.01},
+		uplink: uplink{
+			bitsPerSec: 1e6, bucketBytes: 16 << 10, queue: defaultQueue,
+			laptop: &uplink{bitsPerSec: 40e6, bucketBytes: 32 << 10, queue: defaultQueue},
+		},
+	}
+	oneChannelCase = linkCase{
+		name: "one-channel", about: "8 MiB to 12 robots on one channel of 20 Mbit/s, 4 ms round trip, 2 % loss", aim: 1.3, rivals: mainRivals,
+		sizeMiB: 8, robots: 12, uplink: radioUplink(100), link: link{Delay: 2 * ms, Loss: 0.02, ChannelRate: 20e6}, neighbour: ping(3, 4),
 	}
 	sharedCase = linkCase{
 		name: "shared-channel", about: "8 MiB, one channel of 10 Mbit/s, 2 % loss: are members suspected, does the leader change?",
@@ -74,7 +105,7 @@ func badLinkCases() (all []benchCase) {
 			all = append(all, benchCase{c.name, c.about, c.run})
 		}
 	}
-	add(delayCase, lossCase, burstsCase, canaryCase, fadesCase)
+	add(delayCase, lossCase, burstsCase, canaryCase, fadesCase, farCase, slowCase, weakUplinksCase, oneChannelCase)
 	all = append(all, benchCase{"link-first-start", "4 robots join and run their first release, with the fades of link-fades", (*bench).firstStart})
 	add(lossCase.withoutBBR(2), burstsCase.withoutBBR(4), canaryCase.withoutBBR(5))
 	for _, c := range append(neighbourCases(), sharedCase) {
@@ -85,29 +116,33 @@ func badLinkCases() (all []benchCase) {
 
 // withoutBBR returns a copy of case c in which the hosts do not allow BBR congestion control. aim
 // is the target time of the new case, as a multiple of the best possible time. The new case skips
-// the competing systems, because they use CUBIC whether or not BBR is allowed.
+// the competing systems, because their results would be the same as in case c.
 func (c linkCase) withoutBBR(aim float64) linkCase {
 	c.about, c.name = c.name+" with BBR refused", c.name+"-nobbr"
 	c.uplink.refuseBBR, c.aim, c.rivals = true, aim, nil
 	return c
 }
 
+// fleetSize returns the number of robots.
+func (c linkCase) fleetSize() int { return cmp.Or(c.robots, linkRobots) }
+
 // receivers returns how many robots must receive the image.
 func (c linkCase) receivers() int {
 	if c.canary {
 		return 1
 	}
-	return linkRobots
+	return c.fleetSize()
 }
 
-// best returns the best possible transfer time in seconds. This is the time to send the image once
-// over one uplink, including headers and lost packets. If the members share one radio channel, the
-// result is at least the time that the channel needs to carry the image once for each receiver.
+// best returns the best possible transfer time in seconds. The laptop's uplink must carry the image
+// once, including headers and lost packets. All uplinks together must carry it once for each
+// receiver (Kumar and Ross, 2006), and so must a shared channel.
 func (c linkCase) best(sizeBytes int64) float64 {
 	bits := 8 * float64(sizeBytes) * (segment + headers) / segment / c.link.delivered()
-	seconds := bits / float64(c.uplink.bitsPerSec)
+	n, laptop := float64(c.receivers()), float64(c.uplink.of(0).bitsPerSec)
+	seconds := max(bits/laptop, n*bits/(laptop+n*float64(c.uplink.bitsPerSec)))
 	if c.link.ChannelRate > 0 {
-		seconds = max(seconds, float64(c.receivers())*bits/c.link.ChannelRate)
+		seconds = max(seconds, n*bits/c.link.ChannelRate)
 	}
 	return seconds
 }
@@ -154,7 +189,7 @@ func (c linkCase) round(ctx context.Context, b *bench, s system, im *image, roun
 	defer func() { err = errors.Join(err, t.close()) }()
 	var stream *udpStream
 	if c.neighbour != nil {
-		if stream, err = startStream(t.network(), c.neighbour.from, c.neighbour.to); err != nil {
+		if stream, err = startStream(t.network(), *c.neighbour); err != nil {
 			return r, err
 		}
 	}
@@ -194,8 +229,10 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 	b.say("best possible: %.1f s", best)
 	var t table
 	t.add("system", "time", "x best", "target", "CPU s/GiB", "all rounds")
+	timeOf := func(i int) float64 { return medianOf(runs[i], func(r linkResult) float64 { return r.seconds }) }
+	rival := slices.IndexFunc(systems, func(s system) bool { return s.name == c.noSlowerThan })
 	for i, s := range systems {
-		seconds := medianOf(runs[i], func(r linkResult) float64 { return r.seconds })
+		seconds := timeOf(i)
 		ratio, cpu, aim := "> "+number(b.limit.Seconds()/best, 2), "-", "-"
 		if !math.IsInf(seconds, 1) {
 			gib := float64(c.receivers()) * float64(im.size) / (1 << 30)
@@ -204,6 +241,9 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 		}
 		if c.aim > 0 && s.wholeNodes() {
 			aim = fmt.Sprintf("%g: %s", c.aim, verdict(seconds <= c.aim*best))
+			if rival >= 0 {
+				aim += fmt.Sprintf("; no slower than %s: %s", c.noSlowerThan, verdict(seconds <= timeOf(rival) && !math.IsInf(seconds, 1)))
+			}
 		}
 		var rounds []string
 		for _, r := range runs[i] {
@@ -213,7 +253,7 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 	}
 	err := t.print(b.out)
 	if c.neighbour != nil {
-		err = errors.Join(err, printNeighbour(b, systems, runs))
+		err = errors.Join(err, c.neighbour.print(b, systems, runs))
 	}
 	if c.stability {
 		err = errors.Join(err, printStability(b, systems, runs))

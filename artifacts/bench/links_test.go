@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
@@ -22,7 +23,10 @@ func TestBestPossible(t *testing.T) {
 	for _, c := range []struct {
 		linkCase
 		seconds float64
-	}{{delayCase, 14.0}, {lossCase, 14.3}, {burstsCase, 15.6}, {canaryCase, 33.0}, {fadesCase, 37.4}, {sharedCase, 28.6}} {
+	}{
+		{delayCase, 14.0}, {lossCase, 14.3}, {burstsCase, 15.6}, {canaryCase, 33.0}, {fadesCase, 37.4}, {sharedCase, 28.6},
+		{farCase, 35.1}, {slowCase, 54.3}, {weakUplinksCase, 27.7}, {oneChannelCase, 43.0},
+	} {
 		require.InDelta(t, c.seconds, c.best(int64(c.sizeMiB)*mib), 0.05, c.name)
 	}
 }
@@ -46,11 +50,22 @@ func TestScenariosMatchCases(t *testing.T) {
 					simulated.Burst = float64(f.Loss.Burst)
 				}
 			}
+			if radio, _ := fabric.Preset(s.Fleet[0].Radio); radio.Shared {
+				// The emulator's channel carries the segments, and one acknowledgement for every two.
+				radio.Rate, radio.Loss = float64(*l.Rate), l.Loss.Float()
+				require.InEpsilon(t, 8*mib*(segment+1.5*headers)/segment/c.link.ChannelRate, radio.Airtime(mib).Seconds(), 0.01)
+				simulated.ChannelRate = c.link.ChannelRate
+			} else {
+				// The first entry describes the robots, and the last the laptop.
+				for member, l := range []scenario.Link{s.World.Links[len(s.World.Links)-1], l} {
+					u := c.uplink.of(member)
+					require.EqualValues(t, u.bitsPerSec, *l.Rate)
+					require.InDelta(t, float64(u.bitsPerSec)/8*u.queue.Seconds()+float64(u.bucketBytes), float64(*l.Queue), 1024)
+				}
+			}
 			require.Equal(t, c.link, simulated)
-			require.EqualValues(t, c.uplink.bitsPerSec, *l.Rate)
-			require.InDelta(t, float64(c.uplink.bitsPerSec)/8*c.uplink.queue.Seconds()+float64(c.uplink.bucketBytes), float64(*l.Queue), 1024)
 			require.EqualValues(t, c.sizeMiB*mib, s.Releases[1].Size)
-			require.Equal(t, linkRobots, s.Fleet[0].Count)
+			require.Equal(t, c.fleetSize(), s.Fleet[0].Count)
 			require.Equal(t, c.canary, s.Story[1].Ship.Prefetch == "stage")
 		})
 	}
@@ -105,6 +120,30 @@ func TestCongestionControl(t *testing.T) {
 			}
 		})
 	}
+}
+
+// TestPlainServers runs both plain servers from the command line to the table, with the laptop's own
+// uplink and with echoed traffic on a shared channel.
+func TestPlainServers(t *testing.T) {
+	if err := canUseNetns(); err != nil {
+		t.Skip(err)
+	}
+	bin := t.TempDir()
+	output := func(system, name string) string {
+		var out bytes.Buffer
+		// The limit ends a transfer from a laptop with a robot's uplink, which would need 50 s.
+		args := []string{"-n", "1", "-scale", "24", "-limit", "40s", "-bin", bin, "-dir", t.TempDir(), "-systems", system, name}
+		require.NoError(t, command(t.Context(), args, &out), out.String())
+		require.Regexp(t, system+` +\d+\.\d s +[1-9]`, out.String())
+		return out.String()
+	}
+	output(serverCubic, "weak-uplinks")
+	out := output(serverBBR, "one-channel")
+	stream := regexp.MustCompile(`round trip before.*\+100 ms.*\n +server-bbr +(\d+\.\d) ms`).FindStringSubmatch(out)
+	require.NotNil(t, stream, out)
+	before, err := strconv.ParseFloat(stream[1], 64)
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, before, 4.0, "the packets cross the link twice: %s", out)
 }
 
 // TestBadLinks runs small versions of the cases from the command line to the table.

@@ -73,7 +73,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	dir := flags.String("dir", "", "directory for images and disks (default the system's temporary directory)")
 	flags.StringVar(&b.older, "old", "", "directory with the old version of your own software, for the case delta")
 	flags.StringVar(&b.newer, "new", "", "directory with the new version, for the case delta")
-	flags.StringVar(&b.command, "command", "", "another build of the starling command, to compare with this build in the cases rollout-*, link-*, neighbour* and shared-channel")
+	flags.StringVar(&b.command, "command", "", "another build of the starling command, to compare with this build in the cases rollout-* and those on emulated links")
 	flags.StringVar(&b.bin, "bin", "", "a directory that keeps built programs between runs; programs found there are not rebuilt")
 	flags.DurationVar(&b.limit, "limit", runLimit, "stop a transfer on a bad link after this time, and report the share it reached")
 	flags.Uint64Var(&b.seed, "seed", 1, "seed of the link emulator in the first round")

@@ -101,6 +101,15 @@ type uplink struct {
 	bucketBytes int
 	queue       time.Duration // the longest wait in the bucket; later packets are dropped
 	refuseBBR   bool
+	laptop      *uplink // the rate, bucket and queue of member 0; nil if they are the same
+}
+
+// of returns the rate limit of member i.
+func (u uplink) of(i int) uplink {
+	if i == 0 && u.laptop != nil {
+		return *u.laptop
+	}
+	return u
 }
 
 // configure gives each member's eth0 an address, routes and a rate limit.
@@ -123,7 +132,7 @@ func (w *netnsNetwork) configure(u uplink) error {
 			ip + "route add " + subnet + "0/24 dev eth0 src " + w.addr(i) + " " + congestion,
 			ip + "route add default dev eth0",
 		}
-		if u.bitsPerSec > 0 {
+		if u := u.of(i); u.bitsPerSec > 0 {
 			commands = append(commands, fmt.Sprintf("tc -n %s qdisc add dev eth0 root tbf rate %dbit burst %d latency %dms",
 				ns, u.bitsPerSec, u.bucketBytes, u.queue.Milliseconds()))
 		}

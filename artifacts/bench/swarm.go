@@ -92,7 +92,7 @@ func (w *swarm) open(ctx context.Context) (err error) {
 func (w *swarm) start(ctx context.Context, i int) error {
 	spec := peer.Spec{
 		Index: i, Seed: i == 0, Dir: filepath.Join(w.dir, fmt.Sprint(i)), Source: w.image.path, Meta: w.image.meta,
-		Listen: "127.0.0.1:0",
+		Listen: "127.0.0.1:0", Options: map[string]string{"congestion": w.system.congestion},
 	}
 	if w.options != nil {
 		spec.Options = w.options(i)

@@ -122,11 +122,11 @@ func (c linkCase) prepareNodes(ctx context.Context, b *bench, s system, im *imag
 	}
 	ctx, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	network, err := c.calmNetwork(ctx, b, linkRobots, round)
+	network, err := c.calmNetwork(ctx, b, c.fleetSize(), round)
 	if err != nil {
 		return nil, err
 	}
-	f, err := b.newFleetOn(ctx, self, network)
+	f, err := b.newFleetOn(ctx, self, network, c.initFlags...)
 	if err != nil {
 		return nil, err
 	}
