@@ -1,15 +1,17 @@
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
-	"strings"
+	"slices"
+	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -18,48 +20,125 @@ var (
 	benchProfile = flag.String("profile", "lan", "network profile in BenchmarkRollback")
 )
 
-// BenchmarkRollback measures a rollout to 100 robots, each in its own process, and its rollback. Both
-// times last from the start of the command until it has seen every robot commit.
+// BenchmarkRollback measures a swarm in which each robot has its own process: the time to join, the
+// idle cost, a rollout, its rollback and a freeze. artifacts/bench/README.md defines the metrics.
 //
-//	go test -run '^$' -bench BenchmarkRollback -benchtime 1x -timeout 30m ./cmd/starling
+//	go test -run '^$' -bench BenchmarkRollback -benchtime 1x -timeout 1h ./cmd/starling -robots 250
 func BenchmarkRollback(b *testing.B) {
-	robots := *benchRobots
-	s := &agedSwarm{b: b, dir: b.TempDir()}
+	s := &largeSwarm{agedSwarm: agedSwarm{b: b, dir: b.TempDir()}}
 	s.starling("init", "orchard", "--profile", *benchProfile, "--listen", "127.0.0.1:0")
-	operator := api.Dial(s.start("operator", "home", "agent").socket())
-	defer operator.Close()
+	s.operator = s.start("operator", "home", "agent")
 	s.await("orchard", "status")
 	s.ship()
-	s.starling("invite", "--uses", fmt.Sprint(robots), "-o", "invite.json")
-	for i := range robots {
+	s.starling("invite", "--uses", fmt.Sprint(*benchRobots), "-o", "invite.json")
+
+	began := time.Now()
+	for i := range *benchRobots {
 		name := fmt.Sprint("r", i+1)
-		s.start("robot", name, "join", "invite.json", "--dir", name, "--name", name, "--listen", "127.0.0.1:0", "--run")
-		require.Eventually(b, func() bool {
-			_, err := operator.Node(b.Context(), member.ID(name))
-			return err == nil
-		}, patience, 100*time.Millisecond, "%s has not joined", name)
+		s.robots = append(s.robots, s.start("robot", name, "join", "invite.json", "--dir", name, "--name", name, "--listen", "127.0.0.1:0", "--run"))
 	}
-	allRun := func(version string) bool {
-		all, err := operator.Nodes(b.Context())
-		require.NoError(b, err)
-		n := 0
-		for _, w := range all.Nodes {
-			for _, r := range w.Reports {
-				if r.Component == "app" && r.Phase == "committed" && r.Running != nil && r.Running.Version == version {
-					n++
-				}
-			}
+	b.Cleanup(func() { // stop them in parallel, before the cleanup of each robot waits for its exit
+		for _, n := range s.robots {
+			require.NoError(b, syscall.Kill(n.pid, syscall.SIGTERM))
 		}
-		return n == robots
-	}
-	require.Eventually(b, func() bool { return allRun("1.1") }, 10*time.Minute, time.Second)
-	for b.Loop() {
-		began := time.Now()
+	})
+	s.awaitAll("joined", func(node.NodeView) bool { return true })
+	joined := time.Since(began)
+	s.awaitAll("committed the first release", runsFirstRelease)
+
+	for b.Loop() { // the first call discards earlier metrics
+		b.ReportMetric(joined.Seconds(), "join-s")
+		s.reportIdle()
+		began = time.Now()
 		s.ship()
 		b.ReportMetric(time.Since(began).Seconds(), "rollout-s")
 		began = time.Now()
-		s.starling(strings.Fields("rollback --yes --reason benchmark")...)
-		require.Eventually(b, func() bool { return allRun("1.1") }, 10*time.Minute, time.Second)
+		s.starling("rollback", "--yes", "--reason", "benchmark")
+		s.awaitAll("rolled back", runsFirstRelease)
 		b.ReportMetric(time.Since(began).Seconds(), "rollback-s")
+		b.ReportMetric(s.freeze().Seconds(), "freeze-s")
+		s.starling("freeze", "--clear", "--yes")
 	}
+}
+
+// A largeSwarm is an operator's node and many robots.
+type largeSwarm struct {
+	agedSwarm
+	robots []*idleNode
+}
+
+// largeSwarmTimeout bounds each wait for all robots.
+const largeSwarmTimeout = 15 * time.Minute
+
+func runsFirstRelease(robot node.NodeView) bool {
+	return slices.ContainsFunc(robot.Reports, func(r node.ReportView) bool {
+		return r.Component == "app" && r.Phase == "committed" && r.Running != nil && r.Running.Version == "1.1"
+	})
+}
+
+// awaitAll polls the operator's node until it lists every robot, and done is true for each.
+func (s *largeSwarm) awaitAll(what string, done func(node.NodeView) bool) {
+	operator := api.Dial(s.operator.socket())
+	defer operator.Close()
+	for began, poll := time.Now(), time.Tick(500*time.Millisecond); ; <-poll {
+		all, err := operator.Nodes(s.b.Context())
+		require.NoError(s.b, err)
+		n := 0
+		for _, w := range all.Nodes {
+			if w.Role == "robot" && done(w) {
+				n++
+			}
+		}
+		if n == len(s.robots) {
+			return
+		}
+		require.Less(s.b, time.Since(began), largeSwarmTimeout, "only %d of %d robots have %s", n, len(s.robots), what)
+	}
+}
+
+// reportIdle reports the CPU time and the memory of the nodes, while nothing polls them.
+func (s *largeSwarm) reportIdle() {
+	time.Sleep(idleSettle)
+	nodes := append([]*idleNode{s.operator}, s.robots...)
+	var before []time.Duration
+	for _, n := range nodes {
+		before = append(before, n.cpu(s.b))
+	}
+	time.Sleep(idleWindow)
+	var cpu, memory []float64
+	for i, n := range nodes {
+		cpu = append(cpu, 100*float64(n.cpu(s.b)-before[i])/float64(idleWindow))
+		memory = append(memory, n.residentMiB(s.b))
+	}
+	for unit, values := range map[string][]float64{"cpu-%": cpu, "memory-MiB": memory} {
+		robots := slices.Sorted(slices.Values(values[1:]))
+		s.b.ReportMetric(values[0], "operator-"+unit)
+		s.b.ReportMetric(robots[len(robots)/2], "robot-median-"+unit)
+		s.b.ReportMetric(robots[len(robots)-1], "robot-max-"+unit)
+	}
+}
+
+// freeze freezes updates, and returns the time from the start of the command until the last robot
+// was frozen. It uses the times of the robots' events, so that reading them does not count.
+func (s *largeSwarm) freeze() (took time.Duration) {
+	ctx, cancel := context.WithTimeout(s.b.Context(), largeSwarmTimeout)
+	defer cancel()
+	began := time.Now()
+	s.starling("freeze", "--reason", "benchmark")
+	frozenAfter := func(n *idleNode) time.Duration {
+		robot := api.Dial(n.socket())
+		defer robot.Close()
+		for h, err := range robot.Events(ctx, 0) {
+			require.NoError(s.b, err, n.dir)
+			if e := h.Event; e != nil && e.Frozen && e.Time.After(began) {
+				return e.Time.Sub(began)
+			}
+		}
+		s.b.Fatalf("the robot in %s has not received the freeze: %v", n.dir, ctx.Err())
+		return 0
+	}
+	for _, n := range s.robots {
+		took = max(took, frozenAfter(n))
+	}
+	return took
 }

@@ -24,12 +24,14 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
+// The idle cost of a node is measured for idleWindow, after a pause of idleSettle.
+const idleSettle, idleWindow = 20 * time.Second, time.Minute
+
 // BenchmarkIdle measures an idle operator's node and an idle robot after 10 and after 1,000
 // releases. Both swarms run at the same time, so that other load affects them equally.
 //
 //	go test -run '^$' -bench BenchmarkIdle -benchtime 1x ./cmd/starling
 func BenchmarkIdle(b *testing.B) {
-	const settle, window = 20 * time.Second, time.Minute
 	var nodes []*idleNode
 	for _, releases := range []int{10, 1000} {
 		s := newAgedSwarm(b)
@@ -41,16 +43,16 @@ func BenchmarkIdle(b *testing.B) {
 		s.operator.releases, s.robot.releases = releases, releases
 		nodes = append(nodes, s.operator, s.robot)
 	}
-	time.Sleep(settle)
+	time.Sleep(idleSettle)
 	for b.Loop() {
 		var before []time.Duration
 		for _, n := range nodes {
 			before = append(before, n.cpu(b))
 		}
-		time.Sleep(window)
+		time.Sleep(idleWindow)
 		for i, n := range nodes {
 			name := fmt.Sprintf("%s-%d", n.role, n.releases)
-			b.ReportMetric(100*float64(n.cpu(b)-before[i])/float64(window), name+"-cpu-%")
+			b.ReportMetric(100*float64(n.cpu(b)-before[i])/float64(idleWindow), name+"-cpu-%")
 			b.ReportMetric(n.residentMiB(b), name+"-memory-MiB")
 			size, err := store.Size(n.dir)
 			require.NoError(b, err)
