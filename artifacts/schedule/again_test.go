@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Pieces that only one member holds are re-offered only after a period without activity, each to
-// one downloader.
+// A metered seed repeats pieces only after a period without activity, each to one downloader.
 func TestOfferedAgain(t *testing.T) {
 	o := NewOffers(6, rand.New(rand.NewPCG(1, 2)))
 	require.Empty(t, o.Again())
+	o.SetOwnCost(Metered)
 	o.Mine(all(6))
 	o.Join("keeper", nil)
 	for range 3 {
@@ -122,5 +122,28 @@ func TestWhoTakesNothingHoldsNobodyUp(t *testing.T) {
 			}
 			require.NoError(t, o.check())
 		}
+	}
+}
+
+func TestRemotePeersGetRepeatsOnlyIfTheyForwardSlowly(t *testing.T) {
+	const pieces = 2 * staleOfferAge
+	for _, forward := range []bool{false, true} {
+		o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
+		o.Mine(all(pieces))
+		for _, p := range []Peer{"a", "b", "c"} {
+			o.Join(p, nil)
+			o.SetCost(p, Remote)
+		}
+		sent := 0
+		for offers := o.Next(); len(offers) > 0; offers = o.Next() {
+			for _, of := range offers {
+				sent++
+				if o.Has(of.Peer, []uint32{uint32(of.Piece)}); forward {
+					o.Has("a", []uint32{uint32(of.Piece)})
+					o.Has("b", []uint32{uint32(of.Piece)})
+				}
+			}
+		}
+		require.Equal(t, map[bool]int{false: 3 * pieces, true: pieces}[forward], sent)
 	}
 }

@@ -7,9 +7,9 @@
 // missing pieces among themselves (partition.go). Cheap peers are preferred, so that one copy crosses
 // an expensive link (cost.go).
 //
-// Offers is the seed's side. It offers each piece once before it repeats any, and does not repeat a
-// piece that another member can forward. With these rules, the seed uploads the image about once,
-// and the swarm's completion time is close to the lower bound.
+// Offers is the seed's side. It offers each piece once before it repeats any, and then keeps its
+// uplink busy with repeats. The swarm's completion time is therefore close to the lower bound, whether
+// the seed or the robots have the slower uplinks.
 //
 // Both types are deterministic state machines without a clock, goroutines or I/O. The same sequence
 // of calls gives the same results. Ties are broken with a random source that the caller provides.
@@ -310,7 +310,7 @@ func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 		b = b.Minus(b.Minus(s.offered))
 	}
 	if !s.partitionPeer && len(f.deferred) > 0 {
-		b = b.Minus(f.deferred.Minus(s.offered))
+		b = b.Minus(f.deferred)
 	}
 	return b
 }
@@ -318,7 +318,7 @@ func (f *Fetch) allowedPieces(s *source, fallback bool) manifest.Bitmap {
 // allowed reports whether the piece is in allowedPieces.
 func (f *Fetch) allowed(s *source, piece int, fallback bool) bool {
 	return s.available(piece) && !s.barred.Has(piece) && (!s.seed || fallback || s.offered.Has(piece)) &&
-		(s.partitionPeer || !f.deferred.Has(piece) || s.offered.Has(piece))
+		(s.partitionPeer || !f.deferred.Has(piece))
 }
 
 // available reports whether the piece can be downloaded from the peer. The peer must hold the

@@ -84,7 +84,7 @@ func (w *model) allowed(p Peer, piece int, fallback bool) bool {
 	}
 	return !w.have[piece] && !flies && !q.banned && q.have[piece] && !q.abandoned[piece] && w.pending(p) < PerPeer &&
 		(w.pending(p) == 0 || q.seed || len(w.inFlight) < manyInFlight) &&
-		(!q.seed || fallback || q.offered[piece]) && (q.partitionPeer || q.offered[piece] || !w.deferred(piece)) && (bytes == 0 || bytes+w.sizes[piece] <= MaxInFlightBytes)
+		(!q.seed || fallback || q.offered[piece]) && (q.partitionPeer || !w.deferred(piece)) && (bytes == 0 || bytes+w.sizes[piece] <= MaxInFlightBytes)
 }
 
 // best returns every request that the rules allow now. It selects by rarest piece, then by this

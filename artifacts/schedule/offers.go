@@ -30,8 +30,8 @@ const (
 const SafeCopies = 2
 
 // Offers decides which pieces a seed offers to which peers. Each piece is offered once before any
-// is repeated. A piece that another member holds or is about to receive is not repeated unless
-// Again is called, because that member can forward it.
+// is repeated. When no new piece is left, the seed's uplink is no longer the bottleneck, so it
+// repeats pieces that members could also forward to each other; see repeatsAt.
 //
 // Offers is not safe for concurrent use. It remembers every member that ever downloaded, because
 // its pieces count as copies; see Forget.
@@ -41,6 +41,7 @@ type Offers struct {
 	copies       []int           // by piece: downloaders that hold it, connected or not
 	outstanding  []int           // by piece: downloaders to which it is currently offered
 	completed    int             // offers completed by all downloaders
+	forwarded    int             // pieces that they have announced without an offer
 	own          Cost            // of the seed's link
 	idleRounds   int             // calls of Again since a peer last gained a piece; see repeatCost
 	stalled      bool            // Again was called
@@ -146,6 +147,7 @@ func (o *Offers) Forget(p Peer) {
 func (o *Offers) Has(p Peer, pieces []uint32) {
 	if t := o.peers[p]; t != nil {
 		for _, i := range pieces {
+			o.forwarded += toInt(!t.have.Has(int(i)) && !t.offered.Has(int(i)))
 			o.addPiece(t, int(i))
 		}
 	}
@@ -208,7 +210,8 @@ func (o *Offers) withdraw(t *downloader, piece int) {
 // Next returns the offers to send now.
 func (o *Offers) Next() []Offer {
 	lowest := o.lowestCost()
-	return o.offer(lowest, func() manifest.Bitmap { return o.dueAt(lowest) })
+	out := o.offer(lowest, func() manifest.Bitmap { return o.dueAt(lowest) })
+	return append(out, o.offer(lowest, func() manifest.Bitmap { return o.repeatsAt(lowest) })...)
 }
 
 // Again returns the offers to send after a period without activity in which connected peers still

@@ -58,6 +58,17 @@ func (o *Offers) dueAt(c Cost) manifest.Bitmap {
 	return due.Union(uncovered)
 }
 
+// repeatsAt returns the pieces that a seed with spare capacity offers again to peers of cost c. A
+// repeat over a metered link or several hops would cost more than it gains. Remote peers may share
+// the link to their site, so they get repeats only if they forward far less than the seed sends.
+func (o *Offers) repeatsAt(c Cost) manifest.Bitmap {
+	forwardSlowly := o.completed >= staleOfferAge && o.forwarded < o.completed/2
+	if (o.own|c)&(Metered|Multihop) != 0 || c >= Remote && !forwardSlowly {
+		return nil
+	}
+	return o.lacking()
+}
+
 // remoteIdleRounds is how many periods without progress must pass before a seed first repeats
 // pieces to another site. That site's gateway is usually downloading them already, but a slow link
 // delays its first pieces.

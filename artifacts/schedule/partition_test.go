@@ -116,15 +116,15 @@ func (w *slotSwarm) finish(each int) (slots int) {
 	return slots
 }
 
-// The pieces that one half lacks cross the partition about once. That takes hardly longer than
-// distributing them within that half.
+// The pieces that one half lacks cross the partition about once. That takes no longer than
+// one member would need to send them.
 func TestOneCopyCrossesAfterHealing(t *testing.T) {
 	for _, each := range []int{1, 2, 4, 8} {
 		w, lacked := healedHalves(t, each, 400, nil)
 		slots := w.finish(each)
 		t.Logf("%d and %d members: %d pieces crossed for %d that were lacked, in %d slots", each, each, w.crossed, lacked, slots)
-		require.LessOrEqual(t, float64(w.crossed), 1.02*float64(lacked), "%d members each", each)
-		require.LessOrEqual(t, float64(slots), 1.1*float64(lacked), "%d members each", each)
+		require.LessOrEqual(t, float64(w.crossed), 1.04*float64(lacked), "%d members each", each)
+		require.LessOrEqual(t, float64(slots), float64(lacked), "%d members each", each)
 	}
 }
 

@@ -88,9 +88,10 @@ func (f *Fetch) idlePeers() (idle []*source) {
 // if it has not started. By the second deadline, the idle peer could have sent the piece
 // handoverFactor times. The request is then reassigned even if it has started.
 //
-// In two cases, the deadlines are equal and the wait is at least MinPatience. One is that the idle
-// peer is a seed. The other is that the idle peer is on the other side of a network partition,
-// while the piece is expected from this side.
+// If the idle peer is handoverFactor times as fast as the current one, the first deadline applies to
+// both. If the piece could not normally be requested from the idle peer, both deadlines are at least
+// MinPatience. That is the case if it is a seed that has not offered the piece, or if it is on the
+// other side of a network partition while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	for _, s := range idle { // never includes the peer that has the request
 		if !s.available(piece) || s.barred.Has(piece) {
@@ -99,9 +100,12 @@ func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at t
 		req := f.inFlight[piece]
 		need := time.Duration(float64(f.sizes[piece]) / s.rate * float64(time.Second))
 		once, often := max(need, minRecall), max(handoverFactor*need, minHandover)
-		if s.seed || !f.allowed(s, piece, true) {
+		switch rate := f.peers[req.peer].rate; {
+		case !f.allowed(s, piece, false):
 			often = max(often, MinPatience)
 			once = often
+		case rate > 0 && handoverFactor*rate < s.rate:
+			once, often = need, need
 		}
 		if t := req.since.Add(often); best == "" || t.Before(at) {
 			best, recall, at = s.name, req.since.Add(once), t
