@@ -34,8 +34,9 @@ type lossyNet struct {
 // memberOptions describe a member's software; the zero value is this build on a current kernel.
 type memberOptions struct {
 	noBBR     bool
-	oldKernel bool // cannot cap the retransmission timeout
-	released  bool // does not support StripedProtocol
+	oldKernel bool    // cannot cap the retransmission timeout
+	released  bool    // does not support StripedProtocol
+	uplink    float64 // bits per second, if it differs from the downlink
 }
 
 type lossyMember struct {
@@ -76,7 +77,11 @@ func (n *lossyNet) run(f func(context.Context) error) {
 
 func (n *lossyNet) add(o memberOptions) {
 	i := len(n.members)
-	machine, err := n.net.AddHost(fmt.Sprint("m", i), n.radio, fabric.Point{})
+	radio := n.radio
+	if o.uplink > 0 {
+		radio.Rate, radio.Down = o.uplink, radio.Rate
+	}
+	machine, err := n.net.AddHost(fmt.Sprint("m", i), radio, fabric.Point{})
 	require.NoError(n.t, err)
 	m := &lossyMember{memberOptions: o, all: n, addr: machine.IP() + ":7947"}
 	l, err := machine.Listen(n.ctx, m.addr)

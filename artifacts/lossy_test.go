@@ -64,6 +64,35 @@ func TestLossyLinks(t *testing.T) {
 	}
 }
 
+func TestTheSeedSuppliesRobotsWithWeakUplinks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		robots := slices.Repeat([]memberOptions{{uplink: 1e6}}, 4)
+		n := newLossyNet(t, link(40, 50*time.Millisecond, 0.01), append([]memberOptions{{}}, robots...)...)
+		require.Less(t, n.distribute(noiseImage(12), nil), 1.15*4, "relative to one copy from the seed")
+	})
+}
+
+func TestRobotsKeepTheQueuesOfASharedChannelShort(t *testing.T) {
+	const robots = 8
+	synctest.Test(t, func(t *testing.T) {
+		channel := link(10, 4*time.Millisecond, 0.01)
+		channel.Shared = true
+		n := newLossyNet(t, channel, make([]memberOptions, 1+robots)...)
+		var mu sync.Mutex
+		var trips []time.Duration
+		took := n.distribute(noiseImage(4), func(int) {
+			link, _ := n.members[1].host.Link(n.members[2].host.Key())
+			mu.Lock()
+			defer mu.Unlock()
+			trips = append(trips, link.RTT)
+		})
+		slices.Sort(trips)
+		t.Logf("%.2f copies, round trips %v %v", took, trips[len(trips)/2], trips[len(trips)*9/10])
+		require.Less(t, took, 1.3*robots)
+		require.Less(t, trips[len(trips)*9/10], 120*time.Millisecond)
+	})
+}
+
 func TestReleasedNodesExchangeImagesWithTheseOnLossyLinks(t *testing.T) {
 	im := noiseImage(4)
 	old, now := memberOptions{released: true}, memberOptions{}

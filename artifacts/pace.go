@@ -30,23 +30,40 @@ type pacedWriter struct {
 	observed time.Time // when the stream's round trip was last reported to shape
 }
 
-// observe reports the stream's round-trip time to the shaper, if the stream measures it and a
-// report is due.
-func (p *pacedWriter) observe() {
-	if s, ok := p.s.(interface{ Link() tcp.Stats }); ok && time.Since(p.observed) >= delay.Interval {
-		p.observed = time.Now()
-		p.shape.observe(p.peer, s.Link())
+// awaitWindow blocks until the node's window has room for n more bytes of this stream; see package
+// delay. It returns at once if the stream does not measure its link.
+func (p *pacedWriter) awaitWindow(n int) error {
+	s, ok := p.s.(interface{ Link() tcp.Stats })
+	if !ok || p.shape.health == nil {
+		return nil
+	}
+	for full := false; ; full = true {
+		if full || time.Since(p.observed) >= delay.Interval {
+			p.observed = time.Now()
+			p.shape.observe(p.peer, s.Link())
+		}
+		wait := p.shape.admit(p.peer, n)
+		if wait == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(wait):
+		case <-p.ctx.Done():
+			return p.ctx.Err()
+		}
 	}
 }
 
 func (p *pacedWriter) Write(b []byte) (int, error) {
 	for done := 0; done < len(b); {
-		if len(b) > shortFrameBytes { // only for bulk data: an idle stream's round-trip time is stale
-			p.observe()
-		}
 		part := b[done : done+p.shape.step(len(b)-done)]
 		if err := p.shape.wait(p.ctx, pace.Bulk, p.peer, len(part)); err != nil {
 			return done, err
+		}
+		if len(b) > shortFrameBytes { // announcements do not wait
+			if err := p.awaitWindow(len(part)); err != nil {
+				return done, err
+			}
 		}
 		if err := p.s.SetWriteDeadline(time.Now().Add(stallTimeout)); err != nil {
 			return done, err

@@ -21,6 +21,9 @@ import (
 // one slot and adds one after each piece. It opens all slots at once if a slot is held for
 // firstSlotTime times the current number of slots. In that case this node's link is either not the
 // bottleneck, or so slow that the ramp-up makes no difference.
+//
+// While the node's window is tight, there is a single slot, which ends with the write or after
+// maxSlotWait. Requests then wait where the downloader can cancel them without wasting data.
 const (
 	maxSendSlots  = 5
 	firstSlotTime = 300 * time.Millisecond
@@ -46,6 +49,8 @@ const allSlots = maxSendSlots - 1
 
 // sendSlots grants send slots in the order in which they were requested.
 type sendSlots struct {
+	tight func() bool // reports whether the node's window is small; may be nil
+
 	mu    sync.Mutex  // guards the fields below
 	inUse int         // <= slots(), unless slots() has decreased
 	sent  int         // pieces sent since the node was last idle, capped at allSlots
@@ -116,7 +121,14 @@ func (t *sendSlots) contended() bool {
 	return len(t.queue) > 0
 }
 
-func (t *sendSlots) slots() int { return 1 + t.sent + t.pipelineSum/100 }
+func (t *sendSlots) single() bool { return t.tight != nil && t.tight() }
+
+func (t *sendSlots) slots() int {
+	if t.single() {
+		return 1
+	}
+	return 1 + t.sent + t.pipelineSum/100
+}
 
 // setPipeline records how many pieces a stream needs in flight to cover its latency.
 func (t *sendSlots) setPipeline(v *server, pieces float64) {
@@ -147,6 +159,9 @@ func (t *sendSlots) next() {
 // slotTime returns how long a newly granted slot may be held, so that no waiting stream waits
 // longer than maxSlotWait.
 func (t *sendSlots) slotTime() time.Duration {
+	if t.single() {
+		return maxSlotWait
+	}
 	d := maxSlotTime
 	if t.slots() < maxSendSlots {
 		d = time.Duration(t.slots()) * firstSlotTime

@@ -205,6 +205,9 @@ func (v *server) sendPiece(ctx context.Context, a request) error {
 		default:
 		}
 	}
+	if v.x.sendSlots.single() { // the window has kept the buffers empty
+		end()
+	}
 	v.awaitAck(unackedPiece{a.Piece, bytes, began, end})
 	end = func() {} // the receiver's acknowledgement releases the slot
 	return v.finishRequest(wire.Sent{Piece: a.Piece})

@@ -77,17 +77,28 @@ func (p *shaper) step(n int) int {
 	p.refreshHealth()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.delay.Step(p.s.Step(n))
+	return p.delay.Step(time.Now(), p.s.Step(n))
 }
 
 // observe records the round trip of a stream that is sending images.
 func (p *shaper) observe(peer string, link tcp.Stats) {
-	if p.health == nil {
-		return
-	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.delay.Observe(time.Now(), peer, link)
+}
+
+// admit calls delay.Limiter.Admit.
+func (p *shaper) admit(peer string, n int) (wait time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.delay.Admit(time.Now(), peer, n)
+}
+
+// tight calls delay.Limiter.Tight.
+func (p *shaper) tight() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.delay.Tight(time.Now())
 }
 
 // unthrottled reports whether no rate limit currently applies to images.
@@ -153,12 +164,7 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
-	wait = p.s.Take(now, c, peer, n)
-	if c == pace.Bulk {
-		wait = max(wait, p.delay.Take(now, n))
-	}
-	return wait, p.changed
+	return p.s.Take(time.Now(), c, peer, n), p.changed
 }
 
 func (p *shaper) refund(c pace.Class, peer string, n int) {

@@ -46,8 +46,8 @@ func TestFailedProbesSlowImagesOnlyIfThereIsAQueue(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			score := 0
 			p := newShaper(func() pace.Look { score++; return pace.Look{Strain: pace.Strain{Score: score}} }, Limits{})
-			for range 50 {
-				p.observe("peer", tcp.Stats{RTT: rtt, MinRTT: 10 * time.Millisecond})
+			for i := range 50 {
+				p.observe("peer", tcp.Stats{RTT: rtt + time.Duration(i), MinRTT: 10 * time.Millisecond})
 				require.NoError(t, p.wait(t.Context(), pace.Bulk, "peer", p.step(32<<10)))
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -60,17 +60,15 @@ func TestFailedProbesSlowImagesOnlyIfThereIsAQueue(t *testing.T) {
 func TestQueueingDelayPacesImagesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &Exchange{upShaper: newShaper(func() pace.Look { return pace.Look{} }, Limits{})}
-		for range 10 {
-			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second, MinRTT: 10 * time.Millisecond})
-			time.Sleep(100 * time.Millisecond)
+		for i := range 10 {
+			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second + time.Duration(i), MinRTT: 10 * time.Millisecond, Unacked: 1 << 20})
+			time.Sleep(200 * time.Millisecond)
 		}
-		limit, slowed, _ := x.Pace()
+		_, slowed, _ := x.Pace()
 		require.True(t, slowed)
+		require.Positive(t, x.upShaper.admit("peer", 1))
 		began := time.Now()
-		require.NoError(t, x.Wait(t.Context(), pace.Bulk, int(limit)))
-		require.NoError(t, x.Wait(t.Context(), pace.Manifest, int(limit)))
+		require.NoError(t, x.Wait(t.Context(), pace.Manifest, 1<<20))
 		require.Zero(t, time.Since(began))
-		require.NoError(t, x.Wait(t.Context(), pace.Bulk, 1))
-		require.InDelta(t, time.Second, time.Since(began), float64(50*time.Millisecond))
 	})
 }

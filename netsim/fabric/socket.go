@@ -34,7 +34,7 @@ var ErrNoAlgorithm = errors.New("fabric: no such congestion control")
 type TCPInfo struct {
 	RTT, MinRTT            time.Duration // smoothed and lowest; both include queues
 	Packets, Retransmitted int64         // Packets includes Retransmitted
-	Unsent                 int64         // bytes
+	Unsent, Unacked        int64         // bytes; Unacked includes Unsent
 }
 
 // observeRTT updates the estimates with the round-trip time of a segment's first transmission, as
@@ -62,7 +62,7 @@ func (c *conn) option(f func(h *halfStream) error) error {
 func (c *conn) TCPInfo() (info TCPInfo, err error) {
 	err = c.option(func(h *halfStream) error {
 		info = h.info
-		info.Unsent = int64(h.waiting)
+		info.Unsent, info.Unacked = int64(h.waiting), int64(h.waiting+h.inFlight)
 		return nil
 	})
 	return info, err

@@ -1,11 +1,15 @@
 // Package delay limits a node's bulk traffic so that it does not build queues on the link, which it
-// shares with the robot's video and teleoperation and with gossip and Raft.
+// shares with the robot's video and teleoperation, with gossip and Raft, and often with other robots.
 //
-// The signal is queueing delay: TCP's round-trip time above its minimum. Loss is ignored. One limit
-// applies to all connections together, so opening more of them does not lengthen the queue.
+// The limit is a window: the bytes that all streams together have written and that are not yet
+// acknowledged. Unlike a rate, a window bounds the queue at once when the capacity falls. On a shared
+// channel, that happens whenever another member starts to send.
+//
+// Once per round trip, the window is scaled by the ratio of the wanted round-trip time to the measured
+// one, as in FAST TCP (Wei et al. 2006). Loss is ignored.
 //
 // Jitter and other applications' queues raise the round trip too. Delay that remains although the
-// limit has fallen far becomes the baseline, and only the delay above it is regulated.
+// window has fallen far becomes the baseline, and only the delay above it is regulated.
 //
 // A Limiter is a state machine without a clock or I/O. It is not safe for concurrent use.
 package delay
@@ -19,227 +23,248 @@ import (
 )
 
 const (
-	// Interval is how often a stream should report its round-trip time while it sends.
+	// Interval is how often a stream should report its statistics while it sends.
 	Interval = 50 * time.Millisecond
-	// A limit is set when the queueing delay stays above trigger plus a quarter of the minimum round
-	// trip for minHorizon and a round trip. It then holds the delay at target. Short queues and
-	// bursts are left alone, because any limit costs throughput.
-	trigger = 70 * time.Millisecond
-	target  = 20 * time.Millisecond
-	// sharedTarget applies while several streams send. Each is then slow enough for its receiver to
-	// delay acknowledgements, which also wait in the receiver's own queue.
-	sharedTarget = 45 * time.Millisecond
-	// strictTrigger replaces trigger for a Strict limiter on a path whose round-trip time is below
-	// nearRTT. On such a path, BBR overestimates the bandwidth and sends bursts that each fill a
-	// queue.
+	// The link is congested when the queueing delay stays above trigger plus a quarter of the minimum
+	// round trip for triggerTime and a round trip. The window then holds the delay at target. Short
+	// queues and bursts are left alone, because a tight window costs throughput.
+	trigger     = 70 * time.Millisecond
+	triggerTime = 200 * time.Millisecond
+	target      = 40 * time.Millisecond
+	// strictTrigger and strictTarget apply to a Strict limiter on a path whose round-trip time is below
+	// nearRTT. On such a path, BBR overestimates the bandwidth and sends bursts that each fill a queue.
 	strictTrigger = 25 * time.Millisecond
+	strictTarget  = 20 * time.Millisecond
 	nearRTT       = 5 * time.Millisecond
 	// noisyLoss is the loss rate above which lost acknowledgements raise the round-trip time by
 	// more than strictTrigger.
 	noisyLoss = 0.02
-	// filterTime is how long a sample is kept after newer samples of its stream arrive. Delayed
-	// acknowledgements and queues on the return path only increase the round-trip time. The lowest
-	// recent sample of any stream is therefore the best estimate of the uplink's queue.
+	// filterTime is how long a sample counts. Delayed acknowledgements and queues on the return path
+	// only increase the round-trip time. The lowest recent sample of any stream is therefore the best
+	// estimate of the uplink's queue.
 	filterTime = 3 * Interval
-	// The controller corrects an error within about its horizon. It oscillates if that is less
-	// than horizonRTTs round trips.
-	minHorizon  = 200 * time.Millisecond
-	horizonRTTs = 3
-	// minRate, in bytes per second, is the lowest limit: an update must still arrive.
-	minRate = 16 << 10
-	// releaseHorizons is how many horizons the delay must stay below the target before the limit is
-	// lifted.
-	releaseHorizons = 25
-	// The delay becomes the baseline when it has stayed above the target for at least
-	// baselineHorizons, and the limit has meanwhile fallen by baselineFactor.
-	baselineHorizons = 3
-	baselineFactor   = 4
-	// drainedBytes is the backlog of a stream below which the limit, not TCP, sets its rate.
-	drainedBytes = 32 << 10
+	// releaseTime is how long the delay must stay below the target before congestion has ended.
+	releaseTime = 5 * time.Second
+	// minWindow is four packets, the fewest with which TCP detects a loss without a timeout. One stream
+	// is enough to fill tightWindow. A window above maxWindow is lifted unless the link is congested.
+	minWindow   = 4700
+	tightWindow = 32 << 10
+	maxWindow   = 1 << 20
+	// startRate, in bytes per second, sets the first window of a Strict limiter.
+	startRate = 512 << 10
+	// The window doubles at most once in these times, with and without congestion. The smoothed round
+	// trip lags, so a faster growth would overshoot.
+	carefulDoubling = time.Second
+	startDoubling   = 500 * time.Millisecond
+	// The delay becomes the baseline when it has not halved for episodeTime, although the window has
+	// fallen by baselineFactor. At minWindow, it must have stayed above the trigger instead.
+	episodeTime    = 3 * time.Second
+	baselineFactor = 8
 	// baselineTime is the time constant with which the baseline follows a lower delay.
 	baselineTime = 3 * time.Second
-	// stepTime sets the size of one write, as a duration at the limit. It bounds the queue that a
-	// burst builds.
-	stepTime = 20 * time.Millisecond
-	minStep  = 4 << 10
-	// idleTime is how long after the last report the limit and the delay count as current.
+	// minPoll is the shortest wait for room in the window.
+	minPoll = 2 * time.Millisecond
+	// idleTime is how long after the last report the window and the delay count as current.
 	idleTime = 10 * time.Second
 )
 
-// A Limiter computes a rate limit for bulk traffic from the measured queueing delay, and paces
-// writes to that rate. Its zero value imposes no limit.
+// A Limiter computes a window for bulk traffic from the measured queueing delay, and admits writes
+// to it. Its zero value imposes no limit until it measures a queue.
 type Limiter struct {
-	// Strict keeps the queue shorter, at the cost of about a tenth of the throughput.
+	// Strict keeps the queue shorter, and starts with a small window.
 	Strict bool
 
-	samples []sample // recent samples of all streams
+	streams []*stream // those that reported recently
 
-	limit   float64   // bytes per second; 0 is none
-	free    time.Time // when the bytes taken so far have been sent at the limit
+	window  float64 // bytes; 0 is none
 	updated time.Time
-	taken   int     // bytes since updated
-	waited  bool    // the limit has delayed a write since updated
-	rate    float64 // bytes per second, smoothed over the horizon
+	waited  bool  // the window has delayed a write since updated
+	peak    int64 // the most bytes in the window since updated
 
-	target   time.Duration // the current target delay
-	queue    time.Duration // round trip above its minimum, as of updated
-	baseline time.Duration // the part of queue that sending less does not remove
-	late     time.Time     // when the delay was last above the target
-	calm     time.Time     // when it was last below the trigger
-	episode  episode
+	rtt       time.Duration // as of updated
+	queue     time.Duration // rtt above its minimum
+	baseline  time.Duration // the part of queue that sending less does not remove
+	late      time.Time     // when the delay was last above the target
+	calm      time.Time     // when it was last below the trigger
+	congested bool
+	episode   episode
 }
 
-type sample struct {
-	stream string
-	at     time.Time
-	tcp.Stats
+type stream struct {
+	name      string
+	tcp.Stats           // Unacked includes the writes since the report
+	reported  time.Time // when Stats was last replaced
+	active    time.Time // when it last wrote, or its connections sent or got an acknowledgement
+	sampled   time.Time // when RTT last changed; the round trip of an idle connection is stale
 }
 
-// An episode is a period during which the queueing delay stays above its target while traffic is
-// being sent at close to the rate limit.
+// An episode is a period during which the queueing delay stays above its target although the traffic
+// fits into the window.
 type episode struct {
-	since time.Time // zero outside an episode
-	limit float64   // the limit at the start of the episode
+	since  time.Time     // zero outside an episode
+	window float64       // at the start
+	queue  time.Duration // at the start
 }
 
-// Observe records the statistics of a stream that is sending.
-func (l *Limiter) Observe(now time.Time, stream string, s tcp.Stats) {
+// Observe records the statistics of a stream that has data to send.
+func (l *Limiter) Observe(now time.Time, name string, s tcp.Stats) {
 	if s.RTT <= 0 || s.MinRTT <= 0 {
 		return
 	}
 	if now.Sub(l.updated) >= idleTime {
-		*l = Limiter{Strict: l.Strict, updated: now, calm: now}
-	}
-	l.samples = slices.DeleteFunc(l.samples, func(old sample) bool {
-		return now.Sub(old.at) > filterTime && old.stream == stream || now.Sub(old.at) > filterTime+minHorizon+old.MinRTT
-	})
-	l.samples = append(l.samples, sample{stream, now, s})
-	if now.Sub(l.updated) < Interval {
-		return
-	}
-	if l.target = target; l.strictOn(s) { // the filter would hide the bursts
-		l.update(now, s)
-		return
-	}
-	for _, other := range l.samples {
-		if other.stream != stream {
-			l.target = sharedTarget
+		if *l = (Limiter{Strict: l.Strict, updated: now, calm: now, rtt: s.RTT}); l.Strict {
+			l.window = max(2*minWindow, startRate*s.MinRTT.Seconds())
 		}
-		backlog := max(s.Unsent, other.Unsent)
-		if other.RTT-other.MinRTT < s.RTT-s.MinRTT {
+	}
+	l.streams = slices.DeleteFunc(l.streams, func(t *stream) bool { return now.Sub(t.reported) >= idleTime })
+	t := l.stream(name)
+	if t == nil {
+		t = &stream{name: name, Stats: s}
+		l.streams = append(l.streams, t)
+	}
+	if s.Unacked < t.Unacked || s.Packets != t.Packets {
+		t.active = now
+	}
+	if s.RTT != t.RTT || s.Packets != t.Packets && s.Unacked < t.Unacked {
+		t.sampled = now
+	}
+	t.Stats, t.reported = s, now
+	l.peak = max(l.peak, l.used(now, t))
+	if t.sampled.Equal(now) && now.Sub(l.updated) >= max(Interval, min(l.rtt, s.RTT)) {
+		l.update(now, t)
+	}
+}
+
+func (l *Limiter) stream(name string) *stream {
+	if i := slices.IndexFunc(l.streams, func(t *stream) bool { return t.name == name }); i >= 0 {
+		return l.streams[i]
+	}
+	return nil
+}
+
+// used returns the bytes in the window as the stream own sees them. It leaves out other streams that
+// have stalled, or whose last report is so old that their bytes have arrived.
+func (l *Limiter) used(now time.Time, own *stream) (bytes int64) {
+	for _, t := range l.streams {
+		if t == own || now.Sub(t.reported) <= max(l.rtt, t.RTT) && now.Sub(t.active) <= 2*l.rtt+Interval {
+			bytes += t.Unacked
+		}
+	}
+	return bytes
+}
+
+// update adjusts the window. t has just measured its round trip.
+func (l *Limiter) update(now time.Time, t *stream) {
+	s, goal, threshold, unsent := t.Stats, target, trigger, int64(0)
+	loss, _ := s.Loss()
+	strict := l.Strict && s.MinRTT < nearRTT && loss < noisyLoss
+	for _, other := range l.streams {
+		if now.Sub(other.sampled) > filterTime+other.MinRTT {
+			continue
+		}
+		unsent += other.Unsent
+		if !strict && other.RTT-other.MinRTT < s.RTT-s.MinRTT { // on a strict path, this would hide the bursts
 			s = other.Stats
 		}
-		s.Unsent = backlog
 	}
-	l.update(now, s)
-}
-
-func (l *Limiter) strictOn(s tcp.Stats) bool {
-	loss, _ := s.Loss()
-	return l.Strict && s.MinRTT < nearRTT && loss < noisyLoss
-}
-
-func (l *Limiter) update(now time.Time, s tcp.Stats) {
-	horizon, elapsed := max(minHorizon, horizonRTTs*s.RTT), now.Sub(l.updated)
-	l.rate += (float64(l.taken)/elapsed.Seconds() - l.rate) * weight(elapsed, horizon)
-	queue, threshold := max(0, s.RTT-s.MinRTT), trigger+s.MinRTT/4
-	if l.strictOn(s) {
-		threshold = strictTrigger
+	if threshold += s.MinRTT / 4; strict {
+		goal, threshold = strictTarget, strictTrigger
 	}
-	rise := queue - l.queue
-	l.queue = queue
-	if queue < l.baseline {
-		l.baseline -= time.Duration(float64(l.baseline-queue) * weight(elapsed, baselineTime))
+	l.rtt, l.queue = s.RTT, max(0, s.RTT-s.MinRTT)
+	if l.queue < l.baseline {
+		l.baseline += time.Duration(float64(l.baseline-l.queue) * math.Expm1(-float64(now.Sub(l.updated))/float64(baselineTime)))
 	}
-	if queue-l.baseline > l.target {
+	if l.queue-l.baseline > goal {
 		l.late = now
 	}
-	if queue-l.baseline <= threshold {
+	if l.queue-l.baseline <= threshold {
 		l.calm = now
 	}
+	l.congested = now.Sub(l.calm) >= triggerTime+s.MinRTT || l.congested && now.Sub(l.late) < releaseTime
+	if !l.congested {
+		goal = threshold
+	}
+	l.scale(float64(s.MinRTT+l.baseline+goal)/float64(s.RTT), unsent, min(now.Sub(l.updated), s.RTT+Interval))
+	l.checkBaseline(now)
+	l.updated, l.waited, l.peak = now, false, 0
+}
+
+// scale moves the window towards the given multiple of itself. unsent is the part of the window that
+// TCP holds back, and elapsed is the length of the round.
+func (l *Limiter) scale(ratio float64, unsent int64, elapsed time.Duration) {
 	switch {
-	case l.limit == 0 && now.Sub(l.calm) >= minHorizon+s.MinRTT:
-		l.limit = max(l.rate/2, minRate) // the rate includes what only filled the buffers
-	case now.Sub(l.late) >= releaseHorizons*horizon:
-		l.limit = 0
-	case l.limit > 0:
-		before := l.limit
-		l.regulate(now, rise, min(elapsed, horizon/2), horizon)
-		if queue-l.baseline > trigger { // a falling delay must not raise the limit yet
-			l.limit = max(min(l.limit, before, l.rate), minRate)
+	case l.congested && ratio < 1:
+		// Scaling what was really in use keeps the window from collapsing while a queue drains.
+		if fits := max(float64(l.peak)*math.Sqrt(ratio), minWindow); l.window == 0 || fits < l.window {
+			l.window = fits
 		}
-		l.checkBaseline(now, s.Unsent > drainedBytes, horizon)
-	}
-	l.updated, l.taken, l.waited = now, 0, false
-}
-
-// weight returns the weight of a new sample in an exponential moving average with time constant
-// tau.
-func weight(elapsed, tau time.Duration) float64 { return -math.Expm1(-float64(elapsed) / float64(tau)) }
-
-// checkBaseline detects queueing delay that persists although the rate limit has been lowered
-// substantially. It records that delay as the baseline, which the Limiter ignores from then on, and
-// removes the rate limit. Without a baseline, delay caused by jitter or by another download that
-// keeps the queue full would starve the image transfer.
-func (l *Limiter) checkBaseline(now time.Time, backlog bool, horizon time.Duration) {
-	switch e := l.episode; {
-	case !l.late.Equal(now):
-		l.episode = episode{}
-	case e.since.IsZero() || backlog || l.rate < l.limit/2:
-		l.episode = episode{now, l.limit}
-	case now.Sub(e.since) >= baselineHorizons*horizon && l.limit <= max(e.limit/baselineFactor, minRate):
-		l.baseline, l.limit, l.episode = l.queue, 0, episode{}
+	case ratio < 1 || !l.waited || l.congested && float64(unsent) > max(l.window/2, minWindow):
+	case l.congested:
+		l.window *= min(math.Sqrt(ratio), math.Exp2(float64(elapsed)/float64(carefulDoubling)))
+	default:
+		if l.window *= min(ratio, math.Exp2(float64(elapsed)/float64(startDoubling))); l.window > maxWindow {
+			l.window = 0
+		}
 	}
 }
 
-// regulate adjusts the rate limit to keep the queueing delay at its target, using a
-// proportional-derivative controller. The parameter rise is the change in the delay since the last
-// update, and horizon is the controller's time constant.
-//
-// The controller assumes that the delay grows in proportion to the excess sending rate. For
-// example, sending 10 % faster than the link's capacity adds 0.1 s of delay per second. The gains
-// are chosen so that this system is critically damped.
-func (l *Limiter) regulate(now time.Time, rise, elapsed, horizon time.Duration) {
-	h := float64(horizon)
-	excess := float64(l.queue - l.baseline - l.target)
-	change := -2 * float64(rise) / h
-	if excess > 0 || l.waited { // a limit that is not used must not grow
-		// The longer the delay has been low, the further the link's capacity is likely to be.
-		const acceleration = 0.02
-		change += (acceleration*float64(now.Sub(l.late)) - excess) * float64(elapsed) / (h * h)
+// checkBaseline detects queueing delay that persists although the window has been lowered
+// substantially, and ignores that delay from then on. Without a baseline, jitter or another download
+// that keeps the queue full would starve the image transfer.
+func (l *Limiter) checkBaseline(now time.Time) {
+	e := &l.episode
+	if !l.congested || !l.late.Equal(now) || float64(l.peak) > 3*l.window {
+		*e = episode{}
+		return
 	}
-	l.limit = max(l.limit*math.Exp(change), minRate)
+	if e.since.IsZero() || l.queue < e.queue/2 {
+		*e = episode{now, l.window, l.queue}
+	}
+	useless := l.window <= e.window/baselineFactor || l.window == minWindow && now.Sub(l.calm) >= episodeTime
+	if useless && now.Sub(e.since) >= episodeTime {
+		l.baseline, l.congested, l.calm, *e = min(e.queue, l.queue), false, now, episode{}
+	}
 }
 
-// Take accounts for n bytes and returns how long to wait before sending them.
-func (l *Limiter) Take(now time.Time, n int) time.Duration {
-	l.taken += n
-	if l.Limit(now) == 0 {
+// Admit takes room in the window for a write of n bytes. If there is none, it returns how long the
+// stream should wait before it reports again and retries.
+func (l *Limiter) Admit(now time.Time, name string, n int) (wait time.Duration) {
+	t := l.stream(name)
+	if t == nil {
 		return 0
 	}
-	if earliest := now.Add(-stepTime); l.free.Before(earliest) {
-		l.free = earliest
+	used := l.used(now, t)
+	if l.limits(now) && (used > 0 && float64(used+int64(n)) > l.window) {
+		// A stream that has waited for long retries less often, so that pieces are sent one by one.
+		l.waited = true
+		return max(minPoll, l.rtt/8, min(now.Sub(t.active)/4, l.rtt+Interval))
 	}
-	wait := max(0, l.free.Sub(now))
-	l.free = l.free.Add(time.Duration(float64(n) / l.limit * float64(time.Second)))
-	l.waited = l.waited || wait > 0
-	return wait
+	t.Unacked, t.active = t.Unacked+int64(n), now
+	l.peak = max(l.peak, used+int64(n))
+	return 0
 }
 
-// Step returns how many of n bytes the caller should pass to Take and send in one write.
-func (l *Limiter) Step(n int) int {
-	if l.limit == 0 {
+func (l *Limiter) limits(now time.Time) bool { return l.window > 0 && now.Sub(l.updated) < idleTime }
+
+// Step returns how many of n bytes the caller should pass to Admit and send in one write.
+func (l *Limiter) Step(now time.Time, n int) int {
+	if !l.limits(now) {
 		return n
 	}
-	return int(min(float64(n), max(minStep, l.limit*stepTime.Seconds())))
+	return min(n, max(minWindow/2, int(l.window/4)))
 }
 
-// Limit returns the limit in bytes per second, or 0 if there is none.
+// Tight reports whether the window is so small that one stream fills it.
+func (l *Limiter) Tight(now time.Time) bool {
+	return l.congested && l.limits(now) && l.window < tightWindow
+}
+
+// Limit returns the rate that the window allows in bytes per second, or 0 unless the link is congested.
 func (l *Limiter) Limit(now time.Time) int64 {
-	if now.Sub(l.updated) >= idleTime {
+	if !l.congested || !l.limits(now) {
 		return 0
 	}
-	return int64(l.limit)
+	return int64(l.window / l.rtt.Seconds())
 }
 
 // Queue returns the queueing delay, which is the round-trip time above its minimum. known is false

@@ -80,14 +80,21 @@ func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 	}
 }
 
-// Link returns the current statistics of the busiest lane. Unsent includes the stream's own backlog.
+// Link returns the current statistics of the busiest lane. Unsent and Unacked cover all lanes, and
+// the stream's own backlog.
 func (c *Conn) Link() tcp.Stats {
 	c.mu.Lock()
-	l, unsent := c.path.busiest, c.out.written-c.out.sent
+	busiest, lanes, backlog := c.path.busiest, c.lanes, c.out.written-c.out.sent
 	lowest, heavy := c.path.lowestRTT, c.path.losesHeavily()
 	c.mu.Unlock()
-	s := l.Link()
-	s.Unsent += unsent
+	s := busiest.Link()
+	s.Unsent, s.Unacked = s.Unsent+backlog, s.Unacked+backlog
+	for _, l := range lanes {
+		if l != busiest {
+			other := l.Link()
+			s.Unsent, s.Unacked = s.Unsent+other.Unsent, s.Unacked+other.Unacked
+		}
+	}
 	if heavy && lowest > 0 { // lost acknowledgements raise the round trip of any single lane
 		s.RTT = min(s.RTT, lowest)
 	}
@@ -109,7 +116,8 @@ func (c *Conn) Pipeline() (send, receive int64) {
 	}
 	now := time.Now()
 	assumed := meter{peak: initialRate * meterTime.Seconds() / float64(c.endpoint.senders(c)), at: c.began}
-	return max(c.path.sent.peakIn(now, latency), assumed.peakIn(now, latency)), c.path.received.peakIn(now, latency)
+	least := assumed.peakIn(now, latency)
+	return max(c.path.sent.peakIn(now, latency), least), max(c.path.received.peakIn(now, latency), least/2)
 }
 
 // The time constants of a meter: one for its moving average, and one for its peak value. The peak

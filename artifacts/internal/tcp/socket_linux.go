@@ -20,6 +20,7 @@ func (s osSocket) Stats() (stats Stats, err error) {
 		}
 		stats = Stats{RTT: time.Duration(info.Rtt) * time.Microsecond, Packets: int64(info.Data_segs_out), Retransmitted: int64(info.Total_retrans)}
 		stats.Unsent = int64(info.Notsent_bytes)
+		stats.Unacked = stats.Unsent + int64(info.Unacked-info.Sacked)*int64(info.Snd_mss)
 		if info.Min_rtt != math.MaxUint32 { // no sample yet
 			stats.MinRTT = time.Duration(info.Min_rtt) * time.Microsecond
 		}

@@ -15,6 +15,7 @@ func (s osSocket) Stats() (stats Stats, err error) {
 			return os.NewSyscallError("getsockopt", err)
 		}
 		stats = Stats{RTT: time.Duration(info.Srtt) * time.Millisecond, Packets: int64(info.Txpackets), Retransmitted: int64(info.Txretransmitpackets)}
+		stats.Unacked = int64(info.Snd_sbbytes)
 		return nil
 	})
 	return stats, err

@@ -24,6 +24,8 @@ type Stats struct {
 	Packets, Retransmitted int64
 	// Unsent is how many written bytes wait for their first transmission.
 	Unsent int64
+	// Unacked is how many written bytes the peer has not acknowledged, including the Unsent ones.
+	Unacked int64
 }
 
 // minPackets is the smallest sample from which loss is estimated.
