@@ -11,5 +11,5 @@ releases:
   - {version: "1.0", size: 64KiB, installed: true}
   - {version: "1.1", size: 16MiB}
 story:
-  - {after: joined + 30s, ship: {version: "1.1", max_rate: 24KiB}} # unlimited, 100 copies saturate the channel
+  - {after: joined + 30s, ship: {version: "1.1"}}
 expect: {active: "1.1", airtime_ratio: 1.5}
