@@ -243,6 +243,7 @@ func New(cfg Config) (*Exchange, error) {
 	// A robot's uplink carries its video and has spare capacity, so latency matters most. A seed's
 	// uplink determines the speed of the whole swarm, so throughput matters most.
 	x.upShaper.delay.Strict, x.sendSlots.tight = !cfg.Seed, x.upShaper.tight
+	x.upShaper.delay.Shared = cfg.Retry > DefaultRetry
 	return x, nil
 }
 

@@ -26,6 +26,7 @@ type pacedWriter struct {
 	s     Stream
 	shape *shaper
 	peer  string
+	local bool // this node is no seed, and the peer is on its network
 
 	observed time.Time // when the stream's round trip was last reported to shape
 }
@@ -40,7 +41,7 @@ func (p *pacedWriter) awaitWindow(n int) error {
 	for full := false; ; full = true {
 		if full || time.Since(p.observed) >= delay.Interval {
 			p.observed = time.Now()
-			p.shape.observe(p.peer, s.Link())
+			p.shape.observe(p.peer, s.Link(), p.local)
 		}
 		wait := p.shape.admit(p.peer, n)
 		if wait == 0 {

@@ -22,8 +22,9 @@ import (
 // firstSlotTime times the current number of slots. In that case this node's link is either not the
 // bottleneck, or so slow that the ramp-up makes no difference.
 //
-// While the node's window is tight, there is a single slot, which ends with the write or after
-// maxSlotWait. Requests then wait where the downloader can cancel them without wasting data.
+// While the node's window is tight, there is a single slot. Requests then wait where the downloader
+// can cancel them without wasting data. That slot ends with the write, or when the piece could have
+// been sent tightSlotPieces times.
 const (
 	maxSendSlots  = 5
 	firstSlotTime = 300 * time.Millisecond
@@ -31,6 +32,8 @@ const (
 	maxSlotTime   = 1500 * time.Millisecond
 	minSlotTime   = 125 * time.Millisecond
 	maxSlotWait   = 4 * time.Second
+
+	tightSlotPieces = 3
 )
 
 // distantRTT is the round-trip time at or above which a node opens all send slots immediately,
@@ -49,7 +52,7 @@ const allSlots = maxSendSlots - 1
 
 // sendSlots grants send slots in the order in which they were requested.
 type sendSlots struct {
-	tight func() bool // reports whether the node's window is small; may be nil
+	tight func() (bytesPerSec int64) // see delay.Limiter.Tight; may be nil
 
 	mu    sync.Mutex  // guards the fields below
 	inUse int         // <= slots(), unless slots() has decreased
@@ -66,15 +69,16 @@ type sendSlots struct {
 // A sendSlot is one stream's request for a slot, or the granted slot.
 type sendSlot struct {
 	granted   chan struct{} // closed when the stream has the slot
+	bytes     int64         // of the piece
 	requested time.Time     // when the slot was requested; immutable
 	timer     *time.Timer   // expires the slot; nil until granted; guarded by sendSlots.mu
 	released  bool          // guarded by sendSlots.mu
 }
 
-// acquire requests a slot. The returned channel is closed when the slot is granted. The caller must
-// call end, whether or not the slot was granted.
-func (t *sendSlots) acquire() (granted <-chan struct{}, end func()) {
-	my := &sendSlot{granted: make(chan struct{}), requested: time.Now()}
+// acquire requests a slot for a piece. The returned channel is closed when the slot is granted. The
+// caller must call end, whether or not the slot was granted.
+func (t *sendSlots) acquire(bytes int64) (granted <-chan struct{}, end func()) {
+	my := &sendSlot{granted: make(chan struct{}), bytes: bytes, requested: time.Now()}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.inUse == 0 && my.requested.Sub(t.last) >= slotIdleReset {
@@ -121,7 +125,7 @@ func (t *sendSlots) contended() bool {
 	return len(t.queue) > 0
 }
 
-func (t *sendSlots) single() bool { return t.tight != nil && t.tight() }
+func (t *sendSlots) single() bool { return t.tight != nil && t.tight() > 0 }
 
 func (t *sendSlots) slots() int {
 	if t.single() {
@@ -151,16 +155,18 @@ func (t *sendSlots) next() {
 		first := t.queue[0]
 		t.queue = slices.Delete(t.queue, 0, 1)
 		t.inUse++
-		first.timer = time.AfterFunc(t.slotTime(), func() { t.release(first, allSlots) })
+		first.timer = time.AfterFunc(t.slotTime(first.bytes), func() { t.release(first, allSlots) })
 		close(first.granted)
 	}
 }
 
 // slotTime returns how long a newly granted slot may be held, so that no waiting stream waits
 // longer than maxSlotWait.
-func (t *sendSlots) slotTime() time.Duration {
-	if t.single() {
-		return maxSlotWait
+func (t *sendSlots) slotTime(bytes int64) time.Duration {
+	if t.tight != nil {
+		if rate := t.tight(); rate > 0 {
+			return max(maxSlotTime, time.Duration(tightSlotPieces*bytes/rate)*time.Second)
+		}
 	}
 	d := maxSlotTime
 	if t.slots() < maxSendSlots {

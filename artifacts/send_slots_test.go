@@ -25,12 +25,12 @@ func TestSendSlots(t *testing.T) {
 		var first [maxSendSlots]func()
 		for i := range first {
 			var c <-chan struct{}
-			c, first[i] = all.acquire()
+			c, first[i] = all.acquire(1)
 			require.True(t, came(c))
 		}
-		a, endA := all.acquire()
-		b, endB := all.acquire()
-		c, endC := all.acquire()
+		a, endA := all.acquire(1)
+		b, endB := all.acquire(1)
+		c, endC := all.acquire(1)
 		require.Equal(t, []bool{false, false, false}, []bool{came(a), came(b), came(c)})
 		first[0]()
 		first[0]()
@@ -40,7 +40,7 @@ func TestSendSlots(t *testing.T) {
 		endA()
 		require.True(t, came(c))
 		require.False(t, came(b))
-		d, endD := all.acquire()
+		d, endD := all.acquire(1)
 		time.Sleep(maxSlotTime - time.Millisecond)
 		require.False(t, came(d))
 		time.Sleep(2 * time.Millisecond)
@@ -59,7 +59,7 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 		var last <-chan struct{}
 		began := time.Now()
 		for range MaxServed {
-			last, _ = all.acquire() // no slot is ever released
+			last, _ = all.acquire(1) // no slot is ever released
 		}
 		<-last
 		require.LessOrEqual(t, time.Since(began), maxSlotWait)
@@ -81,7 +81,7 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 		}
 		queue := func() (ends []func()) {
 			for range allSlots + 2*maxSendSlots {
-				_, end := all.acquire()
+				_, end := all.acquire(1)
 				ends = append(ends, end)
 			}
 			return ends
@@ -100,5 +100,18 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 		for _, end := range ends {
 			end()
 		}
+	})
+}
+
+func TestATightWindowHasOneSlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := sendSlots{sent: allSlots, last: time.Now(), tight: func() int64 { return 10_000 }}
+		began := time.Now()
+		_, endStalled := all.acquire(100_000)
+		defer endStalled()
+		next, end := all.acquire(100_000)
+		defer end()
+		<-next
+		require.Equal(t, tightSlotPieces*10*time.Second, time.Since(began))
 	})
 }

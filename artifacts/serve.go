@@ -122,7 +122,8 @@ func (x *Exchange) serve(ctx context.Context, s Stream, peer envelope.Key) error
 
 func (v *server) run(ctx context.Context, r *wire.Reader) error {
 	g, ctx := errgroup.WithContext(ctx)
-	v.w = newFrameWriter(&pacedWriter{ctx: ctx, s: v.s, shape: v.x.upShaper, peer: string(peerOf(v.peer))})
+	local := !v.x.cfg.Seed && v.x.cfg.Costs.Cost(v.peer) < schedule.Remote
+	v.w = newFrameWriter(&pacedWriter{ctx: ctx, s: v.s, shape: v.x.upShaper, peer: string(peerOf(v.peer)), local: local})
 	g.Go(func() error { return v.read(r) })
 	g.Go(func() error { return v.write(ctx) })
 	g.Go(func() error {

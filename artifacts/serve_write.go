@@ -161,13 +161,13 @@ func asLost(pieces []uint32) wire.Frame { return wire.Lost{Pieces: pieces} }
 // sendPiece sends the requested chunks of a piece. A piece can take a long time, so pending
 // announcements are sent between chunks.
 func (v *server) sendPiece(ctx context.Context, a request) error {
-	end, err := v.awaitSendSlot(ctx)
+	p := v.h.pieces[a.Piece]
+	end, err := v.awaitSendSlot(ctx, p.Bytes)
 	defer func() { end() }()
 	if err != nil {
 		return err
 	}
 	defer v.readAhead.release()
-	p := v.h.pieces[a.Piece]
 	v.h.offer(func(o *schedule.Offers) { o.Asked(peerOf(v.peer), int(a.Piece)) })
 	began, bytes := time.Now(), 0
 	asked := a.Chunks.All()
@@ -215,8 +215,8 @@ func (v *server) sendPiece(ctx context.Context, a request) error {
 
 // awaitSendSlot waits until v is granted a send slot or its first request is canceled. The caller
 // must always call end.
-func (v *server) awaitSendSlot(ctx context.Context) (end func(), err error) {
-	granted, end := v.x.sendSlots.acquire()
+func (v *server) awaitSendSlot(ctx context.Context, bytes int64) (end func(), err error) {
+	granted, end := v.x.sendSlots.acquire(bytes)
 	for {
 		select {
 		case <-granted:

@@ -80,10 +80,14 @@ func (p *shaper) step(n int) int {
 	return p.delay.Step(time.Now(), p.s.Step(n))
 }
 
-// observe records the round trip of a stream that is sending images.
-func (p *shaper) observe(peer string, link tcp.Stats) {
+// observe records the round trip of a stream that is sending images. For local, see
+// delay.Limiter.Local.
+func (p *shaper) observe(peer string, link tcp.Stats, local bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if local {
+		link = p.delay.Local(link)
+	}
 	p.delay.Observe(time.Now(), peer, link)
 }
 
@@ -95,7 +99,7 @@ func (p *shaper) admit(peer string, n int) (wait time.Duration) {
 }
 
 // tight calls delay.Limiter.Tight.
-func (p *shaper) tight() bool {
+func (p *shaper) tight() (bytesPerSec int64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.delay.Tight(time.Now())

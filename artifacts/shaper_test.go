@@ -47,7 +47,7 @@ func TestFailedProbesSlowImagesOnlyIfThereIsAQueue(t *testing.T) {
 			score := 0
 			p := newShaper(func() pace.Look { score++; return pace.Look{Strain: pace.Strain{Score: score}} }, Limits{})
 			for i := range 50 {
-				p.observe("peer", tcp.Stats{RTT: rtt + time.Duration(i), MinRTT: 10 * time.Millisecond})
+				p.observe("peer", tcp.Stats{RTT: rtt + time.Duration(i), MinRTT: 10 * time.Millisecond}, false)
 				require.NoError(t, p.wait(t.Context(), pace.Bulk, "peer", p.step(32<<10)))
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -61,7 +61,7 @@ func TestQueueingDelayPacesImagesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &Exchange{upShaper: newShaper(func() pace.Look { return pace.Look{} }, Limits{})}
 		for i := range 10 {
-			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second + time.Duration(i), MinRTT: 10 * time.Millisecond, Unacked: 1 << 20})
+			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second + time.Duration(i), MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}, false)
 			time.Sleep(200 * time.Millisecond)
 		}
 		_, slowed, _ := x.Pace()

@@ -93,11 +93,14 @@ func (f *Fetch) idlePeers() (idle []*source) {
 // MinPatience. That is the case if it is a seed that has not offered the piece, or if it is on the
 // other side of a network partition while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
+	req := f.inFlight[piece]
+	if !req.begun.IsZero() && f.missing > len(f.inFlight) {
+		return "", recall, at // a takeover wastes a chunk, and the piece does not delay the download yet
+	}
 	for _, s := range idle { // never includes the peer that has the request
 		if !s.available(piece) || s.barred.Has(piece) {
 			continue
 		}
-		req := f.inFlight[piece]
 		need := time.Duration(float64(f.sizes[piece]) / s.rate * float64(time.Second))
 		once, often := max(need, minRecall), max(handoverFactor*need, minHandover)
 		switch rate := f.peers[req.peer].rate; {

@@ -73,6 +73,11 @@ const (
 type Limiter struct {
 	// Strict keeps the queue shorter, and starts with a small window.
 	Strict bool
+	// Shared means that all members use one channel. Delay at the smallest window then comes from the
+	// others, and must not become the baseline.
+	Shared bool
+
+	nearest time.Duration // the lowest round trip to a local peer; see Local
 
 	streams []*stream // those that reported recently
 
@@ -106,13 +111,23 @@ type episode struct {
 	queue  time.Duration // at the start
 }
 
+// Local corrects the statistics of a stream to a peer on the local network. A connection that was
+// opened on a busy channel has never measured the round trip without a queue, but an earlier one has.
+func (l *Limiter) Local(s tcp.Stats) tcp.Stats {
+	if s.MinRTT > 0 && (l.nearest == 0 || s.MinRTT < l.nearest) {
+		l.nearest = s.MinRTT
+	}
+	s.MinRTT = min(s.MinRTT, 2*l.nearest+target)
+	return s
+}
+
 // Observe records the statistics of a stream that has data to send.
 func (l *Limiter) Observe(now time.Time, name string, s tcp.Stats) {
 	if s.RTT <= 0 || s.MinRTT <= 0 {
 		return
 	}
 	if now.Sub(l.updated) >= idleTime {
-		if *l = (Limiter{Strict: l.Strict, updated: now, calm: now, rtt: s.RTT}); l.Strict {
+		if *l = (Limiter{Strict: l.Strict, Shared: l.Shared, nearest: l.nearest, updated: now, calm: now, rtt: s.RTT}); l.Strict {
 			l.window = max(2*minWindow, startRate*s.MinRTT.Seconds())
 		}
 	}
@@ -220,7 +235,10 @@ func (l *Limiter) checkBaseline(now time.Time) {
 	if e.since.IsZero() || l.queue < e.queue/2 {
 		*e = episode{now, l.window, l.queue}
 	}
-	useless := l.window <= e.window/baselineFactor || l.window == minWindow && now.Sub(l.calm) >= episodeTime
+	useless := l.window <= e.window/baselineFactor
+	if l.window == minWindow {
+		useless = !l.Shared && (useless || now.Sub(l.calm) >= episodeTime)
+	}
 	if useless && now.Sub(e.since) >= episodeTime {
 		l.baseline, l.congested, l.calm, *e = min(e.queue, l.queue), false, now, episode{}
 	}
@@ -254,9 +272,12 @@ func (l *Limiter) Step(now time.Time, n int) int {
 	return min(n, max(minWindow/2, int(l.window/4)))
 }
 
-// Tight reports whether the window is so small that one stream fills it.
-func (l *Limiter) Tight(now time.Time) bool {
-	return l.congested && l.limits(now) && l.window < tightWindow
+// Tight returns Limit if the window is so small that one stream fills it, and otherwise 0.
+func (l *Limiter) Tight(now time.Time) int64 {
+	if l.window >= tightWindow {
+		return 0
+	}
+	return l.Limit(now)
 }
 
 // Limit returns the rate that the window allows in bytes per second, or 0 unless the link is congested.

@@ -168,6 +168,21 @@ func TestAStalledStreamDoesNotHoldTheWindow(t *testing.T) {
 	require.Zero(t, l.Admit(now, "other", 1000))
 }
 
+// On a crowded channel, even the smallest window waits behind the other members' packets.
+func TestTheDelayOfACrowdedChannelIsNoBaseline(t *testing.T) {
+	for _, shared := range []bool{false, true} {
+		l, now := Limiter{Strict: true, Shared: shared}, time.Unix(1000, 0)
+		l.Local(tcp.Stats{MinRTT: 5 * ms})
+		for range 4 {
+			now = report(now, func(now time.Time, s tcp.Stats) {
+				s.Unacked = minWindow
+				l.Observe(now, "peer", l.Local(with(s, 300*ms, 0))) // opened on the busy channel
+			})
+		}
+		require.Equal(t, shared, l.Tight(now) > 0)
+	}
+}
+
 func TestLimitEndsWithTheTransfer(t *testing.T) {
 	var l Limiter
 	now := report(time.Unix(1000, 0), func(now time.Time, s tcp.Stats) { l.Observe(now, "peer", with(s, 10*ms, 300*ms)) })
