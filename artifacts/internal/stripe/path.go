@@ -25,8 +25,8 @@ const (
 	// cleanRTTs is twice the latency of a request: a round trip for the offer, and one for the data.
 	cleanRTTs = 4
 	// lossyRTTs is the latency of a request on a lossy link. An offer, a request, the data and its
-	// acknowledgement each cross the link, and each may wait for a lane's stall timeout.
-	lossyRTTs = 4 * stallRTTs
+	// acknowledgement each cross the link, and each may wait for a retransmission timeout.
+	lossyRTTs = 4 * 4
 )
 
 // A path holds the measurements of the network path to the peer, such as round-trip time, loss and

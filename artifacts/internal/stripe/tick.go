@@ -13,8 +13,9 @@ const (
 	slowTick = 400 * time.Millisecond
 	minTick  = 50 * time.Millisecond
 	// A lane has stalled after stallRTTs round trips and stallSlack without progress. That leaves TCP
-	// the time for one retransmission timeout, and the peer the time to acknowledge.
-	stallRTTs  = 4
+	// the time for two retransmission timeouts, and the peer the time to acknowledge. Under heavy loss,
+	// a shorter time resends much data that TCP would have delivered.
+	stallRTTs  = 8
 	stallSlack = 300 * time.Millisecond
 	// overdueStalls is how many stall timeouts a segment may take on a lane that does make progress.
 	overdueStalls = 3
