@@ -10,19 +10,13 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
-const (
-	// fullFor is how long a cell must be saturated to cause a hint.
-	fullFor = 30 * time.Second
-	// sentOften is the number of uploaded copies of an image above which there is a hint. One copy
-	// is the minimum, and repeated requests add a little.
-	sentOften = 1.5
-)
+// fullFor is how long a cell must be saturated to cause a hint.
+const fullFor = 30 * time.Second
 
 // hints returns suggestions for the operator, based on what happened in the run.
 func (r *Report) hints(f Facts) (list []string) {
@@ -47,9 +41,6 @@ func (r *Report) hints(f Facts) (list []string) {
 		list = append(list, fmt.Sprintf("profile %s is meant for faster links than these: set world: {profile: %s} in the scenario, and use starling init --profile %[2]s for the real swarm", f.Scenario.World.Profile, p))
 	}
 	list = append(list, hintFullChannel(r)...)
-	if !slices.ContainsFunc(f.Scenario.Fleet, usesAccessPoint) { // there, a wired laptop is the cheapest source
-		list = append(list, hintSentOften(r)...)
-	}
 	return append(list, hintStuckStep(f.Notes)...)
 }
 
@@ -184,18 +175,6 @@ func hintFullChannel(r *Report) (list []string) {
 	}
 	return append(list, fmt.Sprintf("radio saturated: cell %s %d,%d was at least %.0f%% busy for %s (peak %.0f%%); images were %d%% of the traffic: %s",
 		c.Radio, c.X, c.Y, 100*saturated, format.Seconds(c.Full), 100*c.Peak, images, cure))
-}
-
-func usesAccessPoint(g scenario.Group) bool { return g.Radio == fabric.WiFi.Name }
-
-// hintSentOften reports images that the operator uploaded several times.
-func hintSentOften(r *Report) (list []string) {
-	for _, c := range r.Completion {
-		if n := r.SeedSent[c.Release]; n > sentOften && c.Shipped != nil {
-			list = append(list, fmt.Sprintf("the operator uploaded %s %.1f times: robots downloaded it before their peers had it, or could not reach each other", c.Release, n))
-		}
-	}
-	return list
 }
 
 // stepResolution is the accuracy of Step.At in seconds. The simulator polls the nodes once a second.

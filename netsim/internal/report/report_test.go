@@ -158,10 +158,8 @@ func TestHints(t *testing.T) {
 	require.Empty(t, hintShortCanarySoak(r, x, p))
 
 	require.Contains(t, hintFullChannel(r)[0], "cell wifi-mesh 0,1")
-	require.Contains(t, hintSentOften(r)[0], "uploaded 1.1 2.5 times")
-	r.Cells[0].Full, r.SeedSent["1.1"] = 10, 1.2
+	r.Cells[0].Full = 10
 	require.Empty(t, hintFullChannel(r))
-	require.Empty(t, hintSentOften(r))
 }
 
 func TestStuckStory(t *testing.T) {
