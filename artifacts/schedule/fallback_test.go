@@ -68,21 +68,31 @@ func TestPatienceIsLearned(t *testing.T) {
 		gone += toInt(a.Abandon)
 	}
 	require.Equal(t, 4, gone)
-	require.Equal(t, MinPatience, f.stallHistory.timeout())
+	require.Equal(t, MinPatience, f.timeout())
 
 	now = now.Add(5 * time.Second)
 	f.Heard("a", now)
-	require.Equal(t, 2*(MinPatience+5*time.Second), f.stallHistory.timeout())
+	require.Equal(t, 2*(MinPatience+5*time.Second), f.timeout())
 	f.Heard("a", now)
 	f.Heard("a", now.Add(time.Second))
-	require.Equal(t, 20*time.Second, f.stallHistory.timeout(), "the longest counts")
+	require.Equal(t, 20*time.Second, f.timeout(), "the longest counts")
 
 	f.Next(now.Add(stallHalfLife))
-	require.Equal(t, 10*time.Second, f.stallHistory.timeout())
+	require.Equal(t, 10*time.Second, f.timeout())
 	f.Next(now.Add(20 * stallHalfLife))
-	require.Equal(t, MinPatience, f.stallHistory.timeout())
+	require.Equal(t, MinPatience, f.timeout())
 	f.stallHistory.record(time.Hour)
-	require.Equal(t, MaxPatience, f.stallHistory.timeout())
+	require.Equal(t, MaxPatience, f.timeout())
+}
+
+// On a narrow channel, a healthy peer needs many seconds for its first chunk.
+func TestSlowLinksWaitLonger(t *testing.T) {
+	f, now := NewFetch([]int64{1}, nil, rand.New(rand.NewPCG(1, 2))), time.Unix(1000, 0)
+	f.SetStarve(90 * time.Second)
+	f.Join("a", all(1), false)
+	require.Len(t, f.Next(now), 1)
+	require.Empty(t, f.Next(now.Add(44*time.Second)))
+	require.Equal(t, []Ask{{Peer: "a", Abandon: true}}, f.Next(now.Add(45*time.Second)))
 }
 
 // The silence of a peer without pending requests does not count as a stall.

@@ -156,7 +156,8 @@ func NewFetch(sizes []int64, have manifest.Bitmap, r *rand.Rand) *Fetch {
 
 // SetStarve sets how long the fetch must be idle before it sends a fallback request. A fallback
 // request is a request to a seed for a piece that the seed has not offered. The default is Starve.
-// Slow links need a longer time, because pieces take longer to arrive through other peers.
+// Slow links need a longer time, because pieces take longer to arrive through other peers. No
+// request times out in less than half of it.
 func (f *Fetch) SetStarve(d time.Duration) { f.fallbackAfter = d }
 
 // SetSelf sets the name by which other peers know this node. After a network partition heals, the

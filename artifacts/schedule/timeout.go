@@ -35,8 +35,17 @@ func (f *Fetch) timeoutAt(req request) time.Time {
 	if s.lastReceived.After(since) {
 		since = s.lastReceived
 	}
-	return since.Add(min(f.stallHistory.timeout()<<min(s.stalls, 10), MaxPatience))
+	return since.Add(min(f.timeout()<<min(s.stalls, 10), MaxPatience))
 }
+
+// timeout returns the request timeout for a peer that has not timed out before.
+func (f *Fetch) timeout() time.Duration {
+	return min(max(f.patience(), stallFactor*f.stallHistory.longest), MaxPatience)
+}
+
+// patience returns the shortest request timeout. On a narrow channel, a few concurrent pieces keep a
+// healthy peer silent for longer than MinPatience, and each timeout would add a copy to the channel.
+func (f *Fetch) patience() time.Duration { return max(MinPatience, f.fallbackAfter/2) }
 
 // handOver reassigns pieces from slow peers to faster, idle peers. It may request a piece from a
 // seed that has not offered the piece. Otherwise only fallback requests do that; see
@@ -90,7 +99,7 @@ func (f *Fetch) idlePeers() (idle []*source) {
 //
 // If the idle peer is handoverFactor times as fast as the current one, the first deadline applies to
 // both. If the piece could not normally be requested from the idle peer, both deadlines are at least
-// MinPatience. That is the case if it is a seed that has not offered the piece, or if it is on the
+// the patience. That is the case if it is a seed that has not offered the piece, or if it is on the
 // other side of a network partition while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	req := f.inFlight[piece]
@@ -105,7 +114,7 @@ func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at t
 		once, often := max(need, minRecall), max(handoverFactor*need, minHandover)
 		switch rate := f.peers[req.peer].rate; {
 		case !f.allowed(s, piece, false):
-			often = max(often, MinPatience)
+			often = max(often, f.patience())
 			once = often
 		case rate > 0 && handoverFactor*rate < s.rate:
 			once, often = need, need
@@ -180,9 +189,4 @@ func (l *stallHistory) decay(now time.Time) {
 	for ; now.Sub(l.at) >= stallHalfLife; l.at = l.at.Add(stallHalfLife) {
 		l.longest /= 2
 	}
-}
-
-// timeout returns the request timeout for a peer that has not timed out before.
-func (l *stallHistory) timeout() time.Duration {
-	return min(max(MinPatience, stallFactor*l.longest), MaxPatience)
 }
