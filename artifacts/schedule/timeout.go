@@ -103,11 +103,11 @@ func (f *Fetch) idlePeers() (idle []*source) {
 // other side of a network partition while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	req := f.inFlight[piece]
-	if !req.begun.IsZero() && f.missing > len(f.inFlight) {
-		return "", recall, at // a takeover wastes a chunk, and the piece does not delay the download yet
-	}
+	// The takeover of a begun piece wastes a chunk. It pays only once the piece delays the download,
+	// or if the piece occupies one of a seed's offers, which keeps that seed idle.
+	early := !req.begun.IsZero() && f.missing > len(f.inFlight)
 	for _, s := range idle { // never includes the peer that has the request
-		if !s.available(piece) || s.barred.Has(piece) {
+		if !s.available(piece) || s.barred.Has(piece) || early && !s.offered.Has(piece) {
 			continue
 		}
 		need := time.Duration(float64(f.sizes[piece]) / s.rate * float64(time.Second))
