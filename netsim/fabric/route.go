@@ -275,8 +275,10 @@ func (n *Net) Weakest(from int) (near, far string, loss float64) {
 			if best[i].taken {
 				continue
 			}
-			if share := min(n.deliveryRate(a, b, n.staticRoute(a, b)), n.deliveryRate(b, a, n.staticRoute(b, a))); share > best[i].passes {
-				best[i] = candidate{over: a, passes: share}
+			if best[i].passes < 1 { // no link beats a lossless one, which spares a large LAN most pairs
+				if share := min(n.deliveryRate(a, b, n.staticRoute(a, b)), n.deliveryRate(b, a, n.staticRoute(b, a))); share > best[i].passes {
+					best[i] = candidate{over: a, passes: share}
+				}
 			}
 			if best[i].over != nil && (next < 0 || best[i].passes > best[next].passes) {
 				next = i
