@@ -105,7 +105,7 @@ func (r *report) checkRelays() {
 			if m.Metered { // it stays in gossip, which only costs more traffic
 				severity = Warning
 			}
-			r.add(Relays, severity, "no_relay", m, addRelayHint+"; then run on "+names+": starling node reach ADDRESS",
+			r.add(Relays, severity, "no_relay", m, "if a relay is switched off, start it; otherwise "+addRelayHint+", and run on "+names+": starling node reach ADDRESS",
 				"no relay for "+names+" (%s): %s", why, m.RelayProblem)
 		case !m.Relayed || len(m.Relays) == 0:
 		case len(m.Relays) == 1:
