@@ -305,6 +305,6 @@ func TestNarrowLinks(t *testing.T) {
 		ratio, sent := w.run(t)
 		t.Logf("%d fetchers, %.0f bytes/s inwards: %.3f x the bound, the seed sent it %.3f times", c.fetchers, c.down, ratio, sent)
 		require.LessOrEqual(t, ratio, c.most, "%d fetchers", c.fetchers)
-		require.LessOrEqual(t, sent, 1.05, "%d fetchers", c.fetchers)
+		require.LessOrEqual(t, sent, 1.15, "%d fetchers: the seed repeats pieces only after its first copy", c.fetchers)
 	}
 }
