@@ -104,7 +104,13 @@ func (l *LastRelays) save() error {
 		return nil
 	}
 	slices.SortFunc(list, func(a, b lastRelays) int { return cmp.Compare(a.Member, b.Member) })
-	return statedir.Save(l.path, list)
+	err := statedir.Save(l.path, list)
+	if err != nil { // the next call tries again
+		l.mu.Lock()
+		l.dirty = true
+		l.mu.Unlock()
+	}
+	return err
 }
 
 // Lost returns the relays whose failure separates this node from member i: all those of the member, or
