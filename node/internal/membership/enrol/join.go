@@ -197,7 +197,9 @@ func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Inv
 		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
 		data, err := jn.RPC.Bulk.CallAt(ctx, addr, i.Operator, join.Protocol, q.Encode(), join.MaxReplyBytes)
 		cancel()
-		if errors.Is(err, p2p.ErrBusy) { // the other addresses lead to the same node
+		// If the operator's node itself is busy, no other address helps. A busy host with another key is a
+		// relay or a stranger, and must not keep the robot from the remaining addresses.
+		if errors.Is(err, p2p.ErrBusy) && !errors.Is(err, p2p.ErrWrongKey) {
 			return nil, addr, err
 		}
 		if errors.Is(err, p2p.ErrNoCircuit) {
