@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"crypto/ed25519"
 	"fmt"
 	"net/netip"
@@ -204,6 +205,32 @@ func TestABaseRelaysOnlyJoinRequests(t *testing.T) {
 		require.ErrorIs(t, err, p2p.ErrWrongKey, "no circuit to %s at %s", to.cfg.Name, addr)
 		require.NotErrorIs(t, err, p2p.ErrNoCircuit, "a refusal is no outage")
 	}
+}
+
+func TestABusyStrangerAtAnInvitesAddressDoesNotDelayTheJoin(t *testing.T) {
+	const busyAddr, protocol = "192.168.1.40:7947", "/test/hold/1"
+	s := newLTESwarm(t, "office", "192.168.1.10")
+	m := s.world.add("office", "192.168.1.40", "", InterfaceWired)
+	l, err := m.Listen(s.ctx, ":7947", pace.Bulk)
+	require.NoError(t, err)
+	run := func(cfg p2p.Config) *p2p.Host {
+		cfg.Key, cfg.Dial = newKey(t), network.Dialer(m, pace.Bulk)
+		h, err := p2p.New(cfg)
+		require.NoError(t, err)
+		h.Handle(protocol, func(ctx context.Context, _ *p2p.Stream) { <-ctx.Done() })
+		ran := make(chan error, 1)
+		go func() { ran <- h.Run(s.ctx) }()
+		t.Cleanup(func() { require.NoError(t, h.Close()); <-ran })
+		return h
+	}
+	busy := run(p2p.Config{Listener: l, MaxPeers: 1, Known: func(envelope.Key) bool { return true }})
+	_, err = run(p2p.Config{}).OpenAt(s.ctx, busyAddr, busy.Key(), protocol)
+	require.NoError(t, err)
+
+	cfg := siteConfig(s.swarm, "r1", s.world.add("office", "192.168.1.30", "", InterfaceWired))
+	cfg.Invite = s.invite(InviteRequest{})
+	cfg.Invite.Addrs = append([]string{busyAddr}, cfg.Invite.Addrs...)
+	s.wait("the robot joins", s.start(cfg).cluster.IsReady)
 }
 
 func TestMessagesNameTheLostRelay(t *testing.T) {

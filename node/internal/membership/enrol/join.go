@@ -89,7 +89,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if ctx.Err() != nil { // stopping a waiting node deserves no warning
 			return ctx.Err()
 		}
-		search = !errors.Is(err, errWait) && !errors.Is(err, p2p.ErrBusy)
+		search = !errors.Is(err, errWait) && !operatorIsBusy(err)
 		if !search {
 			lastResponse, jn.responded = time.Now(), addr
 		}
@@ -171,7 +171,7 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 		addrs = withFirst(jn.responded, addrs)
 	}
 	r, addr, err := jn.requestJoinAt(ctx, addrs, i, q)
-	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || errors.Is(err, p2p.ErrBusy) || ctx.Err() != nil {
+	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || operatorIsBusy(err) || ctx.Err() != nil {
 		return r, addr, err
 	}
 	searching.Wait()
@@ -187,6 +187,12 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 	return nil, "", err
 }
 
+// operatorIsBusy reports whether the operator's node itself is at a limit. A busy host with another key
+// is a relay or a stranger, and must not keep the robot from other addresses.
+func operatorIsBusy(err error) bool {
+	return errors.Is(err, p2p.ErrBusy) && !errors.Is(err, p2p.ErrWrongKey)
+}
+
 // requestJoinAt sends the join request to each address in turn, until one responds.
 func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Invite, q *join.Request) (*join.Reply, string, error) {
 	if addrs = slices.DeleteFunc(slices.Clone(addrs), jn.Discovery.IsOwnAddress); len(addrs) == 0 {
@@ -197,9 +203,7 @@ func (jn *Joiner) requestJoinAt(ctx context.Context, addrs []string, i *join.Inv
 		ctx, cancel := context.WithTimeout(ctx, jn.Cluster.Timing.Call)
 		data, err := jn.RPC.Bulk.CallAt(ctx, addr, i.Operator, join.Protocol, q.Encode(), join.MaxReplyBytes)
 		cancel()
-		// If the operator's node itself is busy, no other address helps. A busy host with another key is a
-		// relay or a stranger, and must not keep the robot from the remaining addresses.
-		if errors.Is(err, p2p.ErrBusy) && !errors.Is(err, p2p.ErrWrongKey) {
+		if operatorIsBusy(err) { // the other addresses lead to the same node
 			return nil, addr, err
 		}
 		if errors.Is(err, p2p.ErrNoCircuit) {
