@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 )
 
 const (
@@ -49,6 +50,8 @@ type VariantSpec struct {
 	Measure []byte
 	// Locks is added to that image as LocksFile. It may be nil.
 	Locks []byte
+	// Packages is an encoded syspkg.Record to add to that image. It may be nil.
+	Packages []byte
 }
 
 // A Spec describes the release to build. Fields without a comment are as in manifest.Release.
@@ -124,14 +127,14 @@ func (v *VariantSpec) imageKey() string {
 	if v.Image != nil {
 		return "image\x00" + v.Image.Manifest().Digest().String()
 	}
+	key := strings.Join([]string{v.Path, string(v.Settings), string(v.Measure), string(v.Locks), string(v.Packages)}, "\x00")
 	if IsArchive(v.Path) {
-		key := v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks) + "\x00" + v.Match[platformLabel]
+		key += "\x00" + v.Match[platformLabel]
 		if v.Driver == ContainerDriver {
 			key += "\x00" + v.Driver
 		}
-		return key
 	}
-	return v.Path + "\x00" + string(v.Settings) + "\x00" + string(v.Measure) + "\x00" + string(v.Locks)
+	return key
 }
 
 // Robots returns the labels that a robot must have to receive this variant, in the form in which
@@ -204,7 +207,7 @@ func (b *build) open(spec Spec) error {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
 		b.images[v.imageKey()] = &image{tree: t}
-		if err := errors.Join(t.addSettings(v.Settings, v.Measure), t.addLocks(v.Locks)); err != nil {
+		if err := errors.Join(t.addSettings(v.Settings, v.Measure), t.addLocks(v.Locks), t.addPackages(v.Packages)); err != nil {
 			return err
 		}
 		b.total += t.bytes
@@ -311,6 +314,8 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	need(manifest.IdentityRequirement, refersToIdentity(settings))
 	measure, _ := manifest.ParseMeasure(v.Measure) // likewise
 	need(manifest.ThresholdsRequirement, measure.Fails())
+	packages, _ := syspkg.Decode(v.Packages) // likewise
+	need(syspkg.Requirement, packages.Constrains())
 	need(ContainerDriver, v.Driver == ContainerDriver)
 	need(manifest.ComposeDriver, v.Driver == manifest.ComposeDriver)
 	return out

@@ -1,0 +1,140 @@
+// Package syspkg describes the system packages that a release needs, and compares them with those of a
+// machine. It does no I/O.
+//
+// A Record lists the packages with the versions of the reference machine, on which the release was
+// tested. A System holds what one machine has. Compare finds the differences.
+package syspkg
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+)
+
+const (
+	// File is the file in an image that holds its Record. Older robots ignore it.
+	File = ".starling-packages.json"
+	// Format is the newest format of File.
+	Format = 1
+	// Requirement is required by a variant whose Record has declared packages. Older robots, which would
+	// not check them, defer it.
+	Requirement = "newer-starling.packages"
+	// MaxPackages limits the packages of a Record, and MaxBytes its encoding.
+	MaxPackages, MaxBytes = 1000, 256 << 10
+)
+
+// A Record lists the system packages that the programs of one image link or declare.
+type Record struct {
+	Format int `json:"format"`
+	// Distribution is the reference machine's ID in os-release, such as "debian". It may be empty.
+	Distribution string    `json:"distribution,omitempty"`
+	Packages     []Package `json:"packages"`
+}
+
+// A Package is a Debian package, or a single library whose package is unknown.
+type Package struct {
+	// Name is empty if the package is unknown. Libraries then has one entry.
+	Name string `json:"name,omitempty"`
+	// Version is the version on the reference machine. It is empty if that is unknown.
+	Version string `json:"version,omitempty"`
+	// Libraries are the package's shared libraries that the image links, such as "libproj.so.25".
+	Libraries []string `json:"libraries,omitempty"`
+	// Constraints must all hold on a robot.
+	Constraints []Constraint `json:"constraints,omitempty"`
+	// Listed means that the release's settings name the package, so its libraries cannot replace it.
+	Listed bool `json:"listed,omitempty"`
+	// Optional means that a robot need not have the package.
+	Optional bool `json:"optional,omitempty"`
+	// Dirs are directories in which the program finds the libraries, besides the loader's defaults.
+	Dirs []string `json:"dirs,omitempty"`
+}
+
+// Label returns the name of the package, or else that of its library.
+func (p *Package) Label() string {
+	if p.Name == "" {
+		return p.Libraries[0]
+	}
+	return p.Name
+}
+
+// Constrains reports whether a variant with this record needs Requirement.
+func (r *Record) Constrains() bool {
+	return slices.ContainsFunc(r.Packages, func(p Package) bool { return p.Listed || len(p.Constraints) > 0 })
+}
+
+// Names appear in shell commands that users copy, and in patterns for dpkg-query.
+var (
+	namePattern    = regexp.MustCompile(`^[a-z0-9][a-z0-9+.-]{1,127}$`)
+	libraryPattern = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9_+.@~-]{0,127}$`)
+)
+
+// ValidName reports whether s can be the name of a Debian package.
+func ValidName(s string) bool { return namePattern.MatchString(s) }
+
+// ValidLibrary reports whether s can be recorded as the name of a library.
+func ValidLibrary(s string) bool { return libraryPattern.MatchString(s) }
+
+// Encode returns the content of File. Errors are those of Decode.
+func (r Record) Encode() ([]byte, error) {
+	r.Format = Format
+	data, err := json.Marshal(r)
+	if err != nil {
+		return nil, err
+	}
+	_, err = Decode(data)
+	return data, err
+}
+
+// Decode reads a File. Nil data is an empty record. It ignores unknown keys, so a key that robots must
+// understand needs a new format.
+func Decode(data []byte) (r Record, err error) {
+	if data == nil {
+		return r, nil
+	}
+	if len(data) > MaxBytes {
+		return r, fmt.Errorf("the list of system packages has %d bytes, the limit is %d", len(data), MaxBytes)
+	}
+	if err = json.Unmarshal(data, &r); err == nil {
+		err = r.Check()
+	}
+	if err != nil {
+		return Record{}, fmt.Errorf("invalid list of system packages: %w", err)
+	}
+	return r, nil
+}
+
+// Check returns the first problem in r.
+func (r *Record) Check() error {
+	if r.Format != Format {
+		return fmt.Errorf("format %d is unknown; update Starling on this machine", r.Format)
+	}
+	if len(r.Packages) > MaxPackages {
+		return fmt.Errorf("%d packages, the limit is %d", len(r.Packages), MaxPackages)
+	}
+	for i := range r.Packages {
+		if err := r.Packages[i].check(); err != nil {
+			return fmt.Errorf("package %q: %w", r.Packages[i].Name, err)
+		}
+	}
+	return nil
+}
+
+func (p *Package) check() (err error) {
+	switch {
+	case p.Name == "" && (len(p.Libraries) != 1 || p.Listed || len(p.Constraints) > 0), p.Name != "" && !ValidName(p.Name):
+		return errors.New("invalid name")
+	case slices.ContainsFunc(p.Libraries, func(l string) bool { return !ValidLibrary(l) }):
+		return errors.New("invalid name of a library")
+	case slices.ContainsFunc(p.Dirs, func(d string) bool { return !path.IsAbs(d) }):
+		return errors.New("a directory is not absolute")
+	case p.Version != "":
+		err = CheckVersion(p.Version)
+	}
+	for _, c := range p.Constraints {
+		err = errors.Join(err, c.check())
+	}
+	return err
+}
