@@ -33,6 +33,9 @@ func (n *Node) Course(ctx context.Context, id uint64) (*Course, error) {
 // does not respond within a few seconds, does not support the request, or has no facts.
 func (n *Node) Facts(ctx context.Context) (*Facts, error) { return n.inspector.Facts(ctx) }
 
+// Packages returns the service that queries the system packages of robots.
+func (n *Node) Packages() *Packages { return n.packages }
+
 // Links requests the measurements of a member's network links from that member. If the request
 // fails, the result holds only this machine's measurement of its own link to the member, and the
 // field Unavailable holds the reason. Errors wrap ErrNoMember.

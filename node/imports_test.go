@@ -64,6 +64,7 @@ var owners = map[string]string{
 	"github.com/coreos/go-systemd/":   "node/internal/machine/systemd",
 	"github.com/prometheus/":          "node/internal/metrics/exposition",
 	"github.com/compose-spec/":        "cmd/internal/compose node/install/internal/composefile",
+	"pault.ag/go/debian/":             "artifacts/syspkg",
 	"rsc.io/qr":                       "cmd/internal/ui",
 	"github.com/miekg/dns":            "node/internal/peers/dnssd",
 }

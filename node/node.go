@@ -94,6 +94,7 @@ type Node struct {
 	joiner    *enrol.Joiner
 	metrics   *diagnostics.Metrics
 	inspector *diagnostics.Inspector
+	packages  *diagnostics.Packages
 	checker   *checkup.Checker
 	rollouts  *diagnostics.Rollouts
 	records   *diagnostics.Records

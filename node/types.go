@@ -128,6 +128,15 @@ type (
 	Works        = maintenance.Works
 )
 
+// Types for the system packages of robots.
+type (
+	MemberPackages   = diagnostics.MemberPackages
+	Packages         = diagnostics.Packages
+	PackagesRequest  = diagnostics.PackagesRequest
+	PackagesResponse = diagnostics.PackagesResponse
+	ReleasePackages  = diagnostics.ReleasePackages
+)
+
 // Diagnostic types: rollout progress (Course), diagnostic bundles (Evidence), facts, links, logs,
 // metrics and their configuration (Measure), a member's local details (Own), and disk space checks
 // (Room).

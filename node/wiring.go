@@ -155,6 +155,7 @@ func (w *wiring) diagnostics() {
 		Cluster: c, RPC: n.rpc, Documents: n.documents, Programs: n.programs, Transfer: n.transfer, Metrics: n.metrics,
 		Probe: n.voter.Probe, ReserveBytes: cfg.ReserveBytes, Log: log,
 	}
+	n.packages = diagnostics.NewPackages(n.inspector, w.cache)
 	prober := &checkup.Prober{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Transfer: n.transfer}
 	w.responder = &checkup.Responder{
 		Cluster: c, RPC: n.rpc, Prober: prober,
@@ -213,7 +214,7 @@ func (w *wiring) callbacks() {
 func (w *wiring) protocols() {
 	n := w.n
 	n.rpc.Register(slices.Concat(
-		n.discovery.Paths.Protocols(),
+		n.discovery.Paths.Protocols(), diagnostics.PackagesProtocols(n.packages),
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), w.responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),

@@ -29,6 +29,7 @@ type Found struct {
 	displayPath func(entry string) string
 	programs    map[string]executable.Program // by path
 	linked      map[string]executable.Linked  // ELF files, by path
+	dynamic     []executable.Program          // the ELF files that need libraries
 	venv        virtualEnvs
 	from        source // nil unless an Examined keeps the tree open
 }
@@ -77,7 +78,7 @@ func (t *tree) examine() (*Found, error) {
 		return nil, err
 	}
 	f.Odd, f.programs = w.all(t.path), w.programs
-	f.linked, f.venv = w.linked, w.venv
+	f.linked, f.dynamic, f.venv = w.linked, w.dynamic, w.venv
 	f.Warnings = texts(f.Odd)
 	f.packed, f.displayPath = t.packed, t.displayPath
 	return f, nil
@@ -148,7 +149,9 @@ func (w *warnings) inspectTree(t *tree) error {
 		}
 		head = head[:n]
 		if linkedTo != nil && bytes.HasPrefix(head, []byte("\x7fELF")) {
-			w.linked[e.Path] = linkedTo(f)
+			if w.linked[e.Path] = linkedTo(f); len(w.linked[e.Path].Needs) > 0 {
+				w.dynamic = append(w.dynamic, executable.Of(head))
+			}
 		}
 		if err = errors.Join(err, f.Close()); err != nil {
 			return err

@@ -5,6 +5,7 @@ import (
 	"io"
 	"path"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/executable"
@@ -73,6 +74,20 @@ func (f *Found) Libraries(command string) (program, others []Library) {
 		}
 	}
 	return program, others
+}
+
+// LibraryDirs returns the directories outside the image that its ELF files search for libraries, sorted.
+func (f *Found) LibraryDirs() (dirs []string) {
+	for _, l := range f.linked {
+		dirs = append(dirs, l.Search...)
+	}
+	slices.Sort(dirs)
+	return slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return !path.IsAbs(d) })
+}
+
+// LinksOn reports whether the image has no dynamically linked file, or one that runs on the platform.
+func (f *Found) LinksOn(platform string) bool {
+	return len(f.dynamic) == 0 || slices.ContainsFunc(f.dynamic, func(p executable.Program) bool { return p.RunsOn(platform) })
 }
 
 // library returns the path in the image from which the dynamic loader would load the named library,

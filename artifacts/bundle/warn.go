@@ -42,6 +42,7 @@ type warnings struct {
 	more             int
 	programs         map[string]executable.Program // by path
 	linked           map[string]executable.Linked  // ELF files, by path
+	dynamic          []executable.Program          // as in Found
 	hostScripts      map[string][]string           // scripts, by their build-machine interpreter
 	withCapabilities map[string][]string           // files, by their capability set
 	metadataFiles    []string                      // metadata files of macOS and Windows

@@ -32,6 +32,8 @@ const (
 	// robot does not have that component.
 	AwaitsComponent  Code = "awaits_component"
 	MissingComponent Code = "missing_component"
+	// MissingPackages means that a system package is not installed, or has a version that the release excludes.
+	MissingPackages Code = "missing_packages"
 	// AwaitsSettings is a release that waits for the settings with which it switches, and AwaitsProgram is the
 	// reverse. AwaitsSecrets is a first install that waits for the secrets in Detail.
 	AwaitsSettings Code = "awaits_settings"
@@ -102,6 +104,7 @@ var robotSentences = map[Code]string{
 	DownloadPaused:            "download paused: ",
 	AwaitsComponent:           "waits for ",
 	MissingComponent:          "has no ",
+	MissingPackages:           "system packages: ",
 	AwaitsSettings:            "waiting for ",
 	AwaitsProgram:             "switches together with ",
 	AwaitsSecrets:             "waiting for its secrets: ",

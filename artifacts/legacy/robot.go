@@ -51,6 +51,7 @@ var reportTexts = []reportText{
 	{cause.DownloadPaused, "waits with fetching: ", "", ""},
 	{cause.AwaitsComponent, "waits for ", "", ""},
 	{cause.MissingComponent, "has no ", "", ""},
+	{cause.MissingPackages, "system packages: ", "", ""},
 	{cause.AwaitsQuorum, "waiting for quorum: ", "", ""},
 	{cause.SettingsAwaitStart, "the update of the settings waits for a stopped program", "", ""},
 	{cause.AwaitsProgram, "switches together with ", "", ""},

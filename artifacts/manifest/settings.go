@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 )
 
 const (
@@ -55,6 +57,8 @@ type Settings struct {
 	StopSignal string `json:"stop_signal,omitempty"`
 	// Measure is encoded separately, in MeasureFile. It may be nil.
 	Measure *Measure `json:"-"`
+	// Packages holds the declared system packages, which become part of syspkg.File. It may be nil.
+	Packages *syspkg.Record `json:"-"`
 }
 
 // Limits apply to a program together with its child processes. Zero means no limit.

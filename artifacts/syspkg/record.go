@@ -9,7 +9,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 )
@@ -32,6 +31,10 @@ type Record struct {
 	// Distribution is the reference machine's ID in os-release, such as "debian". It may be empty.
 	Distribution string    `json:"distribution,omitempty"`
 	Packages     []Package `json:"packages"`
+	// Dirs are patterns of the directories in which the programs find libraries, besides the loader's own.
+	Dirs []string `json:"dirs,omitempty"`
+	// OptionalNames are the patterns from the release's settings that have made packages optional.
+	OptionalNames []string `json:"optional_names,omitempty"`
 }
 
 // A Package is a Debian package, or a single library whose package is unknown.
@@ -48,8 +51,6 @@ type Package struct {
 	Listed bool `json:"listed,omitempty"`
 	// Optional means that a robot need not have the package.
 	Optional bool `json:"optional,omitempty"`
-	// Dirs are directories in which the program finds the libraries, besides the loader's defaults.
-	Dirs []string `json:"dirs,omitempty"`
 }
 
 // Label returns the name of the package, or else that of its library.
@@ -62,8 +63,10 @@ func (p *Package) Label() string {
 
 // Constrains reports whether a variant with this record needs Requirement.
 func (r *Record) Constrains() bool {
-	return slices.ContainsFunc(r.Packages, func(p Package) bool { return p.Listed || len(p.Constraints) > 0 })
+	return slices.ContainsFunc(r.Packages, func(p Package) bool { return p.declared() })
 }
+
+func (p *Package) declared() bool { return p.Listed || len(p.Constraints) > 0 }
 
 // Names appear in shell commands that users copy, and in patterns for dpkg-query.
 var (
@@ -124,12 +127,10 @@ func (r *Record) Check() error {
 
 func (p *Package) check() (err error) {
 	switch {
-	case p.Name == "" && (len(p.Libraries) != 1 || p.Listed || len(p.Constraints) > 0), p.Name != "" && !ValidName(p.Name):
+	case p.Name == "" && (len(p.Libraries) != 1 || p.declared()), p.Name != "" && !ValidName(p.Name):
 		return errors.New("invalid name")
 	case slices.ContainsFunc(p.Libraries, func(l string) bool { return !ValidLibrary(l) }):
 		return errors.New("invalid name of a library")
-	case slices.ContainsFunc(p.Dirs, func(d string) bool { return !path.IsAbs(d) }):
-		return errors.New("a directory is not absolute")
 	case p.Version != "":
 		err = CheckVersion(p.Version)
 	}

@@ -275,7 +275,7 @@ var causeCodes = [...]cause.Code{
 	cause.OutsideWindow, cause.WindowUnusable, cause.WindowsDisjoint, cause.WindowClockUnsynchronized, cause.WindowClockWrong,
 	cause.ClockUnsynchronized, cause.ClockWrong,
 	cause.NoDiskSpace, cause.NoInodes, cause.DiskUnwritable, cause.FilesModified, cause.FilesAdded, cause.FormerComponents,
-	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive,
+	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive, cause.MissingPackages,
 }
 
 func isExtra(m Metric) bool { return m.Name == extraMetric }

@@ -4,6 +4,7 @@
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
 //	GET  /v1/nodes/{id}/own /v1/nodes/{id}/links               (requested from that member)
+//	GET  /v1/nodes/{id}/packages; POST /v1/packages            (requested from robots)
 //	GET  /v1/nodes/{id}/retry?component=C; POST the same path  (requested from that robot)
 //	GET  /v1/checkup?node=ID /v1/delivery                      (probes other members)
 //	GET  /v1/rollouts/{id}/course                              (requested from a voter)
@@ -156,6 +157,7 @@ func (s *Server) routes() {
 	get("/v1/nodes/{id}", s.getNode)
 	get("/v1/nodes/{id}/own", s.getOwn)
 	get("/v1/nodes/{id}/links", s.getLinks)
+	get("/v1/nodes/{id}/packages", s.getPackages)
 	get("/v1/nodes/{id}/retry", s.getRetry)
 	get("/v1/releases", func(*http.Request) (any, error) { return s.n.Releases(), nil })
 	s.mux.HandleFunc("GET /v1/releases/{component}/{version}/bundle", s.getBundle)
@@ -183,6 +185,7 @@ func (s *Server) routes() {
 	s.mux.HandleFunc("GET /v1/events", s.events)
 	s.mux.HandleFunc("GET /v1/watch", s.watch)
 	post("/v1/room", withBytes(manifest.MaxReleaseBytes, s.postRoom))
+	post("/v1/packages", withBytes(maxPackagesRequest, s.postPackages))
 	post("/v1/decisions", withBytes(rollout.MaxDecisionBytes, s.postDecision))
 	post("/v1/level", withJSON(s.postLevel))
 	post("/v1/power", withJSON(s.postPower))

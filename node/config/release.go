@@ -2,9 +2,11 @@ package config
 
 import (
 	"fmt"
+	"path"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
@@ -20,6 +22,30 @@ type releaseFile struct {
 	Measure Measure   `yaml:"measure"`
 
 	StopSignal string `yaml:"stop_signal"`
+
+	Packages         []string `yaml:"packages"`
+	OptionalPackages []string `yaml:"optional_packages"`
+}
+
+// packages returns the declared system packages, or nil if there are none.
+func (f *releaseFile) packages(bad func(at, format string, args ...any)) *syspkg.Record {
+	if len(f.Packages)+len(f.OptionalPackages) == 0 {
+		return nil
+	}
+	r := &syspkg.Record{OptionalNames: f.OptionalPackages}
+	for i, text := range f.Packages {
+		p, err := syspkg.ParseDeclaration(text)
+		if err != nil {
+			bad(fmt.Sprint("packages/", i), "packages: %v", err)
+		}
+		r.Packages = append(r.Packages, p)
+	}
+	for i, pattern := range f.OptionalPackages {
+		if _, err := path.Match(pattern, ""); err != nil || pattern == "" || strings.ContainsAny(pattern, " /<=>,") {
+			bad(fmt.Sprint("optional_packages/", i), "optional_packages: %q: expected the name of a package or library, such as libcuda.so.1 or \"ros-*\"", pattern)
+		}
+	}
+	return r
 }
 
 // ParseRelease parses the YAML settings of a release. Errors wrap ErrConfig and refer to lines of
@@ -39,6 +65,7 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	}
 	all := f.Measure.faults()
 	s.Check(all.bad)
+	s.Packages = f.packages(all.bad)
 	for i, p := range f.Probes {
 		key, never := p.diagnoseStatic()
 		if len(p.Exec) == 1 && strings.Contains(p.Exec[0], " ") {

@@ -32,6 +32,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -87,7 +88,7 @@ func (c Capabilities) Missing(names []string) string {
 		manifest.ContainerDriver: c.Container, manifest.ComposeDriver: c.Compose, manifest.AgentDriver: c.Agent,
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings, manifest.ThresholdsRequirement: c.Settings,
 		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
-		fleetconfig.LargeRequirement: c.FleetConfig,
+		fleetconfig.LargeRequirement: c.FleetConfig, syspkg.Requirement: true,
 	}
 	for _, n := range names {
 		if !can[n] {

@@ -21,6 +21,8 @@ type BuildOptions struct {
 	File string // the .star file to write
 	// Key signs the provenance. It identifies the builder, and authorizes nothing.
 	Key ed25519.PrivateKey
+	// References names the machines on which the variants were tested; see [Inspection.RecordPackages].
+	References map[string]Reference
 	// Prepare is called after the inspection, before anything is written. It may complete the spec, or
 	// cancel the build by returning an error.
 	Prepare func(*Inspection) error
@@ -48,6 +50,9 @@ func Build(ctx context.Context, spec *bundle.Spec, o BuildOptions) (*manifest.Re
 	if len(found.Faults) > 0 {
 		return nil, &bundle.FaultsError{Faults: found.Faults}
 	}
+	if err := found.RecordPackages(ctx, spec, o.References); err != nil {
+		return nil, err
+	}
 	if o.Prepare != nil {
 		if err := o.Prepare(found); err != nil {
 			return nil, err
@@ -73,13 +78,15 @@ type Inspection struct {
 
 	// Platforms maps the variants that are container images to their platforms.
 	Platforms map[string]string
+
+	scanned map[string]scannedImage // by variant
 }
 
 // Inspect checks the images of a spec without building them. It fills in a variant's driver and
 // command if they are missing. If the parameter all is true, it also determines what the images
 // require from the robots' operating systems.
 func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error) {
-	out := &Inspection{Platforms: map[string]string{}}
+	out := &Inspection{Platforms: map[string]string{}, scanned: map[string]scannedImage{}}
 	seen := map[string]*bundle.Found{}
 	trees := s.Examined
 	if trees == nil {
@@ -138,7 +145,8 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			}
 			continue
 		}
-		odd, system := inspectCommand(found, v, all)
+		odd, system := inspectCommand(ctx, found, v, all)
+		out.scanned[v.Name] = scanImage(found, v)
 		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
 		out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
 		v.Run = wrapForColcon(found, v.Run)

@@ -26,6 +26,14 @@ const (
 // the plan's random seed. If the plan cannot express the selection directly, as with canaries
 // chosen by label, Divide searches for a seed that satisfies it.
 func (p *Planner) Divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Preview, error) {
+	preview, err := p.divide(plan, x)
+	if err != nil {
+		return nil, err
+	}
+	return p.coverGroups(plan, x, preview)
+}
+
+func (p *Planner) divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Preview, error) {
 	voters := p.Swarm.Voters()
 	preview, err := rollout.NewPreview(plan, x, voters)
 	if err != nil {

@@ -2,11 +2,11 @@ package operator
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"os/exec"
 	"path"
 	"path/filepath"
@@ -18,8 +18,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/machine/hostpkg"
 	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
@@ -27,7 +29,7 @@ import (
 // for a file named "run" in the image and records that file in v as the command. The first result
 // holds warnings about the image. The second holds warnings about dependencies on the robot's
 // system, and is complete only if the parameter all is true.
-func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
+func inspectCommand(ctx context.Context, found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, system []bundle.Warning) {
 	if e := found.File("run"); len(v.Run) == 0 && e != nil && e.Kind == manifest.File {
 		v.Run = []string{"run"}
 	}
@@ -49,7 +51,7 @@ func inspectCommand(found *bundle.Found, v *bundle.VariantSpec, all bool) (odd, 
 	case filepath.IsAbs(run):
 	case strings.Contains(run, "/") || found.File(run) != nil:
 		if odd = found.Runs(run, platform); len(odd) == 0 {
-			odd, system = systemDependencies(found, run, platform, all)
+			odd, system = systemDependencies(ctx, found, run, platform, all)
 		}
 	default: // the command is looked up in the robot's PATH
 		if _, err := exec.LookPath(run); err == nil || !all {
@@ -198,76 +200,13 @@ func ProbeCommands(v *bundle.VariantSpec) (all []manifest.Probe) {
 	return all
 }
 
-// hostLibraries lists the shared libraries that are installed on this machine.
-type hostLibraries struct {
-	libraries map[string]string // paths by name; nil if unknown
-}
-
-// loadHostLibraries reads the dynamic loader's cache and the directories in LD_LIBRARY_PATH.
-func loadHostLibraries() hostLibraries {
-	m := hostLibraries{}
-	ldconfig := "/sbin/ldconfig" // /sbin is not in most users' PATH
-	if found, err := exec.LookPath("ldconfig"); err == nil {
-		ldconfig = found
-	}
-	out, err := exec.Command(ldconfig, "-p").Output()
-	if err != nil {
-		return m
-	}
-	m.libraries = map[string]string{}
-	for line := range strings.Lines(string(out)) { // "	libssl.so.3 (libc6,x86-64) => /lib/x86_64-linux-gnu/libssl.so.3"
-		if name, at, is := strings.Cut(strings.TrimSpace(line), " => "); is {
-			name, _, _ = strings.Cut(name, " ")
-			m.libraries[name] = at
-		}
-	}
-	for _, dir := range filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")) {
-		files, err := os.ReadDir(dir)
-		if err != nil {
-			continue // the loader also ignores unreadable directories
-		}
-		for _, f := range files {
-			m.libraries[f.Name()] = filepath.Join(dir, f.Name())
-		}
-	}
-	return m
-}
-
-// lacks reports whether the library is known to be missing on this machine.
-func (m hostLibraries) lacks(library string) bool {
-	return m.libraries != nil && m.libraries[library] == ""
-}
-
-// packages returns the Debian packages that provide the libraries on this machine, as far as dpkg
-// knows them.
-func (m hostLibraries) packages(libraries []string) []string {
-	args := []string{"-S"}
-	for _, name := range libraries {
-		if m.libraries[name] != "" {
-			args = append(args, "*/"+name) // the cache may list /lib where dpkg lists /usr/lib
-		}
-	}
-	if len(args) == 1 {
-		return nil
-	}
-	found, _ := exec.Command("dpkg-query", args...).Output() // fails if any library belongs to no package, but still prints the others
-	var out []string
-	for line := range strings.Lines(string(found)) { // "zlib1g:amd64: /lib/x86_64-linux-gnu/libz.so.1"
-		if of, _, is := strings.Cut(line, ":"); is && !slices.Contains(out, of) {
-			out = append(out, of)
-		}
-	}
-	slices.Sort(out)
-	return out
-}
-
 // usualInterpreters are installed on almost every robot.
 var usualInterpreters = []string{"sh", "bash", "dash", "env", "perl", "python3"}
 
 // systemDependencies checks what a command and the image's other programs require from the robot's
 // system. The first result lists problems that will prevent the command from running. The second
 // lists what robots must provide, and is complete only if the parameter all is true.
-func systemDependencies(found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
+func systemDependencies(ctx context.Context, found *bundle.Found, command, platform string, all bool) (fails, needs []bundle.Warning) {
 	program := found.Program(command)
 	here := runtime.GOOS + "/" + runtime.GOARCH
 	if program.Platform != "" && program.Platform != here && platform == "" {
@@ -288,22 +227,26 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 	if len(own)+len(others) == 0 {
 		return fails, needs
 	}
-	machine := loadHostLibraries()
-	if program.Platform != "" && !program.RunsOn(here) {
-		machine = hostLibraries{} // this machine's libraries are for another platform
+	native, query := program.Platform == "" || program.RunsOn(here), syspkg.Record{Dirs: found.LibraryDirs()}
+	var wanted []string
+	for _, l := range slices.Concat(own, others) {
+		if native { // otherwise this machine's libraries are for another platform
+			wanted = append(wanted, l.Name)
+		}
 	}
+	installed := hostpkg.FindLibraries(ctx, wanted, query.Dirs)
 	var names []string
 	by := ""
 	for _, l := range own {
 		switch {
-		case l.At != "" && machine.libraries[l.Name] == "":
+		case l.At != "" && installed[l.Name] == "":
 			beside, err := filepath.Rel(path.Dir(command), path.Dir(l.At))
 			if err != nil { // not expected: both paths are inside the image
 				beside = path.Dir(l.At)
 			}
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, but cannot find the copy at %s in the image", l.Name, l.At), Fails: true,
 				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
-		case machine.lacks(l.Name):
+		case native && installed[l.Name] == "":
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, which is neither in the image nor on this machine", l.Name), Fails: true,
 				Advice: "add the library to the image next to the program, or install it on all robots"})
 		default:
@@ -317,8 +260,9 @@ func systemDependencies(found *bundle.Found, command, platform string, all bool)
 		return fails, needs
 	}
 	advice := "install them on all robots, or add them to the image"
-	if packages := machine.packages(names); len(packages) > 0 {
-		advice = "install them on all robots: sudo apt install " + strings.Join(packages, " ")
+	query.Packages = []syspkg.Package{{Libraries: names}}
+	if system, err := hostpkg.Inspect(ctx, query, true); native && err == nil && len(system.Owners) > 0 { // RecordPackages reports the error
+		advice = "install them on all robots: sudo apt install " + strings.Join(slices.Compact(slices.Sorted(maps.Values(system.Owners))), " ")
 	}
 	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
 }

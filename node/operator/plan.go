@@ -23,6 +23,8 @@ type Draft struct {
 	Cost    Cost
 	// Undeliverable is the result of [Operator.DeliveryWarning]. [Draft.Warnings] includes it.
 	Undeliverable string
+	// Packages groups the robots by their system packages. It is empty if the release records none.
+	Packages []PackageGroup
 
 	sealed    *envelope.Envelope // nil until the plan is signed
 	doc       []byte             // the encoded release
@@ -31,15 +33,16 @@ type Draft struct {
 	star      string // the .star file, while the release is not published
 	repeats   bool   // the draft comes from Replan
 
-	offline       []string      // robots of the plan that are offline
-	ignoresPins   member.Set    // pinned robots that may be too old to respect pins
-	unmet         []unmetNeed   // dependencies of the release that some robots lack
-	unready       member.Set    // robots that lack a dependency or disk space; they update last
-	stuck         member.Set    // robots whose missing dependency will not arrive automatically
-	uninformative member.Set    // robots that cannot test the settings that the plan rolls out
-	diskSpace     node.Room     // free disk space; zero until the robots have been queried
-	facts         *node.Facts   // nil until the robots have been queried
-	measured      *knownMetrics // nil unless the plan watches metrics
+	offline       []string       // robots of the plan that are offline
+	ignoresPins   member.Set     // pinned robots that may be too old to respect pins
+	unmet         []unmetNeed    // dependencies of the release that some robots lack
+	unready       member.Set     // robots that lack a dependency or disk space; they update last
+	stuck         member.Set     // robots whose missing dependency will not arrive automatically
+	uninformative member.Set     // robots that cannot test the settings that the plan rolls out
+	diskSpace     node.Room      // free disk space; zero until the robots have been queried
+	facts         *node.Facts    // nil until the robots have been queried
+	packages      *packageSurvey // likewise
+	measured      *knownMetrics  // nil unless the plan watches metrics
 }
 
 // A PlanRequest describes the rollout to plan. Exactly one of Version, File and Signed must be set.
@@ -190,6 +193,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 		return nil, err
 	}
 	p.unmet = restrictToRobots(p.unmet, v.Roster.Names(participants(p.Preview)))
+	p.Packages = p.packages.groupsIn(v.Roster, p.Preview)
 	p.queryMetrics(ctx, v)
 	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan), v.CheckWindow(p.Plan)); err != nil {
 		return nil, err
@@ -203,8 +207,9 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 // planner returns the Planner for a draft. The last argument is the local node's view of the
 // members.
 func (p *Draft) planner(ctx context.Context, v *Operator, all *node.Nodes) *Planner {
+	lacking, groups := p.packages.partition()
 	return &Planner{
-		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.unready,
+		Swarm: v.Swarm(), Nodes: all.Nodes, Release: p.Release, Selection: p.selection, Unready: p.unready.Union(lacking), Groups: groups,
 		PlanOf: func(r *node.RolloutView) (*rollout.Plan, error) { return v.FetchPlan(ctx, r) },
 	}
 }

@@ -58,6 +58,8 @@ type Planner struct {
 	// Unready are robots that cannot switch now for reasons that the snapshot does not show, such as
 	// a lack of disk space. Like offline and pinned robots, they go last.
 	Unready member.Set
+	// Groups are sets of robots that each need a canary, such as those with the same system packages.
+	Groups []member.Set
 	// PlanOf returns the plan of an open rollout. It is needed only to replace one.
 	PlanOf func(*node.RolloutView) (*rollout.Plan, error)
 	// Random is the source of cohort seeds. If it is nil, crypto/rand is used.
@@ -132,7 +134,7 @@ func (p *Planner) checkConflicts(c *rollout.Choice) error {
 				"%s includes %s, which --only %s excludes", named.flag, listRobots(p.Swarm.Roster, excluded), p.Selection.Only)
 		}
 	}
-	if both := c.First.Minus(c.First.Minus(c.Together)); both.Count() > 0 {
+	if both := intersect(c.First, c.Together); both.Count() > 0 {
 		return problem(api.Usage, "choose other canaries", "%s cannot update both first (--canary) and last (--together %s)",
 			listRobots(p.Swarm.Roster, both), p.Selection.Together)
 	}

@@ -97,6 +97,31 @@ func TestUnavailableRobotsGoLast(t *testing.T) {
 	}
 }
 
+func TestEachGroupGetsACanary(t *testing.T) {
+	set := func(robots ...int) (s member.Set) {
+		for _, n := range robots {
+			s = s.With(n - 1)
+		}
+		return s
+	}
+	for seed := range byte(10) {
+		f := newFleet(t, rollout.ChoiceLevel)
+		f.plan.Seed[0], f.Random = seed, rand.NewChaCha8([32]byte{seed})
+		f.Groups = []member.Set{set(5, 6, 7, 9, 10, 11, 13, 14, 15, 16, 17, 18), set(1, 20), set(2, 8), set(12)}
+		canaries := f.stages().Canaries
+		require.Equal(t, 3, canaries.Count())
+		require.Subset(t, f.names(canaries), []string{"r02", "r20"}, "online robots, and voters only as a last resort")
+	}
+	f := newFleet(t, rollout.ChoiceLevel)
+	for n := range 20 {
+		f.Groups = append(f.Groups, set(n+1))
+	}
+	chosen := *f
+	require.Equal(t, 1+minAddedCanaries, f.stages().Canaries.Count())
+	chosen.Selection.Canaries = f.selector("r05")
+	require.Equal(t, []string{"r05"}, f.names(chosen.stages().Canaries))
+}
+
 func TestCanariesByNameOrLabel(t *testing.T) {
 	for _, level := range []uint{oldLevel, rollout.ChoiceLevel} {
 		f := newFleet(t, level)

@@ -42,6 +42,9 @@ func (p *Draft) Warnings(v *Operator) []string {
 	if w := p.diskSpaceWarning(v); w != "" {
 		out = append(out, w)
 	}
+	if p.packages != nil {
+		out = append(out, p.packages.warnings(v.Roster, p.Preview)...)
+	}
 	out = append(out, p.offlineWarnings(v)...)
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary has the same model and role labels as %s; consider adding one of these robots to --canary", human.JoinFirst(unlike, 8, " ")))
@@ -254,11 +257,17 @@ func (p *Draft) metricWarnings() (out []string) {
 // canaries. Further robots are summarized in one warning.
 const maxFactWarnings = 3
 
-// queryRobots queries disk space and system facts, and checks that robots can download from this node.
-// It does so concurrently, so that unreachable robots cause only one timeout.
+// queryRobots queries disk space, system packages and facts, and checks that robots can download from this
+// node. It does so concurrently, so that unreachable robots cause only one timeout.
 func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
 	g.Go(func() error { return p.queryDiskSpace(ctx, v) })
+	if p.packages == nil {
+		g.Go(func() error {
+			p.packages = surveyPackages(ctx, v, p.Release, p.star)
+			return nil
+		})
+	}
 	if p.facts == nil {
 		g.Go(func() (err error) {
 			p.Undeliverable, err = v.DeliveryWarning(ctx)
@@ -274,16 +283,10 @@ func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 
 // factWarnings warns about robots in the waves that differ from every canary in their system facts.
 func (p *Draft) factWarnings(v *Operator) []string {
-	var later []string
-	for _, s := range p.Preview.Stages {
-		if s.Stage == order.Wave {
-			later = append(later, v.Roster.Names(s.Robots)...)
-		}
-	}
 	if p.facts == nil {
 		return nil
 	}
-	return factMismatchWarnings(p.facts, v.Roster.Names(p.Preview.Canaries), later)
+	return factMismatchWarnings(p.facts, v.Roster.Names(p.Preview.Canaries), v.Roster.Names(inWaves(p.Preview)))
 }
 
 // factMismatchWarnings compares each of the other robots with its most similar canary, and returns

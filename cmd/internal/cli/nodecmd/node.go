@@ -147,17 +147,19 @@ func formatAgentRelease(words vocabulary, w *node.NodeView) string {
 type ShowResult struct {
 	Schema string `json:"schema"`
 	*node.NodeView
-	Explain *node.Explanation `json:"explain"`
-	Network *node.Links       `json:"network,omitempty"` // absent if the agent could not provide it
+	Explain  *node.Explanation      `json:"explain"`
+	Network  *node.Links            `json:"network,omitempty"` // absent if the agent could not provide it
+	Packages []node.ReleasePackages `json:"packages,omitempty"`
 }
 
 func nodeShow(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "show NODE",
 		Short: "Show one member and the measured quality of its links",
-		Long: `Show a member's state, its software, and its links to other members.
+		Long: `Show a member's state, its software, and its links to other members. For a robot, it
+also lists the system packages that its releases need.
 
-The first row of the table is this machine's measurement of its link to the member.
+The first row of the links is this machine's measurement of its link to the member.
 The other rows are the member's own measurements. ROUND TRIP includes queueing delay.
 LOSS is the share of TCP packets to the peer that had to be retransmitted. UPLOAD and
 DOWNLOAD are the throughput of recent image transfers to and from the peer. Starling
@@ -179,7 +181,13 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 			if err != nil { // for example, an older agent
 				c.Note("link measurements are not available: %v", err)
 			}
-			return c.Result(ShowResult{"starling.node/v1", w, x, links}, func() { printNode(c, w, x, links) })
+			packages := requestPackages(ctx, c, cl, w)
+			return c.Result(ShowResult{"starling.node/v1", w, x, links, packages}, func() {
+				printNode(c, w, x, links)
+				for i := range packages {
+					printPackages(c, &packages[i])
+				}
+			})
 		}),
 	}
 }

@@ -23,6 +23,9 @@ import (
 // maxStageNames is the number of robots that the table of stages lists by name in one row.
 const maxStageNames = 6
 
+// maxPackageGroups is the number of groups of robots with the same system packages that a plan lists.
+const maxPackageGroups = 10
+
 // Print prints a heading, the table of stages, the estimates and the warnings of a plan.
 func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	c.Print("Rollout plan: %s\n", p.heading(v))
@@ -37,6 +40,13 @@ func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	}
 	if len(p.Plan.Metrics) > 0 {
 		field("Metrics", formatMetrics(p.Plan))
+	}
+	for i, g := range p.Packages {
+		if i == maxPackageGroups && !c.Verbose {
+			field("Packages", fmt.Sprintf("%d more groups; to list them, add -v", len(p.Packages)-i))
+			break
+		}
+		field("Packages", g.String())
 	}
 	field("Download", formatDownload(&p.Cost))
 	if p.Cost.Robots > 0 {

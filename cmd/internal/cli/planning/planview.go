@@ -15,26 +15,27 @@ import (
 
 // Result is the output of "starling rollout plan".
 type Result struct {
-	Schema        string              `json:"schema"`
-	Swarm         string              `json:"swarm"`
-	Component     string              `json:"component"`
-	Release       string              `json:"release"`
-	From          string              `json:"from"`
-	Plan          *rollout.Plan       `json:"plan"`
-	Digest        string              `json:"digest"`
-	Robots        int                 `json:"robots"`
-	Canaries      []string            `json:"canaries"`
-	NotApplicable []string            `json:"not_applicable"`
-	Apart         []string            `json:"apart"`    // robots that the plan excludes
-	Together      []string            `json:"together"` // robots that switch simultaneously
-	BatchSize     int                 `json:"batch_size"`
-	Stages        []stageView         `json:"stages"`
-	Seconds       int64               `json:"earliest_seconds"`
-	WorkingDays   int                 `json:"earliest_working_days,omitempty"` // in days of 8 hours, if only working time counts
-	Bytes         uint64              `json:"bytes"`                           // total size of all robots' images
-	Build         *buildverify.Change `json:"build,omitempty"`
-	Cost          operator.Cost       `json:"cost"`
-	Warnings      []string            `json:"warnings"`
+	Schema        string                  `json:"schema"`
+	Swarm         string                  `json:"swarm"`
+	Component     string                  `json:"component"`
+	Release       string                  `json:"release"`
+	From          string                  `json:"from"`
+	Plan          *rollout.Plan           `json:"plan"`
+	Digest        string                  `json:"digest"`
+	Robots        int                     `json:"robots"`
+	Canaries      []string                `json:"canaries"`
+	NotApplicable []string                `json:"not_applicable"`
+	Apart         []string                `json:"apart"`    // robots that the plan excludes
+	Together      []string                `json:"together"` // robots that switch simultaneously
+	BatchSize     int                     `json:"batch_size"`
+	Stages        []stageView             `json:"stages"`
+	Seconds       int64                   `json:"earliest_seconds"`
+	WorkingDays   int                     `json:"earliest_working_days,omitempty"` // in days of 8 hours, if only working time counts
+	Bytes         uint64                  `json:"bytes"`                           // total size of all robots' images
+	Build         *buildverify.Change     `json:"build,omitempty"`
+	Cost          operator.Cost           `json:"cost"`
+	Packages      []operator.PackageGroup `json:"package_groups,omitempty"`
+	Warnings      []string                `json:"warnings"`
 }
 
 type stageView struct {
@@ -56,7 +57,7 @@ func (p *Plan) view(v *operator.Operator) *Result {
 		Schema: "starling.plan/v1", Swarm: p.Plan.Swarm, Component: p.Plan.Component, Release: p.Plan.Release.Version, From: p.Plan.From.Version,
 		Plan: p.Plan, Digest: p.Plan.Seal().Digest().String(), Robots: p.Preview.Robots, Canaries: names(p.Preview.Canaries),
 		NotApplicable: names(p.Preview.NotApplicable), Apart: names(p.Preview.Apart), Together: names(p.Plan.Choice.Together), BatchSize: p.Preview.BatchSize, Stages: []stageView{}, Bytes: p.bytes(v), Cost: p.Cost,
-		Seconds: int64(p.Preview.Earliest / time.Second), Warnings: p.allWarnings(v), Build: p.Built,
+		Seconds: int64(p.Preview.Earliest / time.Second), Warnings: p.allWarnings(v), Build: p.Built, Packages: p.Packages,
 	}
 	if p.Plan.Choice.InUse {
 		out.WorkingDays = workingDays(p.Preview.Earliest)

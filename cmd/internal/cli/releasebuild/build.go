@@ -46,6 +46,7 @@ type Flags struct {
 
 	run, notes, source, key, driver, settings string
 	variants, from, fallbacks, locks          []string
+	packagesFrom                              []string
 	floor                                     uint64
 	plain, follow                             bool
 	requires                                  *Requirements
@@ -62,6 +63,7 @@ func (o *Flags) DefineImageFlags(cmd *cobra.Command) {
 	f.StringVar(&o.run, "run", "", "shell `command` that starts the program in the release's directory; a colcon workspace is set up automatically (default ./run, if it exists)")
 	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "driver that installs the release, such as container (run by podman or docker), compose, or data (files without a program)")
 	f.StringVar(&o.settings, "settings", "", "read the program's probes, limits and environment from `FILE.yaml` (default "+operator.SettingsFiles[0]+" in PATH, or next to the compose file)")
+	f.StringArrayVar(&o.packagesFrom, "packages-from", nil, "record the versions of system packages from `[VARIANT=]SOURCE`: a robot, a file with the output of \"dpkg-query -W\", or \"none\" (can be repeated; default this machine)")
 	f.BoolVar(&o.follow, "follow-links", false, "copy the targets of symlinks that point outside PATH into the release, as needed for a Python venv or colcon build --symlink-install")
 }
 
@@ -100,6 +102,10 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 			return nil, nil, err
 		}
 	}
+	references, err := o.references(ctx, c, spec.Variants)
+	if err != nil {
+		return nil, nil, err
+	}
 	var rel *manifest.Release
 	var warnings []string
 	var bar *cli.Progress
@@ -134,7 +140,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		return nil
 	}
 	err = safefile.Replacing(safefile.Resolve(o.Out), safefile.HiddenPrefix, func() (err error) {
-		rel, err = operator.Build(ctx, spec, operator.BuildOptions{File: o.Out, Key: key, Prepare: prepare, Progress: func(done, total int64) { bar.Update(done, total) }})
+		rel, err = operator.Build(ctx, spec, operator.BuildOptions{File: o.Out, Key: key, References: references, Prepare: prepare, Progress: func(done, total int64) { bar.Update(done, total) }})
 		return err
 	})
 	if release(); bar != nil {

@@ -111,7 +111,7 @@ func refusal(path string, err error) Finding {
 }
 
 // Check examines the paths in args and the --variant flags, without writing anything.
-func Check(ctx context.Context, args []string, o *Flags) (*CheckResult, error) {
+func Check(ctx context.Context, c *cli.Env, args []string, o *Flags) (*CheckResult, error) {
 	if len(args)+len(o.variants) == 0 {
 		return nil, problem.New(api.Usage, "starling release check ./build", "nothing to check: specify a directory or archive")
 	}
@@ -124,11 +124,19 @@ func Check(ctx context.Context, args []string, o *Flags) (*CheckResult, error) {
 	if err != nil {
 		return nil, err
 	}
+	references, err := o.references(ctx, c, variants)
+	if err != nil {
+		return nil, err
+	}
 	out := &CheckResult{Schema: "starling.checked/v1", Good: true, Findings: []Finding{}}
 	trees := &bundle.Examined{}
 	defer trees.Close() //nolint:errcheck // open for reading only
 	for i, v := range variants {
-		e, err := operator.Inspect(ctx, &bundle.Spec{Variants: variants[i : i+1], FollowLinks: o.follow, Examined: trees}, true)
+		spec := &bundle.Spec{Variants: variants[i : i+1], FollowLinks: o.follow, Examined: trees}
+		e, err := operator.Inspect(ctx, spec, true)
+		if err == nil {
+			err = e.RecordPackages(ctx, spec, references)
+		}
 		if err != nil {
 			out.add(refusal(v.Path, err))
 			continue
@@ -171,6 +179,9 @@ func (o *Flags) ImageArguments() string {
 	}
 	if o.settings != "" {
 		more += " --settings " + human.ShellQuote(o.settings)
+	}
+	for _, source := range o.packagesFrom {
+		more += " --packages-from " + human.ShellQuote(source)
 	}
 	if o.driver != bundle.DefaultDriver {
 		more += " --driver " + o.driver

@@ -46,6 +46,9 @@ func loadSettings(v *bundle.VariantSpec, file string) error {
 	if err == nil && s.Measure != nil {
 		v.Measure, err = s.Measure.Encode()
 	}
+	if err == nil && s.Packages != nil {
+		v.Packages, err = s.Packages.Encode()
+	}
 	if err != nil {
 		return problem.New(api.Usage, "correct the file", "%s: %v", file, err)
 	}

@@ -42,7 +42,7 @@ The exit code is 0 only if there is no "refused" or "fails" finding.`,
 
 // runCheck checks the paths in args and the --variant flags, and prints the findings.
 func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags) error {
-	out, err := releasebuild.Check(ctx, args, o)
+	out, err := releasebuild.Check(ctx, c, args, o)
 	if err != nil {
 		return err
 	}

@@ -274,6 +274,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "deferred", freeInodesHint, "%s is deferred%s", w.ID, because)
 	case rep.ResultValue() == member.Deferred && code == cause.NoDiskSpace:
 		explainAs(x, "deferred", freeSpaceHint, "%s is deferred%s", w.ID, because)
+	case code == cause.MissingPackages:
+		explainAs(x, "deferred", fmt.Sprintf("install the packages on the robot, which then updates by itself; to list them, run: starling node show %s", w.ID), "%s is deferred%s", w.ID, because)
 	case code == cause.AwaitsProgram:
 		explainAs(x, "deferred", fmt.Sprintf("if that release does not work on this robot, retry it (starling node retry %s), or keep the robot on its release, so that it gets only the settings: starling pin %[1]s", w.ID),
 			"%s has not switched to %s: it %s", w.ID, to, rep.Why())

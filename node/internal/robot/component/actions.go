@@ -263,8 +263,15 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err != nil {
 		return fail(err, false, errors.Is(err, store.ErrDamaged))
 	}
+	unchecked := r.Packages().check(ctx, a.Slot, a.Content.Release)
+	if errors.Is(unchecked, install.ErrLater) { // before Seal, so that a retry does not read the whole image
+		return fail(unchecked, true, false)
+	}
 	if err := img.Seal(ctx); err != nil {
 		return fail(err, false, errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete))
+	}
+	if unchecked != nil {
+		return fail(unchecked, true, false)
 	}
 	p := r.payload(a.Slot, a.Content)
 	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
@@ -286,6 +293,10 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	}
 	if r.remote.busy.Load() || r.remote.quiesced.Load() {
 		return update.Refused{Op: a.Op, Reason: "waiting for a remote command to finish", Turn: true} // their hooks must not overlap
+	}
+	if err := r.Packages().check(ctx, a.Slot, a.Release); err != nil { // again, because staging may be days ago
+		code, text := classify(err)
+		return update.Refused{Op: a.Op, Code: code, Reason: text}
 	}
 	for _, p := range []install.Point{install.Quiesce, install.PreActivate} {
 		if err := r.hook(ctx, p, a.Slot, a.Release); err != nil {

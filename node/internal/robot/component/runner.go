@@ -36,6 +36,7 @@ type Runner struct {
 	modified   atomic.Pointer[cause.Cause]  // modifications of the image; nil or zero if none
 	waitCause  atomic.Pointer[cause.Cause]  // why the download is blocked; nil or zero if it is not
 	fails      atomic.Int32                 // consecutive failed starts or early exits
+	differing  atomic.Uint64                // counter of the last release whose system packages were logged as different
 	startedAt  atomic.Int64                 // time of the last start, in Unix nanoseconds
 	verifiedAt time.Time                    // when repair last verified the image; owned by the start in progress
 	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.

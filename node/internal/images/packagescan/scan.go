@@ -1,0 +1,162 @@
+// Package packagescan determines which system packages an image uses, and records them with the versions
+// of a reference machine.
+package packagescan
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
+	"github.com/starling-swarm/starling/node/internal/machine/hostpkg"
+)
+
+// Uses holds what the files of an image need from the system. The zero value needs nothing.
+type Uses struct {
+	// libraries has the value true for a library without which the variant's command cannot start.
+	libraries map[string]bool
+	dirs      []string
+	ros       workspace
+}
+
+// Scan reads the ELF files and ROS packages of a variant's image.
+func Scan(found *bundle.Found, v *bundle.VariantSpec) Uses {
+	u := Uses{libraries: map[string]bool{}, ros: readWorkspace(found)}
+	command := ""
+	if len(v.Run) > 0 {
+		command = v.Run[0]
+	}
+	own, others := found.Libraries(command)
+	for i, l := range slices.Concat(own, others) {
+		if l.At == "" && syspkg.ValidLibrary(l.Name) {
+			u.libraries[l.Name] = i < len(own)
+		}
+	}
+	settings, _ := manifest.ParseSettings(v.Settings) // empty, or checked by the caller
+	dirs := slices.Concat(strings.Split(settings.Env["LD_LIBRARY_PATH"], ":"), found.LibraryDirs(), u.ros.libraryDirs())
+	u.dirs = slices.DeleteFunc(dirs, func(d string) bool { return !path.IsAbs(d) })
+	return u
+}
+
+// IsZero reports whether the image needs nothing.
+func (u *Uses) IsZero() bool { return len(u.libraries)+len(u.ros.dependencies)+len(u.ros.unread) == 0 }
+
+// Query returns the record with which a reference machine is inspected.
+func (u *Uses) Query() syspkg.Record {
+	r := syspkg.Record{Format: syspkg.Format, Dirs: u.dirs}
+	for _, name := range slices.Sorted(maps.Keys(u.libraries)) {
+		r.Packages = append(r.Packages, syspkg.Package{Libraries: []string{name}})
+	}
+	return r
+}
+
+// A Result is the record of an image, and what it does not cover.
+type Result struct {
+	Record syspkg.Record
+	// Warnings concern every build. Notes are shown only by a check.
+	Warnings, Notes []bundle.Warning
+}
+
+// Resolve adds the packages of the image to those that the release's settings list. If the reference machine
+// is only a list of packages, fromList must be true.
+func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.System, fromList bool) Result {
+	out := Result{Record: syspkg.Record{Distribution: reference.Distribution, OptionalNames: listed.OptionalNames}, Warnings: u.ros.unread}
+	all := packageSet{}
+	for _, p := range listed.Packages {
+		if p.Listed {
+			all.add(syspkg.Package{Name: p.Name, Listed: true, Constraints: p.Constraints})
+		}
+	}
+	var unmatched []string
+	dirs := slices.Clone(u.dirs)
+	for _, name := range slices.Sorted(maps.Keys(u.libraries)) {
+		owner, dir := reference.Owners[name], reference.Libraries[name]
+		if fromList {
+			if owner = u.guessOwner(name, reference.Versions); owner == "" {
+				unmatched = append(unmatched, name)
+			}
+		}
+		if dir != "" && !matchesAny(slices.Concat(hostpkg.DefaultDirs, dirs), dir) {
+			dirs = append(dirs, dir)
+		}
+		// If the reference machine lacks the library of another file, the tested program has not loaded that file.
+		all.add(syspkg.Package{Name: owner, Libraries: []string{name}, Optional: !u.libraries[name] && owner == "" && dir == ""})
+	}
+	if len(u.libraries) > 0 {
+		out.Record.Dirs = dirs
+	}
+	if len(unmatched) > 0 {
+		out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: "links libraries whose packages the list does not reveal: " + human.JoinFirst(unmatched, 12, " "),
+			Advice: "list their packages under \"packages\" in the release's settings, or name a robot with --packages-from"})
+	}
+	if reference.Dpkg {
+		u.ros.resolve(all, reference.Versions, &out)
+	}
+	for _, label := range slices.Sorted(maps.Keys(all)) {
+		p := all[label]
+		p.Version = reference.Versions[p.Name]
+		p.Optional = p.Optional || matchesAny(listed.OptionalNames, append([]string{p.Name}, p.Libraries...)...)
+		out.Record.Packages = append(out.Record.Packages, p)
+	}
+	for i, s := range syspkg.Compare(out.Record, reference).Packages {
+		if p := out.Record.Packages[i]; s.State == syspkg.Unsuitable || s.State == syspkg.Missing && p.Listed && p.Version == "" {
+			out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
+				Advice: "check the declaration, or name the machine on which the release was tested with --packages-from"})
+		}
+	}
+	return out
+}
+
+// A packageSet holds packages by their labels.
+type packageSet map[string]syspkg.Package
+
+// add merges p with an earlier entry for the same package.
+func (all packageSet) add(p syspkg.Package) {
+	if earlier, ok := all[p.Label()]; ok {
+		p.Listed, p.Optional = p.Listed || earlier.Listed, p.Optional && earlier.Optional
+		p.Libraries, p.Constraints = slices.Concat(earlier.Libraries, p.Libraries), slices.Concat(earlier.Constraints, p.Constraints)
+		slices.SortFunc(p.Constraints, func(a, b syspkg.Constraint) int { return cmp.Compare(a.String(), b.String()) })
+		p.Constraints = slices.Compact(p.Constraints)
+	}
+	all[p.Label()] = p
+}
+
+func matchesAny(patterns []string, names ...string) bool {
+	for _, pattern := range patterns {
+		for _, name := range names {
+			if ok, err := path.Match(pattern, name); ok && err == nil && name != "" {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// guessOwner returns the installed package that Debian's or ROS's naming rules give a library, or "".
+func (u *Uses) guessOwner(library string, installed map[string]string) string {
+	base, number, _ := strings.Cut(strings.ToLower(library), ".so")
+	if base == "libz" {
+		base = "zlib"
+	}
+	// A suffix such as t64 or v5 marks a change of the ABI without a new soname.
+	debian := regexp.MustCompile("^" + regexp.QuoteMeta(strings.ReplaceAll(base, "_", "-")) + "-?" + regexp.QuoteMeta(strings.TrimPrefix(number, ".")) + "([a-z]|t64|v5)?$")
+	key, _, _ := strings.Cut(strings.TrimPrefix(base, "lib"), "__") // libstd_msgs__rosidl_typesupport_cpp.so
+	return cmp.Or(firstMatch(debian, installed), u.ros.packageOf(key, installed))
+}
+
+// firstMatch returns the first installed package in alphabetical order that matches and has a version, or "".
+func firstMatch(pattern *regexp.Regexp, installed map[string]string) (first string) {
+	for name, version := range installed {
+		if version != "" && (first == "" || name < first) && pattern.MatchString(name) {
+			first = name
+		}
+	}
+	return first
+}

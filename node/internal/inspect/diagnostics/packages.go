@@ -1,0 +1,237 @@
+package diagnostics
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
+	"github.com/starling-swarm/starling/node/internal/machine/hostpkg"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+)
+
+const packagesFormat = 1
+
+// packagesProtocol queries a robot's system packages. Those of a robot that does not support it remain unknown.
+var packagesProtocol = rpc.Method[packagesRequest, packagesResponse]{
+	Name: "/starling/packages/1", Format: packagesFormat, MaxRequest: syspkg.MaxBytes + 256, MaxResponse: 1 << 20, Check: checkPackages,
+}
+
+type packagesRequest struct {
+	Format    uint   `cbor:"0,keyasint"`
+	Component string `cbor:"1,keyasint,omitempty"`
+	// Record is an encoded syspkg.Record. Without it, the robot uses the records of its own releases.
+	Record    []byte `cbor:"2,keyasint,omitempty"`
+	Reference bool   `cbor:"3,keyasint,omitempty"` // see hostpkg.Inspect
+}
+
+type packagesResponse struct {
+	Format   uint              `cbor:"0,keyasint"`
+	System   syspkg.System     `cbor:"1,keyasint"`           // for the request's record
+	Releases []releasePackages `cbor:"2,keyasint,omitempty"` // if it had none
+}
+
+type releasePackages struct {
+	Component string        `cbor:"0,keyasint"`
+	Version   string        `cbor:"1,keyasint"`
+	Record    []byte        `cbor:"2,keyasint"`
+	System    syspkg.System `cbor:"3,keyasint"`
+}
+
+func checkPackages(a *packagesResponse) error {
+	for _, r := range a.Releases {
+		if !manifest.ValidName(r.Component) || !manifest.ValidVersion(r.Version) {
+			return errors.New("invalid component or version")
+		}
+		if err := r.System.Check(); err != nil {
+			return err
+		}
+	}
+	return a.System.Check()
+}
+
+// Packages queries the system packages of robots.
+type Packages struct {
+	ip    *Inspector
+	cache *inventory.Cache
+}
+
+// NewPackages returns a Packages that reads the records of images from cache.
+func NewPackages(ip *Inspector, cache *inventory.Cache) *Packages { return &Packages{ip, cache} }
+
+// PackagesProtocols lists the protocols that p serves.
+func PackagesProtocols(p *Packages) []rpc.Protocol {
+	serve := packagesProtocol.Serve(p.handle)
+	serve.Handler = new(rpc.Slots).Serialize(serve.Handler)
+	return []rpc.Protocol{serve}
+}
+
+// A PackagesRequest selects robots, and the packages and libraries that they report.
+type PackagesRequest struct {
+	Robots    []member.ID `json:"robots"`
+	Component string      `json:"component,omitempty"` // whose LD_LIBRARY_PATH is searched
+	// Record lists the packages and libraries. If it is nil, the record of Image in this node's store is used.
+	Record *syspkg.Record  `json:"record,omitempty"`
+	Image  manifest.Digest `json:"image,omitzero"`
+	// Reference requests all packages of a single robot, and the owners of the libraries.
+	Reference bool `json:"reference,omitempty"`
+}
+
+// A PackagesResponse holds the record that was used, and the robots that responded.
+type PackagesResponse struct {
+	Schema string                      `json:"schema"`
+	Record syspkg.Record               `json:"record"`
+	Robots map[member.ID]syspkg.System `json:"robots"`
+}
+
+// Query requests the packages of online robots. It omits robots that do not respond within a few seconds or do
+// not support the request, but a reference must respond. Robots respond only to an operator's node.
+func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResponse, error) {
+	v := p.ip.Cluster.ReadyView()
+	if v == nil || v.Roster == nil {
+		return nil, model.ErrNotReady
+	}
+	var robots []member.Member
+	for _, id := range q.Robots {
+		m := v.Roster.ByID(id)
+		if m == nil {
+			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		}
+		robots = append(robots, *m)
+	}
+	record, err := p.record(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	out := &PackagesResponse{Schema: "starling.packages/v1", Record: syspkg.Record{Packages: []syspkg.Package{}}, Robots: map[member.ID]syspkg.System{}}
+	if record == nil {
+		return out, nil
+	}
+	if out.Record, err = syspkg.Decode(record); err != nil {
+		return nil, err
+	}
+	request := packagesRequest{packagesFormat, q.Component, record, q.Reference}
+	if q.Reference {
+		if len(robots) != 1 {
+			return nil, fmt.Errorf("%w: a reference is a single robot", model.ErrRequest)
+		}
+		a, err := packagesProtocol.CallForUser(ctx, p.ip.RPC, &robots[0], request)
+		if err == nil {
+			out.Robots[robots[0].ID] = a.System
+		}
+		return out, err
+	}
+	var mu sync.Mutex // guards out
+	return out, p.ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
+		a, err := packagesProtocol.Call(ctx, p.ip.RPC, m.Key, request)
+		if err != nil {
+			p.ip.Log.Debug("cannot fetch a member's system packages", "member", m.ID, "err", err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		out.Robots[m.ID] = a.System
+	})
+}
+
+// record returns the encoded record of a request, or nil if its image has none.
+func (p *Packages) record(ctx context.Context, q *PackagesRequest) ([]byte, error) {
+	if q.Record != nil {
+		data, err := q.Record.Encode()
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		}
+		return data, nil
+	}
+	data, err := p.cache.ReadFile(q.Image, syspkg.File, syspkg.MaxBytes)
+	if !errors.Is(err, inventory.ErrNotFound) {
+		return data, err
+	}
+	m, err := p.ip.Documents.Manifest(ctx, q.Image)
+	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == syspkg.File }) {
+		return nil, err
+	}
+	return nil, fmt.Errorf("%w: this machine does not have the release's image", model.ErrRequest)
+}
+
+// MemberPackages compares a robot's system packages with those of its installed and its next releases.
+type MemberPackages struct {
+	Schema   string            `json:"schema"`
+	Releases []ReleasePackages `json:"releases"`
+}
+
+// ReleasePackages is the comparison for one release.
+type ReleasePackages struct {
+	Component string `json:"component"`
+	Version   string `json:"version"`
+	syspkg.Comparison
+}
+
+// Of requests the comparisons from a member. Errors wrap ErrNoMember, ErrNotSpoken or ErrNoAnswer.
+func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error) {
+	v := p.ip.Cluster.ReadyView()
+	if v == nil || v.Roster == nil || v.Roster.ByID(id) == nil {
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer cancel()
+	a, err := packagesProtocol.CallForUser(ctx, p.ip.RPC, v.Roster.ByID(id), packagesRequest{Format: packagesFormat})
+	if err != nil {
+		return nil, err
+	}
+	out := &MemberPackages{Schema: "starling.member-packages/v1", Releases: []ReleasePackages{}}
+	for _, r := range a.Releases {
+		record, err := syspkg.Decode(r.Record)
+		if err != nil {
+			return nil, rpc.InvalidResponse(id, err)
+		}
+		out.Releases = append(out.Releases, ReleasePackages{r.Component, r.Version, syspkg.Compare(record, r.System)})
+	}
+	return out, nil
+}
+
+func (p *Packages) handle(ctx context.Context, peer envelope.Key, q *packagesRequest) (*packagesResponse, error) {
+	if q.Record == nil {
+		return p.ownReleases(ctx)
+	}
+	if !p.ip.Cluster.IsOperator(peer) { // a record can probe any directory
+		return nil, fmt.Errorf("%w: not an operator's node", model.ErrStranger)
+	}
+	record, err := syspkg.Decode(q.Record)
+	if err != nil {
+		return nil, err
+	}
+	a := &packagesResponse{Format: packagesFormat}
+	if r := p.ip.Programs.Named(q.Component); r != nil {
+		a.System, err = r.Packages().Inspect(ctx, record, r.Status().Committed.Digest, q.Reference)
+	} else {
+		a.System, err = hostpkg.Inspect(ctx, record, q.Reference)
+	}
+	return a, err
+}
+
+func (p *Packages) ownReleases(ctx context.Context) (*packagesResponse, error) {
+	a := &packagesResponse{Format: packagesFormat}
+	for _, r := range p.ip.Programs.Visible() {
+		slots, err := r.Packages().InSlots()
+		if err != nil {
+			return nil, err
+		}
+		for _, s := range slots {
+			system, err := r.Packages().Inspect(ctx, s.Record, s.Release.Digest, false)
+			record, invalid := s.Record.Encode()
+			if err = errors.Join(err, invalid); err != nil {
+				return nil, err
+			}
+			a.Releases = append(a.Releases, releasePackages{r.Name(), s.Release.Version, record, system})
+		}
+	}
+	return a, nil
+}
