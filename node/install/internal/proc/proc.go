@@ -75,6 +75,8 @@ const (
 	// killWait is how long killed processes may take to exit. A process in an uninterruptible read
 	// of a broken disk never does.
 	killWait = 10 * time.Second
+	// minKillRounds is how often new processes are killed, however long that takes.
+	minKillRounds = 3
 )
 
 // Terminate sends the stop signal to the processes that the callback list returns, and SIGKILL
@@ -97,16 +99,31 @@ func Terminate(ctx context.Context, sig syscall.Signal, grace time.Duration, lis
 	if graceful.Err() == nil && signalAll(graceful, stop, list) {
 		return nil
 	}
-	// SIGKILL is sent even if ctx is cancelled, because the caller must know whether it worked.
-	forced, cancel := context.WithTimeout(context.WithoutCancel(ctx), killWait)
-	defer cancel()
-	if signalAll(forced, syscall.SIGKILL, list) {
-		return nil
-	}
-	if left := list(); len(left) > 0 { // on a stalled machine, they may have exited since the last check
+	return kill(context.WithoutCancel(ctx), list) // the caller must know whether it worked
+}
+
+// kill sends SIGKILL until list returns no processes. Each process gets killWait from its own signal,
+// because listing can take longer than that on an overloaded machine, and may miss a new child.
+func kill(ctx context.Context, list func() []Process) error {
+	for round, began := 0, time.Now(); ; round++ {
+		left := list()
+		if len(left) == 0 {
+			return nil
+		}
+		if round < minKillRounds || time.Since(began) < killWait {
+			for _, p := range left {
+				p.signal(syscall.SIGKILL)
+			}
+			wait, cancel := context.WithTimeout(ctx, killWait)
+			await(wait, left)
+			cancel()
+			if left = slices.DeleteFunc(left, func(p Process) bool { return !p.Alive() }); len(left) == 0 {
+				async.Sleep(ctx, exitPollInterval)
+				continue
+			}
+		}
 		return errors.New("still running after SIGKILL: " + Names(left))
 	}
-	return nil
 }
 
 // StopLaunchers sends sig, or SIGINT if sig is 0, to the outermost ROS launchers among the given

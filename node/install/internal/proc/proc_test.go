@@ -4,6 +4,8 @@ import (
 	"os/exec"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 )
@@ -36,4 +38,21 @@ func TestTerminateKillsAfterTheGracePeriod(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, Terminate(t.Context(), 0, exitPollInterval, func() []Process { return Session(cmd.Process.Pid) }))
 	require.EqualError(t, cmd.Wait(), "signal: killed")
+}
+
+// On an overloaded machine, one listing can take longer than killWait, and miss a child that is just starting.
+func TestKillReachesAProcessThatASlowListingHasMissed(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), "sleep", "30")
+	require.NoError(t, cmd.Start())
+	child := Process{PID: cmd.Process.Pid}
+	child.Started, _ = Lookup(child.PID)
+	synctest.Test(t, func(t *testing.T) {
+		listings := [][]Process{{{PID: child.PID, Started: "a parent that has exited"}}, {child}, nil}
+		t.Log(kill(t.Context(), func() (next []Process) { // the child may exit later than the virtual timeout
+			time.Sleep(2 * killWait)
+			next, listings = listings[0], listings[1:]
+			return next
+		}))
+	})
+	require.Error(t, cmd.Wait(), "the child was killed")
 }
