@@ -4,12 +4,16 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -33,10 +37,7 @@ func BenchmarkRollback(b *testing.B) {
 	s.starling("invite", "--uses", fmt.Sprint(*benchRobots), "-o", "invite.json")
 
 	began := time.Now()
-	for i := range *benchRobots {
-		name := fmt.Sprint("r", i+1)
-		s.robots = append(s.robots, s.start("robot", name, "join", "invite.json", "--dir", name, "--name", name, "--listen", "127.0.0.1:0", "--run"))
-	}
+	s.startRobots()
 	b.Cleanup(func() { // stop them in parallel, before the cleanup of each robot waits for its exit
 		for _, n := range s.robots {
 			require.NoError(b, syscall.Kill(n.pid, syscall.SIGTERM))
@@ -65,6 +66,28 @@ func BenchmarkRollback(b *testing.B) {
 type largeSwarm struct {
 	agedSwarm
 	robots []*idleNode
+}
+
+// startRobots starts processes that share a few cores. Each gets one Go processor and coarse timers,
+// because the runtimes' own wake-ups would otherwise take a fifth of an overloaded computer. The robots
+// have a low priority, because a real laptop does not share its processor with them. As root, each
+// also gets its own process table, which it would otherwise search for its program among those of all others.
+func (s *largeSwarm) startRobots() {
+	runtime.LockOSThread() // a child inherits the timer slack of the thread
+	defer runtime.UnlockOSThread()
+	require.NoError(s.b, unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(2*time.Millisecond), 0, 0, 0))
+	for i := range *benchRobots {
+		name := fmt.Sprint("r", i+1)
+		join := s.command("join", "invite.json", "--dir", name, "--name", name, "--listen", "127.0.0.1:0", "--run")
+		robot := exec.Command("nice", join.Args...)
+		if os.Geteuid() == 0 {
+			robot = exec.Command("sh", append([]string{"-c", `mount -t proc proc /proc && exec nice "$@"`, "sh"}, join.Args...)...)
+			robot.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWPID, Unshareflags: syscall.CLONE_NEWNS}
+		}
+		robot.Dir, robot.Env = join.Dir, append(join.Env, "GOMAXPROCS=1")
+		s.robots = append(s.robots, s.startCommand("robot", name, robot))
+	}
+	require.NoError(s.b, unix.Prctl(unix.PR_SET_TIMERSLACK, 0, 0, 0, 0))
 }
 
 // largeSwarmTimeout bounds each wait for all robots.

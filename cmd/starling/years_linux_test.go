@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/ed25519"
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -130,11 +131,21 @@ func (s *agedSwarm) await(text string, args ...string) {
 }
 
 func (s *agedSwarm) start(role, dir string, args ...string) *idleNode {
-	cmd := s.command(args...)
+	return s.startCommand(role, dir, s.command(args...))
+}
+
+func (s *agedSwarm) startCommand(role, dir string, cmd *exec.Cmd) *idleNode {
+	log, err := os.Create(filepath.Join(s.dir, dir+".log"))
+	require.NoError(s.b, err)
+	defer log.Close()
+	cmd.Stderr = log
 	require.NoError(s.b, cmd.Start())
 	s.b.Cleanup(func() {
 		require.NoError(s.b, cmd.Process.Signal(syscall.SIGTERM))
-		_ = cmd.Wait() // the exit code does not affect the measurement
+		if err := cmd.Wait(); err != nil && s.b.Failed() {
+			out, unread := os.ReadFile(log.Name())
+			s.b.Logf("%s: %v\n%s", dir, errors.Join(err, unread), out[max(0, len(out)-16<<10):])
+		}
 		require.NoError(s.b, store.Remove(filepath.Join(s.dir, dir)))
 	})
 	return &idleNode{role: role, dir: filepath.Join(s.dir, dir), pid: cmd.Process.Pid}
@@ -146,7 +157,7 @@ func (s *agedSwarm) next() (dir, version string) {
 	dir, data := filepath.Join(s.dir, "app"), make([]byte, 16<<10)
 	rand.Read(data)
 	require.NoError(s.b, os.MkdirAll(dir, 0o755))
-	require.NoError(s.b, os.WriteFile(filepath.Join(dir, "run"), []byte("#!/bin/sh\nwhile [ -d \"$STARLING_SLOT\" ]; do sleep 5; done\n"), 0o755))
+	require.NoError(s.b, os.WriteFile(filepath.Join(dir, "run"), []byte("#!/bin/sh\nwhile [ -d \"$STARLING_SLOT\" ]; do sleep 60; done\n"), 0o755))
 	require.NoError(s.b, os.WriteFile(filepath.Join(dir, "model"), data, 0o644))
 	return dir, fmt.Sprint("1.", s.releases)
 }
