@@ -12,7 +12,7 @@ const (
 	// Streams to different peers use the same uplink and cover each other's stalls. All sending
 	// streams of a node therefore share these numbers of lanes.
 	nodeBBRLanes       = 8
-	nodeLossBasedLanes = 48
+	nodeLossBasedLanes = 60
 	// A round-trip time of at most 4/3 of its minimum plus queueSlack shows that the link is not
 	// saturated.
 	queueSlack = 10 * time.Millisecond
