@@ -437,6 +437,49 @@ paths:
                 $ref: '#/components/schemas/Facts'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/nodes/{id}/packages:
+    get:
+      operationId: getPackages
+      tags: [look]
+      summary: A robot's system packages
+      description: Compares them with the packages that its installed and its next releases were tested with. They are requested from the robot.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The member's name.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/MemberPackages'
+        default:
+          $ref: '#/components/responses/Problem'
+  /v1/packages:
+    post:
+      operationId: queryPackages
+      tags: [look]
+      summary: The system packages of robots, for a release
+      description: Read-only. Robots respond only to an operator's node. Those that do not respond within four seconds are omitted.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              $ref: '#/components/schemas/PackagesRequest'
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/PackagesResponse'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/departure:
     get:
       operationId: getDeparture
@@ -2713,6 +2756,18 @@ components:
         relayed:
           type: integer
           description: '`relayed` counts the members in `alive` that are online through relays.'
+    MemberPackages:
+      type: object
+      description: MemberPackages compares a robot's system packages with those of its installed and its next releases.
+      required: [schema, releases]
+      properties:
+        schema:
+          type: string
+          const: starling.member-packages/v1
+        releases:
+          type: array
+          items:
+            $ref: '#/components/schemas/ReleasePackages'
     MetricDay:
       type: object
       description: MetricDay summarises the last 24 hours of a metric, to seven significant digits.
@@ -3162,6 +3217,123 @@ components:
           description: the transfer size with the pack, including chunks that it does not cover
         text:
           type: string
+    Package:
+      type: object
+      description: A Package is a Debian package, or a single library whose package is unknown.
+      properties:
+        name:
+          type: string
+          description: '`name` is empty if the package is unknown. `libraries` then has one entry.'
+        version:
+          type: string
+          description: '`version` is the version on the reference machine. It is empty if that is unknown.'
+        libraries:
+          type: array
+          items:
+            type: string
+          description: '`libraries` are the package''s shared libraries that the image links, such as "libproj.so.25".'
+        constraints:
+          type: array
+          items:
+            $ref: '#/components/schemas/PackageConstraint'
+          description: '`constraints` must all hold on a robot.'
+        listed:
+          type: boolean
+          description: '`listed` means that the release''s settings name the package, so its libraries cannot replace it.'
+        optional:
+          type: boolean
+          description: '`optional` means that a robot need not have the package.'
+    PackageConstraint:
+      type: object
+      description: A PackageConstraint limits the version of a package, as in Debian's Depends field.
+      required: [relation, version]
+      properties:
+        relation:
+          type: string
+          description: <<, <=, =, >= or >>
+        version:
+          type: string
+    PackageRecord:
+      type: object
+      description: A PackageRecord lists the system packages that the programs of one image link or declare.
+      required: [format, packages]
+      properties:
+        format:
+          type: integer
+        distribution:
+          type: string
+          description: '`distribution` is the reference machine''s ID in os-release, such as "debian". It may be empty.'
+        packages:
+          type: array
+          items:
+            $ref: '#/components/schemas/Package'
+        dirs:
+          type: array
+          items:
+            type: string
+          description: '`dirs` are patterns of the directories in which the programs find libraries, besides the loader''s own.'
+        optional_names:
+          type: array
+          items:
+            type: string
+          description: '`optional_names` are the patterns from the release''s settings that have made packages optional.'
+    PackageStatus:
+      type: object
+      description: A PackageStatus compares one package of a release with a machine.
+      required: [name, state]
+      properties:
+        name:
+          type: string
+          description: of the package, or else of the library
+        state:
+          type: string
+        installed:
+          type: string
+        tested:
+          type: string
+        needs:
+          type: string
+          description: '`needs` is the missing library or the violated constraint.'
+        install:
+          type: array
+          items:
+            type: string
+          description: '`install` holds the arguments with which "apt install" removes the problem. It is empty if the package is unknown, or the machine has no dpkg.'
+    PackagesRequest:
+      type: object
+      description: A PackagesRequest selects robots, and the packages and libraries that they report.
+      additionalProperties: false
+      properties:
+        robots:
+          type: array
+          items:
+            type: string
+        component:
+          type: string
+          description: whose LD_LIBRARY_PATH is searched
+        record:
+          $ref: '#/components/schemas/PackageRecord'
+          description: '`record` lists the packages and libraries. If it is none, the record of `image` in this node''s store is used.'
+        image:
+          type: string
+          description: '`record` lists the packages and libraries. If it is none, the record of `image` in this node''s store is used.'
+        reference:
+          type: boolean
+          description: '`reference` requests all packages of a single robot, and the owners of the libraries.'
+    PackagesResponse:
+      type: object
+      description: A PackagesResponse holds the record that was used, and the robots that responded.
+      required: [schema, record, robots]
+      properties:
+        schema:
+          type: string
+          const: starling.packages/v1
+        record:
+          $ref: '#/components/schemas/PackageRecord'
+        robots:
+          type: object
+          additionalProperties:
+            $ref: '#/components/schemas/SystemPackages'
     Packs:
       type: object
       description: Packs lists the delta packs from one release to another, by variant of the newer release.
@@ -3412,6 +3584,21 @@ components:
           format: int64
         digest:
           type: string
+    ReleasePackages:
+      type: object
+      description: ReleasePackages is the comparison for one release.
+      required: [component, version, dpkg, packages]
+      properties:
+        component:
+          type: string
+        version:
+          type: string
+        dpkg:
+          type: boolean
+        packages:
+          type: array
+          items:
+            $ref: '#/components/schemas/PackageStatus'
     ReleaseView:
       type: object
       description: A ReleaseView describes one release and its state in the swarm.
@@ -4221,6 +4408,31 @@ components:
         floor:
           type: integer
           format: int64
+    SystemPackages:
+      type: object
+      description: A SystemPackages holds what one machine has of the packages and libraries of a Record.
+      required: [dpkg]
+      properties:
+        dpkg:
+          type: boolean
+          description: '`dpkg` is false if the machine has no package database. Only its libraries are then known.'
+        distribution:
+          type: string
+        versions:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`versions` maps installed packages to their versions. That of a virtual package may be empty.'
+        libraries:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`libraries` maps the libraries that were found to their directories.'
+        owners:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`owners` maps libraries to their packages. Only a reference machine reports them.'
     TicketRequest:
       type: object
       description: A TicketRequest requests the ticket for a remote restart, stop or start.

@@ -72,6 +72,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 	c.must(op, "POST /v1/import", fmt.Sprintf(`{"path": %q}`, second))
 	c.must(op, "POST /v1/packs", fmt.Sprintf(`{"from": %q, "to": %q}`, old.Digest(), rel.Digest()))
 	c.must(op, "POST /v1/room", string(rel.Encode()))
+	c.must(op, "POST /v1/packages", `{"robots": [], "record": {"format": 1, "packages": [{"name": "gpsd", "listed": true}]}}`)
 	l.await("1.1 is published", func() bool { v := l.n.View(); return v.Order.Trust == v.Trust.Ref() && v.Order.Roster == v.RosterRef })
 	c.must(op, "POST /v1/decisions", string(l.startOf(rel).Encode()))
 	look()

@@ -24,6 +24,7 @@ import (
 
 // renamed gives schema names to types whose Go names are unclear outside their packages.
 var renamed = map[string]string{
+	"syspkg.Status": "PackageStatus", "syspkg.Record": "PackageRecord", "syspkg.System": "SystemPackages", "syspkg.Constraint": "PackageConstraint",
 	"api.nodeDoc": "NodeDocument", "api.measured": "MetricsRequest",
 	"logs.Request": "LogsRequest", "logs.Answer": "Logs", "logs.Log": "LogPage", "logs.Line": "LogLine",
 	"spool.Request": "EvidenceRequest", "spool.Piece": "EvidencePiece",
@@ -42,7 +43,7 @@ var documents = map[string]string{
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema, "Departure": node.DepartureSchema,
 	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1", "RollbackDelivery": "starling.rollback-delivery/v1",
-	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema,
+	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema, "MemberPackages": "starling.member-packages/v1", "PackagesResponse": "starling.packages/v1",
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,
 	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "VotersChange": node.VotersChangeSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
 }

@@ -247,8 +247,7 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, but cannot find the copy at %s in the image", l.Name, l.At), Fails: true,
 				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
 		case native && installed[l.Name] == "":
-			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, which is neither in the image nor on this machine", l.Name), Fails: true,
-				Advice: "add the library to the image next to the program, or install it on all robots"})
+			fails = append(fails, absentLibrary(l))
 		default:
 			names, by = append(names, l.Name), cmp.Or(by, l.By)
 		}
@@ -265,6 +264,11 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 		advice = "install them on all robots: sudo apt install " + strings.Join(slices.Compact(slices.Sorted(maps.Values(system.Owners))), " ")
 	}
 	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
+}
+
+func absentLibrary(l bundle.Library) bundle.Warning {
+	return bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, which is neither in the image nor on this machine", l.Name), Fails: true,
+		Advice: "add the library to the image next to the program, or install it on all robots"}
 }
 
 // shownLibraries is the maximum number of library names in one warning.

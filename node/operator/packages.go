@@ -53,8 +53,7 @@ type packageSurvey struct {
 }
 
 // surveyPackages queries the robots once per variant. star is the release's file, if it is not published.
-func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, star string) *packageSurvey {
-	s := &packageSurvey{}
+func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, star string) (s packageSurvey) {
 	if fleetconfig.IsRelease(rel) || isAgent(rel) {
 		return s
 	}
@@ -151,10 +150,11 @@ func (s *packageSurvey) groupsIn(roster *member.Roster, p *rollout.Preview) (out
 	return out
 }
 
-// warnings names the robots of a plan that will defer the release, that no canary represents, or that were
-// not compared.
+// warnings names the robots of a plan that will defer the release, that differ, that no canary represents, or
+// that were not compared.
 func (s *packageSurvey) warnings(roster *member.Roster, p *rollout.Preview) (out []string) {
 	var untested member.Set
+	var differing []string
 	for _, g := range s.groupsIn(roster, p) {
 		if g.Defers {
 			remedy := "run there: " + g.Command
@@ -162,9 +162,17 @@ func (s *packageSurvey) warnings(roster *member.Roster, p *rollout.Preview) (out
 				remedy = "install the libraries there"
 			}
 			out = append(out, fmt.Sprintf("the release will be deferred by %s; %s", g, remedy))
-		} else if len(g.Canaries) == 0 && p.Canaries.Count() > 0 {
+			continue
+		}
+		if len(g.Differences) > 0 {
+			differing = append(differing, g.Robots...)
+		}
+		if len(g.Canaries) == 0 && p.Canaries.Count() > 0 {
 			untested = untested.Union(intersect(g.members, inWaves(p)))
 		}
+	}
+	if len(differing) > 0 {
+		out = append(out, fmt.Sprintf("the system packages of %s are not the tested ones; to list them, run: starling node show %s", human.JoinFirst(differing, 8, " "), differing[0]))
 	}
 	if untested.Count() > 0 {
 		out = append(out, fmt.Sprintf("no canary has the same system packages as %s; consider adding one of these robots to --canary", listRobots(roster, untested)))
@@ -200,7 +208,7 @@ func (p *Planner) coverGroups(plan *rollout.Plan, x rollout.Extract, preview *ro
 	if !p.namesRobots() || !p.Selection.Canaries.IsZero() || preview.Canaries.Count() == 0 {
 		return preview, nil
 	}
-	canaries, most := preview.Canaries, preview.Canaries.Count()+max(minAddedCanaries, preview.Robots/10)
+	canaries, most := slices.Clone(preview.Canaries), preview.Canaries.Count()+max(minAddedCanaries, preview.Robots/10)
 	available := inWaves(preview).Minus(p.unavailable(plan.Component))
 	for _, group := range p.Groups {
 		if intersect(group, canaries).Count() > 0 || canaries.Count() == most {
@@ -218,6 +226,7 @@ func (p *Planner) coverGroups(plan *rollout.Plan, x rollout.Extract, preview *ro
 	if canaries.Count() == preview.Canaries.Count() {
 		return preview, nil
 	}
+	plan.CanaryMin = uint16(canaries.Count())
 	p.keepCanaries(plan, x, canaries)
 	return p.divide(plan, x)
 }

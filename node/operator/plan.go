@@ -33,16 +33,16 @@ type Draft struct {
 	star      string // the .star file, while the release is not published
 	repeats   bool   // the draft comes from Replan
 
-	offline       []string       // robots of the plan that are offline
-	ignoresPins   member.Set     // pinned robots that may be too old to respect pins
-	unmet         []unmetNeed    // dependencies of the release that some robots lack
-	unready       member.Set     // robots that lack a dependency or disk space; they update last
-	stuck         member.Set     // robots whose missing dependency will not arrive automatically
-	uninformative member.Set     // robots that cannot test the settings that the plan rolls out
-	diskSpace     node.Room      // free disk space; zero until the robots have been queried
-	facts         *node.Facts    // nil until the robots have been queried
-	packages      *packageSurvey // likewise
-	measured      *knownMetrics  // nil unless the plan watches metrics
+	offline       []string    // robots of the plan that are offline
+	ignoresPins   member.Set  // pinned robots that may be too old to respect pins
+	unmet         []unmetNeed // dependencies of the release that some robots lack
+	unready       member.Set  // robots that lack a dependency or disk space; they update last
+	stuck         member.Set  // robots whose missing dependency will not arrive automatically
+	uninformative member.Set  // robots that cannot test the settings that the plan rolls out
+	diskSpace     node.Room   // free disk space; zero until the robots have been queried
+	facts         *node.Facts // nil until the robots have been queried
+	packages      packageSurvey
+	measured      *knownMetrics // nil unless the plan watches metrics
 }
 
 // A PlanRequest describes the rollout to plan. Exactly one of Version, File and Signed must be set.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -28,11 +29,17 @@ type Reference struct {
 // A scannedImage holds what a variant's image needs from the system.
 type scannedImage struct {
 	uses    packagescan.Uses
-	foreign bool // its programs are for another platform than this machine's
+	own     []bundle.Library // of its command
+	foreign bool             // its programs are for another platform than this machine's
 }
 
 func scanImage(found *bundle.Found, v *bundle.VariantSpec) scannedImage {
-	return scannedImage{packagescan.Scan(found, v), !found.LinksOn(runtime.GOOS + "/" + runtime.GOARCH)}
+	command := ""
+	if len(v.Run) > 0 {
+		command = v.Run[0]
+	}
+	own, others := found.Libraries(command)
+	return scannedImage{packagescan.Scan(found, v, own, others), own, !found.LinksOn(runtime.GOOS + "/" + runtime.GOARCH)}
 }
 
 // RecordPackages completes [bundle.VariantSpec.Packages] in the spec that was inspected, and adds its
@@ -62,11 +69,12 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 		return err
 	}
 	platform := v.Robots()[member.PlatformLabel]
-	var system syspkg.System
+	system, source := syspkg.System{}, packagescan.Local
 	switch {
 	case reference.Versions != nil:
-		system = syspkg.System{Dpkg: true, Versions: reference.Versions}
+		system, source = syspkg.System{Dpkg: true, Versions: reference.Versions}, packagescan.List
 	case reference.Inspect != nil:
+		source = packagescan.Robot
 		system, err = reference.Inspect(ctx, image.uses.Query())
 	case !reference.None && !image.foreign && (platform == "" || platform == runtime.GOOS+"/"+runtime.GOARCH):
 		system, err = hostpkg.Inspect(ctx, image.uses.Query(), true)
@@ -78,7 +86,12 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 		in.Warnings = append(in.Warnings, bundle.Warning{Name: v.Path, What: "needs system packages, but their versions are not recorded, because the reference machine has another platform or no dpkg",
 			Advice: "name the machine on which the release was tested: --packages-from ROBOT, or a file with its output of \"dpkg-query -W\""})
 	}
-	result := image.uses.Resolve(v.Path, listed, system, reference.Versions != nil)
+	if source != packagescan.Local { // this machine need not have the libraries
+		in.Warnings = slices.DeleteFunc(in.Warnings, func(w bundle.Warning) bool {
+			return slices.ContainsFunc(image.own, func(l bundle.Library) bool { return w == absentLibrary(l) })
+		})
+	}
+	result := image.uses.Resolve(v.Path, listed, system, source)
 	in.Warnings, in.SystemNeeds = append(in.Warnings, result.Warnings...), append(in.SystemNeeds, result.Notes...)
 	if v.Packages = nil; len(result.Record.Packages) == 0 {
 		return nil

@@ -42,9 +42,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 	if w := p.diskSpaceWarning(v); w != "" {
 		out = append(out, w)
 	}
-	if p.packages != nil {
-		out = append(out, p.packages.warnings(v.Roster, p.Preview)...)
-	}
+	out = append(out, p.packages.warnings(v.Roster, p.Preview)...)
 	out = append(out, p.offlineWarnings(v)...)
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
 		out = append(out, fmt.Sprintf("no canary has the same model and role labels as %s; consider adding one of these robots to --canary", human.JoinFirst(unlike, 8, " ")))
@@ -262,13 +260,11 @@ const maxFactWarnings = 3
 func (p *Draft) queryRobots(ctx context.Context, v *Operator) error {
 	var g errgroup.Group
 	g.Go(func() error { return p.queryDiskSpace(ctx, v) })
-	if p.packages == nil {
+	if p.facts == nil {
 		g.Go(func() error {
 			p.packages = surveyPackages(ctx, v, p.Release, p.star)
 			return nil
 		})
-	}
-	if p.facts == nil {
 		g.Go(func() (err error) {
 			p.Undeliverable, err = v.DeliveryWarning(ctx)
 			return err

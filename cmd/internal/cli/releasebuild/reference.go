@@ -1,6 +1,7 @@
 package releasebuild
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -68,7 +69,7 @@ func (o *Flags) reference(ctx context.Context, c *cli.Env, source string) (r ope
 		return r, errors.New("there is no such file or robot")
 	}
 	r.Inspect = func(ctx context.Context, q syspkg.Record) (syspkg.System, error) {
-		a, err := v.Client.QueryPackages(ctx, &node.PackagesRequest{Robots: []member.ID{id}, Component: o.Component, Record: &q, Reference: true})
+		a, err := v.Client.QueryPackages(ctx, &node.PackagesRequest{Robots: []member.ID{id}, Component: cmp.Or(o.Component, manifest.DefaultComponent), Record: &q, Reference: true})
 		if err != nil {
 			return syspkg.System{}, problem.New(problem.Of(err).Code, referenceHint, "--packages-from %s: %s", id, problem.Of(err).Reason)
 		}

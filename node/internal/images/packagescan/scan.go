@@ -26,14 +26,9 @@ type Uses struct {
 	ros       workspace
 }
 
-// Scan reads the ELF files and ROS packages of a variant's image.
-func Scan(found *bundle.Found, v *bundle.VariantSpec) Uses {
+// Scan reads the ROS packages of a variant's image. own and others are the results of found.Libraries.
+func Scan(found *bundle.Found, v *bundle.VariantSpec, own, others []bundle.Library) Uses {
 	u := Uses{libraries: map[string]bool{}, ros: readWorkspace(found)}
-	command := ""
-	if len(v.Run) > 0 {
-		command = v.Run[0]
-	}
-	own, others := found.Libraries(command)
 	for i, l := range slices.Concat(own, others) {
 		if l.At == "" && syspkg.ValidLibrary(l.Name) {
 			u.libraries[l.Name] = i < len(own)
@@ -64,9 +59,18 @@ type Result struct {
 	Warnings, Notes []bundle.Warning
 }
 
-// Resolve adds the packages of the image to those that the release's settings list. If the reference machine
-// is only a list of packages, fromList must be true.
-func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.System, fromList bool) Result {
+// A Source is the kind of a reference machine.
+type Source int
+
+// The sources. A List has only names and versions, and no libraries.
+const (
+	Local Source = iota
+	Robot
+	List
+)
+
+// Resolve adds the packages of the image to those that the release's settings list.
+func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.System, source Source) Result {
 	out := Result{Record: syspkg.Record{Distribution: reference.Distribution, OptionalNames: listed.OptionalNames}, Warnings: u.ros.unread}
 	all := packageSet{}
 	for _, p := range listed.Packages {
@@ -78,7 +82,7 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 	dirs := slices.Clone(u.dirs)
 	for _, name := range slices.Sorted(maps.Keys(u.libraries)) {
 		owner, dir := reference.Owners[name], reference.Libraries[name]
-		if fromList {
+		if source == List {
 			if owner = u.guessOwner(name, reference.Versions); owner == "" {
 				unmatched = append(unmatched, name)
 			}
@@ -106,7 +110,7 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 		out.Record.Packages = append(out.Record.Packages, p)
 	}
 	for i, s := range syspkg.Compare(out.Record, reference).Packages {
-		if p := out.Record.Packages[i]; s.State == syspkg.Unsuitable || s.State == syspkg.Missing && p.Listed && p.Version == "" {
+		if p := out.Record.Packages[i]; s.State == syspkg.Unsuitable || s.State == syspkg.Missing && (source == Robot || p.Listed && p.Version == "") {
 			out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
 				Advice: "check the declaration, or name the machine on which the release was tested with --packages-from"})
 		}

@@ -21,7 +21,7 @@ func scanFiles(t *testing.T, files map[string]string) Uses {
 	defer trees.Close()
 	found, err := trees.Examine(dir, bundle.Reading{})
 	require.NoError(t, err)
-	return Scan(found, &bundle.VariantSpec{})
+	return Scan(found, &bundle.VariantSpec{}, nil, nil)
 }
 
 func TestWorkspaceDependencies(t *testing.T) {
@@ -39,7 +39,7 @@ func TestWorkspaceDependencies(t *testing.T) {
 	})
 	got := u.Resolve("install", syspkg.Record{}, syspkg.System{Dpkg: true, Versions: map[string]string{
 		"ros-humble-nav2-core": "1.1", "ros-jazzy-nav2-core": "1.3", "ros-jazzy-msgs": "1", "libproj-dev": "9.3", "python3-numpy": "1:1.4.0-1", "gpsd": "3", "cmake": "3",
-	}}, false)
+	}}, Local)
 	require.Equal(t, []syspkg.Package{
 		{Name: "gpsd", Version: "3", Optional: true},
 		{Name: "libproj-dev", Version: "9.3", Optional: true},
@@ -57,7 +57,7 @@ func TestOnlyLibrariesThatWereInUseAreRequired(t *testing.T) {
 	got := u.Resolve("app", syspkg.Record{OptionalNames: []string{"libGL*"}}, syspkg.System{
 		Dpkg: true, Versions: map[string]string{"libproj25": "9.3", "libgl1": "1"}, Owners: map[string]string{"libproj.so.25": "libproj25", "libGL.so.1": "libgl1"},
 		Libraries: map[string]string{"libproj.so.25": "/usr/lib/aarch64-linux-gnu", "libvendor.so": "/opt/vendor", "libGL.so.1": "/lib"},
-	}, false).Record
+	}, Local).Record
 	optional := map[string]bool{}
 	for _, p := range got.Packages {
 		optional[p.Label()] = p.Optional
