@@ -46,6 +46,9 @@ func CheckVersion(v string) error {
 
 var declarationPattern = regexp.MustCompile(`^([^\s(<=>!~^]+)\s*(?:\(\s*([<=>!~^]+)\s*([^\s()]+)\s*\)|([<=>!~^]+)\s*([^\s()]+))?$`)
 
+// architecture matches the suffix with which dpkg prints some names, as in libproj25:arm64.
+var architecture = regexp.MustCompile(`:[a-z][a-z0-9]*$`)
+
 // ParseDeclaration reads a package as users list it: "gpsd", "libproj25 >= 9.3" or "libproj25 (>= 9.3)".
 // Unlike in old Debian packages, < and > are strict.
 func ParseDeclaration(text string) (Package, error) {
@@ -53,6 +56,7 @@ func ParseDeclaration(text string) (Package, error) {
 	if m == nil {
 		return Package{}, fmt.Errorf("%q: expected one package with at most one constraint, such as \"libproj25 >= 9.3\"; for a range, list the package twice", text)
 	}
+	m[1] = architecture.ReplaceAllString(m[1], "")
 	if !ValidName(m[1]) || strings.HasSuffix(m[1], ".so") || strings.Contains(m[1], ".so.") {
 		return Package{}, fmt.Errorf("%q is not the name of a Debian package; \"dpkg -S FILE\" shows the package of a file", m[1])
 	}

@@ -48,7 +48,7 @@ func parseTable(text string) (map[string]string, error) {
 		}
 		name, _, _ := strings.Cut(f[0], ":")
 		if len(f) != 2 || !ValidName(name) || CheckVersion(f[1]) != nil {
-			return nil, fmt.Errorf("line %d: expected a package and its version, such as \"libproj25 9.3.0-1\"", i+1)
+			return nil, fmt.Errorf("line %d: expected a package and its version, such as \"libproj25 9.3.0-1\", but found %.60q", i+1, lines[i])
 		}
 		versions[name] = f[1]
 	}

@@ -24,7 +24,7 @@ func TestConstraintsFollowDpkg(t *testing.T) {
 }
 
 func TestParseDeclaration(t *testing.T) {
-	for text, want := range map[string]string{"libproj25>=9.3": ">= 9.3", " libproj25 (>= 1:9.3-1) ": ">= 1:9.3-1", "libproj25 < 10": "<< 10", "libproj25==9": "= 9"} {
+	for text, want := range map[string]string{"libproj25>=9.3": ">= 9.3", " libproj25 (>= 1:9.3-1) ": ">= 1:9.3-1", "libproj25 < 10": "<< 10", "libproj25:arm64==9": "= 9"} {
 		p, err := ParseDeclaration(text)
 		require.NoError(t, err, text)
 		require.Equal(t, "libproj25 "+want, p.Name+" "+p.Constraints[0].String())

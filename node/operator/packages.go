@@ -25,13 +25,14 @@ import (
 type PackageGroup struct {
 	Robots   []string `json:"robots"`
 	Canaries []string `json:"canaries"`
-	// Differences is empty for the robots that have the tested versions.
+	// Differences is empty for the robots that have all recorded versions.
 	Differences []string `json:"differences"`
 	// Defers reports that the robots defer the release. Command installs what they lack, and may be empty.
 	Defers  bool   `json:"defers"`
 	Command string `json:"command,omitempty"`
 
-	members member.Set
+	members     member.Set
+	unversioned bool // the release lacks the tested version of a package
 }
 
 // shownDifferences is the number of differences in the description of a group.
@@ -39,7 +40,11 @@ const shownDifferences = 4
 
 // String returns text such as "r3, r7: libproj25 9.1.1, tested with 9.3.0".
 func (g PackageGroup) String() string {
-	return g.names() + ": " + cmp.Or(strings.Join(human.Shorten(g.Differences, shownDifferences), "; "), "as tested")
+	same := "as tested"
+	if g.unversioned {
+		same = "no known difference, but some tested versions are not recorded"
+	}
+	return g.names() + ": " + cmp.Or(strings.Join(human.Shorten(g.Differences, shownDifferences), "; "), same)
 }
 
 func (g PackageGroup) names() string { return strings.Join(human.Shorten(g.Robots, 8), ", ") }
@@ -112,6 +117,7 @@ func (s *packageSurvey) add(roster *member.Roster, robots []member.ID, a *node.P
 		}
 		c := syspkg.Compare(a.Record, system)
 		g := PackageGroup{Defers: len(c.Blocking().Packages) > 0, Command: c.Command()}
+		g.unversioned = slices.ContainsFunc(a.Record.Packages, func(p syspkg.Package) bool { return p.Version == "" && !p.Optional })
 		if g.Defers {
 			c = c.Blocking()
 		}

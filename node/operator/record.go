@@ -84,7 +84,7 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 	}
 	if !system.Dpkg && !reference.None {
 		in.Warnings = append(in.Warnings, bundle.Warning{Name: v.Path, What: "needs system packages, but their versions are not recorded, because the reference machine has another platform or no dpkg",
-			Advice: "name the machine on which the release was tested: --packages-from ROBOT, or a file with its output of \"dpkg-query -W\""})
+			Advice: "name the machine on which the release was tested: --packages-from ROBOT, or a file with its output of \"dpkg -l\""})
 	}
 	if source != packagescan.Local { // this machine need not have the libraries
 		in.Warnings = slices.DeleteFunc(in.Warnings, func(w bundle.Warning) bool {

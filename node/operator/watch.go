@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -211,7 +212,7 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	if r.Component == fleetconfig.Component && rep.Held && slices.ContainsFunc(n.Reports, stopped) {
 		return true // new settings wait until the program is started
 	}
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rep.Cause().Code.BlockedByWindow()) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rep.Cause().Code == cause.MissingPackages || rep.Cause().Code.BlockedByWindow()) {
 		return true
 	}
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.PhaseValue() != member.Armed && rep.PhaseValue() != member.Trial

@@ -25,7 +25,7 @@ import (
 // maxPackageList has room for the status file of a large desktop system.
 const maxPackageList = 32 << 20
 
-const referenceHint = "give --packages-from the name of an online robot, or a file with the output of \"dpkg-query -W\" on the tested machine"
+const referenceHint = "give --packages-from the name of an online robot, or a file with the output of \"dpkg -l\" on the tested machine"
 
 // references converts the flags --packages-from, by variant.
 func (o *Flags) references(ctx context.Context, c *cli.Env, variants []bundle.VariantSpec) (map[string]operator.Reference, error) {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/xml"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path"
@@ -30,13 +31,14 @@ type workspace struct {
 
 // A dependency is an element of package.xml (REP 149). Key is a ROS package or a rosdep key.
 type dependency struct {
-	Key       string `xml:",chardata"`
-	Condition string `xml:"condition,attr"`
-	Lt        string `xml:"version_lt,attr"`
-	Lte       string `xml:"version_lte,attr"`
-	Eq        string `xml:"version_eq,attr"`
-	Gte       string `xml:"version_gte,attr"`
-	Gt        string `xml:"version_gt,attr"`
+	Key       string     `xml:",chardata"`
+	Condition string     `xml:"condition,attr"`
+	Lt        string     `xml:"version_lt,attr"`
+	Lte       string     `xml:"version_lte,attr"`
+	Eq        string     `xml:"version_eq,attr"`
+	Gte       string     `xml:"version_gte,attr"`
+	Gt        string     `xml:"version_gt,attr"`
+	Unknown   []xml.Attr `xml:",any,attr"`
 }
 
 var (
@@ -152,6 +154,11 @@ func (d *dependency) constraints(installed string) (out []syspkg.Constraint, err
 			version += strings.Repeat(".0", max(1, 3-strings.Count(version, ".")))
 		}
 		out = append(out, syspkg.Constraint{Relation: relation, Version: epoch + version})
+	}
+	for _, a := range d.Unknown {
+		if strings.HasPrefix(a.Name.Local, "version") {
+			err = fmt.Errorf("%s is not one of version_lt, version_lte, version_eq, version_gte and version_gt", a.Name.Local)
+		}
 	}
 	add(">=", cmp.Or(d.Eq, d.Gte), false)
 	add(">=", d.Gt, true)

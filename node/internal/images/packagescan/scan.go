@@ -78,7 +78,7 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 			all.add(syspkg.Package{Name: p.Name, Listed: true, Constraints: p.Constraints})
 		}
 	}
-	var unmatched []string
+	var unmatched, unpackaged []string
 	dirs := slices.Clone(u.dirs)
 	for _, name := range slices.Sorted(maps.Keys(u.libraries)) {
 		owner, dir := reference.Owners[name], reference.Libraries[name]
@@ -86,6 +86,9 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 			if owner = u.guessOwner(name, reference.Versions); owner == "" {
 				unmatched = append(unmatched, name)
 			}
+		}
+		if dir != "" && owner == "" && reference.Dpkg {
+			unpackaged = append(unpackaged, name)
 		}
 		if dir != "" && !matchesAny(slices.Concat(hostpkg.DefaultDirs, dirs), dir) {
 			dirs = append(dirs, dir)
@@ -100,6 +103,10 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 		out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: "links libraries whose packages the list does not reveal: " + human.JoinFirst(unmatched, 12, " "),
 			Advice: "list their packages under \"packages\" in the release's settings, or name a robot with --packages-from"})
 	}
+	if len(unpackaged) > 0 {
+		out.Notes = append(out.Notes, bundle.Warning{Name: image, What: "links libraries that belong to no package on the reference machine: " + human.JoinFirst(unpackaged, 12, " "),
+			Advice: "robots check only that they exist; to control their versions, add them to the image"})
+	}
 	if reference.Dpkg {
 		u.ros.resolve(all, reference.Versions, &out)
 	}
@@ -109,10 +116,30 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 		p.Optional = p.Optional || matchesAny(listed.OptionalNames, append([]string{p.Name}, p.Libraries...)...)
 		out.Record.Packages = append(out.Record.Packages, p)
 	}
-	for i, s := range syspkg.Compare(out.Record, reference).Packages {
-		if p := out.Record.Packages[i]; s.State == syspkg.Unsuitable || s.State == syspkg.Missing && (source == Robot || p.Listed && p.Version == "") {
-			out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
+	out.Warnings = append(out.Warnings, mistakes(image, out.Record, reference, source)...)
+	return out
+}
+
+// mistakes returns warnings about declarations that probably do not mean what their author intends.
+func mistakes(image string, r syspkg.Record, reference syspkg.System, source Source) (out []bundle.Warning) {
+	var names []string
+	for i, s := range syspkg.Compare(r, reference).Packages {
+		p := r.Packages[i]
+		names = slices.Concat(names, []string{p.Name}, p.Libraries)
+		if s.State == syspkg.Unsuitable || s.State == syspkg.Missing && (source == Robot || p.Listed && p.Version == "") {
+			out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
 				Advice: "check the declaration, or name the machine on which the release was tested with --packages-from"})
+		}
+		for _, c := range p.Constraints {
+			if epoch, _, ok := strings.Cut(p.Version, ":"); ok && !strings.Contains(c.Version, ":") {
+				out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("requires %s %s, which is below every version with an epoch, such as %s", p.Name, c, p.Version),
+					Advice: fmt.Sprintf("write %s %s %s:%s", p.Name, c.Relation, epoch, c.Version)})
+			}
+		}
+	}
+	for _, pattern := range r.OptionalNames {
+		if !matchesAny([]string{pattern}, names...) {
+			out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("needs nothing that matches %q in optional_packages", pattern), Advice: "use the whole name of a package or library, or end it with *"})
 		}
 	}
 	return out

@@ -32,23 +32,25 @@ func TestWorkspaceDependencies(t *testing.T) {
 		"nav/share/nav/package.xml": "\ufeff<?xml version=\"1.0\" encoding=\"ISO-8859-1\"?>\r\n<package format=\"3\"><name>nav</name><description>\xe4</description>" + `
 			<depend>msgs</depend> <depend> nav2_core </depend> <depend>proj</depend> <depend>eigen</depend>
 			<exec_depend version_gte="1.2" version_lte="1.4">python3-numpy</exec_depend>
-			<exec_depend condition="$ROS_VERSION == 1" version_eq="1">gpsd</exec_depend>
+			<exec_depend condition="$ROS_VERSION == 1" version_eq="1">python3-rospy</exec_depend>
 			<exec_depend version_gte="2">unknown</exec_depend>
-			<build_depend>cmake</build_depend> <test_depend>cmake</test_depend> <!-- <depend>cmake</depend> -->
+			<depend version_ge="4">gpsd</depend> <build_depend>cmake</build_depend> <test_depend>cmake</test_depend> <!-- <depend>cmake</depend> -->
 		</package>`,
 	})
 	got := u.Resolve("install", syspkg.Record{}, syspkg.System{Dpkg: true, Versions: map[string]string{
-		"ros-humble-nav2-core": "1.1", "ros-jazzy-nav2-core": "1.3", "ros-jazzy-msgs": "1", "libproj-dev": "9.3", "python3-numpy": "1:1.4.0-1", "gpsd": "3", "cmake": "3",
+		"ros-humble-nav2-core": "1.1", "ros-jazzy-nav2-core": "1.3", "ros-jazzy-msgs": "1", "libproj-dev": "9.3", "python3-numpy": "1:1.4.0-1", "gpsd": "3", "cmake": "3", "python3-rospy": "3",
 	}}, Local)
 	require.Equal(t, []syspkg.Package{
-		{Name: "gpsd", Version: "3", Optional: true},
+		{Name: "gpsd", Version: "3"},
 		{Name: "libproj-dev", Version: "9.3", Optional: true},
 		{Name: "python3-numpy", Version: "1:1.4.0-1", Constraints: []syspkg.Constraint{{Relation: ">=", Version: "1:1.2"}, {Relation: "<<", Version: "1:1.4.0.0"}}},
+		{Name: "python3-rospy", Version: "3", Optional: true},
 		{Name: "ros-jazzy-nav2-core", Version: "1.3"},
 	}, got.Record.Packages)
-	require.Len(t, got.Warnings, 2)
+	require.Len(t, got.Warnings, 3)
 	require.Contains(t, got.Warnings[0].Name, "bad/package.xml")
-	require.Contains(t, got.Warnings[1].What, "limits the version of unknown")
+	require.Contains(t, got.Warnings[1].What, "version_ge is not one of")
+	require.Contains(t, got.Warnings[2].What, "limits the version of unknown")
 	require.Contains(t, got.Notes[0].What, ": eigen unknown")
 }
 
@@ -65,6 +67,16 @@ func TestOnlyLibrariesThatWereInUseAreRequired(t *testing.T) {
 	require.Equal(t, map[string]bool{"libown.so": false, "libcuda.so.1": true, "libproj25": false, "libvendor.so": false, "libgl1": true}, optional)
 	require.Equal(t, []string{"/opt/vendor"}, got.Dirs)
 	require.False(t, got.Constrains(), "older robots install the release")
+}
+
+func TestDeclarationsThatHaveNoEffect(t *testing.T) {
+	zlib, err := syspkg.ParseDeclaration("zlib1g >= 1.3")
+	require.NoError(t, err)
+	got := new(Uses).Resolve("app", syspkg.Record{Packages: []syspkg.Package{zlib}, OptionalNames: []string{"zlib"}},
+		syspkg.System{Dpkg: true, Versions: map[string]string{"zlib1g": "1:1.2.13"}}, Local).Warnings
+	require.Len(t, got, 2)
+	require.Equal(t, "write zlib1g >= 1:1.3", got[0].Advice)
+	require.Contains(t, got[1].What, `matches "zlib" in optional_packages`)
 }
 
 func TestPackagesOfLibrariesInAList(t *testing.T) {

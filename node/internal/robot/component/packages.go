@@ -29,12 +29,12 @@ type SlotPackages struct {
 	Record  syspkg.Record
 }
 
-// InSlots returns the records of the downloaded releases, except for those older than the committed one.
+// InSlots returns the records of the downloaded releases, except for the previous one.
 func (p Packages) InSlots() (out []SlotPackages, err error) {
 	now := p.r.current.Load()
 	for slot, content := range now.record.Slots {
 		img := p.r.images.At(update.Slot(slot))
-		if img == nil || img.Digest() != content.Manifest || !img.Complete() || content.Release.Counter < p.r.Status().Committed.Counter {
+		if img == nil || img.Digest() != content.Manifest || !img.Complete() || content.Good && content.Release != p.r.Status().Committed {
 			continue
 		}
 		record, err := bundle.Packages(img)
@@ -71,11 +71,11 @@ func (p Packages) Inspect(ctx context.Context, record syspkg.Record, release man
 // shownPackages is the number of packages that a deferral describes. Its command installs all of them.
 const shownPackages = 3
 
-// check returns a *Denial if this robot lacks a package that the release in a slot needs. A rollback is never
-// checked, because it must not wait.
+// check returns a *Denial if this robot lacks a package that the release in a slot needs. A release that was
+// committed from that slot is not checked, because a rollback to it must not wait.
 func (p Packages) check(ctx context.Context, slot update.Slot, release manifest.Ref) error {
-	img := p.r.images.At(slot)
-	if release.Counter <= p.r.Status().Committed.Counter || img == nil {
+	img, content := p.r.images.At(slot), p.r.current.Load().record.Slots[slot]
+	if img == nil || content.Good && content.Release == release {
 		return nil
 	}
 	record, err := bundle.Packages(img)
