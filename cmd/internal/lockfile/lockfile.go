@@ -61,7 +61,7 @@ type reader struct {
 
 var readers = []reader{
 	{"go.mod", "go", readGo}, {"Cargo.lock", "cargo", readCargo},
-	{"requirements.txt", "pip", readRequirements}, {"uv.lock", "pip", readUV}, {"poetry.lock", "pip", readPoetry},
+	{"requirements.txt", "pip", readRequirements}, {"uv.lock", "pip", readUV}, {"poetry.lock", "pip", readPoetry}, {"Pipfile.lock", "pip", readPipfile},
 	{"package-lock.json", "npm", readNPM}, {"npm-shrinkwrap.json", "npm", readNPM},
 }
 

@@ -31,6 +31,7 @@ func TestSamples(t *testing.T) {
 		"Cargo.lock":        {"bitflags": {"1.3.2", "2.6.0"}, "lidar": {atGit}},
 		"uv.lock":           {"numpy": {"2.1.0"}, "lidar": {atGit}},
 		"poetry.lock":       {"numpy": {"2.1.0"}, "lidar": {atGit}},
+		"Pipfile.lock":      {"numpy": {"2.1.0"}, "lidar": {"git 0123456789ab"}, "ruamel-yaml": {"0.18.6"}},
 		"package-lock.json": {"@ros/bridge": {"1.4.1"}, "ws": {"6.2.3", "7.5.10", "8.18.0"}},
 		"requirements.txt":  {"numpy": {"2.1.0"}, "ruamel-yaml": {"0.18.6"}, "lidar": {"git 0123456789ab"}, "scipy": {">=1.10,<2"}},
 	} {
@@ -85,6 +86,16 @@ func TestForms(t *testing.T) {
 			want:     pins{"numpy": {"local build"}, "pyyaml": {"local build"}, "six": {"1.16.0"}, "lib": {"sha256 0123456789ab"}},
 			unpinned: []string{"numpy", "pyyaml"},
 		},
+		"Pipenv's sources and categories": {
+			files: []string{"Pipfile.lock", `{"default":{"a":{"git":"git@example.org:a.git","ref":"` + commit + `","version":"==0.3.0"},` +
+				`"b":{"git":"https://example.org/b","ref":"1.x"},"c":{"path":"./my wheels/c-1.2-py3-none-any.whl"},"own":{"file":"../own"},"own2":{"path":"/src/own2","editable":true},` +
+				`"d":{"file":"https://example.org/d.zip?token=secret","hashes":["sha256:0123456789abcdef"]},"e":{"version":"*"},"f":{"version":"==1"}},` +
+				`"develop":{"F":{"version":"==2"}},"docs":{"g":{"version":"===3"},"h":{"hg":"https://example.org/h"}}}`},
+			want:     pins{"a": {atGit}, "b": {"1.x"}, "c": {"1.2"}, "d": {"sha256 0123456789ab"}, "e": {"any"}, "f": {"1", "2"}, "g": {"3"}, "h": {"any"}},
+			unpinned: []string{"b", "e", "h"},
+		},
+		"Pipfile's form":      {files: []string{"Pipfile.lock", `{"default":{"a":"==1"}}`}, fault: `a in section "default": expected an entry`},
+		"only _meta":          {files: []string{"Pipfile.lock", `{"_meta":{}}`}, fault: `no "default" section`},
 		"conda's form":        {files: []string{"requirements.txt", "a==1\n\nnumpy=2.1.0=py312\n"}, fault: "line 3: expected a requirement"},
 		"pip list":            {files: []string{"requirements.txt", "numpy 2.1.0\n"}, fault: "line 1: expected a requirement"},
 		"include is missing":  {files: []string{"requirements.txt", "-r base.txt"}, fault: "line 1: base.txt: no such file"},

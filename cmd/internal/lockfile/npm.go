@@ -24,19 +24,27 @@ type npmDependency struct {
 	Dependencies map[string]npmDependency
 }
 
-func readNPM(f *File, _ string, text []byte) error {
-	var doc struct {
-		LockfileVersion any
-		Packages        map[string]npmPackage
-		Dependencies    map[string]npmDependency
-	}
-	err := json.Unmarshal(text, &doc)
+// decodeJSON is like json.Unmarshal, but its errors name the line.
+func decodeJSON(text []byte, doc any) error {
+	err := json.Unmarshal(text, doc)
 	syntax, kind := (*json.SyntaxError)(nil), (*json.UnmarshalTypeError)(nil)
 	switch {
 	case errors.As(err, &syntax):
 		return fmt.Errorf("line %d: %w", 1+bytes.Count(text[:syntax.Offset], []byte("\n")), err)
 	case errors.As(err, &kind):
 		return fmt.Errorf("line %d: unexpected JSON %s", 1+bytes.Count(text[:kind.Offset], []byte("\n")), kind.Value)
+	}
+	return err
+}
+
+func readNPM(f *File, _ string, text []byte) error {
+	var doc struct {
+		LockfileVersion any
+		Packages        map[string]npmPackage
+		Dependencies    map[string]npmDependency
+	}
+	err := decodeJSON(text, &doc)
+	switch {
 	case err != nil:
 		return err
 	case doc.LockfileVersion == nil && doc.Packages == nil && doc.Dependencies == nil:

@@ -53,6 +53,12 @@ func readRequirements(f *File, file string, text []byte) error {
 	if err := r.read(file, string(text), false); err != nil {
 		return err
 	}
+	r.addTo(f)
+	return nil
+}
+
+// addTo records the entries in f. A pin of a package overrides its ranges.
+func (r *requirements) addTo(f *File) {
 	for name, ranges := range r.loose {
 		switch {
 		case r.pinned[name] != nil:
@@ -67,7 +73,6 @@ func readRequirements(f *File, file string, text []byte) error {
 			f.add(name, v)
 		}
 	}
-	return nil
 }
 
 func (r *requirements) read(file, text string, constraints bool) error {
