@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
@@ -45,29 +46,28 @@ type Build struct {
 	// is unknown.
 	Unverified string `json:"unverified,omitempty"`
 	Unread     string `json:"unread,omitempty"`
+	// Packages lists the system packages of all variants. PackagesUnread is the reason why they are
+	// unknown.
+	Packages       []syspkg.Package `json:"system_packages,omitempty"`
+	PackagesUnread string           `json:"system_packages_unread,omitempty"`
 }
 
 func (b *Build) setProvenance(p *bundle.Provenance, builder envelope.Key) {
 	b.Revision, b.Dirty, b.Builder, b.Tool = lockfile.Sanitize(p.Source), IsDirty(p.Source), builder.String(), lockfile.Sanitize(p.Tool)
 }
 
-// setLocks merges the lock file records of all images of rel. It calls the function read to get the
-// record of each image. The records differ only if an image was carried over from the previous
-// release.
-func (b *Build) setLocks(rel *manifest.Release, read func(image manifest.Digest) ([]byte, error)) {
+// setLocks merges the lock file records of all images of rel. The records differ only if an image was
+// carried over from the previous release.
+func (b *Build) setLocks(rel *manifest.Release, read ImageReader) {
 	b.Locks = []lockfile.File{}
 	for _, v := range rel.Variants {
-		data, err := read(v.Manifest)
-		record := &lockfile.Record{}
-		if err == nil && data != nil {
-			record, err = lockfile.Decode(data)
-		}
+		files, err := read.Locks(v.Manifest)
 		if err != nil {
 			b.Locks, b.Unread = []lockfile.File{}, problem.Of(err).Reason
 			return
 		}
 		known := len(b.Locks)
-		for _, f := range record.Files {
+		for _, f := range files {
 			if !slices.ContainsFunc(b.Locks[:known], func(g lockfile.File) bool { return g.Path == f.Path && g.SHA256 == f.SHA256 }) {
 				b.Locks = append(b.Locks, f)
 			}
@@ -79,13 +79,8 @@ func (b *Build) setLocks(rel *manifest.Release, read func(image manifest.Digest)
 func InFile(file *bundle.Bundle) *Build {
 	b := &Build{Version: file.Release().Version}
 	b.setProvenance(file.Provenance())
-	b.setLocks(file.Release(), func(d manifest.Digest) ([]byte, error) {
-		img, err := file.Image(d)
-		if err != nil {
-			return nil, err
-		}
-		return bundle.Locks(img)
-	})
+	b.setLocks(file.Release(), FileReader(file))
+	b.setPackages(file.Release(), FileReader(file))
 	return b
 }
 
@@ -102,9 +97,8 @@ func Fetch(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.
 	} else {
 		b.setProvenance(p, builder)
 	}
-	b.setLocks(rel, func(d manifest.Digest) ([]byte, error) {
-		return ImageFile(ctx, v, c.Home, d, bundle.LocksFile, bundle.MaxLocksBytes)
-	})
+	b.setLocks(rel, StoreReader(ctx, c, v))
+	b.setPackages(rel, StoreReader(ctx, c, v))
 	return b
 }
 
@@ -132,6 +126,8 @@ type Change struct {
 	Now    *Build            `json:"now"`
 	Before *Build            `json:"before,omitempty"`
 	Pins   []lockfile.Change `json:"dependencies"`
+	// Packages lists the changed system packages.
+	Packages []lockfile.Change `json:"system_packages,omitempty"`
 
 	settings bool // each operator's laptop builds settings with its own key
 }
@@ -142,6 +138,9 @@ func Compare(before, now *Build) *Change {
 	out := &Change{Now: now, Before: before, Pins: []lockfile.Change{}}
 	if before != nil && len(before.Locks) > 0 && len(now.Locks) > 0 {
 		out.Pins = lockfile.Compare(before.Locks, now.Locks)
+	}
+	if before != nil && len(before.Packages) > 0 && now.PackagesUnread == "" {
+		out.Packages = comparePackages(before.Packages, now.Packages)
 	}
 	return out
 }
@@ -169,7 +168,8 @@ func Verify(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest
 		within, cancel := context.WithTimeout(ctx, provenanceTimeout)
 		defer cancel()
 		if old, _, err := v.FetchRelease(within, from); err != nil {
-			before = &Build{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: "the release is not available on this machine"}
+			const absent = "the release is not available on this machine"
+			before = &Build{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: absent, PackagesUnread: absent}
 		} else {
 			before = Fetch(ctx, c, v, old)
 		}
@@ -212,7 +212,8 @@ func PrintForPlan(c *cli.Env, x *Change, most int) {
 }
 
 // Print prints a build and its changes, with at most the given number of dependencies. Unless
-// full is set, it prints the builder only if it has changed, and the revision only if there is one.
+// full is set, it prints the builder only if it has changed, the revision only if there is one, and
+// no system packages.
 func Print(c *cli.Env, x *Change, most int, full bool) {
 	now, before := x.Now, cmp.Or(x.Before, x.Now)
 	revision, builder := now.revisionText(), now.builderText()
@@ -242,6 +243,8 @@ func Print(c *cli.Env, x *Change, most int, full bool) {
 	for _, b := range slices.Compact([]*Build{before, now}) {
 		if b.Unread != "" {
 			warn("the dependencies of %s are unknown: %s", b.Version, b.Unread)
+		} else if b.PackagesUnread != "" && full {
+			warn("the system packages of %s are unknown: %s", b.Version, b.PackagesUnread)
 		}
 		for _, f := range b.Locks {
 			if f.Error != "" {
@@ -253,6 +256,9 @@ func Print(c *cli.Env, x *Change, most int, full bool) {
 		warn("%s records no lockfiles, but %s did", now.Version, before.Version)
 	}
 	printDependencies(c, x, most)
+	if full {
+		printPackages(c, x, most)
+	}
 }
 
 func printDependencies(c *cli.Env, x *Change, most int) {
@@ -267,13 +273,6 @@ func printDependencies(c *cli.Env, x *Change, most int) {
 	if len(files) == 0 {
 		return
 	}
-	count, rows := map[string]int{}, [][]string{}
-	for _, p := range x.Pins {
-		if count[p.Action()]++; len(rows) < most {
-			versions := slices.DeleteFunc([]string{strings.Join(p.From, ", "), strings.Join(p.To, ", ")}, func(s string) bool { return s == "" })
-			rows = append(rows, []string{"  " + p.Action(), p.Kind, p.Name, strings.Join(versions, " → ")})
-		}
-	}
 	text := "Lockfiles: " + strings.Join(human.Shorten(files, 8), ", ")
 	switch b := x.Before; {
 	case b == nil || b.Unread != "":
@@ -281,12 +280,25 @@ func printDependencies(c *cli.Env, x *Change, most int) {
 		text += "; " + b.Version + " records no dependencies to compare with"
 	case len(x.Pins) == 0:
 		text += "; dependencies unchanged since " + b.Version
-	default:
-		text += fmt.Sprintf("; since %s: %d added, %d removed, %d changed", b.Version, count["added"], count["removed"], count["changed"])
+	}
+	printChanges(c, text, x.Before, x.Pins, most)
+}
+
+// printChanges prints text, the number of changes since the build before, and the first changes.
+func printChanges(c *cli.Env, text string, before *Build, changes []lockfile.Change, most int) {
+	count, rows := map[string]int{}, [][]string{}
+	for _, p := range changes {
+		if count[p.Action()]++; len(rows) < most {
+			versions := slices.DeleteFunc([]string{strings.Join(p.From, ", "), strings.Join(p.To, ", ")}, func(s string) bool { return s == "" })
+			rows = append(rows, []string{"  " + p.Action(), p.Kind, p.Name, strings.Join(versions, " → ")})
+		}
+	}
+	if len(changes) > 0 {
+		text += fmt.Sprintf("; since %s: %d added, %d removed, %d changed", before.Version, count["added"], count["removed"], count["changed"])
 	}
 	c.Print("%s", text)
 	c.Table(rows)
-	if more := len(x.Pins) - len(rows); more > 0 {
+	if more := len(changes) - len(rows); more > 0 {
 		c.Print("  and %d more (to list all, run: starling release diff)", more)
 	}
 }

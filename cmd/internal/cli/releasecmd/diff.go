@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -31,8 +32,8 @@ func releaseDiff(c *cli.Env) *cobra.Command {
 variant, the output has the size that the robot already has, the download size
 with and without a delta pack, and the files that changed most.
 
-The output also compares the source revision, the builder, and the dependencies
-that the lockfiles pin. Nothing is modified.
+The output also compares the source revision, the builder, the dependencies
+that the lockfiles pin, and the system packages. Nothing is modified.
 
 OLD and NEW are .star files or signed releases. The size of a new delta pack can
 be computed only if both are .star files.`,
@@ -59,7 +60,7 @@ be computed only if both are .star files.`,
 				return err
 			}
 			out.Build = buildverify.Compare(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
-			return c.Result(out, func() { printDiff(c, out); buildverify.Print(c, out.Build, len(out.Build.Pins), true) })
+			return c.Result(out, func() { printDiff(c, out); buildverify.Print(c, out.Build, math.MaxInt, true) })
 		},
 	}
 	cmd.Flags().StringVar(&component, "component", manifest.DefaultComponent, "component that the release belongs to")

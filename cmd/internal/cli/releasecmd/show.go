@@ -163,9 +163,7 @@ func releaseShow(c *cli.Env) *cobra.Command {
 				}
 			}
 			if settings {
-				return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
-					return buildverify.ImageFile(cmd.Context(), v, c.Home, d, name, manifest.MaxSettingsBytes)
-				})
+				return showSettings(c, out, buildverify.StoreReader(cmd.Context(), c, v))
 			}
 			return c.Result(out, func() {
 				printRelease(c, rel, v.Trust)
@@ -195,13 +193,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 		}
 	}
 	if settings {
-		return showSettings(c, out, func(d manifest.Digest, name string) ([]byte, error) {
-			img, err := b.Image(d)
-			if err != nil {
-				return nil, err
-			}
-			return bundle.ReadFile(img, name, manifest.MaxSettingsBytes)
-		})
+		return showSettings(c, out, buildverify.FileReader(b))
 	}
 	return c.Result(out, func() {
 		printRelease(c, rel, nil)
@@ -328,7 +320,7 @@ func signedPacks(b *bundle.Bundle, root manifest.Digest, keys envelope.Keys) (n 
 }
 
 // showSettings prints the settings of each variant as a YAML document.
-func showSettings(c *cli.Env, release *ReleaseResult, read imageReader) error {
+func showSettings(c *cli.Env, release *ReleaseResult, read buildverify.ImageReader) error {
 	for i, v := range release.Variants {
 		text, err := settingsText(v.Image, read)
 		if err != nil {
@@ -346,19 +338,16 @@ func showSettings(c *cli.Env, release *ReleaseResult, read imageReader) error {
 	})
 }
 
-// An imageReader reads a file from an image. It returns nil if the image has no such file.
-type imageReader func(image manifest.Digest, name string) ([]byte, error)
-
-func settingsText(image manifest.Digest, read imageReader) ([]byte, error) {
+func settingsText(image manifest.Digest, read buildverify.ImageReader) ([]byte, error) {
 	var s manifest.Settings
-	data, err := read(image, manifest.SettingsFile)
+	data, err := read(image, manifest.SettingsFile, manifest.MaxSettingsBytes)
 	if err == nil && data != nil {
 		s, err = manifest.ParseSettings(data)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if data, err = read(image, manifest.MeasureFile); err == nil && data != nil {
+	if data, err = read(image, manifest.MeasureFile, manifest.MaxSettingsBytes); err == nil && data != nil {
 		s.Measure = new(manifest.Measure)
 		*s.Measure, err = manifest.ParseMeasure(data)
 	}
