@@ -56,6 +56,8 @@ var owners = map[string]string{
 	"charm.land/":                     "cmd/internal/tree",
 	"github.com/charmbracelet/":       "cmd/internal/tree cmd/internal/tree/terminaltest",
 	"github.com/pelletier/":           "cmd/internal/lockfile",
+	"github.com/CycloneDX/":           "cmd/internal/sbom",
+	"github.com/package-url/":         "cmd/internal/sbom",
 	"golang.org/x/mod/":               "cmd/internal/lockfile",
 	"go.yaml.in/":                     "artifacts/yamlfile cmd/internal/compose node/install/internal/composefile",
 	"github.com/secure-systems-lab/":  "artifacts/trust",
@@ -176,7 +178,7 @@ func checkOwner(t *testing.T, name, imported string) {
 // TestDaemonIsLean checks that starlingd links neither operator tools nor unused transports.
 func TestDaemonIsLean(t *testing.T) {
 	for _, p := range packages(t, "-deps", modulePath+"cmd/starlingd") {
-		for _, no := range []string{"quic-go", "pion/", "webtransport", "go.uber.org/fx", "spf13/cobra", "charm", "bubbletea", "archive/zip", "ulikunitz/", "mikelolasagasti/", "pierrec/", "sorairolake/", "starling-swarm/starling/netsim", "starling/node/operator", "github.com/libp2p/go-libp2p\x00"} {
+		for _, no := range []string{"quic-go", "pion/", "webtransport", "go.uber.org/fx", "spf13/cobra", "cyclonedx", "packageurl", "charm", "bubbletea", "archive/zip", "ulikunitz/", "mikelolasagasti/", "pierrec/", "sorairolake/", "starling-swarm/starling/netsim", "starling/node/operator", "github.com/libp2p/go-libp2p\x00"} {
 			require.NotContains(t, p.ImportPath+"\x00", no, "starlingd must not link it")
 		}
 	}

@@ -69,7 +69,7 @@ func TestKeys(t *testing.T) {
 		settingsbuild.EditSchema: settingsbuild.EditResult{}, settingsbuild.DiffSchema: settingsbuild.DiffResult{}, configcmd.ShowSchema: configcmd.ShowResult{}, configcmd.FleetSchema: configcmd.FleetResult{},
 		"starling.amended/v1": keychange.Result{}, "starling.cosigned/v1": keycmd.CosignResult{}, "starling.key/v1": keycmd.NewKeyResult{}, "starling.keys/v1": keycmd.KeyList{},
 		"starling.operator/v1": operatorcmd.JoinResult{}, "starling.operators/v1": operatorcmd.OperatorList{}, "starling.recovery/v1": recovercmd.RecoverResult{},
-		"starling.voters/v1": voterscmd.Result{},
+		"starling.voters/v1": voterscmd.Result{}, "starling.sbom/v1": releasecmd.SBOMResult{},
 		"starling.invite/v1": enroll.Invitation{}, "starling.join/v1": enroll.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": planning.Result{},
 		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": follow.RolloutResult{}, "starling.signed/v1": shipping.SignResult{}, "starling.step/v1": follow.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},

@@ -24,7 +24,7 @@ func NewRelease(c *cli.Env) *cobra.Command {
 	sign := releaseSign(c)
 	sign.Aliases = []string{"publish"}
 	return cli.Group("release", "Build, sign, inspect, import and export releases",
-		releaseBuild(c), releaseCheck(c), sign, releaseImport(c), releaseExport(c), releaseRm(c), releaseWithdraw(c), releaseVerify(c), releaseLs(c), releaseShow(c), releaseDiff(c), releasePack(c))
+		releaseBuild(c), releaseCheck(c), sign, releaseImport(c), releaseExport(c), releaseRm(c), releaseWithdraw(c), releaseVerify(c), releaseLs(c), releaseShow(c), releaseDiff(c), releaseSBOM(c), releasePack(c))
 }
 
 func releaseSign(c *cli.Env) *cobra.Command {

@@ -35,7 +35,7 @@ var subcommandOrder = map[string]string{
 	"agent":     "status stop",
 	"invite":    "ls rm",
 	"swarm":     "power upgrade",
-	"release":   "check build sign import ls show diff verify export pack rm withdraw",
+	"release":   "check build sign import ls show diff sbom verify export pack rm withdraw",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
 	"node":      "ls show label retry reach replace revoke",
 	"config":    "set unset import diff apply pull show",
