@@ -117,7 +117,7 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	if err := s.CheckLevel(p.Swarm.Status); err != nil || !s.Replace {
 		return c, err
 	}
-	return c, p.Swarm.CheckNotRollingOut(component, p.Release.Digest())
+	return c, p.Swarm.CheckCanReplace(component, p.Release.Digest())
 }
 
 // checkConflicts returns an error if --only excludes a robot named by --canary or --together. It
@@ -161,6 +161,22 @@ func (s Swarm) CheckNotRollingOut(component string, release manifest.Digest) err
 		return problem(api.Refused, fmt.Sprintf("starling rollout watch %d", r.ID), "rollout %d is already rolling out %s %s", r.ID, component, &r.Release)
 	}
 	return nil
+}
+
+// CheckCanReplace returns an error if a plan for this release cannot replace the component's open
+// rollout. The voters let a release replace its own rollout only before the first batch.
+func (s Swarm) CheckCanReplace(component string, release manifest.Digest) error {
+	r := s.OpenRollout(component)
+	switch {
+	case r == nil || r.Release.Digest != release:
+		return nil
+	case s.Status.Order.Level < rollout.ChoiceLevel: // the rollback that precedes the start would block the release
+		return s.CheckNotRollingOut(component, release)
+	case r.Batch == 0:
+		return nil
+	}
+	return problem(api.Refused, "to change the plan, ship the same files with a new --version and --replace; robots that have the files download nothing",
+		"rollout %d is already rolling out %s %s, and its plan cannot change after the first batch has started", r.ID, component, &r.Release)
 }
 
 // Rebase sets plan.From for a plan that replaces an open rollout. Normally the plan starts from the

@@ -203,7 +203,12 @@ func TestReplace(t *testing.T) {
 
 	f = replacing("wave", nil)
 	f.Swarm.Status.Beside[0].Release.Digest = f.Release.Digest()
+	require.NoError(t, f.Choose(&f.plan), "no batch has started")
+	require.EqualValues(t, 7, f.plan.Choice.Replaces)
+	f.Swarm.Status.Order.Level = rollout.ChoiceLevel - 1
 	require.ErrorContains(t, f.Choose(&f.plan), "rollout 7 is already rolling out app")
+	f.Swarm.Status.Order.Level, f.Swarm.Status.Beside[0].Batch = rollout.ChoiceLevel, 1
+	require.ErrorContains(t, f.Choose(&f.plan), "cannot change after the first batch")
 	f.Swarm.Status.Beside = nil
 	require.ErrorContains(t, f.Choose(&f.plan), "nothing to replace")
 }

@@ -160,7 +160,7 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasebuild.Fla
 	if o.Built != nil && o.Built.Ref() != l.Ref {
 		return before, releasebuild.AlreadySigned(o, l.Ref)
 	}
-	if err := v.Swarm().CheckNotRollingOut(o.Component, l.Ref.Digest); err != nil {
+	if err := v.Swarm().CheckCanReplace(o.Component, l.Ref.Digest); err != nil {
 		return before, err
 	}
 	active := v.Swarm().Active(o.Component)

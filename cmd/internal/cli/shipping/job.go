@@ -103,7 +103,11 @@ func (j *job) run(ctx context.Context) error {
 	signed, isSigned := v.Trust.Release(o.Component, o.Version)
 	open := v.Swarm().OpenRollout(o.Component)
 	if isSigned && open != nil && open.Release.Ref() == signed.Ref {
-		return j.resume(ctx, v, signed.Ref, open)
+		if changes, err := j.changesWindow(ctx, v, open); err != nil {
+			return err
+		} else if !changes {
+			return j.resume(ctx, v, signed.Ref, open)
+		}
 	}
 	if isSigned && v.Swarm().Active(o.Component) == signed.Ref {
 		return j.resume(ctx, v, signed.Ref, nil)
@@ -123,6 +127,16 @@ func (j *job) run(ctx context.Context) error {
 	}
 	s.follow = func(r *node.RolloutView) error { return awaitDeparture(ctx, c, v.Client, r, j.Wait) }
 	return s.Send(ctx, c, v)
+}
+
+// changesWindow reports whether the job replaces a rollout of its own release to change the update
+// window. Any other job for that release repeats an earlier job, even with --replace.
+func (j *job) changesWindow(ctx context.Context, v *operator.Operator, open *node.RolloutView) (bool, error) {
+	if !j.plan.Replace {
+		return false, nil
+	}
+	earlier, err := v.FetchPlan(ctx, open)
+	return err == nil && earlier.Window.Text != j.requested.Window.Text, err
 }
 
 // checkCanSign reports, before the build, why the job could not sign the release. keepsFile is true
