@@ -22,8 +22,12 @@ var (
 	rangeMark = regexp.MustCompile(`\s*[-\x{2010}-\x{2015}\x{2212}]\s*|\s+(?i:to)\s+`)
 	timeRange = regexp.MustCompile(`^(\d\d?):(\d\d)-(\d\d?):(\d\d)$`)
 	// offsetOrAbbreviation matches the ways to write a zone that do not identify its rules.
-	offsetOrAbbreviation = regexp.MustCompile(`^(?i:UTC|GMT)?[+-]\d|^(Z|[A-Z]{1,3}[DES]T|[A-Z]{2}SZ|MEZ)$|^(?i:local)$`)
+	offsetOrAbbreviation = regexp.MustCompile(`^(?i:UTC|GMT)?[-+\x{2212}]\d|^(Z|[A-Z]{1,3}[DES]T|[A-Z]{2}SZ|MEZ)$|^(?i:local)$`)
 	wordStart            = regexp.MustCompile(`(^|[/_-])[a-z]`)
+	// spacedOffset matches the start of an offset such as "UTC + 2".
+	spacedOffset = regexp.MustCompile(`\b((?i:UTC|GMT))\s*([-+\x{2212}])\s*(\d)`)
+	// invertedZone matches the IANA names of fixed offsets, whose signs follow POSIX.
+	invertedZone = regexp.MustCompile(`Etc/GMT[+-][1-9]\d?$`)
 )
 
 // Parse parses a window such as "Mon-Fri 22:00-05:00 Europe/Berlin": up to seven time ranges, and
@@ -39,8 +43,19 @@ func Parse(text string, now time.Time) (Window, error) {
 	return w, nil
 }
 
+// Warning returns a warning if the time zone probably differs from the intended one, or "". Parse
+// accepts such a zone, because existing plans and configurations may contain it.
+func (w Window) Warning() string {
+	zone := invertedZone.FindString(w.Text)
+	if zone == "" || len(w.Offsets) == 0 {
+		return ""
+	}
+	hours := w.Offsets[0].Seconds / 3600
+	return fmt.Sprintf("the update window's time zone %s means UTC%+d, not UTC%+d, and has no daylight saving time; use a zone name such as Europe/Berlin", zone, hours, -hours)
+}
+
 func parse(text string, now time.Time) (Window, *human.Error) {
-	words := splitWords(text)
+	words := splitWords(spacedOffset.ReplaceAllString(text, "$1$2$3"))
 	if len(words) == 0 {
 		return Window{}, &human.Error{Why: "is empty", Write: example}
 	}
@@ -73,11 +88,11 @@ func splitWords(text string) []string {
 
 func parsePeriods(words []string) (out []Period, _ *human.Error) {
 	days, pending := uint8(everyDay), uint8(0)
-	for _, word := range words {
+	for i, word := range words {
 		if word[0] < '0' || word[0] > '9' {
 			more, ok := parseDays(strings.ToLower(word))
 			if !ok {
-				return nil, &human.Error{Why: fmt.Sprintf("has the unknown word %q", word), Write: "English days, 24-hour times and a time zone, such as Mon-Fri 22:00-05:00 Europe/Berlin"}
+				return nil, explainWord(word, words[i+1:])
 			}
 			pending |= more
 			continue
@@ -101,6 +116,17 @@ func parsePeriods(words []string) (out []Period, _ *human.Error) {
 		return nil, &human.Error{Why: fmt.Sprintf("has %d time ranges", len(out)), Write: fmt.Sprintf("at most %d", maxPeriods)}
 	}
 	return out, nil
+}
+
+// explainWord returns the error for a word that is neither days nor a time range.
+func explainWord(word string, following []string) *human.Error {
+	if _, err := loadZone(word); err == nil || offsetOrAbbreviation.MatchString(word) {
+		return &human.Error{Why: fmt.Sprintf("continues after the time zone %q", word), Write: "one time zone at the end, as in Mon-Fri 22:00-05:00 Europe/Berlin"}
+	}
+	if zone, err := loadZone(strings.Join(append([]string{word}, following...), "_")); err == nil {
+		return &human.Error{Why: "has a space in the name of its time zone", Write: zone.String()}
+	}
+	return &human.Error{Why: fmt.Sprintf("has the unknown word %q", word), Write: "English days, 24-hour times and a time zone, such as Mon-Fri 22:00-05:00 Europe/Berlin"}
 }
 
 // parseDays parses "daily", a day, or a range of days, which may span the end of the week.
@@ -144,6 +170,8 @@ func parseTimes(word string) (Period, *human.Error) {
 	}
 	start, end := 60*n[0]+n[1], 60*n[2]+n[3]
 	switch {
+	case n[0] == 24 && n[1] == 0:
+		return Period{}, &human.Error{Why: "has a time range that starts at 24:00", Write: "00:00 as the start, with the following day, such as Sat 00:00-05:00 for Friday night"}
 	case n[1] > 59 || n[3] > 59 || start >= minutesPerDay || end > minutesPerDay:
 		return Period{}, invalid
 	case start == end:

@@ -26,27 +26,42 @@ func TestParse(t *testing.T) {
 		require.Equal(t, want, w.Text)
 	}
 	for text, want := range map[string]string{
-		" ":                         "is empty",
-		"Mon-Fri 22:00-05:00":       "does not end with a time zone",
-		"22:00-05:00 Europe/Berln":  `unknown time zone "Europe/Berln"`,
-		"22:00-05:00 ../etc/passwd": "unknown time zone",
-		"22:00-05:00 CET":           "does not identify the rules",
-		"22:00-05:00 +02:00":        "does not identify the rules",
-		"22:00-05:00 Local":         "does not identify the rules",
-		"22:00-05:00 Berlin":        `unknown word "Berlin"`,
-		"Mo-Fr 22:00-05:00 UTC":     `unknown word "Mo-Fr"`,
-		"10:00-11:00 pm UTC":        `unknown word "pm"`,
-		"22-5 UTC":                  `invalid time range "22-5"`,
-		"22:60-23:00 UTC":           "invalid time range",
-		"24:00-01:00 UTC":           "invalid time range",
-		"22:00-24:01 UTC":           "invalid time range",
-		"22:00-22:00 UTC":           "starts and ends at the same time",
-		"22:00-05:00 Mon-Fri UTC":   "days that no time range follows",
-		"Europe/Berlin":             "has no time range",
+		" ":                            "is empty",
+		"Mon-Fri 22:00-05:00":          "does not end with a time zone",
+		"22:00-05:00 Europe/Berln":     `unknown time zone "Europe/Berln"`,
+		"22:00-05:00 ../etc/passwd":    "unknown time zone",
+		"22:00-05:00 CET":              "does not identify the rules",
+		"22:00-05:00 +02:00":           "does not identify the rules",
+		"22:00-05:00 Local":            "does not identify the rules",
+		"22:00-05:00 Berlin":           `unknown word "Berlin"`,
+		"Mo-Fr 22:00-05:00 UTC":        `unknown word "Mo-Fr"`,
+		"10:00-11:00 pm UTC":           `unknown word "pm"`,
+		"22-5 UTC":                     `invalid time range "22-5"`,
+		"22:60-23:00 UTC":              "invalid time range",
+		"24:00-01:00 UTC":              "starts at 24:00",
+		"22:00-05:00 UTC +2":           `"UTC+2", which does not identify the rules`,
+		"22:00-05:00 gmt − 02:00":      "does not identify the rules",
+		"Asia/Tokyo 22:00-05:00":       `continues after the time zone "Asia/Tokyo"`,
+		"CET 22:00-05:00":              `continues after the time zone "CET"`,
+		"1:00-2:00 UTC, 3:00-4:00 UTC": `continues after the time zone "UTC"`,
+		"1:00-2:00 America/New York":   "America/New_York",
+		"22:00-24:01 UTC":              "invalid time range",
+		"22:00-22:00 UTC":              "starts and ends at the same time",
+		"22:00-05:00 Mon-Fri UTC":      "days that no time range follows",
+		"Europe/Berlin":                "has no time range",
 		"1:00-2:00 1:00-2:00 1:00-2:00 1:00-2:00 1:00-2:00 1:00-2:00 1:00-2:00 1:00-2:00 UTC": "has 8 time ranges",
 	} {
 		_, err := Parse(text, today)
 		require.ErrorContains(t, err, want, text)
+	}
+}
+
+func TestWarnsOfAnInvertedOffset(t *testing.T) {
+	for zone, want := range map[string]string{"Etc/GMT+2": "means UTC-2, not UTC+2", "Etc/GMT-10": "means UTC+10, not UTC-10", "Etc/GMT+0": "", "Asia/Dubai": ""} {
+		w, err := Parse("22:00-05:00 "+zone, today)
+		require.NoError(t, err)
+		require.Contains(t, w.Warning(), want)
+		require.Equal(t, want == "", w.Warning() == "", zone)
 	}
 }
 

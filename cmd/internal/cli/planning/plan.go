@@ -29,7 +29,7 @@ type Plan struct {
 
 // allWarnings returns the warnings about the drafted plan and the warnings about the flags.
 func (p *Plan) allWarnings(v *operator.Operator) []string {
-	out := append(p.Warnings(v), planflags.TransferWarning(p.Plan), deadlineWarning(p.Plan, v.Status.Order), expiryWarning(p.Plan, p.Preview))
+	out := append(p.Warnings(v), planflags.TransferWarning(p.Plan), p.Plan.Window.Warning(), deadlineWarning(p.Plan, v.Status.Order), expiryWarning(p.Plan, p.Preview))
 	return slices.DeleteFunc(out, func(w string) bool { return w == "" })
 }
 
