@@ -210,7 +210,7 @@ func calibrateScenario(ctx context.Context, name, path string, seed uint64, mess
 	if m.unknownKey != nil {
 		fmt.Fprintf(messages, "warning: %s: ignoring %s; for the valid keys, run: netsim calibrate --help\n", path, strings.TrimPrefix(m.unknownKey.Error(), "json: ")) // external text: encoding/json
 	}
-	s, err := open(name)
+	s, err := open(name, messages)
 	if err != nil {
 		return nil, err
 	}

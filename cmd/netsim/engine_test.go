@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -206,7 +207,7 @@ func TestTheProgramIsHeld(t *testing.T) {
 	require.NoError(t, e.pinExecutable())
 	require.NoError(t, os.Remove(path))
 	require.NoError(t, os.WriteFile(path, []byte("#!/bin/sh\nexit 1\n"), 0o755))
-	s, err := open(file(t))
+	s, err := open(file(t), io.Discard)
 	require.NoError(t, err)
 	r, err := e.run(t.Context(), s, runOptions{seed: 3})
 	require.NoError(t, err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -27,7 +28,7 @@ func TestFoundBugsStayAway(t *testing.T) {
 	e := exactEngine(t)
 	for _, path := range append(paths, "settings-faults", "settings-blamed", "pair-rename", "pair-power-cuts", "pair-rollbacks", "pair-catch-up", "pair-new-robot", "pair-failed", "pair-rollback-later") { // from the library
 		t.Run(strings.TrimSuffix(filepath.Base(path), ".yaml"), func(t *testing.T) {
-			s, err := open(path)
+			s, err := open(path, io.Discard)
 			require.NoError(t, err)
 			r, err := e.run(t.Context(), s, runOptions{seed: s.Seed})
 			require.NoError(t, err)

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"regexp"
 	"runtime"
@@ -48,7 +49,7 @@ func TestDemoIsAsEver(t *testing.T) {
 	require.NoError(t, err)
 	of := fmt.Sprintf("# %s %s/%s%s", runtime.Version(), runtime.GOOS, runtime.GOARCH, features())
 	written, _, _ := strings.Cut(string(want), "\n")
-	demo, err := open("demo")
+	demo, err := open("demo", io.Discard)
 	require.NoError(t, err)
 	e := exactEngine(t)
 	var notes []netsim.Note

@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -44,7 +45,7 @@ func TestClocksAndDisksGoWrong(t *testing.T) {
 	e := exactEngine(t)
 	path := filepath.Join(t.TempDir(), "sick.yaml")
 	require.NoError(t, os.WriteFile(path, []byte(faultyMachines), 0o600))
-	s, err := open(path)
+	s, err := open(path, io.Discard)
 	require.NoError(t, err)
 	var digests []string
 	for range 2 {
@@ -68,7 +69,7 @@ func TestDisksFill(t *testing.T) {
 		t.Skip("builds this program with a pinned runtime")
 	}
 	e := exactEngine(t)
-	s, err := open("full-disks")
+	s, err := open("full-disks", io.Discard)
 	require.NoError(t, err)
 	_, said := tell(t, e, s)
 	for i := range 8 {

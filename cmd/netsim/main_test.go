@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -191,7 +192,7 @@ func TestSweep(t *testing.T) {
 	require.Contains(t, out, "  replay: netsim run "+bad+" --seed 3 -v\n")
 	require.Regexp(t, `(?m)^\d+s  1 finished, \d failed; latest run: (tiny|worse) seed 3$`, errs)
 	require.Regexp(t, `(?m)^total +2 +1$`, out)
-	again, err := open(filepath.Join(save, "worse-3.yaml"))
+	again, err := open(filepath.Join(save, "worse-3.yaml"), io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, uint64(3), again.Seed)
 
@@ -342,6 +343,16 @@ func TestInterrupt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestUnusedRowsOfATraceAreNamed(t *testing.T) {
+	path := file(t, "count: 3,", "count: 3, mobility: {trace: walk.csv},")
+	const rows = "0,cart-1,0,0\n0,cart-2,0,0\n0,cart-3,0,0\n1,Cart-2,5000,0\n"
+	require.NoError(t, os.WriteFile(filepath.Join(filepath.Dir(path), "walk.csv"), []byte(rows), 0o644))
+	var messages strings.Builder
+	_, err := open(path, &messages)
+	require.NoError(t, err)
+	require.Contains(t, messages.String(), "walk.csv: ignoring the rows of Cart-2:")
 }
 
 func TestMistakes(t *testing.T) {

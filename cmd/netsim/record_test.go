@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -119,7 +120,7 @@ func TestARecordedRunIsTheSameRun(t *testing.T) {
 	slowtest.Skip(t)
 	e := exactEngine(t)
 	path, file := morningFiles(t)
-	s, err := open(path)
+	s, err := open(path, io.Discard)
 	require.NoError(t, err)
 	for seed := s.Seed; seed < s.Seed+4; seed++ {
 		plain, err := e.run(t.Context(), s, runOptions{seed: seed})

@@ -92,7 +92,7 @@ func (o *rehearseOptions) run(cmd *cobra.Command) error {
 			return err
 		}
 	}
-	s, err := open(o.swarm)
+	s, err := open(o.swarm, cmd.ErrOrStderr())
 	if err != nil {
 		return err
 	}

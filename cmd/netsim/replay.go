@@ -26,7 +26,7 @@ printed.`,
 		Example: "  netsim replay demo --seed 7 --times 10",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := open(args[0])
+			s, err := open(args[0], cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -39,7 +39,7 @@ or by a voter while the laptop is offline.`,
   netsim run field.yaml --runs 100 --html report.html`,
 		Args: exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			s, err := open(args[0])
+			s, err := open(args[0], cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -30,7 +30,7 @@ would make the expectation fail for a different reason.`,
 		Example: "  netsim shrink split-brain --seed 41 -o small.yaml",
 		Args:    exactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			s, err := open(args[0])
+			s, err := open(args[0], cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}

@@ -2,7 +2,10 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -10,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -24,7 +28,8 @@ type source struct {
 }
 
 // open reads a scenario from a file, or from the library if the file does not exist.
-func open(name string) (source, error) {
+// It writes warnings to messages.
+func open(name string, messages io.Writer) (source, error) {
 	data, err := bounded.ReadFile(name, "a scenario", yamlfile.MaxBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		s, inLibrary := scenario.Open(name)
@@ -41,10 +46,29 @@ func open(name string) (source, error) {
 		return source{}, err
 	}
 	files := os.DirFS(filepath.Dir(name))
-	if _, err := s.Traces(files); errors.Is(err, scenario.ErrScenario) { // a missing trace is reported if it is needed
+	traces, err := s.Traces(files)
+	if errors.Is(err, scenario.ErrScenario) { // a missing trace is reported if it is needed
 		return source{}, err
 	}
+	warnOfUnusedRows(s, traces, messages)
 	return source{Scenario: s, name: name, files: files}, nil
+}
+
+// warnOfUnusedRows names the IDs in each trace that move no robot. They are not an error, because a
+// log from the field may cover more robots than the scenario.
+func warnOfUnusedRows(s *scenario.Scenario, traces map[string]scenario.Trace, messages io.Writer) {
+	for _, file := range slices.Sorted(maps.Keys(traces)) {
+		unused := maps.Clone(traces[file])
+		for _, m := range s.Machines() {
+			if m.Kind == scenario.Robots && s.Fleet[m.Group].Mobility.Trace == file {
+				delete(unused, m.Name)
+			}
+		}
+		if len(unused) > 0 {
+			fmt.Fprintf(messages, "netsim: warning: %s: ignoring the rows of %s: no robot that follows this trace has such a name\n",
+				file, human.OneLine(human.JoinFirst(slices.Sorted(maps.Keys(unused)), 8, ", "), 300))
+		}
+	}
 }
 
 // maxDefaultMachines limits the size of the library scenarios that a sweep runs by default. A run
@@ -53,7 +77,7 @@ const maxDefaultMachines = 60
 
 // selectScenarios opens the scenarios that args names. Without arguments, it returns the library
 // scenarios that this build supports, except for large swarms.
-func selectScenarios(args []string) (list []source, err error) {
+func selectScenarios(args []string, messages io.Writer) (list []source, err error) {
 	if len(args) == 0 {
 		for _, e := range scenario.Library() {
 			if len(netsim.Unsupported(e.Scenario)) == 0 && len(e.Scenario.Machines()) <= maxDefaultMachines { // "netsim run" explains why a scenario is unsupported
@@ -67,7 +91,7 @@ func selectScenarios(args []string) (list []source, err error) {
 		if slices.ContainsFunc(list, func(s source) bool { return s.name == a }) {
 			continue // duplicate argument
 		}
-		s, err := open(a)
+		s, err := open(a, messages)
 		if err != nil {
 			return nil, err
 		}

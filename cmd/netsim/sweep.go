@@ -45,7 +45,7 @@ printed at the end, also after Ctrl-C.`,
 			if err := validateSweepFlags(seeds, lasts, first); err != nil {
 				return err
 			}
-			list, err := selectScenarios(args)
+			list, err := selectScenarios(args, cmd.ErrOrStderr())
 			if err != nil {
 				return err
 			}
