@@ -6,9 +6,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
+	"github.com/starling-swarm/starling/consensus/window"
 )
 
 // Tolerated returns the mistakes in the configuration that Load accepted for compatibility with
@@ -16,7 +18,7 @@ import (
 func (c *Config) Tolerated() error { return c.tolerated }
 
 // Ambiguous describes the values in the file that earlier releases of Starling parsed differently,
-// such as a number with a leading zero (0644).
+// such as a number with a leading zero (0644), and those that people often misread.
 func (c *Config) Ambiguous() []string { return c.ambiguous }
 
 // FormerName returns the node's name as earlier releases of Starling parsed it from the file, if
@@ -40,11 +42,14 @@ func (s *source) loadCompatibly() (*Config, *yamlfile.Document, error) {
 			return c, doc, strictErr
 		}
 	}
-	all := slices.Concat(s.missingUnits(doc), unusedVariables(s.env), c.Log.faults())
+	all := slices.Concat(s.missingUnits(doc), unusedVariables(s.env), c.Log.faults(), c.countFaults())
 	if legacyErr == nil {
 		all = append(all, c.keepIdentity(legacy)...)
 		all = append(all, c.keepAddresses(legacy)...)
 		c.ambiguous = legacyDoc.Changed()
+	}
+	if w, err := window.Parse(c.Window, time.Now()); err == nil && w.Warning() != "" { // faults reports the error
+		c.ambiguous = append(c.ambiguous, w.Warning())
 	}
 	c.tolerated = errors.Join(strictErr, s.explain(doc, all))
 	return c, doc, nil

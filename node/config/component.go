@@ -9,6 +9,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	machine "github.com/starling-swarm/starling/node/update"
 )
 
@@ -45,6 +48,27 @@ func (c *Component) checkRun() error {
 		return fmt.Errorf("run %q: expected a path inside the release, or an absolute path", c.Run[0])
 	}
 	return nil
+}
+
+// countFaults rejects more components than a swarm supports. Load tolerates this, because all of
+// their installed programs still run.
+func (c *Config) countFaults() (all faults) {
+	if n := len(c.Components); n > order.MaxComponents && !c.Base {
+		all.bad("components", "%d components, but a swarm supports at most %d components, including its settings and Starling itself: combine several programs in one component",
+			n, order.MaxComponents)
+	}
+	return all
+}
+
+// countWarning returns a warning if the components leave no room for the built-in ones, or "".
+func (c *Config) countWarning() string {
+	all := append(slices.Collect(maps.Keys(c.Components)), fleetconfig.Component, manifest.AgentComponent)
+	slices.Sort(all)
+	if c.Base || len(c.Components) > order.MaxComponents || len(slices.Compact(all)) <= order.MaxComponents {
+		return ""
+	}
+	return fmt.Sprintf("a swarm supports at most %d components, and its settings and the updates of Starling need one each: with %d here, you cannot use both",
+		order.MaxComponents, len(c.Components))
 }
 
 // checkShared rejects components that use the same systemd unit.

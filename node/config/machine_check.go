@@ -8,12 +8,14 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"net/url"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,6 +44,14 @@ func (c *Config) checkMachine() (faults, []string) {
 	m.checkListeners()
 	m.checkInterfaces()
 	m.checkAPI()
+	if u, err := url.Parse(c.Alerts.Webhook); err == nil && u.Port() != "" { // Config.faults reports the error
+		if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
+			m.bad("alerts/webhook", "invalid port %s: expected a number from 1 to 65535", u.Port())
+		}
+	}
+	if w := c.countWarning(); w != "" {
+		m.warn("components", "%s", w)
+	}
 	m.checkDir("dir", c.Dir)
 	if disk := localfs.Size(nearestExisting(c.Dir)); disk > 0 && uint64(c.Reserve) >= disk {
 		m.bad("reserve", "%s reserves the whole disk, so no release could be downloaded: set a smaller value", c.Reserve)

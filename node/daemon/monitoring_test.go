@@ -37,3 +37,9 @@ func TestACommandForAlertsThatIsNotThere(t *testing.T) {
 	c := &config.Config{Alerts: config.Alerts{Command: []string{"no-such-pager"}}}
 	require.Contains(t, configWarnings(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
 }
+
+func TestMoreMetricsThanANodeStores(t *testing.T) {
+	source := config.Source{Pick: map[string]string{"a": "a", "b": "b"}}
+	c := &config.Config{Measure: config.Measure{Sources: slices.Repeat([]config.Source{source}, 33)}}
+	require.Contains(t, configWarnings(c)[0], "picks 66 metrics, but a node stores at most 64")
+}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/metrics/series"
 )
 
 // configWarnings describes settings that are valid but will not do what their author intends.
@@ -24,6 +25,13 @@ func configWarnings(c *config.Config) (all []string) {
 				all = append(all, fmt.Sprintf("components.%s.env.%s: %s is not expanded, so the program receives it literally: replace it with its value", name, key, ref))
 			}
 		}
+	}
+	picks := 0
+	for _, s := range c.Measure.Sources {
+		picks += len(s.Pick)
+	}
+	if picks > series.MaxSeries {
+		all = append(all, fmt.Sprintf("measure.sources picks %d metrics, but a node stores at most %d, including the built-in metrics", picks, series.MaxSeries))
 	}
 	return append(all, alertWarnings(c)...)
 }

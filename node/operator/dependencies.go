@@ -78,6 +78,7 @@ type unmetNeed struct {
 	old        []string // robots that run an older release, as the swarm does
 	behind     []string // robots that run an older release, but will catch up with the swarm
 	without    []string // robots that do not have the component
+	full       bool     // one of those may have it, beyond the limit of components that are reported
 	agent      bool     // the release updates Starling itself
 	config     bool     // the release holds the fleet configuration
 	configHint string   // the component's entry in robot.yaml, if it needs more than a name
@@ -112,7 +113,7 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings ma
 			case len(w.Reports) == 0 && on: // no report: assume that the robot follows the swarm
 				continue
 			case len(w.Reports) > 0 && at < 0:
-				list = &s.without
+				list, s.full = &s.without, s.full || len(w.Reports) >= member.MaxComponents
 			case n.Component == rel.Component, awaited, at >= 0 && w.Reports[at].Running != nil && w.Reports[at].Running.Counter >= n.Counter:
 				continue
 			case on:
@@ -180,6 +181,9 @@ func (s *unmetNeed) remedy(v *Operator) string {
 	}
 	if s.need.Counter == 0 && s.agent {
 		return "install the Starling package on each robot and run it as a systemd service: sudo starling join FILE --service"
+	}
+	if s.need.Counter == 0 && s.full {
+		return fmt.Sprintf("reduce the components in robot.yaml: a robot supports at most %d components, including its settings and Starling itself", member.MaxComponents)
 	}
 	if s.need.Counter == 0 {
 		return "add the component under \"components\" in each robot's robot.yaml" + s.configHint

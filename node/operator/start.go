@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -86,9 +87,31 @@ func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(co
 	return err
 }
 
-// CheckCanStart returns an error if an open rollout prevents a new rollout of the component. Set
-// replace if the new rollout will replace the component's open rollout.
+// checkComponentLimit returns an error if the swarm cannot add the component. Before the bootstrap,
+// the swarm's components are those that have a signed release.
+func (v *Operator) checkComponentLimit(component string) error {
+	var names []string
+	for _, c := range v.Status.Components {
+		names = append(names, c.Name)
+	}
+	if v.Status.Order == nil {
+		for _, l := range v.Trust.Releases() { // sorted by component
+			names = append(names, l.Component)
+		}
+	}
+	if names = slices.Compact(names); len(names) < order.MaxComponents || slices.Contains(names, component) {
+		return nil
+	}
+	return problem(api.Refused, "combine several programs in one component, or reuse the name of a component that you no longer need",
+		"cannot add the component %s: a swarm supports at most %d components, and this swarm has %s", component, order.MaxComponents, strings.Join(names, ", "))
+}
+
+// CheckCanStart returns an error if an open rollout or the limit on components prevents a new rollout
+// of the component. Set replace if the new rollout will replace the component's open rollout.
 func (v *Operator) CheckCanStart(component string, replace bool) error {
+	if err := v.checkComponentLimit(component); err != nil {
+		return err
+	}
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
 		case level < rollout.ChoiceLevel && replace && r.Component == component && r.StatusValue() != order.RollingOff: // see rollBackReplaced
