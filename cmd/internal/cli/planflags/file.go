@@ -41,13 +41,16 @@ func (k *Flags) LoadFile(path string) error {
 	if err != nil {
 		return fmt.Errorf("read the plan file: %w", err)
 	}
+	if strings.TrimSpace(string(human.Text(data))) == "" { // as a failed export or copy leaves it
+		return problem.New(api.Usage, "restore the file, or omit --plan to use the default plan", "the plan file %s is empty", path)
+	}
 	all, err := yamlfile.Pairs(path, data)
 	if err != nil {
 		return problem.New(api.Usage, "correct the file", "%v", err)
 	}
 	may := Names()
 	f := k.Cmd.Flags()
-	k.lines = map[string]string{}
+	k.lines, k.noKeys = map[string]string{}, len(all) == 0
 	seen := map[string]int{}
 	for _, s := range all {
 		line := fmt.Sprintf("%s:%d", path, s.Line)
@@ -87,6 +90,14 @@ func (k *Flags) LoadFile(path string) error {
 		}
 	}
 	return nil
+}
+
+// warnOfNoKeys warns if the plan file sets nothing. Such a file is valid, because WriteFile without
+// flags writes only comments.
+func (k *Flags) warnOfNoKeys(c *cli.Env) {
+	if k.noKeys {
+		c.Note("warning: the plan file %s sets no keys, so the defaults apply; a line that starts with # is a comment", k.File)
+	}
 }
 
 // checkList checks a list in a plan file. The list's items are joined with commas to form a flag
@@ -165,8 +176,13 @@ func WriteFile(c *cli.Env, k *Flags, path string) error {
 	if !IsFile(path) {
 		return problem.Usage(fmt.Sprintf("invalid --write %q: expected a file name that ends in .yaml", path))
 	}
-	if _, err := k.Plan(time.Now()); err != nil {
+	p, err := k.Plan(time.Now())
+	if err != nil {
 		return err
+	}
+	k.warnOfNoKeys(c)
+	if w := p.Window.Warning(); w != "" {
+		c.Note("warning: %s", w)
 	}
 	if !safefile.Missing(path) {
 		return problem.New(api.Refused, "choose another file name, or remove the file", "%s already exists", path)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -65,4 +66,20 @@ func TestNumbersInAPlanAreDecimal(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte("canary-min: 010\n"), 0o600))
 	_, p := planFrom(t, file)
 	require.EqualValues(t, 10, p.CanaryMin)
+}
+
+func TestLimitsNameTheFlag(t *testing.T) {
+	for want, args := range map[string][]string{
+		"--floor (9 rules): the limit is 8":      slices.Repeat([]string{"--floor=a=b:1"}, 9),
+		"--metrics (9 metrics): the limit is 8":  {"--metrics=a,b,c,d,e,f,g,h,i"},
+		"--reason (201 bytes): the limit is 200": {"--reason", strings.Repeat("x", 201)},
+		"--waived (201 bytes): the limit is 200": {"--waived", strings.Repeat("x", 201)},
+		`--batch "0%"`:                           {"--batch=0%"},
+		`--expires "0s"`:                         {"--expires=0s"},
+		`--min-healthy "0s"`:                     {"--min-healthy=0s"},
+		`--install-deadline "0s"`:                {"--install-deadline=0s"},
+	} {
+		_, err := parsePlan(t, args...)
+		require.ErrorContains(t, err, "invalid "+want)
+	}
 }

@@ -50,8 +50,9 @@ type Flags struct {
 	waived                                 string
 	soakValue                              soakFlag
 
-	swarm *node.Status      // see PlanFor; nil if unknown
-	lines map[string]string // the position of each flag in File, such as field.yaml:3
+	swarm  *node.Status      // see PlanFor; nil if unknown
+	lines  map[string]string // the position of each flag in File, such as field.yaml:3
+	noKeys bool              // File was read, and sets nothing
 }
 
 // Define defines the flags on cmd.
@@ -183,10 +184,45 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	p.Reason = cmp.Or(k.BenchReason, legacy.OperatorText(k.Reason))
 	p.Created = now.Unix()
 	p.Expires = p.Created + int64(r.seconds("--expires", k.expires))
+	k.checkLimits(r, &p)
 	if _, err := rand.Read(p.Seed[:]); err != nil {
 		return nil, fmt.Errorf("generate the plan's random seed: %w", err)
 	}
 	return &p, r.err
+}
+
+// maxReasonBytes is the limit that rollout.Plan.Check sets for Reason and Waived.
+const maxReasonBytes = 200
+
+// checkLimits rejects values that rollout.Plan.Check rejects in any swarm. It runs before a build and
+// before a plan file is written, and names the flag.
+func (k *Flags) checkLimits(r *reader, p *rollout.Plan) {
+	for _, c := range []struct {
+		flag, unit string
+		n, limit   int
+	}{
+		{"--floor", "rules", len(p.Floors), rollout.MaxFloors},
+		{"--metrics", "metrics", len(p.Metrics), rollout.MaxWatched},
+		{"--reason", "bytes", len(p.Reason), maxReasonBytes},
+		{"--waived", "bytes", len(p.Waived), maxReasonBytes},
+	} {
+		if c.n > c.limit {
+			r.fail(c.flag, fmt.Sprintf("(%d %s): the limit is %d", c.n, c.unit, c.limit))
+		}
+	}
+	for _, c := range []struct {
+		name string
+		zero bool
+	}{
+		{"batch", p.BatchPermille == 0 && p.BatchMax == 0},
+		{"expires", p.Expires == p.Created},
+		{"min-healthy", p.MinHealthySeconds == 0},
+		{"install-deadline", p.InstallDeadlineSeconds == 0},
+	} {
+		if c.zero {
+			r.failValue("--"+c.name, k.Cmd.Flags().Lookup(c.name).Value.String(), "a value above 0")
+		}
+	}
 }
 
 // quickDefaults are the flag defaults with --quick. The plan has the same stages as in production,
@@ -284,8 +320,9 @@ func (k *Flags) preset() error {
 	return nil
 }
 
-// NotePreset explains --quick or --careful, if one is set.
+// NotePreset explains --quick or --careful, if one is set. It also warns if the plan file sets nothing.
 func NotePreset(c *cli.Env, k *Flags) {
+	k.warnOfNoKeys(c)
 	switch {
 	case k.quick:
 		c.Note("Using --quick: canaries soak for only %s. This shows whether the release starts, not whether it is stable. Omit --quick in production.", k.soak)

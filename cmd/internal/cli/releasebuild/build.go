@@ -120,6 +120,9 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 			warnings = append(warnings, w.String())
 		}
 		warnings = append(warnings, gathered...)
+		if slices.ContainsFunc(spec.Variants, hasEmptySettings) {
+			warnings = append(warnings, "the release's settings file sets no keys, so the release has no probes or limits of its own")
+		}
 		if o.Carry != nil {
 			if release, err = o.Carry(spec); err != nil {
 				return err
@@ -141,6 +144,11 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		bar.Done()
 	}
 	return rel, warnings, err
+}
+
+// hasEmptySettings reports whether v has a settings file that sets nothing.
+func hasEmptySettings(v bundle.VariantSpec) bool {
+	return strings.TrimSpace(string(v.Settings)) == "{}" && v.Measure == nil
 }
 
 // buildSpec returns the build that the flags request, completed by lookUpHistory.
