@@ -211,8 +211,6 @@ func (v *Variant) check() error {
 	switch {
 	case len(v.Match) > 8:
 		return fmt.Errorf("%d labels, the limit is 8", len(v.Match))
-	case len(v.Run) > 32:
-		return fmt.Errorf("the command has %d words, the limit is 32: put it into a script", len(v.Run))
 	case len(v.Requires) > 8:
 		return fmt.Errorf("%d requirements, the limit is 8", len(v.Requires))
 	}
@@ -226,9 +224,24 @@ func (v *Variant) check() error {
 			return fmt.Errorf("requirement %q: expected 1 to 32 characters (a-z 0-9 . - _)", w)
 		}
 	}
-	for _, w := range v.Run {
-		if len(w) > 256 {
-			return errors.New("an argument of the command exceeds 256 bytes")
+	return checkCommand(v.Run)
+}
+
+// maxRunWords bounds Variant.Run, and maxRunWordBytes each of its words.
+const maxRunWords, maxRunWordBytes = 32, 256
+
+func checkCommand(run []string) error {
+	const advice = `put it into a script named "run" in the release's directory`
+	if len(run) > maxRunWords {
+		return fmt.Errorf("the command has %d words, the limit is %d: %s", len(run), maxRunWords, advice)
+	}
+	for i, w := range run {
+		switch {
+		case len(w) <= maxRunWordBytes:
+		case i >= 2 && run[i-1] == "-c" && (run[i-2] == "sh" || run[i-2] == "bash"):
+			return fmt.Errorf("the command needs a shell and has %d bytes, the limit for such a command is %d: %s", len(w), maxRunWordBytes, advice)
+		default:
+			return fmt.Errorf("a word of the command has %d bytes, the limit is %d: %s", len(w), maxRunWordBytes, advice)
 		}
 	}
 	return nil

@@ -85,7 +85,7 @@ func TestReleaseCheckRefuses(t *testing.T) {
 		"nine needs":       {first(func(v *manifest.Variant) { v.Requires = make([]string, 9) }), "the limit is 8"},
 		"need":             {first(func(v *manifest.Variant) { v.Requires = []string{"Atomic"} }), "requirement"},
 		"33 words":         {first(func(v *manifest.Variant) { v.Run = make([]string, 33) }), "the limit is 32"},
-		"long word":        {first(func(v *manifest.Variant) { v.Run = []string{strings.Repeat("x", 257)} }), "256 bytes"},
+		"long word":        {first(func(v *manifest.Variant) { v.Run = []string{strings.Repeat("x", 257)} }), "257 bytes, the limit is 256"},
 		"overlap":          {first(func(v *manifest.Variant) { delete(v.Match, "model") }), "overlap"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -111,7 +111,7 @@ func (r *Roster) Check() error {
 		}
 		for k, v := range m.Labels {
 			if !manifest.ValidName(k) || v == "" || len(v) > 64 {
-				return fmt.Errorf("%w member list: %s has the invalid label %s=%q", ErrInvalid, m.ID, k, v)
+				return fmt.Errorf("%w member list: %s has the invalid label %s=%q: expected a key of 1 to 32 characters (a-z 0-9 . - _) and a value of 1 to 64 bytes", ErrInvalid, m.ID, k, v)
 			}
 		}
 		ids[m.ID], keys[m.Key] = true, true

@@ -58,6 +58,7 @@ func (c *Config) checkMachine() (faults, []string) {
 	}
 	for i, s := range c.Measure.Sources {
 		m.checkCommand(fmt.Sprintf("measure/sources/%d/exec", i), s.Exec)
+		m.checkTimeout(fmt.Sprintf("measure/sources/%d/timeout", i), s.Timeout)
 	}
 	dirs := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
@@ -101,7 +102,7 @@ func (m *machineCheck) checkListeners() {
 			continue // Config.faults reports it
 		}
 		l := listener{at: a[0], host: host}
-		if l.port, err = net.LookupPort("tcp", service); err != nil {
+		if l.port, err = net.LookupPort("tcp", service); err != nil || service == "" {
 			m.bad(l.at, "invalid port %q: expected a number from 0 to 65535", service)
 			continue
 		}
@@ -192,6 +193,13 @@ func (m *machineCheck) checkCommand(at string, argv []string) {
 	}
 }
 
+// checkTimeout rejects a timeout that ends before a command or a request can finish.
+func (m *machineCheck) checkTimeout(at string, d time.Duration) {
+	if d > 0 && d < time.Millisecond {
+		m.bad(at, "%s is too short for any response: expected at least 1ms, such as 5s", d)
+	}
+}
+
 // checkIgnoredKeys rejects keys that have no effect with the component's driver.
 func (m *machineCheck) checkIgnoredKeys(at string, c *Component) {
 	driver, own := "driver "+c.Driver, c.Driver == "dirslot" && c.Unit == ""
@@ -233,6 +241,7 @@ func (m *machineCheck) checkProgram(at string, c *Component) {
 	}
 	m.checkCommand(at+"reload", c.Reload)
 	for i := range c.Probes {
+		m.checkTimeout(fmt.Sprintf("%sprobes/%d/timeout", at, i), c.Probes[i].Timeout)
 		if problem := c.Probes[i].expansionProblem(); problem != "" {
 			m.bad(fmt.Sprintf("%sprobes/%d/file", at, i), "%s", problem)
 		}

@@ -28,6 +28,8 @@ func TestCheckRejectsWhatCannotWorkOnThisMachine(t *testing.T) {
 		`api: robot.yaml`:                     "a file blocks that path",
 		`components: {a: {}, b: {}, c: {}, d: {}, e: {}, f: {}, g: {}, h: {}, i: {}}`:                          "9 components, but a swarm supports at most 8",
 		`alerts: {webhook: "http://127.0.0.1:80800/x"}`:                                                        "invalid port 80800",
+		`listen: {bulk: "127.0.0.1:"}`:                                                                         `listen.bulk: invalid port ""`,
+		`components: {app: {probes: [{name: p, file: f, timeout: 5us}]}}`:                                      "expected at least 1ms",
 		`api_group: no-such-group`:                                                                             "groupadd",
 		`reserve: 900TiB`:                                                                                      "reserves the whole disk",
 		`measure: {sources: [{name: a, exec: [no-such-program]}]}`:                                             "measure.sources.0.exec: cannot run",

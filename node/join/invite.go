@@ -153,14 +153,21 @@ func cutFile(data []byte) (file []byte, ok bool) {
 	return file, true
 }
 
+// maxInviteAddresses bounds Invite.Addrs.
+const maxInviteAddresses = 16
+
 func (i *Invite) check() error {
 	switch {
 	case i.Format != InviteFormat || i.ID == "" || len(i.ID) > 32:
 		return fmt.Errorf("%w has no format number or no ID", ErrInvite)
 	case i.Swarm == "" || len(i.Swarm) > member.MaxSwarmBytes || i.Root.IsZero() || i.Operator.IsZero():
 		return fmt.Errorf("%w lacks the swarm name, the digest of the trust metadata or the operator key", ErrInvite)
-	case len(i.Token) != TokenBytes || i.Role > member.Base || len(i.Addrs) > 16 || len(i.Labels) >= member.MaxLabels:
-		return fmt.Errorf("%w has an invalid token or role, or too many addresses or labels", ErrInvite)
+	case len(i.Token) != TokenBytes || i.Role > member.Base:
+		return fmt.Errorf("%w has an invalid token or role", ErrInvite)
+	case len(i.Addrs) > maxInviteAddresses:
+		return fmt.Errorf("%w has %d addresses, the limit is %d", ErrInvite, len(i.Addrs), maxInviteAddresses)
+	case len(i.Labels) >= member.MaxLabels:
+		return fmt.Errorf("%w has %d labels, the limit is %d, because each robot adds the label %q", ErrInvite, len(i.Labels), member.MaxLabels-1, member.PlatformLabel)
 	case i.Profile != "" && !manifest.ValidName(i.Profile):
 		return fmt.Errorf("%w has an invalid profile %q", ErrInvite, i.Profile)
 	case i.Uses < 1:
@@ -168,7 +175,8 @@ func (i *Invite) check() error {
 	}
 	for k, v := range i.Labels {
 		if !manifest.ValidName(k) || v == "" || len(v) > 64 || k == member.PlatformLabel {
-			return fmt.Errorf("%w has an invalid label %s=%q", ErrInvite, k, v)
+			return fmt.Errorf("%w has an invalid label %s=%q: expected a key of 1 to 32 characters (a-z 0-9 . - _) other than %q, and a value of 1 to 64 bytes",
+				ErrInvite, k, v, member.PlatformLabel)
 		}
 	}
 	return nil

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
+	"net/netip"
 	"os"
 	"os/user"
+	"regexp"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -137,6 +139,9 @@ type Network struct {
 	Profile, Listen, Advertise string
 }
 
+// hostName matches a DNS name whose last label is not a number.
+var hostName = regexp.MustCompile(`^([\w-]+\.)*[\w-]*[A-Za-z][\w-]*\.?$`)
+
 // YAML validates the settings and returns them as lines of a configuration file.
 func (o *Network) YAML() (string, error) {
 	switch o.Profile {
@@ -158,12 +163,18 @@ func (o *Network) YAML() (string, error) {
 			}
 			host, ports = h, [3]string{"0", "0", "0"}
 		}
+		if _, err := netip.ParseAddr(host); err != nil && host != "" && !hostName.MatchString(host) {
+			return "", problem.Usage(fmt.Sprintf("invalid --listen %q: expected an IP address or a host name of this machine; to choose ports, set \"listen\" in the configuration file", o.Listen))
+		}
 		fmt.Fprintf(&b, "listen: {gossip: %q, bulk: %q, control: %q}\n", net.JoinHostPort(host, ports[0]), net.JoinHostPort(host, ports[1]), net.JoinHostPort(host, ports[2]))
 		if ip := net.ParseIP(host); o.Advertise == "" && ip != nil && !ip.IsUnspecified() {
 			o.Advertise = host
 		}
 	}
 	if o.Advertise != "" {
+		if ip, err := netip.ParseAddr(o.Advertise); err != nil || ip.IsUnspecified() || ip.IsMulticast() {
+			return "", problem.Usage(fmt.Sprintf("invalid --advertise %q: expected an IP address without a port; for a DNS name, set \"network.addresses\" in the configuration file", o.Advertise))
+		}
 		fmt.Fprintf(&b, "advertise: %q\n", o.Advertise)
 	}
 	return b.String(), nil

@@ -123,7 +123,7 @@ func overrideLock(ctx context.Context, c *cli.Env, g node.GateRequest, d time.Du
 		case d > control.MaxPermit:
 			return problem.Usage(fmt.Sprintf("invalid --for %s: expected at most 24h", human.FormatDuration(d)))
 		case len(q.Reason) > control.MaxReasonBytes:
-			return problem.Usage("invalid --reason: too long by " + human.Count(len(q.Reason)-control.MaxReasonBytes, "byte"))
+			return problem.Usage(fmt.Sprintf("invalid --reason: %d bytes, the limit is %d", len(q.Reason), control.MaxReasonBytes))
 		}
 	}
 	cl, err := c.Client()

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -267,8 +269,9 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 		}
 	}
 	for _, a := range r.Addresses {
-		if _, _, err := net.SplitHostPort(a); err != nil {
-			return nil, fmt.Errorf("%w: invalid address %q: expected HOST:PORT", model.ErrRequest, a)
+		host, port, err := net.SplitHostPort(a)
+		if n, badPort := strconv.ParseUint(port, 10, 16); err != nil || badPort != nil || n == 0 || host == "" || strings.ContainsAny(host, " /,@") {
+			return nil, fmt.Errorf("%w: invalid address %q: expected HOST:PORT, with a port from 1 to 65535", model.ErrRequest, a)
 		}
 	}
 	i, err := join.New(join.Invite{
