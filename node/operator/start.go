@@ -94,7 +94,7 @@ func (v *Operator) checkComponentLimit(component string) error {
 	for _, c := range v.Status.Components {
 		names = append(names, c.Name)
 	}
-	if v.Status.Order == nil {
+	if v.Status.Order == nil && v.Trust != nil {
 		for _, l := range v.Trust.Releases() { // sorted by component
 			names = append(names, l.Component)
 		}
