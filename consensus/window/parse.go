@@ -46,7 +46,7 @@ func Parse(text string, now time.Time) (Window, error) {
 // Warning returns a warning if the time zone probably differs from the intended one, or "". Parse
 // accepts such a zone, because existing plans and configurations may contain it.
 func (w Window) Warning() string {
-	zone := invertedZone.FindString(w.Text)
+	zone := invertedZone.FindString(w.Text) // external text: the IANA name that ends the window's syntax
 	if zone == "" || len(w.Offsets) == 0 {
 		return ""
 	}
