@@ -8,12 +8,14 @@ import (
 	"maps"
 	"net"
 	"net/netip"
+	"net/url"
 	"os"
 	"os/exec"
 	"os/user"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -42,12 +44,21 @@ func (c *Config) checkMachine() (faults, []string) {
 	m.checkListeners()
 	m.checkInterfaces()
 	m.checkAPI()
+	if u, err := url.Parse(c.Alerts.Webhook); err == nil && u.Port() != "" { // Config.faults reports the error
+		if port, err := strconv.ParseUint(u.Port(), 10, 16); err != nil || port == 0 {
+			m.bad("alerts/webhook", "invalid port %s: expected a number from 1 to 65535", u.Port())
+		}
+	}
+	if w := c.countWarning(); w != "" {
+		m.warn("components", "%s", w)
+	}
 	m.checkDir("dir", c.Dir)
 	if disk := localfs.Size(nearestExisting(c.Dir)); disk > 0 && uint64(c.Reserve) >= disk {
 		m.bad("reserve", "%s reserves the whole disk, so no release could be downloaded: set a smaller value", c.Reserve)
 	}
 	for i, s := range c.Measure.Sources {
 		m.checkCommand(fmt.Sprintf("measure/sources/%d/exec", i), s.Exec)
+		m.checkTimeout(fmt.Sprintf("measure/sources/%d/timeout", i), s.Timeout)
 	}
 	dirs := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
@@ -91,7 +102,7 @@ func (m *machineCheck) checkListeners() {
 			continue // Config.faults reports it
 		}
 		l := listener{at: a[0], host: host}
-		if l.port, err = net.LookupPort("tcp", service); err != nil {
+		if l.port, err = net.LookupPort("tcp", service); err != nil || service == "" {
 			m.bad(l.at, "invalid port %q: expected a number from 0 to 65535", service)
 			continue
 		}
@@ -182,6 +193,13 @@ func (m *machineCheck) checkCommand(at string, argv []string) {
 	}
 }
 
+// checkTimeout rejects a timeout that ends before a command or a request can finish.
+func (m *machineCheck) checkTimeout(at string, d time.Duration) {
+	if d > 0 && d < time.Millisecond {
+		m.bad(at, "%s is too short for any response: expected at least 1ms, such as 5s", d)
+	}
+}
+
 // checkIgnoredKeys rejects keys that have no effect with the component's driver.
 func (m *machineCheck) checkIgnoredKeys(at string, c *Component) {
 	driver, own := "driver "+c.Driver, c.Driver == "dirslot" && c.Unit == ""
@@ -223,6 +241,7 @@ func (m *machineCheck) checkProgram(at string, c *Component) {
 	}
 	m.checkCommand(at+"reload", c.Reload)
 	for i := range c.Probes {
+		m.checkTimeout(fmt.Sprintf("%sprobes/%d/timeout", at, i), c.Probes[i].Timeout)
 		if problem := c.Probes[i].expansionProblem(); problem != "" {
 			m.bad(fmt.Sprintf("%sprobes/%d/file", at, i), "%s", problem)
 		}
