@@ -147,6 +147,7 @@ func TestLockExampleVDA5050(t *testing.T) {
 		{state(fields{"edgeStates": []fields{{"edgeId": "e1"}}}), "has an order"},
 		{state(fields{"actionStates": []fields{{"actionStatus": "PAUSED"}}}), "unfinished action"},
 		{state(fields{"instantActionStates": []fields{{"actionStatus": "RUNNING"}}}), "unfinished action"},
+		{state(fields{"zoneActionStates": []fields{{"actionStatus": "RUNNING"}}}), "unfinished action"},
 		{state(fields{"operatingMode": "MANUAL"}), "mode is 'MANUAL'"},
 		{`{"driving": false}`, "invalid message"},
 		{"[]", "invalid message"},

@@ -15,3 +15,9 @@
         argv: [starling, join, "-", --service, --adopt, "{{ unit | default('none') }}"]
         stdin: "{{ lookup('file', invite) | string }}"
         creates: /var/lib/starling/membership
+      no_log: true # otherwise Ansible writes the invite to the robot's system log
+      register: joined
+      failed_when: false # no_log would hide the error, so the next task shows it
+    - name: Report a failure to join
+      ansible.builtin.fail: {msg: "{{ joined.stderr | default('') or joined.msg }}"}
+      when: joined.rc | default(1) != 0

@@ -13,6 +13,7 @@ permissions:
 concurrency:
   group: starling-ship
   cancel-in-progress: false
+  queue: max # otherwise a new tag cancels the job that is already waiting
 
 env:
   STARLING_REF: latest # set this to the version that your robots run

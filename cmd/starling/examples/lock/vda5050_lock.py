@@ -29,7 +29,9 @@ def why_busy(state: Any) -> str:
         return "the vehicle is driving"
     if state["nodeStates"] != [] or state["edgeStates"] != []:
         return "the vehicle has an order"
-    actions = state["actionStates"] + state.get("instantActionStates", [])
+    # VDA 5050 3.0 adds the second and the third array.
+    actions = (state["actionStates"] + state.get("instantActionStates", [])
+               + state.get("zoneActionStates", []))
     if any(action["actionStatus"] not in ("FINISHED", "FAILED") for action in actions):
         return "the vehicle has an unfinished action"
     if state["operatingMode"] != "AUTOMATIC":  # a person may move it at any time
