@@ -140,10 +140,10 @@ type Invitation struct {
 // PrintInvite describes an invite. A text invite is the only thing written to standard output, so that it
 // can be piped. If secrets is set, it also tells how a new robot gets them.
 func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
-	say, what, how := c.Print, i.File, human.ShellQuote(i.File)
+	say, what := c.Print, i.File
 	if i.Text != "" {
 		c.Print("%s", i.Text)
-		say, what, how = c.Note, "this line", "LINE"
+		say, what = c.Note, "this line"
 	}
 	machine := "robot"
 	if i.base {
@@ -154,9 +154,9 @@ func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	hint := c.Hint
 	if i.Text != "" {
 		hint = func(format string, args ...any) { say("hint: "+format, args...) }
-		hint("on the %s, run: sudo starling join %s --service", machine, how)
+		hint("on the %s, run this command and paste the line: sudo starling join - --service", machine) // sudo logs its arguments
 	} else {
-		hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, how)
+		hint("copy the file to the %s, and run there: sudo starling join %s --service", machine, human.ShellQuote(i.File))
 	}
 	if secrets && !i.base {
 		hint("when it has joined, seal the secrets for it on this laptop: starling config apply")
@@ -191,6 +191,12 @@ func ReadInvite(c *cli.Env, args []string) (i *join.Invite, file string, err err
 		if LooksLikeFile(args[0]) || errors.Is(err, bounded.ErrTooLarge) {
 			return nil, "", fmt.Errorf("read the invite: %w", err)
 		}
+	}
+	// Hints repeat the command, often with sudo, which would write the invite to the system log.
+	stdin := " - "
+	for _, part := range args {
+		c.CommandLine = strings.TrimSuffix(strings.Replace(c.CommandLine+" ", " "+human.ShellQuote(part)+" ", stdin, 1), " ")
+		stdin = " "
 	}
 	i, err = join.Parse([]byte(strings.Join(args, " ")))
 	return i, "", withPasteHint(err)

@@ -52,6 +52,7 @@ func NewJoin(c *cli.Env) *cobra.Command {
 		Short: "Join this robot to a swarm, using an invite",
 		Long: `Join this machine to a swarm. Pass the invite as a FILE, as the TEXT that
 "starling invite --text" prints, or as - to read either from standard input.
+With sudo, use a file or -, because sudo writes its arguments to the system log.
 
 The command waits until the operator's node responds, so that node must be
 running. Other members may be offline. A robot joins only once, and afterwards

@@ -60,7 +60,7 @@ func warnEquivocations(c *localCheck) {
 
 func warnClones(c *localCheck) {
 	for _, x := range c.machine.Clones {
-		c.warn(true, "clone", "give one of the two machines a new identity: create an invite with starling invite --text, then run on that machine: sudo starling join INVITE --service --rejoin",
+		c.warn(true, "clone", "give one of the two machines a new identity: create an invite with starling invite, then run on that machine: sudo starling join INVITE --service --rejoin",
 			"two machines use the identity of %s (at %s and %s), probably because a disk or SD card was cloned", c.View.NameOf(x.Index), x.HostA, x.HostB)
 	}
 }
