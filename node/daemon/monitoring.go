@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"os/exec"
+	"strings"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -62,6 +64,9 @@ func alertWarnings(c *config.Config) (all []string) {
 	}
 	if c.Alerts.WebhookFormat != "" && c.Alerts.Webhook == "" {
 		all = append(all, "alerts.webhook_format has no effect, because alerts.webhook is missing")
+	}
+	if u, err := url.Parse(c.Alerts.Webhook); err == nil && strings.HasSuffix(strings.ToLower(u.Hostname()), ".webhook.office.com") {
+		all = append(all, "alerts.webhook is an Office 365 connector, which Microsoft has retired; create a webhook with the Workflows app of Teams")
 	}
 	return all
 }

@@ -37,3 +37,8 @@ func TestACommandForAlertsThatIsNotThere(t *testing.T) {
 	c := &config.Config{Alerts: config.Alerts{Command: []string{"no-such-pager"}}}
 	require.Contains(t, configWarnings(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
 }
+
+func TestRetiredTeamsConnectorCausesAWarning(t *testing.T) {
+	c := &config.Config{Alerts: config.Alerts{Webhook: "https://acme.webhook.office.com/webhookb2/x"}}
+	require.Contains(t, configWarnings(c)[0], "Workflows")
+}

@@ -71,11 +71,12 @@ var client = &http.Client{Timeout: webhookTimeout, CheckRedirect: func(*http.Req
 
 // post sends m to the webhook. Its errors omit the URL, which is often secret.
 func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, error) {
-	body, header, err := encodeWebhook(webhookFormat(&c.Alerts), m)
+	target, format := webhookTarget(&c.Alerts)
+	body, header, err := encodeWebhook(format, m)
 	if err != nil {
 		return false, err
 	}
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, c.Webhook, bytes.NewReader(body))
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return false, errors.New("alerts.webhook is not a valid URL")
 	}

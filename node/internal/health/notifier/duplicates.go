@@ -115,7 +115,8 @@ func destination(c *Config, s *node.Status) []byte {
 	if u, err := url.Parse(c.Webhook); err != nil || u.Hostname() == "localhost" || net.ParseIP(u.Hostname()).IsLoopback() {
 		machine = s.Self.Address
 	}
-	return fmt.Appendf(nil, "%q %q %q %q %q", s.Swarm, machine, c.Webhook, webhookFormat(&c.Alerts), c.WebhookHeaders) // maps print sorted
+	target, format := webhookTarget(&c.Alerts)
+	return fmt.Appendf(nil, "%q %q %q %q %q", s.Swarm, machine, target, format, c.WebhookHeaders) // maps print sorted
 }
 
 // token returns the proof that the member from has delivered the given state of an alert. With an

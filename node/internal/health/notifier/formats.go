@@ -25,34 +25,48 @@ import (
 const (
 	maxSlackText   = 4000 // a longer text is split into several messages
 	maxDiscordText = 2000 // a longer text is rejected
-	maxNtfyText    = 4096 // a longer text becomes an attachment
+	maxNtfyText    = 4095 // a longer text becomes an attachment
 	maxTeamsText   = 3000 // JSON escapes can make it six times as long, and the whole card may have 28 KB
 )
 
 // discordSuppressEmbeds is the message flag that turns off link previews.
 const discordSuppressEmbeds = 1 << 2
 
-// webhookFormat returns the configured format, or the format that the webhook's URL implies. It
-// recognizes only URLs that accept no other format.
-func webhookFormat(c *config.Alerts) string {
+// workflowFormat is the JSON document with the keys of a Teams message added. Teams Workflows share
+// their URLs with other flows of Power Automate and Azure Logic Apps, which may read the document.
+const workflowFormat = "json+teams"
+
+// webhookTarget returns the URL to post to, and the format: the configured one, or the one that the
+// URL implies.
+func webhookTarget(c *config.Alerts) (target, format string) {
 	u, err := url.Parse(c.Webhook)
-	if c.WebhookFormat != "" || err != nil {
-		return c.WebhookFormat
+	if err != nil {
+		return c.Webhook, c.WebhookFormat
 	}
 	host := strings.ToLower(u.Hostname())
 	in := func(domain string) bool { return host == domain || strings.HasSuffix(host, "."+domain) }
 	discord := (in("discord.com") || in("discordapp.com")) && strings.Contains(u.Path, "/webhooks/")
+	native, emulatesSlack := strings.CutSuffix(strings.TrimSuffix(u.Path, "/"), "/slack")
 	switch q := u.Query(); {
-	case host == "hooks.slack.com" && strings.HasPrefix(u.Path, "/services/"), discord && strings.HasSuffix(u.Path, "/slack"):
-		return "slack"
+	case discord && emulatesSlack: // that endpoint cannot disable markup and mentions
+		u.Path = native
+		return u.String(), "discord"
+	case c.WebhookFormat != "":
+		format = c.WebhookFormat
+	case host == "hooks.slack.com" && strings.HasPrefix(u.Path, "/services/"):
+		format = "slack"
 	case discord:
-		return "discord"
+		format = "discord"
 	case in("webhook.office.com"):
-		return "teams"
+		format = "teams"
+	case in("api.powerplatform.com"), in("logic.azure.com"), strings.HasPrefix(u.Path, "/powerautomate/"):
+		format = workflowFormat
 	case host == "ntfy.sh" && !q.Has("tpl") && !q.Has("template"): // a template reads the JSON
-		return "ntfy"
+		format = "ntfy"
+	default:
+		format = "json"
 	}
-	return "json"
+	return c.Webhook, format
 }
 
 // object is a JSON object.
@@ -78,8 +92,12 @@ func encodeWebhook(format string, m *api.AlertMessage) (body []byte, header http
 			"content": chatText(title, m, strings.NewReplacer(pairs...), maxDiscordText), "flags": discordSuppressEmbeds,
 			"allowed_mentions": object{"parse": []string{}},
 		}
-	case "teams":
-		payload = teamsCard(title, chatText("", m, verbatim, maxTeamsText))
+	case "teams", workflowFormat:
+		message := teamsMessage{Type: "message", Attachments: []object{teamsCard(title, chatText("", m, verbatim, maxTeamsText))}}
+		if format == workflowFormat {
+			message.AlertMessage = m
+		}
+		payload = message
 	case "ntfy":
 		priority, tag := "default", "warning"
 		switch {
@@ -95,7 +113,15 @@ func encodeWebhook(format string, m *api.AlertMessage) (body []byte, header http
 	return body, header, err
 }
 
-// teamsCard returns a message with an Adaptive Card. It uses text runs, which do not support Markdown.
+// A teamsMessage is the request that a Teams workflow expects. The workflow accepts any other JSON too,
+// and then fails without posting it.
+type teamsMessage struct {
+	*api.AlertMessage          // may be nil
+	Type              string   `json:"type"`
+	Attachments       []object `json:"attachments"`
+}
+
+// teamsCard returns an attachment with an Adaptive Card. It uses text runs, which do not support Markdown.
 func teamsCard(title, text string) object {
 	paragraph := func(text, weight string) object {
 		return object{"type": "RichTextBlock", "inlines": []object{{"type": "TextRun", "text": text, "weight": weight}}}
@@ -104,10 +130,10 @@ func teamsCard(title, text string) object {
 	for line := range strings.SplitSeq(text, "\n") {
 		body = append(body, paragraph(line, "Default"))
 	}
-	return object{"type": "message", "attachments": []object{{
+	return object{
 		"contentType": "application/vnd.microsoft.card.adaptive",
 		"content":     object{"$schema": "http://adaptivecards.io/schemas/adaptive-card.json", "type": "AdaptiveCard", "version": "1.2", "body": body},
-	}}}
+	}
 }
 
 // chatTitle returns a title such as "CRITICAL: program in orchard (sent by base)", and the highest

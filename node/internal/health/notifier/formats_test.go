@@ -62,7 +62,7 @@ func TestChatFormats(t *testing.T) {
 func TestLongTextsFitTheServicesLimits(t *testing.T) {
 	for _, piece := range []string{"<", "界", "x"} {
 		m := chatMessage(strings.Repeat(piece, 5000))
-		for format, limit := range map[string]int{"slack": 4000, "discord": 2000, "ntfy": 4096, "teams": 28_000} {
+		for format, limit := range map[string]int{"slack": 4000, "discord": 2000, "ntfy": 4095, "teams": 28_000} {
 			_, text := posted(t, format, m)
 			if format == "slack" || format == "discord" {
 				var body struct{ Text, Content string }
@@ -78,17 +78,42 @@ func TestLongTextsFitTheServicesLimits(t *testing.T) {
 
 func TestFormatIsDetectedFromTheURL(t *testing.T) {
 	for url, want := range map[string]string{
-		"https://hooks.slack.com/services/T/B/x":      "slack",
-		"https://hooks.slack.com/triggers/T/1/x":      "json",
-		"https://discord.com/api/webhooks/1/x":        "discord",
-		"https://discord.com/api/webhooks/1/x/slack":  "slack",
-		"https://notdiscord.com/api/webhooks/1/x":     "json",
-		"https://acme.webhook.office.com/webhookb2/x": "teams",
-		"https://ntfy.sh/topic":                       "ntfy",
-		"https://ntfy.sh/topic?tpl=yes&m={{.text}}":   "json",
-		"https://chat.example.org/hooks/x":            "json",
+		"https://hooks.slack.com/services/T/B/x":                "slack",
+		"https://hooks.slack.com/triggers/T/1/x":                "json",
+		"https://discord.com/api/webhooks/1/x":                  "discord",
+		"https://notdiscord.com/api/webhooks/1/x":               "json",
+		"https://acme.webhook.office.com/webhookb2/x":           "teams",
+		"https://a.0b.environment.api.powerplatform.com:443/x":  workflowFormat,
+		"https://prod-1.westus.logic.azure.com:443/workflows/x": workflowFormat,
+		"https://a.example.us/powerautomate/automations/x":      workflowFormat,
+		"https://ntfy.sh/topic":                                 "ntfy",
+		"https://ntfy.sh/topic?tpl=yes&m={{.text}}":             "json",
+		"https://chat.example.org/hooks/slack":                  "json",
 	} {
-		require.Equal(t, want, webhookFormat(&config.Alerts{Webhook: url}), url)
-		require.Equal(t, "json", webhookFormat(&config.Alerts{Webhook: url, WebhookFormat: "json"}))
+		for configured, want := range map[string]string{"": want, "json": "json"} {
+			target, format := webhookTarget(&config.Alerts{Webhook: url, WebhookFormat: configured})
+			require.Equal(t, []string{url, want}, []string{target, format})
+		}
 	}
+}
+
+func TestDiscordIsNotUsedThroughItsSlackEndpoint(t *testing.T) {
+	for _, c := range []config.Alerts{
+		{Webhook: "https://discord.com/api/webhooks/1/x/slack?thread_id=2"},
+		{Webhook: "https://discord.com/api/webhooks/1/x/slack/?thread_id=2", WebhookFormat: "slack"},
+	} {
+		target, format := webhookTarget(&c)
+		require.Equal(t, []string{"https://discord.com/api/webhooks/1/x?thread_id=2", "discord"}, []string{target, format})
+	}
+}
+
+func TestWorkflowsReceiveTheCardAndTheDocument(t *testing.T) {
+	keys := func(formats ...string) (all object) {
+		for _, format := range formats {
+			_, body := posted(t, format, chatMessage("r01 has crashed"))
+			require.NoError(t, json.Unmarshal([]byte(body), &all))
+		}
+		return all
+	}
+	require.Equal(t, keys("json", "teams"), keys(workflowFormat))
 }
