@@ -33,8 +33,11 @@ error=` + demoPathError + `
 %swhile echo $error > "$STARLING_DATA/path_error"; do sleep 1; done
 `
 
-// demoSettings is the settings file of every release.
-const demoSettings = "measure: {every: 500ms, sources: [{name: path_error_m, file: path_error}]}\n"
+// demoSettings is the settings file of every release. The probe is here and not in the robots'
+// configuration, where it would also fail the program that a user ships after --keep.
+const demoSettings = `probes: [{name: health, file: health, contains: ok, every: 200ms, fail_after: 2, start_after: 5s}]
+measure: {every: 500ms, sources: [{name: path_error_m, file: path_error}]}
+`
 
 // play runs the whole scenario, from creating the swarm to printing the summary.
 func (d *demo) play(ctx context.Context) error {

@@ -225,7 +225,6 @@ components:
     grace: 1s
     min_healthy: 1s
     healthy_deadline: 20s
-    probes: [{name: health, file: health, contains: ok, every: 200ms, fail_after: 2, start_after: 5s}]
 `
 
 // startRobot writes a robot's configuration and starts it.
