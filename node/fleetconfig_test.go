@@ -339,3 +339,22 @@ func TestOperatorRollsBackCompletedSettings(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, protected, "a downloaded image is protected until it has been read")
 }
+
+func TestSettingsThatSystemdRejectsAreDeferred(t *testing.T) {
+	r := newConfiguredRobot(t)
+	r.restartNode(func(cfg *Config) {
+		unit, err := install.NewUnit(install.UnitConfig{
+			Root: filepath.Join(cfg.Dir, "slots"), Component: "nav", Unit: "nav.service", UnitDirs: []string{t.TempDir()},
+			Systemctl: func(context.Context, ...string) ([]byte, error) {
+				return []byte("Version=245.4\nLoadState=loaded\nActiveState=inactive\n"), nil
+			},
+		})
+		require.NoError(t, err)
+		cfg.Components = append(cfg.Components, Component{Name: "nav", Installer: unit})
+	})
+	starts := len(r.app.Starts())
+	r.apply("fast\r\n")
+	r.awaitConfig("the settings are deferred", func(s component.Snapshot) bool { return s.Result == member.Deferred || s.Phase == member.Trial })
+	require.Contains(t, r.robots[0].programs.Config.Load().Status().Reason, "MODE has a carriage return")
+	require.Len(t, r.app.Starts(), starts)
+}

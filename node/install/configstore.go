@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
@@ -23,10 +24,17 @@ import (
 type configStore struct {
 	*robotenv.Store
 	robot map[string]string // the robot's own variables
+	// systemd is nil unless systemd starts the payload or its commands.
+	systemd systemd.VersionFunc
+	log     *slog.Logger
 }
 
 func openConfigStore(component, dir string, robot map[string]string, by Launcher, log *slog.Logger) *configStore {
-	return &configStore{robotenv.Open(dir, spareDir(component, dir, by), log), robot}
+	s := &configStore{Store: robotenv.Open(dir, spareDir(component, dir, by), log), robot: robot, log: log}
+	if command.UsesSystemd(by) {
+		s.systemd = systemd.Version
+	}
+	return s
 }
 
 // spareDir returns a directory that stays writable if the disk is full or read-only, or "" if there is
@@ -64,6 +72,45 @@ func (s *configStore) publish(p Payload, r robotenv.Reader, settings manifest.Se
 // the running payload.
 func (s *configStore) redacting(ctx context.Context, p Payload) context.Context {
 	return redact.NewContext(ctx, s.Redactor(s.of(p)))
+}
+
+// checkRelease defers p, which is in dir, if systemd would reject one of its variables. It never defers
+// a rollback.
+func (s *configStore) checkRelease(ctx context.Context, dir string, p Payload) error {
+	if s.systemd == nil || p.Rollback {
+		return nil
+	}
+	settings, _ := settingsIn(dir, manifest.Settings{Env: s.robot}) // the start or a probe reports unreadable settings
+	return s.check(ctx, variables(settings, s.of(p), nil))
+}
+
+func (s *configStore) check(ctx context.Context, env []string) error {
+	if _, omitted := systemd.Environment(ctx, env, s.systemd); omitted != nil {
+		return outcome.Refuse(omitted.Error(), ErrUnable, ErrLater)
+	}
+	return nil
+}
+
+// environmentFile formats env for systemd. An installed release must start even if systemd rejects a
+// variable, for example one that was added to robot.yaml, so that only causes a warning.
+func (s *configStore) environmentFile(ctx context.Context, env []string) string {
+	file, omitted := systemd.Environment(ctx, env, s.systemd)
+	if omitted != nil {
+		s.log.Warn("the program starts without some of its variables", "err", omitted)
+	}
+	return file
+}
+
+// CheckValues returns an error that wraps ErrLater if a driver cannot pass these values of the fleet
+// configuration to its payload. The error names the variables, but quotes no value. CheckValues may be
+// called from any goroutine.
+func CheckValues(ctx context.Context, driver Driver, values map[string]string) error {
+	d, ok := driver.(configured)
+	if !ok || d.configs().systemd == nil {
+		return nil
+	}
+	c := robotenv.Config{Values: values}.Without(d.configs().robot)
+	return d.configs().check(ctx, variables(manifest.Settings{}, c, nil))
 }
 
 // variablesIn implements Configurable for the release in dir.

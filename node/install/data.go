@@ -67,6 +67,14 @@ func (d *Data) Find(context.Context) (Found, error) {
 	return f, nil
 }
 
+// Install prepares p's slot, and checks that its variables can reach the reload command and the probes.
+func (d *Data) Install(ctx context.Context, p Payload) error {
+	if err := d.slots.Install(ctx, p); err != nil {
+		return err
+	}
+	return d.config.checkRelease(ctx, d.SlotDir(p.Slot), p)
+}
+
 // Activate points the link "current" to p's slot and runs the reload command. If the command fails,
 // Activate restores the link and runs the command again.
 func (d *Data) Activate(ctx context.Context, p Payload, back bool) error {

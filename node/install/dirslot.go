@@ -259,7 +259,7 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
-	if err := d.checkHost(l); err != nil {
+	if err := cmp.Or(d.checkHost(l), d.config.checkRelease(ctx, l.dir, p)); err != nil {
 		return err
 	}
 	d.hideComposeFiles()

@@ -195,7 +195,7 @@ func (d *Script) status(ctx context.Context) (ScriptStatus, error) {
 
 // Install runs the script's "install" subcommand.
 func (d *Script) Install(ctx context.Context, p Payload) error {
-	if err := hideSettings(d.SlotDir(p.Slot)); err != nil {
+	if err := cmp.Or(hideSettings(d.SlotDir(p.Slot)), d.config.checkRelease(ctx, d.SlotDir(p.Slot), p)); err != nil {
 		return err
 	}
 	_, err := d.Call(ctx, VerbInstall, p)

@@ -76,6 +76,7 @@ func NewUnit(cfg UnitConfig) (*Unit, error) {
 		SpareDir:    spareDir(s.component, s.dir, cfg.Launcher),
 		RunningSlot: func() (update.Slot, bool) { return d.read(linkRunning) },
 	})
+	d.config.systemd = d.supervisor.SystemdVersion
 	return d, nil
 }
 
@@ -122,7 +123,7 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
-	if err := d.checkHost(ctx, p); err != nil {
+	if err := cmp.Or(d.checkHost(ctx, p), d.config.checkRelease(ctx, d.SlotDir(p.Slot), p)); err != nil {
 		return err
 	}
 	if s.User != "" || s.Groups != nil || s.Devices != nil {
@@ -251,7 +252,7 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 		env = append(env, command.Unset(append([]string{home}, unbufferedOutput...), append(own.Env, env...))...)
 	}
 	fallback := cmp.Or(killSignal(s, []string{"run"}, d.SlotDir(p.Slot)), killSignal(s, []string{"sh", "-c", own.ExecStart}, d.SlotDir(p.Slot)))
-	return errors.Join(uncreated, unread, err, d.supervisor.WriteEnvironment(env), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
+	return errors.Join(uncreated, unread, err, d.supervisor.WriteEnvironment(d.config.environmentFile(ctx, env)), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
 }
 
 // chownIfRoot makes the named user the owner of each of the given folders that root still owns.

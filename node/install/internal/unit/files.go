@@ -162,10 +162,20 @@ func Files(component, unit string) []string {
 	return []string{filepath.Join(dropIns, dropInFile), allowedOf(unit), "starling-" + component + ".target", filepath.Join(dropIns, limitsFile)}
 }
 
-// WriteEnvironment writes the unit's environment file. Only systemd needs to read it. If the disk is
-// full or read-only, it writes a second file to SpareDir, which overrides the first.
-func (u *Supervisor) WriteEnvironment(env []string) error {
-	files := [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), systemd.Environment(env)}}
+// SystemdVersion is a systemd.VersionFunc that also works without root.
+func (u *Supervisor) SystemdVersion(ctx context.Context) (int, error) {
+	out, err := u.Systemctl(ctx, "show", "--property=Version")
+	if err != nil {
+		return 0, err
+	}
+	return systemd.ParseVersion(ParseState(string(out))["Version"])
+}
+
+// WriteEnvironment writes a result of systemd.Environment to the unit's environment file. Only systemd
+// needs to read it. If the disk is full or read-only, it writes a second file to SpareDir, which
+// overrides the first.
+func (u *Supervisor) WriteEnvironment(environment string) error {
+	files := [][2]string{{filepath.Base(EnvironmentFile(u.Dir)), environment}}
 	_, err := writeAll(u.Dir, files, 0o600)
 	switch {
 	case u.SpareDir == "":

@@ -38,17 +38,18 @@ type Service struct {
 
 // A ServiceSpec describes what a Service runs.
 type ServiceSpec struct {
-	Component  string
-	Dir        string // the slot, which is also the working directory
-	Argv, Env  []string
-	LogFile    string
-	Grace      time.Duration     // from SIGTERM to SIGKILL
-	StopScript string            // shell commands that run before systemd signals the payload
-	Properties []string          // in systemd-run's syntax
-	Overrides  map[string]string // properties from the robot's configuration
-	Account    command.Account
-	Settings   manifest.Settings
-	Devices    []string // those of Settings.Devices that are present
+	Component   string
+	Dir         string // the slot, which is also the working directory
+	Argv        []string
+	Environment string // a result of systemd.Environment
+	LogFile     string
+	Grace       time.Duration     // from SIGTERM to SIGKILL
+	StopScript  string            // shell commands that run before systemd signals the payload
+	Properties  []string          // in systemd-run's syntax
+	Overrides   map[string]string // properties from the robot's configuration
+	Account     command.Account
+	Settings    manifest.Settings
+	Devices     []string // those of Settings.Devices that are present
 }
 
 // Start starts the service and returns its state. If systemd refuses to start the service and the
@@ -57,7 +58,7 @@ type ServiceSpec struct {
 // release's program itself.
 func (u Service) Start(ctx context.Context, spec ServiceSpec) (State, error) {
 	name := u.Name
-	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Env)
+	files, err := systemd.WriteFiles(name, serviceScript, spec.Argv, spec.Environment)
 	marks, unmarked := u.markProperties(spec)
 	if err := cmp.Or(err, unmarked); err != nil {
 		return nil, outcome.Refuse("write the service files: "+err.Error(), outcome.ErrUnable)

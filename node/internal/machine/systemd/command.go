@@ -116,7 +116,13 @@ type property struct {
 // exits, so that systemd keeps the exit status. The service never enters the failed state, so a
 // failing probe does not make the system "degraded".
 func (c *Command) start(ctx context.Context, m *manager, p *pipes) error {
-	files, err := WriteFiles(c.Unit, "", c.Argv, c.Env)
+	environment, omitted := Environment(ctx, c.Env, Version)
+	if omitted != nil { // a rollback script or an alert command must still run
+		if _, err := fmt.Fprintf(p.theirs[2], "starling: variable not set: %v\n", omitted); err != nil {
+			return err
+		}
+	}
+	files, err := WriteFiles(c.Unit, "", c.Argv, environment)
 	if err != nil {
 		return err
 	}

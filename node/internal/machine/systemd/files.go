@@ -5,8 +5,6 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"regexp"
-	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 )
@@ -14,23 +12,6 @@ import (
 // RunDir holds the files of transient services. It is writable even if the disk is full or
 // read-only, and is empty after a reboot.
 const RunDir = "/run/starling-services"
-
-var (
-	// variable matches an assignment to a name that systemd accepts.
-	variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*=`)
-	quoted   = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "`", "\\`", "$", `\$`)
-)
-
-// Environment formats env as an EnvironmentFile (systemd.exec(5)).
-func Environment(env []string) string {
-	var out strings.Builder
-	for _, kv := range env {
-		if name, value, _ := strings.Cut(kv, "="); variable.MatchString(kv) {
-			out.WriteString(name + `="` + quoted.Replace(value) + "\"\n")
-		}
-	}
-	return out.String()
-}
 
 // Shell runs the Script of a service.
 const Shell = "/bin/sh"
@@ -49,15 +30,15 @@ func FilesOf(unit string) Files {
 }
 
 // WriteFiles writes the script and the environment file of a service. The script runs the shell
-// lines given as first, and then executes argv.
-func WriteFiles(unit, first string, argv, env []string) (Files, error) {
+// lines given as first, and then executes argv. environment is a result of Environment.
+func WriteFiles(unit, first string, argv []string, environment string) (Files, error) {
 	script := first + "exec"
 	for _, word := range argv {
 		script += " " + human.ShellQuote(word)
 	}
 	f := FilesOf(unit)
 	return f, cmp.Or(
-		os.MkdirAll(RunDir, 0o711), os.WriteFile(f.Environment, []byte(Environment(env)), 0o600), os.WriteFile(f.Script, []byte(script+"\n"), 0o644),
+		os.MkdirAll(RunDir, 0o711), os.WriteFile(f.Environment, []byte(environment), 0o600), os.WriteFile(f.Script, []byte(script+"\n"), 0o644),
 		os.Chmod(RunDir, 0o711), os.Chmod(f.Script, 0o644), // the service's user needs access, regardless of the umask
 	)
 }

@@ -127,11 +127,11 @@ func Version(ctx context.Context) (int, error) {
 	if err := m.conn.Object(destination, managerPath).StoreProperty(destination+".Manager.Version", &text); err != nil {
 		return 0, fmt.Errorf("%w: %v", ErrManager, err)
 	}
-	return parseVersion(text)
+	return ParseVersion(text)
 }
 
-// parseVersion reads "252.39-1~deb12u1", "v243.4-1.fc31" and "systemd 215".
-func parseVersion(text string) (int, error) {
+// ParseVersion reads "252.39-1~deb12u1", "v243.4-1.fc31" and "systemd 215".
+func ParseVersion(text string) (int, error) {
 	numbers := strings.FieldsFunc(text, func(r rune) bool { return r < '0' || r > '9' })
 	if len(numbers) == 0 {
 		return 0, fmt.Errorf("%w: cannot parse version %q", ErrManager, text)

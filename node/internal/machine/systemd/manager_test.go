@@ -10,11 +10,11 @@ import (
 
 func TestVersionsOfDistributions(t *testing.T) {
 	for text, want := range map[string]int{"252.39-1~deb12u1": 252, "v243.4-1.fc31": 243, "systemd 215": 215, "237": 237} {
-		got, err := parseVersion(text)
+		got, err := ParseVersion(text)
 		require.NoError(t, err, text)
 		require.Equal(t, want, got, text)
 	}
-	_, err := parseVersion("unknown")
+	_, err := ParseVersion("unknown")
 	require.ErrorIs(t, err, ErrManager)
 }
 

@@ -44,10 +44,19 @@ func (d *driver) Find(ctx context.Context) (install.Found, error) {
 }
 
 // Install resolves the robot's values, so that a document that it cannot use fails before the switch.
-func (d *driver) Install(_ context.Context, p install.Payload) error {
+// It defers values that cannot reach a program on this robot.
+func (d *driver) Install(ctx context.Context, p install.Payload) error {
 	v, err := d.sv.load(p.Slot, true)
 	d.sv.slots[p.Slot].Store(v)
-	return err
+	if err != nil || p.Rollback {
+		return err
+	}
+	for _, r := range d.sv.Programs.Components {
+		if err := install.CheckValues(ctx, r.Driver(), v.of(r.Name()).plain); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Activate switches to a slot and restarts the programs whose values change. Like a program's own
