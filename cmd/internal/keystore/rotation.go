@@ -103,20 +103,29 @@ func (s *Store) Ensure(h swarmdir.Dir, role, path string) (envelope.Key, error) 
 	if !safefile.Missing(path) {
 		return PublicKey(path)
 	}
+	key, err := NewKey()
+	if err != nil {
+		return envelope.Key{}, err
+	}
+	return envelope.KeyOf(key), s.Save(h, role, path, key)
+}
+
+// Save writes a new key to path, encrypted with the same passphrase as the other keys. It refuses to
+// replace a file.
+func (s *Store) Save(h swarmdir.Dir, role, path string, key ed25519.PrivateKey) error {
 	ask := s.NewPassphrase
 	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
 		ask = func() ([]byte, error) { return s.operatorPassphrase(h) }
 	}
 	p, err := ask()
 	if err != nil {
-		return envelope.Key{}, err
+		return err
 	}
-	key, err := Generate(path, role, p)
-	if err != nil {
-		return envelope.Key{}, err
+	if !safefile.Missing(path) { // another command has created it during a prompt
+		return fmt.Errorf("save the new key as %s: %w", path, fs.ErrExist)
 	}
 	s.Passphrase = p
-	return envelope.KeyOf(key), nil
+	return writeKey(path, role, key, p)
 }
 
 // Secrets are encrypted for the owners' keys, in files that may be anywhere. A key rotation therefore

@@ -298,18 +298,31 @@ func BuilderKey(path string) (ed25519.PrivateKey, error) {
 
 // Generate creates a key and writes it to path, sealed under passphrase.
 func Generate(path, role string, passphrase []byte) (ed25519.PrivateKey, error) {
+	key, err := NewKey()
+	if err != nil {
+		return nil, err
+	}
+	return key, writeKey(path, role, key, passphrase)
+}
+
+// NewKey generates a key in memory.
+func NewKey() (ed25519.PrivateKey, error) {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return nil, fmt.Errorf("generate a key: %w", err)
 	}
+	return key, nil
+}
+
+func writeKey(path, role string, key ed25519.PrivateKey, passphrase []byte) error {
 	data, err := trust.SealKey(key, role, passphrase)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return nil, fmt.Errorf("generate a key: %w", err)
+		return fmt.Errorf("generate a key: %w", err)
 	}
-	return key, safefile.Write(path, data, 0o600)
+	return safefile.Write(path, data, 0o600)
 }
 
 // ReadFile returns the content of a key file without decrypting it.

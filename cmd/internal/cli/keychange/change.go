@@ -45,6 +45,9 @@ type Change struct {
 	stolen bool
 	// renewRoot extends the validity of the root even if no key changes.
 	renewRoot bool
+	// submitted means that the change was written to a draft or sent to the swarm. It may then take
+	// effect even if the command fails.
+	submitted bool
 	// Confirmed is called after the user has confirmed the change, before it is signed. It may be nil.
 	Confirmed func() error
 }
@@ -147,7 +150,9 @@ func (a *Change) propose(ctx context.Context) error {
 	if a.stolen {
 		then = " --stolen"
 	}
-	return cosign.HandOver(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
+	err = cosign.HandOver(d, r, file, "starling key publish "+human.ShellQuote(file)+then)
+	a.submitted = !safefile.Missing(file)
+	return err
 }
 
 // removesSigner reports whether the change removes a key that may have signed the swarm's current
@@ -273,6 +278,7 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 			return err
 		}
 	}
+	a.submitted = true
 	if a.removesSigner(r) || among(was) < 0 {
 		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
 		err = Rebootstrap(ctx, a.Operator, node.Successors{

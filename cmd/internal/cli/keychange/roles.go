@@ -2,6 +2,8 @@ package keychange
 
 import (
 	"context"
+	"crypto/ed25519"
+	"os"
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -85,8 +87,10 @@ func Rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 	if err != nil {
 		return err
 	}
-	for _, name := range slices.Compact(roles) {
-		if next, err := keystore.PublicKey(a.Home.NextKeyFile(name)); err != nil {
+	fresh := map[string]ed25519.PrivateKey{} // by role
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(roles))) {
+		next, err := keystore.PublicKey(a.Home.NextKeyFile(name))
+		if err != nil {
 			return err
 		} else if a.people.HasRole(next) {
 			return a.finish(ctx, &Result{Changes: []string{}, Text: "the swarm had already accepted the previous key rotation, and this laptop now uses the new key too"})
@@ -95,11 +99,39 @@ func Rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 		if err != nil {
 			return err
 		}
-		key, err := c.Keys().Ensure(a.Home, name, a.Home.NextKeyFile(name))
-		if err != nil {
-			return err
+		if next.IsZero() {
+			if fresh[name], err = keystore.NewKey(); err != nil {
+				return err
+			}
+			next = envelope.KeyOf(fresh[name])
 		}
-		a.people.Replace(old, key)
+		a.people.Replace(old, next)
 	}
-	return a.propose(ctx)
+	return a.proposeWithKeys(ctx, fresh)
+}
+
+// proposeWithKeys is propose for a change that introduces new keys. Their files mark a rotation as
+// incomplete, so they are written only after the confirmation, and are removed if the change then fails
+// before a draft or the swarm may depend on them.
+func (a *Change) proposeWithKeys(ctx context.Context, byRole map[string]ed25519.PrivateKey) error {
+	var saved []string
+	a.Confirmed = func() error {
+		for role, key := range byRole {
+			path := a.Home.NextKeyFile(role)
+			if err := a.c.Keys().Save(a.Home, role, path, key); err != nil {
+				return err
+			}
+			saved = append(saved, path)
+		}
+		return nil
+	}
+	err := a.propose(ctx)
+	if !a.submitted {
+		for _, path := range saved {
+			if err := os.Remove(path); err != nil {
+				a.c.Note("warning: cannot remove the unused key: %v", err)
+			}
+		}
+	}
+	return err
 }
