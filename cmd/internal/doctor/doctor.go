@@ -29,7 +29,13 @@ type Measurements struct {
 	Invite *join.Invite
 	Trial  bool
 	Now    time.Time
+	// OS is the runtime.GOOS of the machine that has measured, or empty if it is unknown.
+	OS string
 }
+
+// LocalNetworkHint names the permission that macOS 15 and later requires of a launch agent. Without it,
+// connections to the local subnet fail with "no route to host".
+const LocalNetworkHint = "on macOS, allow starling in System Settings > Privacy & Security > Local Network"
 
 // Joined reports whether the measurements come from a node that takes part in its swarm.
 func (m *Measurements) Joined() bool { return m.Status != nil && m.Status.Joined }

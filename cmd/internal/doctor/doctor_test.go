@@ -192,3 +192,11 @@ func TestDiagnose(t *testing.T) {
 		})
 	}
 }
+
+func TestNoRouteOnMacOSNamesThePermission(t *testing.T) {
+	m := healthy()
+	paths(func(p *node.CheckupPath) { offline(p); p.Outbound.Control = node.CheckupNoRoute }, 1, 2, 3)(m)
+	require.NotContains(t, fmt.Sprint(Diagnose(m)), "Local Network")
+	m.OS = "darwin"
+	require.Contains(t, fmt.Sprint(Diagnose(m)), "Local Network")
+}

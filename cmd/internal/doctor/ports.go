@@ -119,6 +119,9 @@ func (r *report) addUnreachable(p node.CheckupPath, alone bool) {
 	case p.Peer.Online:
 		hint = "other members reach " + names + ", or did until a moment ago: turn off client isolation on the access point, and check the routes and firewalls between the networks"
 	}
+	if r.OS == "darwin" && p.Outbound.Control == node.CheckupNoRoute {
+		hint = LocalNetworkHint + "; otherwise " + hint
+	}
 	r.add(Ports, severity, "unreachable", p.Peer, hint, "%s cannot reach "+names+": %s", r.self.ID, cause)
 }
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"runtime"
 	"strings"
 	"time"
 
@@ -62,6 +63,9 @@ are errors, and 7 if the node is not running or has not joined.`,
 		Args: cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			m := &doctor.Measurements{Now: time.Now(), Trial: invite != ""}
+			if c.Addr == "" { // otherwise the node may run on another machine
+				m.OS = runtime.GOOS
+			}
 			var id member.ID
 			var err error
 			switch {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"runtime"
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -96,8 +97,12 @@ func (rc *Client) WhyNoResponse(id member.ID) error {
 }
 
 // WhyUnreachable returns a short explanation for users of why a connection to an address failed.
-func WhyUnreachable(err error) string {
+func WhyUnreachable(err error) string { return whyUnreachable(runtime.GOOS, err) }
+
+func whyUnreachable(goos string, err error) string {
 	switch {
+	case goos == "darwin" && errors.Is(err, syscall.EHOSTUNREACH): // also the result of local network privacy
+		return "is unreachable from this network, or macOS denies access (System Settings > Privacy & Security > Local Network)"
 	case errors.Is(err, p2p.ErrBusy):
 		return "is busy with other connections"
 	case errors.Is(err, p2p.ErrNoCircuit):
