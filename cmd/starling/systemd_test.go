@@ -21,15 +21,17 @@ import (
 )
 
 // fakeSystemctl runs the units in $STARLING_TEST_ROOT/etc/systemd/system as processes. It
-// implements only what "join --service" needs.
+// implements only what "join --service" and "agent --service" need.
 func fakeSystemctl() {
 	root := os.Getenv("STARLING_TEST_ROOT")
-	args := os.Args[1:]
+	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool { return arg == "--system" || arg == "--quiet" })
 	fmt.Fprintln(openLog(root), strings.Join(args, " "))
 	unit := args[len(args)-1]
 	var err error
 	switch args[0] {
-	case "daemon-reload":
+	case "daemon-reload", "reset-failed":
+	case "disable":
+		err = os.RemoveAll(filepath.Join(root, "run", unit+".enabled"))
 	case "enable":
 		err = os.WriteFile(filepath.Join(root, "run", unit+".enabled"), nil, 0o600)
 	case "start":
@@ -126,8 +128,15 @@ func fakeBusctl() {
 	fmt.Println(string(data))
 }
 
-// startUnit runs the unit's ExecStart. For Type=notify it waits for READY=1.
+// startUnit runs the unit's ExecStart. For Type=notify it waits for READY=1. If the file
+// run/fail-once exists, it removes that file and fails instead.
 func startUnit(root, unit string) error {
+	if unitPid(root, unit) > 0 {
+		return nil
+	}
+	if os.Remove(filepath.Join(root, "run", "fail-once")) == nil {
+		return fmt.Errorf("job for %s failed", unit)
+	}
 	keys := unitKeys(root, unit)
 	argv := strings.Fields(keys["ExecStart"])
 	if len(argv) == 0 {
@@ -144,7 +153,10 @@ func startUnit(root, unit string) error {
 	}
 	cmd := exec.Command(argv[0], argv[1:]...)
 	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = log, log, &syscall.SysProcAttr{Setsid: true}
-	cmd.Env = append(os.Environ(), "NOTIFY_SOCKET="+filepath.Join(root, "run", "notify"))
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(kv string) bool { return strings.HasPrefix(kv, "STARLING_PASSPHRASE=") })
+	if keys["Type"] == "notify" {
+		cmd.Env = append(cmd.Env, "NOTIFY_SOCKET="+filepath.Join(root, "run", "notify"))
+	}
 	if err := cmd.Start(); err != nil {
 		return err
 	}

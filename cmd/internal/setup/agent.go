@@ -37,10 +37,14 @@ type AgentService struct {
 // A manager controls one service of systemd or launchd.
 type manager interface {
 	definition(argv []string, unattended bool) string
-	// start starts the service from its current definition. The service is not running.
-	start(ctx context.Context, unattended bool) error
+	// unattended returns the argument with which a definition was made.
+	unattended(definition string) bool
+	// register makes the service manager use the current definition.
+	register(ctx context.Context, unattended bool) error
+	// start starts the registered service, which is not running.
+	start(ctx context.Context) error
 	stop(ctx context.Context) error
-	// disable undoes the effects of start that outlast stop.
+	// disable undoes the effects of register that outlast stop.
 	disable(ctx context.Context) error
 	// Running reports whether the service's process exists.
 	Running(ctx context.Context) (bool, error)
@@ -81,7 +85,10 @@ func (s *AgentService) Start(ctx context.Context, argv []string, unattended bool
 	if err := safefile.Write(s.File, []byte(s.definition(argv, unattended)), 0o644); err != nil {
 		return fmt.Errorf("install the service: %w", err)
 	}
-	return s.start(ctx, unattended)
+	if err := s.register(ctx, unattended); err != nil {
+		return err
+	}
+	return s.start(ctx)
 }
 
 // Stop stops the service if it is installed, and returns when its process has exited.
@@ -169,18 +176,22 @@ func (s systemdService) systemctl(ctx context.Context, args ...string) error {
 	return err
 }
 
-func (s systemdService) start(ctx context.Context, unattended bool) error {
+func (systemdService) unattended(definition string) bool {
+	return ParseProperties(definition)["Restart"] != "no"
+}
+
+func (s systemdService) register(ctx context.Context, unattended bool) error {
 	verb := "disable"
 	if unattended {
 		verb = "enable"
 	}
-	for _, args := range [][]string{{"daemon-reload"}, {verb, s.unit}, {"start", s.unit}} {
-		if err := s.systemctl(ctx, args...); err != nil {
-			return err
-		}
+	if err := s.systemctl(ctx, "daemon-reload"); err != nil {
+		return err
 	}
-	return nil
+	return s.systemctl(ctx, verb, s.unit)
 }
+
+func (s systemdService) start(ctx context.Context) error { return s.systemctl(ctx, "start", s.unit) }
 
 func (s systemdService) stop(ctx context.Context) error { return s.systemctl(ctx, "stop", s.unit) }
 
@@ -244,7 +255,14 @@ func (s launchdService) definition(argv []string, unattended bool) string {
 
 func (s launchdService) target() string { return s.domain + "/" + s.label }
 
-func (s launchdService) start(ctx context.Context, _ bool) error {
+func (launchdService) unattended(definition string) bool {
+	return strings.Contains(definition, "<key>KeepAlive</key>")
+}
+
+// register does nothing, because launchd reads the definition at each start and login.
+func (launchdService) register(context.Context, bool) error { return nil }
+
+func (s launchdService) start(ctx context.Context) error {
 	if err := os.WriteFile(s.log, nil, 0o600); err != nil { // launchd never shortens the log
 		return fmt.Errorf("create the log: %w", err)
 	}

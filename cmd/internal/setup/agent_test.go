@@ -41,6 +41,9 @@ func TestAgentServiceWithLaunchd(t *testing.T) {
 		require.NoError(t, xml.Unmarshal(data, &job))
 		require.Equal(t, argv, job.Argv)
 		require.Equal(t, unattended, strings.Contains(string(data), "KeepAlive"))
+		backup, err := s.BackUp(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, unattended, backup.Unattended)
 	}
 	running, err := s.Running(t.Context())
 	require.NoError(t, err)

@@ -35,6 +35,7 @@ const (
 	ConfigFile     = "/etc/starling/" + swarmdir.RobotFile
 	StateDir       = "/var/lib/starling"
 	unitDir        = "/etc/systemd/system"
+	programDir     = "/usr/local/bin" // for programs that no package has installed
 )
 
 // Machine is the system of a robot, as far as "starling join --service" and "starling adopt" change

@@ -189,7 +189,7 @@ func (m Machine) installedPath(path string) (string, error) {
 	if stays {
 		return path, nil
 	}
-	to := filepath.Join(m.Path("/usr/local/bin"), filepath.Base(path))
+	to := filepath.Join(m.Path(programDir), filepath.Base(path))
 	data, err := os.ReadFile(path)
 	if err != nil {
 		return "", fmt.Errorf("copy %s to %s: %w", path, to, err)

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/doctor"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -108,12 +109,16 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 		}
 		defer forget()
 	}
+	previous, err := s.BackUp(ctx)
+	if err != nil {
+		return err
+	}
 	if err = s.Start(ctx, argv, unattended); err == nil {
 		err = s.awaitNode(ctx, cl)
 	}
 	if err != nil {
-		if left := s.Remove(context.WithoutCancel(ctx)); left != nil {
-			c.Note("warning: cannot remove %s: %v", s.File, left)
+		if left := s.restore(context.WithoutCancel(ctx), previous, self, cl); left != nil {
+			c.Note("warning: cannot restore the previous state of %s: %s", s.Name, problem.Of(left).Reason)
 		}
 		return err
 	}
@@ -124,11 +129,36 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 		} else {
 			c.Print("The passphrase is not stored. After a reboot, run this command again.")
 		}
+		if runtime.GOOS == "darwin" && c.Machine.UID != 0 { // system services need no permission
+			c.Hint("%s; otherwise the service reaches no robot on the local network", doctor.LocalNetworkHint)
+		}
 		if s.Linger != "" {
 			c.Hint("the node stops when you log out; to keep it running, run: %s", s.Linger)
 		}
 		c.Hint("to stop the node, run: starling agent stop%s", c.DirFlag(s.home))
 	})
+}
+
+// restore undoes a failed start. If the previous service was running, it runs again afterwards.
+func (s *agentService) restore(ctx context.Context, previous *setup.AgentBackup, self string, cl *api.Client) error {
+	if err := previous.Restore(ctx); err != nil || !previous.Running {
+		return err
+	}
+	if !previous.Unattended {
+		forget, err := s.lendKey(ctx, self)
+		if err != nil {
+			return err
+		}
+		defer forget()
+	}
+	if err := previous.Start(ctx); err != nil {
+		return err
+	}
+	if err := s.awaitNode(ctx, cl); err != nil {
+		return err
+	}
+	s.c.Note("The previous service is running again.")
+	return nil
 }
 
 // checkCanStart returns an error if the node's files are unusable, or if it runs outside the service.

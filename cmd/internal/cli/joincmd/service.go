@@ -44,6 +44,21 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err := m.CheckWatchdog(o.watchdog); err != nil {
 		return err
 	}
+	previous, err := m.BackUpNode(ctx)
+	if err != nil {
+		return err
+	}
+	started := false
+	defer func() {
+		if started {
+			return
+		}
+		if changed, err := previous.Restore(context.WithoutCancel(ctx)); err != nil {
+			c.Note("warning: cannot restore the previous service: %v", err)
+		} else if changed {
+			c.Note("restored the previous service")
+		}
+	}()
 	argv, err := m.Command()
 	if err != nil {
 		return err
@@ -88,6 +103,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	if err := m.Start(ctx); err != nil {
 		return err
 	}
+	started = true
 	if !m.AllowsBBR() {
 		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; to see the reason, run: journalctl -u %s", setup.BBRUnit)
 	}
