@@ -196,7 +196,7 @@ func (s *agentService) checkPassphraseFile() (string, error) {
 	switch info, err := os.Stat(file); {
 	case err != nil:
 		return "", fmt.Errorf("read the passphrase: %w", err)
-	case !info.Mode().IsRegular() || strings.HasPrefix(file, "/dev/"):
+	case !info.Mode().IsRegular() || strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/"):
 		return "", problem.New(api.Usage, "use a regular file, or omit --passphrase-file", "the service cannot read the passphrase from %s", file)
 	case info.Mode().Perm()&0o077 != 0:
 		s.c.Note("warning: other users can read the passphrase; run: chmod 600 %s", human.ShellQuote(file))
