@@ -43,3 +43,8 @@ func TestMoreMetricsThanANodeStores(t *testing.T) {
 	c := &config.Config{Measure: config.Measure{Sources: slices.Repeat([]config.Source{source}, 33)}}
 	require.Contains(t, configWarnings(c)[0], "picks 66 metrics, but a node stores at most 64")
 }
+
+func TestRetiredTeamsConnectorCausesAWarning(t *testing.T) {
+	c := &config.Config{Alerts: config.Alerts{Webhook: "https://acme.webhook.office.com/webhookb2/x"}}
+	require.Contains(t, configWarnings(c)[0], "Workflows")
+}
