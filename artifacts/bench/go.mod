@@ -198,5 +198,6 @@ require (
 	modernc.org/mathutil v1.5.0 // indirect
 	modernc.org/memory v1.5.0 // indirect
 	modernc.org/sqlite v1.21.1 // indirect
+	pault.ag/go/debian v0.19.0 // indirect
 	zombiezen.com/go/sqlite v0.13.1 // indirect
 )

@@ -154,7 +154,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 
 // hasEmptySettings reports whether v has a settings file that sets nothing.
 func hasEmptySettings(v bundle.VariantSpec) bool {
-	return strings.TrimSpace(string(v.Settings)) == "{}" && v.Measure == nil
+	return strings.TrimSpace(string(v.Settings)) == "{}" && v.Measure == nil && v.Packages == nil
 }
 
 // buildSpec returns the build that the flags request, completed by lookUpHistory.
