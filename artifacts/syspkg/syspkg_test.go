@@ -58,8 +58,8 @@ func TestCompare(t *testing.T) {
 	with := func(change func(*Package)) Package { p := linked; change(&p); return p }
 	library, version := map[string]string{"libproj.so.25": "/usr/lib"}, func(v string) map[string]string { return map[string]string{"libproj25": v} }
 	for name, c := range map[string]struct {
-		Package
-		System
+		pkg     Package
+		system  System
 		state   State
 		command string
 	}{
@@ -76,10 +76,10 @@ func TestCompare(t *testing.T) {
 		"no dpkg, missing": {linked, System{}, Missing, ""},
 		"no dpkg, no file": {Package{Name: "gpsd", Listed: true}, System{}, Unchecked, ""},
 	} {
-		got := Compare(Record{Packages: []Package{c.Package}}, c.System)
+		got := Compare(Record{Packages: []Package{c.pkg}}, c.system)
 		require.Equal(t, c.state, got.Packages[0].State, name)
 		require.Equal(t, c.command, got.Command(), name)
-		require.Equal(t, !c.Dpkg, strings.Contains(strings.Join(got.Differences(), ""), NoDpkg), name)
+		require.Equal(t, !c.system.Dpkg, strings.Contains(strings.Join(got.Differences(), ""), NoDpkg), name)
 	}
 }
 
