@@ -28,7 +28,7 @@ func TestReleasedSwarmAndSystemPackages(t *testing.T) {
 		s.cli(todays, "release", "sign", star)
 		s.cli(todays, "release", "import", star)
 		s.cli(todays, "rollout", "start", version, "--yes", "--soak", "1s", "--exposure", "1s", "--wave-soak", "0s", "--final-soak", "0s",
-			"--min-healthy", "1s", "--waves", "100%", "--batch", "50%", "--prefetch", "stage")
+			"--min-healthy", "1s", "--waves", "100%", "--batch", "50%", "--prefetch", "all")
 	}
 	start("1.1", "")
 	s.cli(todays, "rollout", "wait", "--for", "done")

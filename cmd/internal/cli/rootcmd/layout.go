@@ -59,7 +59,7 @@ const maxPlainFlags = 10
 var flagTopics = []section{
 	{"Common flags", "version run component with-config config-file file quick careful plan detach overwrite out write"},
 	{"Signing and CI jobs", "signer credential peer wait previous"},
-	{"Release contents", "notes settings variant driver follow-links no-compress"},
+	{"Release contents", "notes settings variant driver follow-links packages-from no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
 	{"Robots and stages", "only canary canary-min waves batch together floor window hold-after replace"},
