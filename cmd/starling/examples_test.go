@@ -14,8 +14,8 @@ import (
 
 // rosStub replaces ROS 2, for which Debian has no Python packages.
 var rosStub = map[string]string{
-	"rclpy/__init__.py": "import time\ndef init(): pass\ndef spin(node):\n    while True:\n        node.tell(); time.sleep(1)\n",
-	"rclpy/node.py": "class Node:\n    def __init__(self, name): pass\n    def create_publisher(self, *_): return self\n    def create_timer(self, *_): pass\n" +
+	"rclpy/__init__.py": "import time\ndef init(): pass\ndef spin(node):\n    while True:\n        node.timer(); time.sleep(1)\n",
+	"rclpy/node.py": "class Node:\n    def __init__(self, name): pass\n    def create_publisher(self, *_): return self\n    def create_timer(self, _, callback): self.timer = callback\n" +
 		"    def get_logger(self): return self\n    def info(self, text): print(text, flush=True)\n    def publish(self, message): assert message.data\n",
 	"std_msgs/__init__.py": "", "std_msgs/msg.py": "class String:\n    def __init__(self, data): self.data = data\n",
 }
