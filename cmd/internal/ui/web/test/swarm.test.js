@@ -186,6 +186,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   mkdirSync(source);
   writeFileSync(join(source, "said"), markup + "\n");
   writeFileSync(join(source, "run"), `#!/bin/sh\ncat "$(dirname "$0")/said"\necho ok > "$STARLING_DATA/health"\nexec sleep 3600\n`, { mode: 0o755 });
+  writeFileSync(join(source, "starling-release.yaml"), "probes: [{name: health, file: health, contains: ok, every: 200ms, fail_after: 2, start_after: 5s}]\n");
   for (const args of [["build", "--version", "1.3", "--run", "run", "-o", source + ".star", source], ["sign", source + ".star"], ["import", source + ".star"]]) {
     await run(["release", ...args], { ...env, STARLING_PASSPHRASE: passphrase });
   }
