@@ -27,8 +27,12 @@ import (
 // the exclusive lock only briefly, and writing proceeds even without the lock.
 const dirLockTimeout = time.Second
 
-// Write replaces a file atomically, and first removes the leftovers of earlier attempts.
+// Write replaces a file atomically, and first removes the leftovers of earlier attempts. It writes
+// directly to a device or pipe, such as /dev/null, which the rename would replace.
 func Write(path string, data []byte, mode fs.FileMode) error {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return os.WriteFile(path, data, mode)
+	}
 	return Replacing(path, HiddenPrefix, func() error { return durable.WriteFile(path, data, mode) })
 }
 

@@ -1,6 +1,8 @@
 package safefile
 
 import (
+	"io"
+	"os"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -17,4 +19,16 @@ func TestAFullStickHoldsNoHalfFile(t *testing.T) {
 	path := filepath.Join(dir, "backup")
 	require.ErrorIs(t, Create(path, make([]byte, 64<<10)), syscall.ENOSPC)
 	require.NoFileExists(t, path)
+}
+
+func TestWriteDoesNotReplaceAPipe(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "pipe")
+	require.NoError(t, syscall.Mkfifo(path, 0o600))
+	reader, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	require.NoError(t, err)
+	defer reader.Close()
+	require.NoError(t, Write(path, []byte("new"), 0o644))
+	data, err := io.ReadAll(reader)
+	require.NoError(t, err)
+	require.Equal(t, "new", string(data))
 }

@@ -2,7 +2,6 @@ package releasecmd
 
 import (
 	"fmt"
-	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -12,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/sbom"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -67,7 +67,7 @@ The same release always gives the same SBOM.`,
 				_, err = c.Out.Write(doc.JSON)
 				return err
 			}
-			if err := os.WriteFile(out, doc.JSON, 0o644); err != nil {
+			if err := safefile.Write(out, doc.JSON, 0o644); err != nil {
 				return fmt.Errorf("write the SBOM: %w", err)
 			}
 			return c.Result(SBOMResult{"starling.sbom/v1", out, cli.NameOf(s.rel), doc.Packages, doc.Warnings}, func() {
