@@ -29,7 +29,7 @@ func (s *System) Check() error {
 		valid = valid && ValidName(name) && (v == "" || CheckVersion(v) == nil)
 	}
 	for library, dir := range s.Libraries {
-		valid = valid && ValidLibrary(library) && path.IsAbs(dir)
+		valid = valid && ValidLibrary(library) && path.IsAbs(dir) && !strings.ContainsAny(dir, `*?[\`) // robots expand Record.Dirs
 	}
 	for library, name := range s.Owners {
 		valid = valid && ValidLibrary(library) && ValidName(name)

@@ -91,6 +91,7 @@ func TestOtherMachinesCannotInjectText(t *testing.T) {
 	}
 	require.Error(t, (&System{Versions: map[string]string{"aa": "1\x1b[2J"}}).Check())
 	require.Error(t, (&System{Owners: map[string]string{"liba.so": "a b"}}).Check())
+	require.Error(t, (&System{Libraries: map[string]string{"liba.so": "/*/*/*"}}).Check())
 }
 
 func TestFormat1StaysReadable(t *testing.T) {
