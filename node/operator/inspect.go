@@ -259,9 +259,11 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 		return fails, needs
 	}
 	advice := "install them on all robots, or add them to the image"
-	query.Packages = []syspkg.Package{{Libraries: names}}
-	if system, err := hostpkg.Inspect(ctx, query, true); native && err == nil && len(system.Owners) > 0 { // RecordPackages reports the error
-		advice = "install them on all robots: sudo apt install " + strings.Join(slices.Compact(slices.Sorted(maps.Values(system.Owners))), " ")
+	if native {
+		query.Packages = []syspkg.Package{{Libraries: names}}
+		if system, err := hostpkg.Inspect(ctx, query, true); err == nil && len(system.Owners) > 0 { // RecordPackages reports the error
+			advice = "install them on all robots: sudo apt install " + strings.Join(slices.Compact(slices.Sorted(maps.Values(system.Owners))), " ")
+		}
 	}
 	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
 }
