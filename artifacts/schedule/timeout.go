@@ -97,10 +97,12 @@ func (f *Fetch) idlePeers() (idle []*source) {
 // if it has not started. By the second deadline, the idle peer could have sent the piece
 // handoverFactor times. The request is then reassigned even if it has started.
 //
-// If the idle peer is handoverFactor times as fast as the current one, the first deadline applies to
-// both. If the piece could not normally be requested from the idle peer, both deadlines are at least
-// the patience. That is the case if it is a seed that has not offered the piece, or if it is on the
-// other side of a network partition while the piece is expected from this side.
+// If the idle peer is a seed that is handoverFactor times as fast as the current peer, the first deadline
+// applies to both. The rates of other peers vary too much with their load for that.
+//
+// If the piece could not normally be requested from the idle peer, both deadlines are at least the
+// patience. That is the case if it is a seed that has not offered the piece, or if it is on the other
+// side of a network partition while the piece is expected from this side.
 func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at time.Time) {
 	req := f.inFlight[piece]
 	// The takeover of a begun piece wastes a chunk. It pays only once the piece delays the download,
@@ -116,7 +118,7 @@ func (f *Fetch) takeoverPeer(piece int, idle []*source) (best Peer, recall, at t
 		case !f.allowed(s, piece, false):
 			often = max(often, f.patience())
 			once = often
-		case rate > 0 && handoverFactor*rate < s.rate:
+		case s.seed && rate > 0 && handoverFactor*rate < s.rate:
 			once, often = need, need
 		}
 		if t := req.since.Add(often); best == "" || t.Before(at) {
