@@ -82,7 +82,7 @@ func (m Machine) readExecStart(ctx context.Context, prog *adoptedUnit) error {
 	out, err := systemTool(ctx, "busctl", "--json=short", "get-property", "org.freedesktop.systemd1", "/org/freedesktop/systemd1/unit/"+busName(prog.unit),
 		"org.freedesktop.systemd1.Service", "ExecStartEx")
 	if err != nil {
-		return problem.New(api.Failed, "check that D-Bus is running: systemctl start dbus", "cannot read ExecStart of %s from systemd: %v", prog.unit, err)
+		return problem.New(api.ProblemOf(err).Code, "check that D-Bus is running: systemctl start dbus", "cannot read ExecStart of %s from systemd: %v", prog.unit, err)
 	}
 	var answer struct {
 		Data [][]json.RawMessage `json:"data"`

@@ -167,7 +167,7 @@ func (m Machine) Start(ctx context.Context) error {
 	for _, unit := range []string{NodeUnit, freezeUnit} {
 		for _, args := range [][]string{{"daemon-reload"}, {"enable", "--quiet", unit}, {"restart", unit}} {
 			if _, err := m.Systemctl(ctx, args...); err != nil {
-				return problem.New(api.Failed, "journalctl -u "+human.ShellQuote(unit)+" -n 20", "%v", err)
+				return problem.New(api.ProblemOf(err).Code, "journalctl -u "+human.ShellQuote(unit)+" -n 20", "%v", err)
 			}
 		}
 	}

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"context"
 	"os"
 	"path/filepath"
 	"testing"
@@ -36,4 +37,10 @@ func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
 			require.Equal(t, c.next, p.Next)
 		})
 	}
+}
+
+func TestStartReportsATimeoutAsOne(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 0)
+	defer cancel()
+	require.Equal(t, api.TimedOut, api.ProblemOf(Machine{}.Start(ctx)).Code)
 }
