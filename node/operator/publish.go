@@ -55,10 +55,14 @@ func (v *Operator) Publish(ctx context.Context, next *trust.Bundle) (*api.Outcom
 }
 
 // publishOwn publishes through the operator's node. That node may respond before a slow mesh has
-// elected a leader, so publishOwn retries while a quorum is reachable.
+// elected a leader, so publishOwn retries while a quorum is reachable. It also retries if a slow node
+// has reached its own time limit while it verified large metadata.
 func (v *Operator) publishOwn(ctx context.Context, next *trust.Bundle) (*api.Outcome, error) {
 	for try := 1; ; try++ {
 		done, err := v.Client.PublishTrust(ctx, next.Encode())
+		if err != nil && api.ProblemOf(err).Code == api.TimedOut && ctx.Err() == nil && try < publishTries {
+			continue
+		}
 		if err != nil || done.Published || try == publishTries {
 			return done, err
 		}

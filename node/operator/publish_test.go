@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"context"
 	"crypto/ed25519"
 	"encoding/json"
 	"fmt"
@@ -127,6 +128,30 @@ func TestPublishWhileTheAgentsRosterIsBeingDecided(t *testing.T) {
 	require.NoError(t, v.Refresh(t.Context()))
 	require.NoError(t, v.PublishChange(t.Context(), operator, nil, roster(3), 3))
 	require.Equal(t, roster(3).Encode(), agent.decided)
+}
+
+func TestPublishRetriesWhenTheAgentReachesItsOwnTimeLimit(t *testing.T) {
+	for timeouts, published := range map[int]bool{publishTries - 1: true, publishTries: false} {
+		v := &Operator{Client: api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+			var out any = node.Status{Self: node.Self{Operator: true}}
+			if q.Method == http.MethodPost {
+				out = api.Outcome{Schema: api.DoneSchema, Published: true}
+				if timeouts--; timeouts >= 0 {
+					out = api.ProblemOf(context.DeadlineExceeded)
+					w.WriteHeader(api.TimedOut.Info().HTTP)
+				}
+			}
+			require.NoError(t, json.NewEncoder(w).Encode(out))
+		}))}
+		defer v.Client.Close()
+		done, err := v.Publish(t.Context(), &trust.Bundle{})
+		if published {
+			require.NoError(t, err)
+			require.True(t, done.Published)
+		} else {
+			require.Equal(t, api.TimedOut, api.ProblemOf(err).Code)
+		}
+	}
 }
 
 func newTestKey(seed byte) ed25519.PrivateKey {
