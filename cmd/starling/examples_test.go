@@ -29,7 +29,7 @@ func TestExamples(t *testing.T) {
 	}
 	work := t.TempDir()
 	require.NoError(t, os.CopyFS(work, os.DirFS("examples")))
-	starling := filepath.Join(work, "starling")
+	starling := filepath.Join(string(buildToday(t)), "starling")
 	output := func(dir string, args ...string) string {
 		cmd := exec.CommandContext(t.Context(), args[0], args[1:]...)
 		cmd.Dir = filepath.Join(work, dir)
@@ -38,11 +38,6 @@ func TestExamples(t *testing.T) {
 		require.NoError(t, err, "%s\n%s", args, out)
 		return string(out)
 	}
-	here, err := os.Getwd()
-	require.NoError(t, err)
-	build := exec.CommandContext(t.Context(), "go", "build", "-o", starling, here)
-	out, err := build.CombinedOutput()
-	require.NoError(t, err, string(out))
 	for name, text := range rosStub {
 		path := filepath.Join(work, "ros", name)
 		require.NoError(t, os.MkdirAll(filepath.Dir(path), 0o755))

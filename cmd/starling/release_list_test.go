@@ -19,14 +19,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 // A swarm whose trust metadata the released build has filled recovers once the laptop is upgraded.
 // Released robots read the shortened list.
 func TestReleasedSwarmRecoversFromFullMetadata(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
-	if released == "" {
-		t.Skipf("%s is not set: bash .ci/promise/check runs this", releasedEnv)
+	if released == "" || os.Getenv("STARLING_LONG") == "" {
+		t.Skip("verifies 1 MiB of metadata many times, which takes minutes: bash .ci/long released runs this")
 	}
 	t.Parallel()
 	todays := buildToday(t)
@@ -179,8 +180,10 @@ func (s *mixed) signOld(prefix string, n int) {
 		require.NoError(s.t, err)
 		b = next
 	}
-	_, err := s.operator.client.PublishTrust(s.t.Context(), b.Encode())
-	require.NoError(s.t, err)
+	// A node that takes long to verify the metadata reports a timeout, and continues to publish it.
+	if _, err := s.operator.client.PublishTrust(s.t.Context(), b.Encode()); err != nil {
+		require.Equal(s.t, api.TimedOut, api.ProblemOf(err).Code, "%v", err)
+	}
 	for _, m := range s.all() {
 		m.until("has the releases", func(*node.Status) bool {
 			all, err := m.client.Releases(s.t.Context())

@@ -16,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	main "github.com/starling-swarm/starling/cmd/starling"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -23,13 +24,8 @@ import (
 // A build is a directory with the programs starling and starlingd.
 type build string
 
-// buildToday builds the programs of this source tree.
-func buildToday(t *testing.T) build {
-	dir := t.TempDir()
-	out, err := exec.CommandContext(t.Context(), "go", "build", "-o", dir, ".", "../starlingd").CombinedOutput()
-	require.NoError(t, err, "%s", out)
-	return build(dir)
-}
+// buildToday returns the programs of this source tree.
+func buildToday(t *testing.T) build { return build(main.Programs(t)) }
 
 // patience is the timeout of each wait. Each step takes seconds, but a loaded machine is slow.
 const patience = 3 * time.Minute

@@ -108,7 +108,7 @@ func (s *mixed) cli(b build, args ...string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(string(b), "starling"), args...)
+	cmd := exec.CommandContext(ctx, filepath.Join(string(b), "starling"), append(args, "--timeout", patience.String())...)
 	cmd.Env = append(os.Environ(), s.env()...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(s.t, err, "%s %q:\n%s", cmd.Path, args, out)

@@ -31,7 +31,7 @@ import (
 // services there.
 func TestMain(m *testing.M) {
 	sealCheaply()
-	testscript.Main(m, map[string]func(){"starling": func() {
+	testscript.Main(removingPrograms{m}, map[string]func(){"starling": func() {
 		thisMachine = setup.Machine{Root: os.Getenv("STARLING_TEST_ROOT")}
 		main()
 	}, "systemctl": fakeSystemctl, "busctl": fakeBusctl, "kms": fakeKMS})
