@@ -123,8 +123,12 @@ func TestRobotsBehindAnAccessPointUseWiredSources(t *testing.T) {
 					return schedule.Wireless
 				})
 				w.nodes[0].x.Hold(im.full(t))
-				_, wait := w.fetch(im, upTo(7)...)
+				// The base starts first. Each robot that reaches the seed before it gets its first pieces there.
+				_, waitForBase := w.fetch(im, 1)
+				synctest.Wait()
+				_, wait := w.fetch(im, upTo(7)[1:]...)
 				wait()
+				waitForBase()
 				require.Less(t, w.copies(im, func(from, to int) bool { return from != wired && to != wired }), 0.5)
 			})
 		})
