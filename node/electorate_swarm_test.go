@@ -91,7 +91,7 @@ func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
 		t.Skip("waits until voters count as dead")
 	}
 	t.Parallel()
-	s := newSwarmFor(t, 6*time.Minute, 6, "1.0.0")
+	s := newSteadySwarm(t, 6, "1.0.0")
 	s.noCanary = true // the canary might be a stopped robot
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	first := s.kill(s.voter(true))

@@ -308,9 +308,11 @@ func TestCrashLoopRollsBackTheSettingsAndNotTheRelease(t *testing.T) {
 	r.awaitRollout(r.apply("fast"), order.Finished)
 	second := r.apply("slow")
 	r.awaitRollout(second, order.Finished)
-	for range 3 {
+	for i := range uint16(3) {
 		starts := len(r.app.Starts())
 		r.app.Crash()
+		// Exits in quick succession count as one.
+		r.awaitConfig("the exit is counted", func(s component.Snapshot) bool { return s.Crashes > i })
 		r.wait("app runs again", func() bool { return len(r.app.Starts()) > starts })
 	}
 	r.awaitMode("fast")

@@ -247,7 +247,7 @@ func (s *swarm) wait(what string, cond func() bool) {
 					}
 				}
 			}
-			require.Fail(s.t, "timed out waiting for: "+what)
+			require.Fail(s.t, "timed out waiting for: "+what, "the operator's status: %s", s.op.Status().Summary)
 		}
 	}
 }
