@@ -1,5 +1,6 @@
 // Package slowtest keeps tests that take several seconds out of a plain "go test ./...". They run if
-// STARLING_SLOW is set, as it is in CI, or if the flag -run selects them.
+// STARLING_SLOW is set, as it is in CI, or if the flag -run selects them. With STARLING_SLOW=0, they
+// are skipped even then.
 package slowtest
 
 import (
@@ -10,8 +11,11 @@ import (
 
 // Enabled reports whether slow tests run.
 func Enabled() bool {
+	if slow := os.Getenv("STARLING_SLOW"); slow != "" {
+		return slow != "0"
+	}
 	run := flag.Lookup("test.run")
-	return os.Getenv("STARLING_SLOW") != "" || run != nil && run.Value.String() != ""
+	return run != nil && run.Value.String() != ""
 }
 
 // Skip skips the calling test unless slow tests run.

@@ -14,7 +14,7 @@ func TestSlowTestsRunOnlyOnRequest(t *testing.T) {
 	for _, c := range []struct {
 		env, run string
 		want     bool
-	}{{"", "", false}, {"1", "", true}, {"", "TestX", true}} {
+	}{{"", "", false}, {"1", "", true}, {"", "TestX", true}, {"0", "TestX", false}} {
 		t.Setenv("STARLING_SLOW", c.env)
 		require.NoError(t, run.Set(c.run))
 		require.Equal(t, c.want, Enabled(), c)
