@@ -29,3 +29,14 @@ func TestTicketsAreBoundInTimeHolderAndNumber(t *testing.T) {
 		require.False(t, all.Redeem(north, oldest))
 	})
 }
+
+// A replayed command must not use up the ticket that its sender has requested since.
+func TestAnOldTicketDoesNotStandForANewOne(t *testing.T) {
+	var tickets Tickets
+	holder := envelope.Key{1}
+	old := tickets.Issue(holder, time.Hour)
+	require.True(t, tickets.Redeem(holder, old))
+	fresh := tickets.Issue(holder, time.Hour)
+	require.False(t, tickets.Redeem(holder, old))
+	require.True(t, tickets.Redeem(holder, fresh))
+}

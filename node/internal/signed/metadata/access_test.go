@@ -1,0 +1,23 @@
+package metadata
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+func TestOnlyVotersAndOperatorsMayPush(t *testing.T) {
+	sy := &Syncer{}
+	sy.Cluster = clustertest.Mixed(t)
+	sy.RPC = &rpc.Client{HasSeat: func(v *verified.View, m *member.Member) bool { return v.Electorate.Has(m.Index) }}
+	clustertest.RequireOnly(t, func(peer envelope.Key) bool {
+		_, err := sy.handlePush(t.Context(), peer, []byte("invalid"))
+		return errors.Is(err, canonical.ErrMalformed)
+	}, clustertest.Person, clustertest.Job, clustertest.Robot)
+}

@@ -1,0 +1,101 @@
+package voter
+
+import (
+	"crypto/ed25519"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+func TestOnlyAPersonsNodeMayRebootstrapOrRaiseTheLevel(t *testing.T) {
+	vt := newVoter(t)
+	vt.Cluster = clustertest.Mixed(t)
+	clustertest.RequireOnly(t, func(peer envelope.Key) bool {
+		a, err := vt.handleRenewal(t.Context(), peer, &renewRequest{})
+		require.NoError(t, err)
+		return a.Refusal != "only an operator may re-bootstrap the swarm"
+	}, clustertest.Person)
+	clustertest.RequireOnly(t, func(peer envelope.Key) bool {
+		_, code, _ := vt.decideLevelRequest(&rollout.State{Roster: order.RosterRef{Epoch: 99}}, peer, order.Level)
+		return code != Refused
+	}, clustertest.Person)
+}
+
+func TestOnlyVotersMayUseRaft(t *testing.T) {
+	vt, c := newVoter(t), clustertest.Mixed(t)
+	rc := &rpc.Client{}
+	vt.Cluster, rc.Cluster, rc.HasSeat = c, c, vt.HasSeat
+	rc.Register(vt.Protocols()...)
+	for _, protocol := range []string{raftProtocol, signProtocol, witnessProtocol.Name} {
+		clustertest.RequireOnly(t, func(peer envelope.Key) bool { return rc.Admit(peer, protocol) == nil }, clustertest.Robot)
+	}
+}
+
+func TestWhenAVoterPermitsASwitch(t *testing.T) {
+	release := clustertest.Ref("1.1.0", 2).Digest
+	for name, c := range map[string]struct {
+		view    func(*verified.View)
+		request func(*order.Armed)
+		refusal string
+	}{
+		"open batch":      {},
+		"frozen":          {view: func(v *verified.View) { v.Halted = true }, refusal: "frozen"},
+		"conflict":        {view: func(v *verified.View) { v.Alarm = "two states" }, refusal: "suspended"},
+		"blocked":         {view: func(v *verified.View) { v.Order.Quarantine = append(v.Order.Quarantine, release) }, refusal: "blocked"},
+		"paused":          {view: func(v *verified.View) { v.Order.Rollout.Status = order.Held }, refusal: "batch is not in progress"},
+		"later batch":     {request: func(a *order.Armed) { a.Robot = 2 }, refusal: "batch is not in progress"},
+		"robot is behind": {request: func(a *order.Armed) { a.Index-- }, refusal: "robot's swarm state is outdated"},
+		"voter is behind": {request: func(a *order.Armed) { a.Index++ }, refusal: "voter's swarm state is outdated"},
+		"other state":     {request: func(a *order.Armed) { a.Order[0]++ }, refusal: "states differ"},
+		"other release":   {request: func(a *order.Armed) { a.Release[0]++ }, refusal: "neither active nor"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			vt, v := newVoter(t), clustertest.View(7, clustertest.InStage(order.Running, order.Canary, "", 1))
+			vt.Selections = func() (none rollout.Selections) { return none }
+			if c.view != nil {
+				c.view(v)
+			}
+			a := &order.Armed{Robot: 1, Generation: 1, Index: 7, Order: v.Order.Digest(), Component: "app", Release: release}
+			if c.request != nil {
+				c.request(a)
+			}
+			why, _ := vt.arbiter.armRefusal(v, a)
+			require.Contains(t, why, c.refusal)
+			require.Equal(t, c.refusal == "", why == "", why)
+		})
+	}
+}
+
+func TestAVoterAcknowledgesOnlyARobotsOwnRequest(t *testing.T) {
+	vt := newVoter(t)
+	vt.Cluster, vt.Selections = clustertest.Mixed(t), func() (none rollout.Selections) { return none }
+	request := func(robot member.Index, signer ed25519.PrivateKey) error {
+		a := &order.Armed{Format: order.ArmFormat, Robot: robot, Component: "app", Empty: true}
+		_, err := vt.arbiter.handleArm(t.Context(), clustertest.Robot, a.Seal(vt.Cluster.View().Swarm).Sign(signer).Encode())
+		return err
+	}
+	own := clustertest.Key(103)
+	require.ErrorIs(t, request(3, own), model.ErrStranger, "this node is not a voter")
+	vt.Cluster.View().Electorate.Voters[0] = order.Voter{Member: 5, Key: vt.Cluster.Key()}
+	require.NoError(t, request(3, own))
+	require.ErrorIs(t, request(2, own), model.ErrStranger)
+	require.ErrorIs(t, request(3, clustertest.Key(66)), envelope.ErrUnsigned)
+}
+
+func TestAVoterConfirmsOneOperatorsRebootstrapAtATime(t *testing.T) {
+	var r Renewal
+	now := time.Now()
+	require.True(t, r.Promise(1, clustertest.Person, now))
+	require.False(t, r.Promise(1, clustertest.Stranger, now))
+	require.True(t, r.Promise(1, clustertest.Stranger, now.Add(renewPromiseTime)))
+}
