@@ -78,7 +78,7 @@ func (t *tree) openLayout(real string) error {
 	}
 	defer root.Close() //nolint:errcheck // open for reading only
 	return t.openLayers(a, func(name string) (*io.SectionReader, error) {
-		f, err := root.OpenFile(filepath.FromSlash(name), os.O_RDONLY|openFlags, 0)
+		f, err := root.OpenFile(filepath.FromSlash(name), os.O_RDONLY|openFlags|largeFile, 0)
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package bundle
+
+const largeFile = 0
