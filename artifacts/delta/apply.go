@@ -43,7 +43,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 	}
 	var total, done int64
 	for i := range p.index.Segments {
-		total += int64(p.index.Segments[i].bytes(m))
+		total += p.index.Segments[i].bytes(m)
 	}
 	d, err := newDecoder()
 	if err != nil {
@@ -61,7 +61,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 				return a, fmt.Errorf("segment %d: %w", i, err)
 			}
 		}
-		if done += int64(s.bytes(m)); progress != nil {
+		if done += s.bytes(m); progress != nil {
 			progress(done, total)
 		}
 	}
@@ -106,7 +106,7 @@ func (p *Pack) segment(i int, old io.ReaderAt, into Slot, w *buffers, a *Applied
 		}
 		rest = rest[r.Bytes:]
 	}
-	w.frame, w.made = resized(w.frame, int(s.Stored)), resized(w.made, s.bytes(into.Manifest()))
+	w.frame, w.made = resized(w.frame, int(s.Stored)), resized(w.made, int(s.bytes(into.Manifest())))
 	if err := readAt(p.r, w.frame, p.frames[i]); err != nil {
 		return err
 	}

@@ -153,7 +153,7 @@ func (b *builder) write(data []byte) error {
 // addPiece queues the chunks in runs for encoding. If the old image contains nothing similar to
 // these chunks, it skips them.
 func (b *builder) addPiece(runs []Run) error {
-	size := int64((&Segment{Runs: runs}).bytes(b.m))
+	size := (&Segment{Runs: runs}).bytes(b.m)
 	if b.skipper.shouldSkip(b.layout.Extents(int(runs[0].First))[0].Entry) {
 		b.reportProgress(size, b.skipper.estimateWire(size))
 		return nil
@@ -249,7 +249,7 @@ func (b *builder) flush() error {
 			if len(b.index.Segments) == MaxSegments {
 				break
 			}
-			b.stats.Covered += int64(s.bytes(b.m))
+			b.stats.Covered += s.bytes(b.m)
 			b.stats.Saved += s.wire
 			b.index.Segments = append(b.index.Segments, s.Segment)
 			if err := b.write(s.frame); err != nil {

@@ -72,7 +72,7 @@ func (k *encoder) segment(p *piece, runs []Run, data []byte) error {
 			p.wire += wire
 			return nil
 		}
-		first := (&Segment{Runs: one}).bytes(k.m)
+		first := int((&Segment{Runs: one}).bytes(k.m))
 		if err := k.segment(p, one, data[:first]); err != nil {
 			return err
 		}

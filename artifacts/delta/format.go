@@ -74,11 +74,10 @@ func (s *Segment) base() int {
 }
 
 // bytes returns the total length of the chunks of m that s produces.
-func (s *Segment) bytes(m *manifest.Manifest) int {
-	n := 0
+func (s *Segment) bytes(m *manifest.Manifest) (n int64) {
 	for _, r := range s.Runs {
 		for _, c := range m.Chunks[r.First : r.First+r.Count] {
-			n += int(c.Bytes)
+			n += int64(c.Bytes)
 		}
 	}
 	return n

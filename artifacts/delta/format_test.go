@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/klauspost/compress/zstd"
@@ -193,6 +194,16 @@ func TestIndexRefuses(t *testing.T) {
 	require.ErrorIs(t, err, canonical.ErrFuture)
 }
 
+// The size of this segment is zero in a 32-bit int.
+func TestSegmentOf4GiBIsRefused(t *testing.T) {
+	const chunks = 1 << 32 / manifest.MaxChunkBytes
+	old, fresh, x, _ := golden()
+	fresh.m.Entries[0].Bytes = 1 << 32
+	fresh.m.Chunks = slices.Repeat([]manifest.Chunk{{Bytes: manifest.MaxChunkBytes}}, chunks)
+	x.To, x.Segments[0].Runs[0].Count = fresh.m.Digest(), chunks
+	require.ErrorIs(t, x.fits(old.m, fresh.m), ErrBad)
+}
+
 // A signed but wrong pack only costs time. No wrong byte is written, and the error blames the pack.
 func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
 	slowtest.Skip(t)
@@ -297,6 +308,8 @@ func FuzzIndex(f *testing.F) {
 func FuzzUnpack(f *testing.F) {
 	_, _, _, payload := golden()
 	f.Add(payload, []byte(oldText), len(freshText))
+	// One instruction copies 2 bytes and inserts MaxInt32. The sum overflows a 32-bit int.
+	f.Add([]byte{7, 0, 0, 2, 0xff, 0xff, 0xff, 0xff, 0x07, 0}, []byte(oldText), 1)
 	f.Fuzz(func(t *testing.T, payload, base []byte, n int) {
 		if n < 0 || n > 1<<16 {
 			return

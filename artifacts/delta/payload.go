@@ -157,7 +157,7 @@ func applyPayload(payload, base, dst []byte) error {
 		if err != nil {
 			return err
 		}
-		if o.add+o.insert == 0 || o.add+o.insert > len(dst) || o.pos < 0 || o.pos > len(base) || o.add > len(base)-o.pos {
+		if o.add+o.insert == 0 || o.insert > len(dst)-o.add || o.pos < 0 || o.pos > len(base) || o.add > len(base)-o.pos {
 			return bad("invalid instruction: copy %d bytes from offset %d of %d source bytes and insert %d bytes, with %d bytes left to produce", o.add, o.pos, len(base), o.insert, len(dst))
 		}
 		copy(dst, base[o.pos:o.pos+o.add])
