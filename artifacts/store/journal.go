@@ -74,7 +74,7 @@ func decodeRecord(b []byte) (record, error) {
 	flag := contents[journalHead-5]
 	r.sealed = flag == 1
 	switch {
-	case flag > 1, len(r.held) != (r.chunks+7)/8:
+	case flag > 1, r.chunks < 0, len(r.held) != (r.chunks+7)/8:
 		return record{}, errJournal
 	case r.chunks%8 != 0 && r.held[len(r.held)-1]>>(r.chunks%8) != 0:
 		return record{}, errJournal

@@ -91,6 +91,7 @@ func FuzzJournal(f *testing.F) {
 	r.held, r.sealed = manifest.Bitmap{0xff, 0x07}, true
 	f.Add(r.encode())
 	f.Add((&record{}).encode())
+	f.Add((&record{chunks: -1}).encode()) // the count overflows a 32-bit int
 	f.Fuzz(func(t *testing.T, b []byte) {
 		// Random input rarely passes the checksum, so also test it with a corrected checksum.
 		for _, b := range [][]byte{b, fixChecksum(b)} {
