@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // In a small swarm each robot sends its reports directly to all voters and operators, which is
@@ -39,7 +40,7 @@ func (rs *Service) handleReports(ctx context.Context, peer envelope.Key, request
 	v := rs.Cluster.View()
 	var errs []error
 	for _, sealed := range r.Sealed {
-		h, _, err := member.OpenHealth(sealed, v.Swarm, v.KeyOf)
+		h, err := openReport(v, sealed)
 		if err != nil {
 			errs = append(errs, err)
 			continue
@@ -195,4 +196,15 @@ func DecodeMessage(data []byte) (*Message, error) {
 		return nil, fmt.Errorf("node: %d reports in one message, expected 1 to %d", len(r.Sealed), MaxTogether)
 	}
 	return &r, nil
+}
+
+// openReport verifies a received report. It rejects a feature level that needs more than 32 bits.
+// A 32-bit voter cannot decode such a report, so in the log it would make the voters' states differ.
+// The check is not part of member.OpenHealth, because that would change how old logs are applied.
+func openReport(v *verified.View, sealed []byte) (*member.Health, error) {
+	h, _, err := member.OpenHealth(sealed, v.Swarm, v.KeyOf)
+	if err == nil && uint64(h.Level) >= 1<<32 {
+		return nil, fmt.Errorf("%w health report of member %d: feature level %d", member.ErrInvalid, h.Robot, h.Level)
+	}
+	return h, err
 }

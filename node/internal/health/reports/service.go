@@ -97,7 +97,7 @@ func (rs *Service) Protocols() []rpc.Protocol {
 // handleReport receives one health report, either directly from its robot or forwarded.
 func (rs *Service) handleReport(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	v := rs.Cluster.View()
-	h, _, err := member.OpenHealth(request, v.Swarm, v.KeyOf)
+	h, err := openReport(v, request)
 	if err != nil {
 		return nil, err
 	}
