@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/internal/processors"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/sums"
@@ -110,7 +111,7 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 		if err != nil {
 			return nil, fmt.Errorf("read the modification time of the image's journal: %w", err)
 		}
-		sealed = st.ModTime()
+		sealed = filetime.Modified(st)
 	}
 	var out []string
 	t, done := i.t.withDirCache()

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -147,7 +148,7 @@ type status struct {
 }
 
 func statusOf(st *unix.Stat_t) status {
-	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), dev: uint64(st.Dev), modified: time.Unix(st.Mtim.Unix())}
+	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), dev: uint64(st.Dev), modified: filetime.Unix(st.Mtim.Unix())}
 	switch uint32(st.Mode) & unix.S_IFMT {
 	case unix.S_IFREG:
 		s.kind = manifest.File

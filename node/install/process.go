@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
@@ -279,8 +280,8 @@ func (t *startTime) get() time.Time {
 func (s *slots) describeStart(at time.Time, unit string, root int) probe.Start {
 	current, _ := s.read(linkCurrent)
 	if committed, ok := s.read(linkCommitted); at.IsZero() && ok && committed != current {
-		if link, err := os.Lstat(filepath.Join(s.dir, linkCurrent)); err == nil && link.ModTime().Before(time.Now()) {
-			at = link.ModTime()
+		if link, err := os.Lstat(filepath.Join(s.dir, linkCurrent)); err == nil && filetime.Modified(link).Before(time.Now()) {
+			at = filetime.Modified(link)
 		}
 	}
 	if at.IsZero() {

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -85,7 +86,7 @@ func (b bytecode) restoreTime() (bool, error) {
 		return false, nil
 	}
 	at := time.Unix(int64(binary.LittleEndian.Uint32(head[8:])), 0)
-	if source.ModTime().Equal(at) {
+	if filetime.Modified(source).Equal(at) {
 		return true, nil
 	}
 	return true, os.Chtimes(b.source, at, at)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
@@ -83,7 +84,7 @@ func (h Dir) ReleaseFiles(signed []node.ReleaseView) ([]ReleaseFile, error) {
 			continue
 		}
 		if info, err := e.Info(); err == nil { // otherwise another command has just removed it
-			files = append(files, ReleaseFile{Path: h.Path(e.Name()), Bytes: info.Size(), Since: info.ModTime().UTC(), Managed: h.isManaged(info)})
+			files = append(files, ReleaseFile{Path: h.Path(e.Name()), Bytes: info.Size(), Since: filetime.Modified(info).UTC(), Managed: h.isManaged(info)})
 		}
 	}
 	slices.SortStableFunc(files, func(a, b ReleaseFile) int { return a.Since.Compare(b.Since) })

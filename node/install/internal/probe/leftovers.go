@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 )
 
@@ -92,7 +93,7 @@ func (p guardedFile) Probe(ctx context.Context) error {
 // writtenSince reports whether a file was written between began and now. A file from the future was
 // written before the clock was set back.
 func writtenSince(file fs.FileInfo, began time.Time) bool {
-	at, lag := file.ModTime(), timestampLag
+	at, lag := filetime.Modified(file), timestampLag
 	if at.Nanosecond() == 0 {
 		lag = coarseTimestampLag
 	}

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
@@ -144,7 +145,7 @@ func (p FileProbe) Probe(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	switch age := time.Since(st.ModTime()); {
+	switch age := time.Since(filetime.Modified(st)); {
 	case p.MaxAge > 0 && age > p.MaxAge:
 		return fmt.Errorf("%s is %v old (max_age is %v)", filepath.Base(p.Path), age.Round(time.Second), p.MaxAge)
 	case p.MaxAge > 0 && age < -p.MaxAge: // otherwise the file would count as fresh until the clock catches up
@@ -314,7 +315,7 @@ func (p FileProbe) read(context.Context) ([]byte, time.Time, error) {
 	data, err := io.ReadAll(io.LimitReader(in, maxSourceBytes))
 	data, written, err := checkComplete(data, maxSourceBytes, err)
 	if !strings.HasPrefix(p.Path, "/sys/") && !strings.HasPrefix(p.Path, "/proc/") { // the kernel generates these files on each read
-		written = st.ModTime()
+		written = filetime.Modified(st)
 	}
 	return data, written, err
 }

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -59,6 +60,24 @@ func TestProbers(t *testing.T) {
 	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
 	require.NoError(t, w.setDefaults())
 	require.EqualError(t, w.check(t.Context()), "timed out after 50ms")
+}
+
+// The seconds of a file's time overflow a signed 32-bit number in January 2038. Only a 32-bit build
+// can fail this test.
+func TestFileProbeAfter2038(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		time.Sleep(time.Until(time.Date(2040, 1, 1, 0, 0, 0, 0, time.UTC)))
+		p := FileProbe{Path: filepath.Join(t.TempDir(), "heartbeat"), MaxAge: time.Minute}
+		require.NoError(t, os.WriteFile(p.Path, nil, 0o644))
+		require.NoError(t, os.Chtimes(p.Path, time.Now(), time.Now()))
+		require.NoError(t, p.Probe(t.Context()))
+		info, err := os.Stat(p.Path)
+		require.NoError(t, err)
+		require.True(t, writtenSince(info, time.Now()))
+
+		time.Sleep(time.Hour)
+		require.ErrorContains(t, p.Probe(t.Context()), "is 1h0m0s old")
+	})
 }
 
 // A payload cannot make the node reveal a file that only the node may read.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -75,7 +76,7 @@ func (im *Images) Stored() (*StoreView, error) {
 		dir, _ := im.Cache.Paths(d)
 		info, err := os.Stat(dir)
 		if err == nil {
-			s.Since = info.ModTime().UTC()
+			s.Since = filetime.Modified(info).UTC()
 			s.Bytes, err = store.Size(dir)
 		}
 		if err != nil {

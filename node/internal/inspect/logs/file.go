@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
 )
 
@@ -71,7 +72,7 @@ func openLogFile(path string) (logFile, error) {
 	if err != nil {
 		return logFile{}, errors.Join(err, f.Close())
 	}
-	return logFile{f, info.Size(), info.ModTime()}, nil
+	return logFile{f, info.Size(), filetime.Modified(info)}, nil
 }
 
 func (h logFile) close() {

@@ -16,6 +16,8 @@ import (
 	"sort"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/filetime"
 )
 
 const (
@@ -89,10 +91,10 @@ type state struct{ size, modTime, rotatedAt int64 }
 
 func stat(log string) (s state) {
 	if info, err := os.Stat(log); err == nil && info.Mode().IsRegular() {
-		s.size, s.modTime = info.Size(), info.ModTime().UnixNano()
+		s.size, s.modTime = info.Size(), filetime.Modified(info).UnixNano()
 	}
 	if info, err := os.Stat(log + ".1"); err == nil {
-		s.rotatedAt = info.ModTime().UnixNano()
+		s.rotatedAt = filetime.Modified(info).UnixNano()
 	}
 	return s
 }

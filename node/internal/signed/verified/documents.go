@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/node/join"
@@ -123,7 +124,7 @@ func (d Documents) Get(k join.DocumentKind, g manifest.Digest) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(info.ModTime()) > touchInterval {
+	if info, err := os.Stat(d.file(k, g)); err == nil && time.Since(filetime.Modified(info)) > touchInterval {
 		touch(d.file(k, g)) //nolint:errcheck // a disk that takes no date takes no newer document either
 	}
 	return data, nil
@@ -185,7 +186,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 		if err != nil {
 			continue
 		}
-		at := info.ModTime()
+		at := filetime.Modified(info)
 		if time.Since(at) < -evictionGrace { // written while the clock was ahead, so treat it as the oldest
 			at = at.AddDate(-1000, 0, 0)
 		}
