@@ -28,7 +28,7 @@ type build string
 func buildToday(t *testing.T) build { return build(main.Programs(t)) }
 
 // patience is the timeout of each wait. Each step takes seconds, but a loaded machine is slow.
-const patience = 3 * time.Minute
+var patience = 3 * time.Minute
 
 // A machine is one member of a swarm. Its directory persists across restarts and changes of
 // version.
