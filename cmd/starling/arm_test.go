@@ -107,7 +107,8 @@ func newPackagedSwarm(t *testing.T) packagedSwarm {
 		t.Skipf("%s names no directory with Debian packages: bash .ci/long arm builds them and runs this test", packagesEnv)
 	}
 	amd64 := unpackDeb(t, "amd64")
-	s := packagedSwarm{&terminal{found(t, amd64), amd64}}
+	// An emulated node on a loaded machine is too slow for the timeouts of the profile "local".
+	s := packagedSwarm{&terminal{foundWithProfile(t, amd64, "lan"), amd64}}
 	require.NoError(t, os.WriteFile(s.path("quick.yaml"), []byte(quick), 0o600))
 	return s
 }

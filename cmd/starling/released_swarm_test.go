@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -25,9 +26,12 @@ type mixed struct {
 }
 
 // found creates a swarm without robots, using build b.
-func found(t *testing.T, b build) *mixed {
-	s := &mixed{t: t, dir: shortDir(t), config: releasedConfig, version: "1.0"}
-	s.cli(b, "init", "orchard", "--profile", "local")
+func found(t *testing.T, b build) *mixed { return foundWithProfile(t, b, "local") }
+
+func foundWithProfile(t *testing.T, b build, profile string) *mixed {
+	config := strings.Replace(releasedConfig, "profile: local", "profile: "+profile, 1)
+	s := &mixed{t: t, dir: shortDir(t), config: config, version: "1.0"}
+	s.cli(b, "init", "orchard", "--profile", profile)
 	s.operator = s.machine("operator", "home", "node", "starling", "agent")
 	s.operator.start(b)
 	s.source("1.0")
