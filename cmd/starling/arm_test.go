@@ -91,7 +91,7 @@ func TestArmLargeImage(t *testing.T) {
 
 	s.cli(arm, "release", "build", s.path("1.1"), "--version", "1.1", "-o", s.path("large.star"))
 	s.types(0, "starling release sign large.star && starling release import large.star")
-	s.types(0, "starling rollout start 1.1 --plan quick.yaml --canary armhf --install-deadline 1h --detach --yes")
+	s.types(0, "starling rollout start 1.1 --plan quick.yaml --canary armhf --install-deadline 1h --yes")
 	installs(armhf)
 	s.operator.stop() // armhf is now the only source
 	amd64.start(s.todays)
@@ -108,7 +108,7 @@ func newPackagedSwarm(t *testing.T) packagedSwarm {
 	}
 	amd64 := unpackDeb(t, "amd64")
 	// An emulated node on a loaded machine is too slow for the timeouts of the profile "local".
-	s := packagedSwarm{&terminal{foundWithProfile(t, amd64, "lan"), amd64}}
+	s := packagedSwarm{&terminal{foundWithProfile(t, amd64, "lan", "--listen", "127.0.0.1:0"), amd64}}
 	require.NoError(t, os.WriteFile(s.path("quick.yaml"), []byte(quick), 0o600))
 	return s
 }

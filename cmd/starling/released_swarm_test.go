@@ -28,10 +28,11 @@ type mixed struct {
 // found creates a swarm without robots, using build b.
 func found(t *testing.T, b build) *mixed { return foundWithProfile(t, b, "local") }
 
-func foundWithProfile(t *testing.T, b build, profile string) *mixed {
+// foundWithProfile is like found for any network profile. The flags are passed to "starling init".
+func foundWithProfile(t *testing.T, b build, profile string, flags ...string) *mixed {
 	config := strings.Replace(releasedConfig, "profile: local", "profile: "+profile, 1)
 	s := &mixed{t: t, dir: shortDir(t), config: config, version: "1.0"}
-	s.cli(b, "init", "orchard", "--profile", profile)
+	s.cli(b, append([]string{"init", "orchard", "--profile", profile}, flags...)...)
 	s.operator = s.machine("operator", "home", "node", "starling", "agent")
 	s.operator.start(b)
 	s.source("1.0")
