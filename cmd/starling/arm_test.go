@@ -52,7 +52,9 @@ func TestArmSwarm(t *testing.T) {
 		t.Logf("%s leads, and %s rolls back a release that crashes", c.leader.name, c.canary.name)
 		s.types(0, "starling voters set %s --yes", c.leader.name)
 		s.operator.until("follows "+c.leader.name, func(st *node.Status) bool { return st.Quorum.OK && string(st.Quorum.Leader) == c.leader.name })
-		out := s.types(3, "starling ship %s --version %s --plan quick.yaml --canary %s --yes", s.variants(c.version, "exit 1\n"), c.version, c.canary.name)
+		// The trial must outlast the time that a slow node takes to notice the crash.
+		out := s.types(3, "starling ship %s --version %s --plan quick.yaml --min-healthy 30s --canary %s --yes",
+			s.variants(c.version, "exit 1\n"), c.version, c.canary.name)
 		require.Contains(t, out, c.canary.name+": program exited")
 		c.canary.until("runs 1.1 again", runs("app", "1.1"))
 		require.Equal(t, []string{"1.0", "1.1", c.version, "1.1"}, slices.Compact(c.canary.started()))
