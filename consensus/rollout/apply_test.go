@@ -283,7 +283,7 @@ func TestHealthyAdds(t *testing.T) {
 	require.EqualValues(t, 85, say(2, 5))
 	require.EqualValues(t, 180, say(2, 100))
 	require.EqualValues(t, 83, say(2, 3))
-	require.EqualValues(t, 1<<32-1, say(2, 1<<32-1))
+	require.EqualValues(t, uint32(1<<32-1), say(2, 1<<32-1))
 }
 
 // TestLacks checks that a voter refuses to sign while it holds evidence that the leader omitted.

@@ -82,7 +82,7 @@ func TestCauseSharesItsMetricWithTheHealthyTime(t *testing.T) {
 
 	h.SetCause(cause.Cause{})
 	require.Zero(t, h.Cause())
-	require.EqualValues(t, math.MaxUint32, h.HealthyBefore())
+	require.EqualValues(t, uint32(math.MaxUint32), h.HealthyBefore())
 	h.SetHealthyBefore(0)
 	require.Empty(t, h.Metrics)
 }
