@@ -36,6 +36,15 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 	return Replacing(path, HiddenPrefix, func() error { return durable.WriteFile(path, data, mode) })
 }
 
+// WriteOutput is like Write for a path that the user has named. It replaces the target of a symbolic
+// link, such as /dev/stdout, and not the link.
+func WriteOutput(path string, data []byte, mode fs.FileMode) error {
+	if target, err := filepath.EvalSymlinks(path); err == nil { // otherwise it is new, or a pipe without a name
+		path = target
+	}
+	return Write(path, data, mode)
+}
+
 // HiddenPrefix returns the name prefix of the hidden temporary files that the packages durable and
 // bundle create while they write the named file.
 func HiddenPrefix(name string) string { return "." + name + "." }

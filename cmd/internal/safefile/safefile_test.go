@@ -42,3 +42,13 @@ func TestACommandLeavesWhatAnotherOneIsWriting(t *testing.T) {
 	}))
 	require.Equal(t, []string{"halt.counter"}, cmdtest.FileNames(t, filepath.Dir(path)))
 }
+
+func TestWriteOutputKeepsASymbolicLink(t *testing.T) {
+	target, link := filepath.Join(t.TempDir(), "target"), filepath.Join(t.TempDir(), "link")
+	require.NoError(t, WriteOutput(target, []byte("old"), 0o644))
+	require.NoError(t, os.Symlink(target, link))
+	require.NoError(t, WriteOutput(link, []byte("new"), 0o644))
+	data, err := os.ReadFile(target)
+	require.NoError(t, err)
+	require.Equal(t, "new", string(data))
+}

@@ -67,7 +67,7 @@ The same release always gives the same SBOM.`,
 				_, err = c.Out.Write(doc.JSON)
 				return err
 			}
-			if err := safefile.Write(out, doc.JSON, 0o644); err != nil {
+			if err := safefile.WriteOutput(out, doc.JSON, 0o644); err != nil {
 				return fmt.Errorf("write the SBOM: %w", err)
 			}
 			return c.Result(SBOMResult{"starling.sbom/v1", out, cli.NameOf(s.rel), doc.Packages, doc.Warnings}, func() {

@@ -137,7 +137,7 @@ the file with your code, and pass it to "starling ship --plan FILE.yaml".`,
 			var save func([]byte) error
 			next := "to start the rollout, pass the same flags to: starling rollout start " + human.ShellQuote(args[0])
 			if out != "" {
-				save = func(signed []byte) error { return safefile.Write(out, signed, 0o644) }
+				save = func(signed []byte) error { return safefile.WriteOutput(out, signed, 0o644) }
 				next = "starling rollout start --plan " + human.ShellQuote(out)
 			}
 			if err := planning.Show(cmd.Context(), c, args[0], k, save); err != nil {
