@@ -45,7 +45,10 @@ func (u *Updater) watchProbe(e Probe) {
 		w.probesFrom = noTime
 	case w.probesFrom.IsZero():
 		w.probesFrom = u.now
-	case u.now.Sub(w.probesFrom) >= min(max(u.minHealthy(), minFailingProbes), maxFailingProbes):
+	case u.now.Sub(w.probesFrom) < min(max(u.minHealthy(), minFailingProbes), maxFailingProbes):
+	case u.doubt && u.mayFallBackLate() && u.fallBack(cause.Text(e.Reason), member.Failed):
+		// A doubtful failure is not reported as failed, so its rollout would otherwise wait for ever.
+	default:
 		u.markFailing()
 	}
 }

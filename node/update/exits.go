@@ -71,12 +71,15 @@ func (u *Updater) countExit(reason string) {
 	}
 }
 
+// mayFallBackLate reports whether the commit is recent enough for an automatic rollback.
+func (u *Updater) mayFallBackLate() bool { return u.lateEnd.After(u.now) && !u.cfg.NoLateFallback }
+
 // crashLoop handles a crash loop of the committed release. If the commit was within the last
 // Config.LateWindow, it rolls back to the previous release. Otherwise, or if that rollback is
 // disabled or impossible, it only reports the failure.
 func (u *Updater) crashLoop(detail string) {
 	reason := cause.Cause{Code: cause.CrashLoop, Detail: detail}
-	if u.lateEnd.After(u.now) && !u.cfg.NoLateFallback && u.fallBack(reason, member.Failed) {
+	if u.mayFallBackLate() && u.fallBack(reason, member.Failed) {
 		return
 	}
 	switch {
