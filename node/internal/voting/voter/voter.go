@@ -10,12 +10,14 @@ import (
 	"errors"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus"
@@ -215,6 +217,12 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	dir := vt.LogDir(v)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
+	}
+	// The replica syncs its files, but a power cut could still remove the new directories above them.
+	for _, parent := range []string{filepath.Dir(dir), filepath.Dir(filepath.Dir(dir))} {
+		if err := durable.SyncDir(parent); err != nil {
+			return err
+		}
 	}
 	streams, applied := newRaftStreams(vt.RPC.Control), make(chan []byte, appliedDepth)
 	r, err := consensus.New(consensus.Config{
