@@ -52,7 +52,12 @@ func Dial(path string) *Client {
 		}
 		return conn, err
 	}
-	return &Client{path: path, http: &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConns: 2}}}
+	return DialFunc(path, dial)
+}
+
+// DialFunc is like Dial, but connects with the given function. The name appears in error messages.
+func DialFunc(name string, dial func(ctx context.Context, network, address string) (net.Conn, error)) *Client {
+	return &Client{path: name, http: &http.Client{Transport: &http.Transport{DialContext: dial, MaxIdleConns: 2}}}
 }
 
 // Close closes idle connections.

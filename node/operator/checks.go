@@ -3,6 +3,7 @@ package operator
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,30 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	robot "github.com/starling-swarm/starling/node/update"
 )
+
+// CheckPlan makes those checks of [Operator.Plan] and [Operator.Start] that need no response from a
+// robot. It is for a plan that was completed with a [Planner].
+func (v *Operator) CheckPlan(ctx context.Context, plan *rollout.Plan, release *manifest.Release, x rollout.Extract) error {
+	preview, err := rollout.NewPreview(plan, x, v.Swarm().Voters())
+	if err != nil {
+		return err
+	}
+	p := &Draft{Plan: plan, Release: release, Preview: preview, extract: x}
+	return cmp.Or(v.checkNotActive(plan), checkSuccessor(ctx, v, p), checkLimits(v, p), v.CheckCanStart(plan.Component, plan.Choice.Replaces != 0))
+}
+
+// checkNotActive rejects a plan for the active release.
+func (v *Operator) checkNotActive(p *rollout.Plan) error {
+	if v.Swarm().Active(p.Component).Digest != p.Release.Digest {
+		return nil
+	}
+	return problem(api.Refused, "to retry the release on a robot where it failed, run: starling node retry ROBOT", "%s %s is already the active release", p.Component, p.Release.Version)
+}
+
+// checkLimits rejects the limits of a plan that this swarm cannot keep.
+func checkLimits(v *Operator, p *Draft) error {
+	return errors.Join(checkFitsSwarm(v, p), checkTransferLevel(v, p.Plan), v.CheckWindow(p.Plan))
+}
 
 // checkFitsSwarm rejects plan parameters that this swarm cannot satisfy. The rollout state machine
 // would accept them and silently adjust them to values that the user did not intend.

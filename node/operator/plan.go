@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/api"
 )
 
 // A Draft is a rollout plan that has been checked against the swarm. Pass it to [Operator.Start].
@@ -97,8 +96,9 @@ func (v *Operator) Plan(ctx context.Context, q PlanRequest) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
-	if plan.Release, plan.From = l.Ref, v.Swarm().Active(plan.Component); plan.From.Digest == plan.Release.Digest {
-		return nil, problem(api.Refused, "to retry the release on a robot where it failed, run: starling node retry ROBOT", "%s %s is already the active release", plan.Component, q.Version)
+	plan.Release, plan.From = l.Ref, v.Swarm().Active(plan.Component)
+	if err := v.checkNotActive(plan); err != nil {
+		return nil, err
 	}
 	return completeDraft(ctx, v, p)
 }
@@ -195,7 +195,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	p.unmet = restrictToRobots(p.unmet, v.Roster.Names(participants(p.Preview)))
 	p.Packages = p.packages.groupsIn(v.Roster, p.Preview)
 	p.queryMetrics(ctx, v)
-	if err := errors.Join(checkFitsSwarm(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p), checkTransferLevel(v, p.Plan), v.CheckWindow(p.Plan)); err != nil {
+	if err := errors.Join(checkLimits(v, p), checkNeedsSatisfiable(v, p), checkNeedsDelivered(v, p)); err != nil {
 		return nil, err
 	}
 	p.offline, p.uninformative = offlineRobots(all, p.Preview), planner.uninformative(p.Plan.Component)

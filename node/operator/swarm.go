@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 // A Swarm is a snapshot of a swarm as the operator's node sees it.
@@ -36,6 +38,17 @@ func (s Swarm) OpenRollout(component string) *node.RolloutView {
 		}
 	}
 	return nil
+}
+
+// CheckCanRotate returns an error if a change of keys that re-bootstraps the swarm would end a rollout.
+// Only the removal of a stolen key may do that.
+func (s Swarm) CheckCanRotate() error {
+	open := s.Status.Open()
+	if len(open) == 0 {
+		return nil
+	}
+	return problem(api.Refused, fmt.Sprintf("if the key was stolen, add --stolen. Otherwise, try again after: starling rollout wait %d", open[0].ID),
+		"cannot change keys now: the change would end rollout %d (%s), which is still in progress", open[0].ID, &open[0].Release)
 }
 
 // Voters returns the voters in the form that package rollout needs to assign robots to stages.

@@ -184,11 +184,10 @@ func (a *Change) confirm(r *cosign.Review) error {
 	}
 	if a.removesSigner(r) && a.Operator.Status.Order != nil {
 		lines = append(lines, "re-bootstrap the swarm with the same voters (programs keep running)")
+		if err := a.Operator.Swarm().CheckCanRotate(); err != nil && !a.stolen {
+			return err
+		}
 		for _, o := range a.Operator.Status.Open() {
-			if !a.stolen {
-				return problem.New(api.Refused, fmt.Sprintf("if the key was stolen, add --stolen. Otherwise, try again after: starling rollout wait %d", o.ID),
-					"cannot change keys now: the change would end rollout %d (%s), which is still in progress", o.ID, &o.Release)
-			}
 			if slices.ContainsFunc(r.Withdrawn(), func(l trust.Listed) bool { return l.Ref == o.Release.Ref() }) {
 				lines = append(lines, fmt.Sprintf("end rollout %d: robots that have installed %s roll back", o.ID, &o.Release))
 				continue
