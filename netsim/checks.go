@@ -93,6 +93,7 @@ func (c checkedWorld) Halted() bool                    { return c.w.observer.isH
 func (c checkedWorld) FaultsPending() bool             { return c.w.faultsPending() }
 func (c checkedWorld) Names(s member.Set) []string     { return c.w.memberNames(s) }
 func (c checkedWorld) NameRobots(reason string) string { return c.w.nameRobots(reason) }
+func (c checkedWorld) Exercised(name string)           { c.w.reached.add("invariant", name) }
 func (c checkedWorld) Violate(name, detail string)     { c.w.violate(name, detail) }
 
 // checkedProcess implements invariant.Process.

@@ -97,9 +97,9 @@ func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
 }
 
 // skip removes robots from all open rollouts.
-func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) error {
+func (o *operator) skip(ctx context.Context, who func(*node.View) member.Set, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) (intents [][]byte, err error) {
-		set := o.w.membersOf(n.View(), who)
+		set := who(n.View())
 		if len(set) == 0 {
 			return nil, errors.New("the selector matches no robot to skip")
 		}
@@ -107,8 +107,14 @@ func (o *operator) skip(ctx context.Context, who *scenario.Pick, a *attempt) err
 		if len(open) == 0 {
 			return nil, errors.New("no rollout is in progress")
 		}
+		var undo []func()
+		a.refused = func(left int) {
+			for _, f := range undo[len(undo)-left:] {
+				f()
+			}
+		}
 		for _, r := range open {
-			o.w.checks.OnSkip(r.ID, set)
+			undo = append(undo, o.w.checks.OnSkip(r.ID, set))
 			intents = append(intents, o.signIntent(rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"}))
 		}
 		return intents, nil

@@ -27,6 +27,7 @@ func (w *World) report(behind []Left, without map[string][]Left) *Report {
 		Hints: append([]string{}, slices.Concat(clone(w, &w.lateSteps), w.earlyFaults(), w.lateFaults())...),
 	}
 	r.Uplinks, r.AirtimeUse, r.Warnings = w.transfers.uplinks(traffic), w.transfers.airtime(w, traffic), w.warnings.lasting()
+	r.Reached = w.reached.sorted()
 	w.truth.mu.Lock()
 	r.OutOfService, r.Switches = w.truth.maxOut, append([]Switch{}, w.truth.switches...)
 	w.truth.mu.Unlock()

@@ -87,7 +87,7 @@ func (w *World) addPending(n int) {
 func (w *World) inject(ctx context.Context, o scenario.Occurrence) error {
 	f := &o.Fault
 	if f.When != nil {
-		if err := w.awaitImmediately(ctx, *f.When); err != nil {
+		if err := w.awaitAtMost(ctx, *f.When, f.Timeout, w.awaitImmediately); err != nil {
 			return err
 		}
 	} else if err := sleepUntil(ctx, Start.Add(o.At)); err != nil {

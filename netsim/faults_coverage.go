@@ -29,6 +29,8 @@ func (w *World) countFault(source int, hit bool, early string) {
 	t.occurrences, t.early = t.occurrences+1, early
 	if hit {
 		t.hits++
+		key, _ := w.scenario.Faults[source].Action()
+		w.reached.add("fault", key)
 	}
 	w.faultCounts[source] = t
 }

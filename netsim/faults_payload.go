@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node/install"
@@ -108,4 +109,10 @@ func (p *payload) checkLock() {
 	if slices.ContainsFunc(p.lock.State().Leases, func(l install.Lease) bool { return install.MaxLease-l.Left > time.Millisecond }) {
 		exact.As(0, func() { p.w.checks.OnLockIgnored(p.checked) })
 	}
+}
+
+// awaitsLock reports whether the robot is ready to update while a program holds its update lock.
+func (r *robot) awaitsLock() bool {
+	return slices.ContainsFunc(r.payloads, func(p *payload) bool { return p.w.observer.phaseOf(p) == member.Staged.String() }) &&
+		slices.ContainsFunc(r.payloads, func(p *payload) bool { return p.lock != nil && len(p.lock.State().Leases) > 0 })
 }

@@ -136,6 +136,9 @@ func (w *World) observe() {
 	w.readNodes()
 	for _, r := range w.allRobots() {
 		r.settings.refresh()
+		if r.awaitsLock() {
+			w.reached.add("invariant", "lock-respected")
+		}
 	}
 	w.checks.Step()
 	w.outcomes.observe(w, time.Since(Start))
@@ -190,6 +193,7 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	if lived < 0 || w.clocks && e.Time == e.Time.Round(0) { // with per-machine clocks, only loaded events lack a monotonic reading
 		return
 	}
+	w.reached.addEvent(e)
 	switch e.Kind {
 	case "phase":
 		if r := w.robotNamed(m.name); r != nil {

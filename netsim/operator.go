@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
+	planning "github.com/starling-swarm/starling/node/operator"
 )
 
 // An operator is a laptop that holds signing keys.
@@ -327,6 +328,9 @@ func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Shi
 	if err != nil {
 		return err
 	}
+	if err := o.preflight(ctx, func(v *planning.Operator) error { return v.CheckPlan(ctx, p, r.Release, x) }); err != nil {
+		return err
+	}
 	o.w.checks.OnShip(p, sealed.Digest(), r.Release, v)
 	o.w.noteShipped(r)
 	o.w.observer.shipped(p, sealed.Digest(), asked.Sub(Start))
@@ -361,6 +365,9 @@ func (o *operator) signIntent(in rollout.Intent) []byte {
 // swarm.
 func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) ([][]byte, error) {
+		if err := o.checkIntent(ctx, in); err != nil {
+			return nil, err
+		}
 		if v := n.View(); v.Order != nil && v.Order.Rollout != nil {
 			in.Rollout = v.Order.Rollout.ID
 		}
@@ -382,8 +389,8 @@ func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
 	}
 	t := halt.Token{Format: halt.Format, Swarm: o.w.swarm, Counter: o.w.count(&o.w.halts), Halted: halted, Reason: reason}
 	e := t.Seal()
-	for _, k := range o.w.operatorKeys() { // with two operators, clearing a halt needs both signatures
-		e = e.Sign(k)
+	for _, each := range clone(o.w, &o.w.operators) { // with two operators, clearing a halt needs both signatures
+		e = e.Sign(each.key)
 	}
 	if halted && !o.w.observer.isHalted() { // a retry belongs to the same freeze
 		add(o.w, &o.w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})

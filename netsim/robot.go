@@ -136,6 +136,7 @@ func (w *World) addPayloads(r *robot, dir string) error {
 // failPoint crashes the machine if a fault has scheduled a crash at this step.
 func (r *robot) failPoint(step string) {
 	r.settings.refresh()
+	r.settings.noteStaged(step)
 	var die func()
 	r.mu.Lock()
 	if i := slices.IndexFunc(r.plannedCrashes, func(d plannedCrash) bool { return d.step == step }); i >= 0 {

@@ -181,7 +181,7 @@ func (w *World) play(ctx context.Context, o Options) error {
 		case err := <-failed:
 			return err
 		case <-told:
-			over = !w.scenario.ToTheEnd && w.settled()
+			over = w.mayEnd()
 		default:
 		}
 		if !over {
@@ -201,7 +201,15 @@ func (w *World) play(ctx context.Context, o Options) error {
 	}
 }
 
-// settled reports whether the run can end early. That requires that no fault is pending and no
+// mayEnd reports whether the run can end early, given that the story is over.
+func (w *World) mayEnd() bool {
+	if w.scenario.UntilStable {
+		return !w.scenario.ToTheEnd && w.checks.Stable()
+	}
+	return !w.scenario.ToTheEnd && w.settled()
+}
+
+// settled reports whether the robots have nothing left to do. That requires that no fault is pending and no
 // rollout is in progress. Every running robot must also be on its final release, and must not be
 // due to fail later. The result does not depend on the scenario's expectations.
 func (w *World) settled() bool {

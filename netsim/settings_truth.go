@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -92,6 +93,20 @@ func (s *robotSettings) refresh() {
 	})
 }
 
+// noteStaged records that settings are ready to be activated, if the update has reached that step.
+func (s *robotSettings) noteStaged(step string) {
+	if s == nil || step != fleetconfig.Component+"/"+member.Staged.String() {
+		return
+	}
+	if rec, err := s.record(); err == nil { // a fault may have damaged the file
+		s.p.w.checks.OnInstall(s.p.checked, rec.Target)
+	}
+}
+
+func (s *robotSettings) record() (update.Record, error) {
+	return recordfile.New(filepath.Join(s.p.r.cfg.Dir, "state", fleetconfig.Component, "record"), fleetconfig.Component).Load()
+}
+
 // read returns the linked slot, and whether it is committed. The result ok is false if a fault has
 // damaged the files.
 func (s *robotSettings) read() (now install.Payload, committed, ok bool) {
@@ -101,7 +116,7 @@ func (s *robotSettings) read() (now install.Payload, committed, ok bool) {
 		return install.Payload{Slot: update.A, Release: update.Packaged}, true, true
 	}
 	slot, unknown := update.ParseSlot(link)
-	rec, unread := recordfile.New(filepath.Join(dir, "state", fleetconfig.Component, "record"), fleetconfig.Component).Load()
+	rec, unread := s.record()
 	return install.Payload{Slot: slot, Release: rec.Slots[slot].Release}, slot == rec.Committed, unknown == nil && unread == nil && rec.HasCommitted
 }
 

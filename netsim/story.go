@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 const (
@@ -62,7 +63,7 @@ func (w *World) awaitStep(ctx context.Context, i int) error {
 		w.noteIfLate(i)
 		return sleepUntil(ctx, Start.Add(*s.At))
 	case s.After != nil:
-		return w.await(ctx, *s.After)
+		return w.awaitAtMost(ctx, *s.After, s.Timeout, w.await)
 	}
 	return nil
 }
@@ -87,16 +88,17 @@ func (w *World) hasTurn(i int) bool {
 }
 
 // retryStep retries step i until it succeeds. It gives up if a later step that switches off the
-// operator's laptop becomes due.
+// operator's laptop becomes due. A step with a timeout also ends after that time, or if it is refused.
 func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
 	w.noteStep(i, stepProgress{state: stepTried})
-	for a := new(attempt); ; {
+	for a, began := new(attempt), time.Now(); ; {
 		err := w.doStep(ctx, s, a)
 		if err == nil {
 			w.truth.noteAbout(subjectOf(s), o.name, "step", "%s", key)
 			w.noteStep(i, stepProgress{state: stepDone})
+			w.reached.add("step", key)
 			return nil
 		}
 		if ctx.Err() != nil {
@@ -105,8 +107,17 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 		why := o.failure(err)
 		w.truth.note(o.name, "step-failed", "%s: %s", key, why)
 		w.noteStep(i, stepProgress{state: stepFails})
+		code := api.ProblemOf(err).Code
+		refused := code == api.Refused || code == api.Usage
+		if refused {
+			w.reached.add("guard", key+"-refused")
+		}
 		if leave, due := w.departure(o, i); due {
-			w.giveUp(i, leave, why)
+			w.giveUp(i, leave, fmt.Sprintf("%s had to leave, and the last attempt failed: %s", o.name, why))
+			return nil
+		}
+		if s.Timeout > 0 && (refused || time.Since(began) >= s.Timeout) {
+			w.giveUp(i, i+1, "the last attempt failed: "+why)
 			return nil
 		}
 		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
@@ -150,6 +161,20 @@ func sleepUntil(ctx context.Context, at time.Time) error {
 	}
 }
 
+// awaitAtMost calls await, but stops waiting for a condition that is not true after timeout. A zero
+// timeout means no limit. The condition's delay applies in both cases.
+func (w *World) awaitAtMost(ctx context.Context, c scenario.Condition, timeout time.Duration, await func(context.Context, scenario.Condition) error) error {
+	if timeout == 0 {
+		return await(ctx, c)
+	}
+	limited, cancel := context.WithTimeout(ctx, timeout+c.Delay)
+	defer cancel()
+	if err := await(limited, c); limited.Err() == nil {
+		return err
+	}
+	return ctx.Err()
+}
+
 // await waits for a condition and then for its delay.
 func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	began := time.Since(Start)
@@ -189,6 +214,7 @@ func (w *World) actor(s *scenario.Step) *operator {
 // tries finish the step without applying any part of it twice.
 type attempt struct {
 	intents [][]byte          // signed, but not yet acknowledged
+	refused func(left int)    // if not nil, called when the last left intents will never apply
 	plans   []manifest.Digest // digests of the plans that were proposed
 	started bool              // one of plans has been committed
 	picked  []string          // machines that remain to be processed
@@ -209,6 +235,9 @@ func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node
 		switch err := n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: a.intents[0]}); {
 		case err == nil, errors.Is(err, rollout.ErrSeen):
 		case errors.Is(err, node.ErrProposal):
+			if a.refused != nil {
+				a.refused(len(a.intents))
+			}
 			a.intents = nil
 			return err
 		default:
@@ -298,13 +327,12 @@ func subjectOf(s *scenario.Step) *NoteSubject {
 	return about
 }
 
-// giveUp marks a failing step as abandoned, because its operator has to leave. The argument failed
-// is the index of that step, and leave is the index of the step in which the operator leaves. That
-// operator's steps between the two are abandoned too.
-func (w *World) giveUp(failed, leave int, failure string) {
+// giveUp marks a failing step as abandoned. The argument failed is the index of that step, and next
+// is the index of the step with which its operator continues. That operator's steps between the two
+// are abandoned too.
+func (w *World) giveUp(failed, next int, why string) {
 	o := w.actor(&w.scenario.Story[failed])
-	why := fmt.Sprintf("%s had to leave, and the last attempt failed: %s", o.name, failure)
-	for i := failed; i < leave; i++ {
+	for i := failed; i < next; i++ {
 		if s := &w.scenario.Story[i]; w.actor(s) == o {
 			key, _ := s.Action()
 			w.truth.noteAbout(subjectOf(s), o.name, "gave-up", "%s", key)

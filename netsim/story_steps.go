@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
+	planning "github.com/starling-swarm/starling/node/operator"
 )
 
 // doStep makes one attempt at a step.
@@ -71,15 +72,9 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		if err != nil {
 			return err
 		}
-		return a.each(w.pick(s.Revoke, w.random("revoke").number()), func(name string) error {
-			_, err := n.Revoke(ctx, member.ID(name))
-			if err == nil {
-				w.observer.revoke(name)
-			}
-			return err
-		})
+		return a.each(w.pick(s.Revoke, w.random("revoke").number()), func(name string) error { return o.revoke(ctx, n, name) })
 	case s.Skip != nil:
-		return o.skip(ctx, s.Skip, a)
+		return o.skip(ctx, func(v *node.View) member.Set { return w.membersOf(v, s.Skip) }, a)
 	case s.Retry != nil:
 		n, err := o.activeNode()
 		if err != nil {
@@ -101,7 +96,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	case s.Invite != nil:
 		return w.inviteLate(context.WithoutCancel(ctx), s.Invite)
 	case s.Rotate != nil:
-		return o.rotate(ctx, *s.Rotate)
+		return o.rotate(ctx, *s.Rotate, s.Stolen)
 	case s.Genesis != nil:
 		return w.rebootstrap(ctx, o, s.Genesis)
 	case s.Voters != nil:
@@ -109,6 +104,23 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	}
 	key, _ := s.Action()
 	return fmt.Errorf("the simulator does not support the step %q", key)
+}
+
+// revoke revokes a robot and skips it in the open rollouts, as "starling node revoke" does. A failure to
+// skip it is only a warning.
+func (o *operator) revoke(ctx context.Context, n *node.Node, name string) error {
+	set := o.w.membersOf(n.View(), new(scenario.Named(name)))
+	if _, err := n.Revoke(ctx, member.ID(name)); err != nil {
+		return err
+	}
+	o.w.observer.revoke(name)
+	if len(n.Status().Open()) == 0 {
+		return nil
+	}
+	if err := o.skip(ctx, func(*node.View) member.Set { return set }, &attempt{}); err != nil {
+		o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
+	}
+	return nil
 }
 
 func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback, a *attempt) error {
@@ -125,6 +137,11 @@ func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback,
 		return err
 	}
 	if v := n.View(); v.Order != nil && v.Order.Rollout != nil && !n.Status().Quorum.OK {
+		if len(a.intents) == 0 {
+			if err := o.checkIntent(ctx, in); err != nil {
+				return err
+			}
+		}
 		return o.withdraw(ctx, n, in, a)
 	}
 	return o.submitIntent(ctx, in, a)
@@ -220,8 +237,11 @@ func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
 }
 
 // rotate replaces the operator's key, as "starling key rotate operator" does.
-func (o *operator) rotate(ctx context.Context, reason string) error {
+func (o *operator) rotate(ctx context.Context, reason string, stolen bool) error {
 	n, err := o.activeNode()
+	if err == nil && !stolen {
+		err = o.preflight(ctx, func(v *planning.Operator) error { return cmp.Or(v.Swarm().CheckCanRotate(), v.AwaitQuorum(ctx)) })
+	}
 	if err != nil {
 		return err
 	}
@@ -241,11 +261,11 @@ func (o *operator) rotate(ctx context.Context, reason string) error {
 	if err := errors.Join(err, none); err != nil {
 		return err
 	}
-	s, err := node.NewSuccession(o.w.swarm, hand, node.Successors{Trust: set, Reason: reason, Keys: []ed25519.PrivateKey{key, o.key}})
+	s, err := node.NewSuccession(o.w.swarm, hand, node.Successors{Trust: set, Reason: reason, Keys: []ed25519.PrivateKey{key, o.key}, Stolen: stolen})
 	if err != nil {
 		return err
 	}
-	s.Confirm = true
+	s.Confirm = !stolen
 	if err := n.Succeed(ctx, canonical.Encode(s)); err != nil {
 		return err
 	}

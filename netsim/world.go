@@ -50,6 +50,7 @@ type World struct {
 	links        links
 	connections  map[string]scenario.Connection // by machine, as the scenario specifies them
 	transfers    transfers
+	reached      reached
 	warnings     *warningLog      // nil unless the scenario records warnings; owned by the observer's goroutine
 	expect       *scenario.Expect // read only after the run
 	discoverable discoverable

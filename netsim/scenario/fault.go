@@ -27,10 +27,13 @@ type Fault struct {
 	// Jitter shifts each start by a random amount of up to ±Jitter.
 	Jitter time.Duration `yaml:"jitter"`
 	// Times limits the number of repetitions. Zero repeats until the run ends.
-	Times int           `yaml:"times" max:"5000"`
-	When  *Condition    `yaml:"when"`
-	For   time.Duration `yaml:"for"`
-	Pick  *Pick         `yaml:"pick"`
+	Times int        `yaml:"times" max:"5000"`
+	When  *Condition `yaml:"when"`
+	// Timeout starts the fault at this time at the latest, if When is not true by then. Zero means no
+	// limit.
+	Timeout time.Duration `yaml:"timeout"`
+	For     time.Duration `yaml:"for"`
+	Pick    *Pick         `yaml:"pick"`
 	// Spread applies the fault to the selected machines one by one, in random order, evenly over
 	// this duration.
 	Spread time.Duration `yaml:"spread"`
@@ -106,7 +109,7 @@ var faultActions = func() (list []action) {
 // it returns the slice itself instead of a pointer. The key is empty unless exactly one action is
 // set.
 func (f *Fault) Action() (key string, value any) {
-	return soleAction(f, "at", "from", "every", "jitter", "times", "when", "for", "pick", "spread", "draw")
+	return soleAction(f, "at", "from", "every", "jitter", "times", "when", "timeout", "for", "pick", "spread", "draw")
 }
 
 // action describes the action of f. It reports false unless exactly one action is set.

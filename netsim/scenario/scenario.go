@@ -59,8 +59,11 @@ type Scenario struct {
 	// state.
 	Duration time.Duration `yaml:"duration" default:"10m" min:"1s" max:"30d"`
 	// ToTheEnd continues the run for the whole Duration, which liveness invariants may need.
-	ToTheEnd bool  `yaml:"to_the_end"`
-	World    World `yaml:"world"`
+	ToTheEnd bool `yaml:"to_the_end"`
+	// UntilStable continues the run exactly as long as a liveness invariant is undecided. The run may
+	// then end with a held rollout. ToTheEnd takes precedence.
+	UntilStable bool  `yaml:"until_stable"`
+	World       World `yaml:"world"`
 	// Fleet lists the groups of robots.
 	Fleet []Group `yaml:"fleet"`
 	// Base describes the base stations, which vote, seed and relay but run no program.

@@ -19,6 +19,11 @@ type Step struct {
 	After *Condition     `yaml:"after"`
 	// By names the acting operator. Empty means the first operator.
 	By string `yaml:"by"`
+	// Timeout limits the wait for After, and then the retries. A step with a Timeout is not retried
+	// if it is refused. Zero means no limit.
+	Timeout time.Duration `yaml:"timeout"`
+	// Stolen makes Rotate treat the old key as stolen, so that it waits for no quorum and no rollout.
+	Stolen bool `yaml:"stolen"`
 
 	Ship     *Ship      `yaml:"ship"`     // publish if needed, and start a rollout
 	Publish  *Ref       `yaml:"publish"`  // only add a release to the trust metadata
@@ -174,7 +179,10 @@ type Floor struct {
 
 // Action returns the YAML key of the step's action and a pointer to its value. The key is empty
 // unless exactly one action is set.
-func (s *Step) Action() (key string, value any) { return soleAction(s, "at", "after", "by") }
+func (s *Step) Action() (key string, value any) { return soleAction(s, stepOptions...) }
+
+// stepOptions lists the keys of a step that are not actions.
+var stepOptions = []string{"at", "after", "by", "timeout", "stolen"}
 
 // raceVerbs are the commands that operators can issue in a race.
 var raceVerbs = []string{"ship", "publish", "pause", "resume", "rollback", "renew"}

@@ -59,6 +59,9 @@ func (c *checker) timing(path string, f *Fault, a action) {
 			c.inTime(path+"."+key, *t)
 		}
 	}
+	if f.Timeout > 0 && f.When == nil {
+		c.fail(path+".timeout", "\"timeout\" requires \"when\"")
+	}
 	if f.Every > 0 {
 		c.repeats(path, f)
 	} else if f.Jitter > 0 || f.Times > 0 {

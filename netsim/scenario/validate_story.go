@@ -26,11 +26,14 @@ func (c *checker) story() {
 		if step.At != nil && step.After != nil {
 			c.fail(path+".after", "a step can have \"at\" or \"after\", but not both")
 		}
+		if step.Stolen && step.Rotate == nil {
+			c.fail(path+".stolen", "\"stolen\" applies only to \"rotate\"")
+		}
 		if step.By != "" && c.kinds[step.By] != Operators {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, "step", setKeys(step, "at", "after", "by"), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate")
+			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate")
 			continue
 		}
 		c.step(path, step, invited)

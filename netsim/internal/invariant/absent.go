@@ -54,7 +54,7 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 		return nil
 	}
 	stands := c.canAdvance(o, plan) && waitsForAbsent(c.robotsOf(r, plan))
-	if limit := stallLimit(plan.plan); c.live.late.overdue("absent", !stands, now, max(c.live.since, c.live.advanced), limit) {
+	if limit := stallLimit(plan.plan); c.overdue("nobody-waits-for-the-absent", "", !stands, now, max(c.live.since, c.live.advanced), limit) {
 		return []finding{newFinding("nobody-waits-for-the-absent", "rollout %s made no progress for %s: it is waiting for robots that are revoked or were offline when the plan was created%s", c.live.stage, limit, human.WithCause("", c.cfg.World.NameRobots(r.Reason)))}
 	}
 	return nil
@@ -119,6 +119,7 @@ func (c *Checker) absentCanaries(r *order.Rollout) (list []finding) {
 	if plan == nil || r.Stage != order.Canary || r.Batch != 1 || len(plan.plan.Choice.First) > 0 {
 		return nil
 	}
+	c.reachIf(len(plan.longOffline) > 0, "canaries-are-present")
 	others := c.cfg.World.Names(plan.present.Minus(r.Opened).Minus(plan.cohorts[0]))
 	for _, name := range c.cfg.World.Names(r.Open) {
 		robot := c.machine(name)

@@ -50,7 +50,7 @@ type Checker struct {
 // New returns a Checker for a world that has no machines or releases yet.
 func New(cfg Config) *Checker {
 	return &Checker{
-		cfg: cfg, live: liveness{late: overdueTimer{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
+		cfg: cfg, live: liveness{late: overdueTimer{}, decided: map[string]bool{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
 		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
 		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{},
@@ -68,6 +68,7 @@ func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProb
 // OnEvent checks an event from the history of a node.
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
 	c.report(c.checkBlame(m, e))
+	c.reachIf(e.Kind == "chunk-rejected" || e.Kind == "wrong-bytes", "verified-first")
 	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
 		c.report([]finding{newFinding("verified-first", "%s: %s, although the sender is not compromised", m.Name, e.Text)})
 	}
@@ -170,6 +171,7 @@ func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.reachIf(clean && p.State().Trial && !c.harmed[p.Robot.Name], "blamed-for-its-own")
 	if h := c.historyOf(p); clean {
 		h.served += c.now() - h.begun
 	} else {
@@ -209,4 +211,11 @@ func (c *Checker) wasAdversary(name string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.adversaries[name]
+}
+
+// reachIf records that the precondition of an invariant has arisen, if so is true.
+func (c *Checker) reachIf(so bool, invariant string) {
+	if so {
+		c.cfg.World.Exercised(invariant)
+	}
 }

@@ -26,6 +26,7 @@ func (*fakeWorld) NameRobots(reason string) string              { return reason 
 func (*fakeWorld) Reach(int, int) bool                          { return true }
 func (*fakeWorld) Islands() [][]int                             { return [][]int{{0}} }
 func (*fakeWorld) Weakest(int) (near, far string, loss float64) { return "", "", 0 }
+func (w *fakeWorld) Exercised(string)                           {}
 func (w *fakeWorld) Violate(invariant, _ string)                { w.violated = append(w.violated, invariant) }
 
 // fakeRobot is the Process and Program of a robot whose node is running but has not joined.

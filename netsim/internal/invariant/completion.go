@@ -109,9 +109,10 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 			continue
 		}
 		runs, ran := c.hasCommitted(robot, r.Component, r.Release)
+		c.reachIf(!runs, "done-means-done")
 		text, late := claim.unfounded(robot.Name, runs, ran), claim.outdated(robot.Name, runs)
 		apart := !slices.Contains(c.live.core, m) || !slices.Contains(c.live.core, robot)
-		if c.live.late.overdue("claim "+m.Name+" "+robot.Name, late == "" || apart, now, c.live.since, within) && text == "" {
+		if c.overdue("done-means-done", m.Name+" "+robot.Name, late == "" || apart, now, c.live.since, within) && text == "" {
 			text = late + ", even after " + within.String()
 		}
 		if text != "" && wrong == "" {

@@ -75,7 +75,8 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
 // There are two such cases. In the first, the robot is pinned to the release. In the second, the
 // release is not quarantined and came from the robot's last ended rollout. Only rollouts that
-// completed, expired or were replaced count as ended here. The caller holds mu.
+// completed, expired, were replaced or were ended by a re-bootstrap count as ended here. The caller
+// holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {
@@ -90,8 +91,8 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	var last *rolloutHistory
 	for _, x := range c.orders.rollouts {
 		plan, r := c.plans[x.last.Rollout.Plan], x.last.Rollout
-		if x.component == p.Component && x.generation == o.Generation && plan != nil && plan.eligible.Has(int(v.Self)) && (last == nil || last.id < x.id) &&
-			(r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x)) {
+		if x.component == p.Component && plan != nil && plan.eligible.Has(int(v.Self)) && (last == nil || last.id < x.id) &&
+			(r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
 			last = x
 		}
 	}
@@ -118,11 +119,17 @@ func (c *Checker) Plan(digest string) *rollout.Plan {
 	return nil
 }
 
-// OnSkip records that an operator skips robots in a rollout.
-func (c *Checker) OnSkip(id uint64, set member.Set) {
+// OnSkip records that an operator skips robots in a rollout. Call undo if the swarm refuses.
+func (c *Checker) OnSkip(id uint64, set member.Set) (undo func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	added := set.Minus(c.skipped[id])
 	c.skipped[id] = c.skipped[id].Union(set)
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.skipped[id] = c.skipped[id].Minus(added)
+	}
 }
 
 // UnderWay returns the rollouts that have not ended as of order o, oldest first. Each is in the

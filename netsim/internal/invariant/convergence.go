@@ -46,7 +46,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 	if r := o.Rollout; r != nil && !r.Status.Final() {
 		plan := c.planOf(r)
 		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r) && !c.windowClosed(o)
-		if plan != nil && c.live.late.overdue("rollout", !waits, now, since, stallLimit(plan.plan)) {
+		if plan != nil && c.overdue("waits-for-nobody", "", !waits, now, since, stallLimit(plan.plan)) {
 			list = append(list, newFinding("waits-for-nobody", "rollout %d made no progress at swarm state %s in %s for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
 		return list
@@ -59,7 +59,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		list = append(list, c.checkActivePair(r, o, now, since, within)...)
 		for _, p := range r.Payloads {
 			text := c.Unsettled(p, o)
-			if c.live.late.overdue("rest "+m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
+			if c.overdue("converges-after-heal", m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
 				list = append(list, newFinding("converges-after-heal", "%s %s, even %s after swarm state %s was published", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))
 			}
 		}

@@ -59,14 +59,18 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if was := c.highWatermarks[m].pointer.Generation; now.pointer.Generation < was {
 		list = append(list, newFinding("one-generation", "%s has seen generation %d, but follows generation %d", m.Name, was, now.pointer.Generation))
 	}
+	c.reachIf(m.Starts() > 1 && c.highWatermarks[m].pointer.Index > 0, "never-backwards")
+	c.reachIf(now.pointer.Generation > 1, "one-generation")
 	c.highWatermarks[m] = now
 	p := proofOf(v)
 	if p == nil {
 		return list
 	}
-	if _, known := c.orders.at[v.Pointer()]; !known {
+	_, known := c.orders.at[v.Pointer()]
+	if !known {
 		list = append(list, overLimit(m.Name, sizesOf(v))...)
 	}
+	c.reachIf(known && v.Order.Index > 0, "one-order")
 	more, over := c.orders.learn(m.Name, p, c.now())
 	list = append(list, more...)
 	r := v.Order.Rollout
@@ -77,6 +81,9 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if plan == nil {
 		return list
 	}
+	c.reachIf(c.orders.predecessor(v.Order, c.orders.rollouts[r.ID]) != nil, "one-active-rollout")
+	c.reachIf(r.Opened.Count() > 0, "same-cohort")
+	c.reachIf(!r.Status.Final() && r.Open.Count() > 0 && (v.Halted || r.Status == order.Held), "stop-stops")
 	var away member.Set
 	if v.Order.Level >= rollout.IntermittentLevel && plan.outsideCohorts(r, c.skipped[r.ID], nil) != "" {
 		away = c.wasAway(plan)
@@ -97,6 +104,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 	if !has || c.resumed[r.ID] {
 		return nil // resuming overrides the gate
 	}
+	c.cfg.World.Exercised("gate-first")
 	robots := s.opened
 	if s.stage != order.Soak {
 		robots = robots.Minus(c.orders.rollouts[r.ID].openedBefore(s.stage, s.wave))
@@ -120,6 +128,9 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 				continue
 			}
 			t := c.historyOf(p).release(r.Release.Digest)
+			if t.reverted && p.isSettings() && c.failsByItself(robot) {
+				continue // the failure proves nothing about the settings, so the robot counts as deferred
+			}
 			justStarted := plan.plan.HoldsOnSilence() && time.Since(robot.StartedAt()) < limitsOf(c.cfg.Profile, 1).order // the leader may still list it as offline
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
@@ -180,6 +191,7 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 // checkRevert checks a rollback on one robot. The caller holds mu.
 func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, to manifest.Ref) []finding {
 	now := c.now()
+	c.cfg.World.Exercised("good-slot")
 	if was.Trial && !h.trying.IsZero() {
 		h.release(h.trying.Digest).reverted = true
 	}
@@ -222,6 +234,8 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if resumes {
 		return nil // the switch was permitted before a restart
 	}
+	c.reachIf(!s.from.IsZero(), "permitted-switch")
+	c.reachIf(p.isSettings() && c.keepsValues(p.Robot, to), "no-needless-restart")
 	if text := s.forbidden(); text != "" {
 		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
 	}
@@ -314,12 +328,15 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 	}
 	if r := s.rollout(); r != nil && !r.Status.Final() {
 		if plan := c.plans[r.Plan]; plan != nil {
+			c.reachIf(plan.eligible.Minus(r.Opened).Count() > 0, "cohort-only")
+			c.reachIf(inPlan.Count() >= plan.batchLimit(), "enough-in-service")
 			if text := plan.tooManyOut(inPlan); text != "" {
 				list = append(list, newFinding("enough-in-service", "when %s activates %s: %s", s.robot, s.to, text))
 			}
 		}
 	}
 	if s.order != nil && s.order.Electorate.Has(s.me) && !(s.leavesBlocked() && c.withdrawals.lackedQuorum(c.now())) {
+		c.reachIf(!s.from.IsZero() && len(s.order.Electorate.Voters) > 1, "quorum-kept")
 		if text := quorumAtRisk(&s.order.Electorate, all); text != "" {
 			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))
 		}
@@ -332,6 +349,7 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.Release, v *node.View) {
 	s := plannedCohorts(p, digest, rel, v.Roster, &v.Order.Electorate)
 	for _, r := range c.robots() {
+		c.reachIf(!c.release(rel.Digest()).fits(r.Model), "only-agreed-bytes")
 		if r.Node() == nil {
 			s.off[r] = r.Starts()
 		} else if at := r.View(); at != nil && !at.Votes() && s.includes(at.Self) && s.eligible.Minus(p.Choice.Together).Minus(p.Choice.Last).Has(int(at.Self)) {

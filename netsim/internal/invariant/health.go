@@ -27,7 +27,7 @@ func (c *Checker) checkUnhealthyReported(now time.Duration, o *order.Order, with
 		for _, p := range r.Payloads {
 			s := p.State()
 			ill := !s.Committed.IsZero() && s.Running == s.Committed && !s.Trial && p.Unhealthy() && !p.StoppedByHand()
-			if c.live.late.overdue("ill "+m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isReportedUnhealthy(m.Name) {
+			if c.overdue("sick-is-noticed", m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isReportedUnhealthy(m.Name) {
 				list = append(list, newFinding("sick-is-noticed", "%s has committed %s and has failed its health checks for %s, but neither the leader nor an operator's node reports it", m.Name, s.Committed, limit))
 			}
 		}

@@ -26,6 +26,8 @@ type liveness struct {
 	advanced time.Duration       // when stage last changed
 	quorumAt time.Duration       // when the swarm last had a quorum, or too few members for one
 	queried  map[*Machine]uint64 // the last completed rollout for which the node's status was checked
+	pending  time.Duration       // when a liveness condition was last false before its deadline, or a robot was on trial
+	decided  map[string]bool     // the liveness conditions whose deadline has passed
 
 	chosenVoters atomic.Bool // see OnVotersSet
 }
@@ -44,6 +46,28 @@ const (
 // last Step.
 func (c *Checker) Core() []*Machine { return c.live.core }
 
+// overdue checks a condition of a liveness invariant with [overdueTimer.overdue]. The invariant is
+// reached if the condition is false after the faults have ended.
+func (c *Checker) overdue(invariant, subject string, so bool, now, since, within time.Duration) bool {
+	x, key := &c.live, invariant+" "+subject
+	if !so && !x.decided[key] {
+		x.pending = now
+		c.reachIf(now > x.since, invariant)
+	}
+	late := x.late.overdue(key, so, now, since, within)
+	if late {
+		x.decided[key] = true
+	}
+	return late
+}
+
+// Stable reports whether the liveness invariants have nothing left to decide: the faults have ended,
+// and each condition has been true for long enough to be sampled, or has passed its deadline.
+func (c *Checker) Stable() bool {
+	x := &c.live
+	return c.now()-max(x.since, x.moved, x.pending) > c.samplingInterval(membersEvery)+livenessEvery
+}
+
 // checkLeaders checks that each term has at most one leader.
 func (c *Checker) checkLeaders() (list []finding) {
 	for _, m := range c.machines() {
@@ -58,6 +82,7 @@ func (c *Checker) checkLeaders() (list []finding) {
 		if term, leads := l.Leads(); leads {
 			c.mu.Lock()
 			list = append(list, c.leaderships.secondLeader(leaderTerm{v.Genesis.Order.Generation, term}, m.Name)...)
+			c.reachIf(len(c.leaderships) > 1, "one-leader")
 			c.mu.Unlock()
 		}
 	}
@@ -74,6 +99,9 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 			s := p.State()
 			if p.StoppedByHand() { // the deadline does not run while it is stopped
 				s = PayloadState{}
+			}
+			if s.Trial {
+				c.live.pending = now
 			}
 			c.mu.Lock()
 			if text := c.historyOf(p).stuckReason(r.Name, s, now, r.StartedAt().Sub(c.cfg.Start), c.trialLimit(p)); text != "" {
@@ -105,6 +133,7 @@ func (c *Checker) checkSizes() (list []finding) {
 			continue
 		}
 		report, meta := l.Longest()
+		c.reachIf(report > 0, "within-caps")
 		list = append(list, overLimit(m.Name, messageSizes(report, meta))...)
 		if files, half, err := filesOf(m.Dir); err == nil { // a directory may be removed while it is read
 			list = append(list, overLimit(m.Name, files)...)
@@ -149,9 +178,12 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 		for _, m := range x.core {
 			fmt.Fprintf(&runs, "%s#%d ", m.Name, m.Starts())
 		}
-		if scene := runs.String(); scene != x.topology || c.cfg.World.FaultsPending() {
+		if scene := runs.String(); scene != x.topology {
 			x.topology, x.since = scene, now
 		}
+	}
+	if c.cfg.World.FaultsPending() {
+		x.since = now
 	}
 	if now == x.since || len(x.core) == 0 {
 		return nil
@@ -170,7 +202,7 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	list = append(list, c.checkVoterCount(now, o, limits)...)
 	list = append(list, c.checkUnhealthyReported(now, o, limits)...)
 	list = append(list, c.checkWaitForAbsent(now, o)...)
-	if _, amiss := x.late["members"]; now%c.samplingInterval(membersEvery) < StepInterval || amiss && now%membersEvery < StepInterval {
+	if _, amiss := x.late["same-members-at-last "]; now%c.samplingInterval(membersEvery) < StepInterval || amiss && now%membersEvery < StepInterval {
 		list = append(list, c.checkMembership(now, limits)...)
 	}
 	return list
@@ -207,18 +239,29 @@ func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machi
 	return connectedVoters
 }
 
+// formerAdversaries returns the voters that were compromised and run their real node again. They are
+// not in the core, but the swarm has no reason to replace them.
+func (c *Checker) formerAdversaries(e *order.Electorate) (list []*Machine) {
+	for _, m := range c.machines() {
+		if v := m.View(); v != nil && e.Has(v.Self) && c.wasAdversary(m.Name) {
+			list = append(list, m)
+		}
+	}
+	return list
+}
+
 // checkHasLeader checks that the largest connected group (see Core) elects a leader if it contains
 // a quorum of the voters.
 func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limits) []finding {
 	seats := c.connectedVoters(&o.Electorate)
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
-	for _, m := range seats {
+	for _, m := range slices.Concat(seats, c.formerAdversaries(&o.Electorate)) {
 		if l := m.Node(); l != nil {
 			_, leads := l.Leads()
 			led = led || leads
 		}
 	}
-	if c.live.late.overdue("leader", led, now, c.live.since, within.leader) {
+	if c.overdue("one-leader-at-last", "", led, now, c.live.since, within.leader) {
 		return []finding{newFinding("one-leader-at-last", "%d of %d voters can reach each other, but there has been no leader for %s", len(seats), len(o.Electorate.Voters), within.leader)}
 	}
 	return nil
@@ -237,7 +280,7 @@ func (c *Checker) checkOrderSpread(now time.Duration, within limits) []finding {
 	if newest != c.live.newest {
 		c.live.newest, c.live.moved = newest, now
 	}
-	if c.live.late.overdue("order", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
+	if c.overdue("newest-order-at-last", "", len(late) == 0, now, max(c.live.since, c.live.moved), within.order) {
 		return []finding{newFinding("newest-order-at-last", "the nodes %v still do not have the newest swarm state (%s) after %s", late, newest, within.order)}
 	}
 	return nil
@@ -272,7 +315,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 		members = append(members, coreMember{name: m.Name, alive: alive})
 	}
 	text := membershipProblem(members, want)
-	if c.live.late.overdue("members", text == "", now, c.live.since, within.members) {
+	if c.overdue("same-members-at-last", "", text == "", now, c.live.since, within.members) {
 		return []finding{newFinding("same-members-at-last", "after %s, %s", within.members, text)}
 	}
 	return nil
@@ -281,7 +324,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 // checkVoterCount checks that the largest connected group (see Core) eventually has the intended
 // number of voters, unless the operator has chosen the voters.
 func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
-	can, there := 0, 0
+	can, there := 0, len(c.formerAdversaries(&o.Electorate))
 	for _, m := range c.live.core {
 		v := m.View()
 		if v == nil || v.Me() == nil {
@@ -296,7 +339,7 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 	}
 	want := min(c.cfg.Voters, defaultVoters, can)
 	so := there >= want || c.live.chosenVoters.Load() || len(c.UnderWay(o)) > 0
-	if c.live.late.overdue("voters", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
+	if c.overdue("voters-at-last", "", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
 		return []finding{newFinding("voters-at-last", "the number of available voters is %d after %s, but could be %d", there, within.voters, want)}
 	}
 	return nil

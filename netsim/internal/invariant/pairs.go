@@ -219,7 +219,7 @@ func (c *Checker) checkActivePair(m *Machine, o *order.Order, now, since time.Du
 	for _, p := range m.Payloads {
 		limit += c.transferLimit(p)
 	}
-	if text := c.OffActivePair(m, o); c.live.late.overdue("pair "+m.Name, text == "" || c.windowClosed(o), now, since, limit) {
+	if text := c.OffActivePair(m, o); c.overdue("rolled-out-pairs", m.Name, text == "" || c.windowClosed(o), now, since, limit) {
 		return []finding{newFinding("rolled-out-pairs", "%s %s, even %s after swarm state %s was published", m.Name, text, limit, o.Pointer())}
 	}
 	return nil

@@ -33,6 +33,8 @@ func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	h := &c.historyOf(p).pairs
 	before := h.current()
 	list = append(list, c.checkPair(p, pair{l.Release, l.Values}, settings, l.Settings)...)
+	c.reachIf(len(l.Values) > 0, "own-settings")
+	c.reachIf(h.joint && len(h.started) > 1, "rolled-out-pairs")
 	joint := h.joint && len(settings) > 0 // the link follows or precedes the program
 	c.mu.Unlock()
 	switch wrong := DifferentValues(l.Values, p.Values(l.Settings)); {
@@ -50,6 +52,15 @@ func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	c.report(list)
 }
 
+// keepsValues reports whether a running program of robot m has the same values in the given settings.
+// The caller holds mu.
+func (c *Checker) keepsValues(m *Machine, settings manifest.Ref) bool {
+	return slices.ContainsFunc(m.Payloads, func(p *Payload) bool {
+		now := c.historyOf(p).pairs.current()
+		return !p.isSettings() && !now.release.IsZero() && maps.Equal(now.values, p.Values(settings))
+	})
+}
+
 // OnLockIgnored records that a node has replaced a running program whose update lock is held.
 func (c *Checker) OnLockIgnored(p *Payload) {
 	c.report([]finding{newFinding("lock-respected", "%s restarts %s while its update lock is held", p.Robot.Name, p.Component)})
@@ -62,5 +73,14 @@ func DifferentValues(a, b map[string]string) []string {
 		x, inA := a[name]
 		y, inB := b[name]
 		return x == y && inA == inB
+	})
+}
+
+// failsByItself reports whether a program of robot m also fails with the values that it has now. The
+// caller holds mu.
+func (c *Checker) failsByItself(m *Machine) bool {
+	return slices.ContainsFunc(m.Payloads, func(p *Payload) bool {
+		now := c.historyOf(p).pairs.current()
+		return !p.isSettings() && !now.release.IsZero() && !p.Works(now.release, now.values)
 	})
 }

@@ -48,6 +48,7 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	if len(others) == 0 {
 		return ""
 	}
+	c.cfg.World.Exercised("in-step")
 	var late []string
 	g := &group{release: s.to, began: now, due: map[*Payload]int{}}
 	for _, q := range others {

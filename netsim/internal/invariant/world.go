@@ -45,6 +45,9 @@ type World interface {
 	Names(s member.Set) []string
 	// NameRobots replaces the roster indexes in a rollout's reason with names.
 	NameRobots(reason string) string
+	// Exercised records that the precondition of an invariant has arisen, so that the run could have
+	// violated it. The Checker may hold locks during the call.
+	Exercised(invariant string)
 	// Violate records a violation. The Checker holds no lock during the call.
 	Violate(invariant, detail string)
 }

@@ -73,6 +73,9 @@ type Report struct {
 	// that had no effect. The run proves nothing about these.
 	Untold []string `json:"untold"`
 	Idle   []string `json:"idle"`
+	// Reached lists what the run has exercised, by kind: each "invariant" whose precondition arose, each
+	// "step" that succeeded, each "fault" that hit a machine, and each "guard" of the nodes that acted.
+	Reached map[string][]string `json:"reached,omitempty"`
 
 	Leaders  []Leadership `json:"leaders"`
 	Voters   []Electorate `json:"voters"`

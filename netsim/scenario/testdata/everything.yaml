@@ -4,6 +4,7 @@ about: "Every key of a scenario, with a value that is not its default."
 seed: 18446744073709551615
 duration: 3600s
 to_the_end: true
+until_stable: true
 world:
   inner_addresses: true
   sites: [{name: yard, label: true}, {name: home, nat: true, rate: 5000kbit/s, round_trip: 80ms, mtu: 1420}]
@@ -103,7 +104,7 @@ story:
   - {invite: {groups: [new], over: 30s}}
   - {genesis: {voters: 4}}
   - {voters: {pick: base}}
-  - {rotate: yearly}
+  - {rotate: yearly, stolen: true, timeout: 60s}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
   - {from: 0s, for: 1m, partition: {groups: [leader, cart-1 cart-2]}}
@@ -119,7 +120,7 @@ faults:
   - {at: 1m, for: 1m, pick: all, reorder: {rate: 5%, by: 20ms}}
   - {at: 1m, for: 1m, pick: all, garble: {rate: 0.0001%}}
   - {at: 1m, for: 1m, pick: all, mtu: {bytes: 1KiB}}
-  - {when: armed 1.1, pick: random 1 of phase=armed, crash: {restart: 10s, step: app/trial}}
+  - {when: armed 1.1, timeout: 5m, pick: random 1 of phase=armed, crash: {restart: 10s, step: app/trial}}
   - {at: 1m, pick: all, power_cut: {restart: 0s, step: app/activated, torn: true}}
   - {at: 1m, pick: operator, restart: {down: 1m, program_first: 1s}}
   - {at: 1m, pick: roam, out_of_memory: {}}
