@@ -31,6 +31,7 @@ type engine struct {
 	held    *os.File // the open executable; nil if it is run by its path
 	inexact error    // why runs will not replay exactly; nil if they will
 	slots   chan struct{}
+	env     []string // additional environment of each child
 }
 
 // makeEngine is newEngine. Tests that do not need exact replay substitute a faster function.
@@ -214,7 +215,7 @@ func (e *engine) run(ctx context.Context, s source, o runOptions) (*netsim.Repor
 	cmd := exec.CommandContext(ctx, e.program, args...)
 	cmd.Args[0] = "netsim" // the length must not depend on the executable's path
 	var stderr bytes.Buffer
-	cmd.Dir, cmd.Env, cmd.Stderr, cmd.Stdin = dir, exact.Env(o.seed), &stderr, bytes.NewReader(played.Print())
+	cmd.Dir, cmd.Env, cmd.Stderr, cmd.Stdin = dir, append(exact.Env(o.seed), e.env...), &stderr, bytes.NewReader(played.Print())
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		return nil, err

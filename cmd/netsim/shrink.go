@@ -54,7 +54,7 @@ would make the expectation fail for a different reason.`,
 			if small == nil {
 				return stopped
 			}
-			text := append(fmt.Appendf(nil, "# %s, with seed %d\n", h.kind, seed), small.Print()...)
+			text := h.print(small)
 			if out != "" {
 				err = writeFile(out, text)
 			} else {
@@ -181,6 +181,11 @@ func (h *shrinker) classify(ctx context.Context, s *scenario.Scenario) (kind str
 		return "", false, err
 	}
 	return r.End(), len(r.Violations) == 0 && len(r.Unmet) > 0, nil
+}
+
+// print returns the file for a shrunk scenario.
+func (h *shrinker) print(small *scenario.Scenario) []byte {
+	return append(fmt.Appendf(nil, "# %s, with seed %d\n", h.kind, h.seed), small.Print()...)
 }
 
 func sizeOf(s *scenario.Scenario) string {

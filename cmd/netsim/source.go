@@ -22,9 +22,10 @@ import (
 // A source is a scenario and its origin.
 type source struct {
 	*scenario.Scenario
-	name     string // the command-line argument: a path or a library name
-	files    fs.FS  // the scenario's directory; nil for a library scenario
-	sameName bool   // another scenario in the same sweep has the same Name
+	name      string // the command-line argument: a path or a library name
+	files     fs.FS  // the scenario's directory; nil for a library scenario
+	generated bool   // drawn by "sweep --generate"
+	sameName  bool   // another scenario in the same sweep has the same Name
 }
 
 // open reads a scenario from a file, or from the library if the file does not exist.

@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"iter"
 	"os"
 	"path/filepath"
 	"strconv"
@@ -17,6 +19,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
+	"github.com/starling-swarm/starling/cmd/netsim/internal/generate"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -25,7 +28,8 @@ func sweepCommand() *cobra.Command {
 	var seeds, parallel int
 	var lasts time.Duration
 	var save string
-	var asJSON bool
+	var asJSON, generated bool
+	shrinkFor := 5 * time.Minute
 	cmd := &cobra.Command{
 		Use:   "sweep [SCENARIO...]",
 		Short: "Run many scenarios with many seeds",
@@ -37,12 +41,23 @@ The sweep stops after --seeds runs of each scenario, or after the time limit of
 
 Each failure is printed immediately, with the command that replays it. --save
 also writes the failed scenario to a file. A table of the finished runs is
-printed at the end, also after Ctrl-C.`,
+printed at the end, also after Ctrl-C.
+
+With --generate, each seed draws a small scenario of its own: the fleet, the
+network, the voters, the operators' steps and the faults. The sweep reports
+which invariants, steps, faults and guards the runs have reached, and steers
+later seeds towards the rare ones. A failed scenario is shrunk, and saved in
+--save or in the directory netsim-failures. The same --seed gives the same
+sweep. To run a sweep in parts, give each part its own range of seeds.`,
 		Example: `  netsim sweep --seeds 20
   netsim sweep split-brain demo --for 2h --save failures
-  netsim sweep --for 8h --seed 1000 --json > night.json`,
+  netsim sweep --for 8h --seed 1000 --json > night.json
+  netsim sweep --generate --seed 501 --seeds 500`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := validateSweepFlags(seeds, lasts, first); err != nil {
+				return err
+			}
+			if err := validateGenerateFlags(generated, args, cmd.Flags().Changed("shrink-for"), shrinkFor); err != nil {
 				return err
 			}
 			list, err := selectScenarios(args, cmd.ErrOrStderr())
@@ -75,7 +90,13 @@ printed at the end, also after Ctrl-C.`,
 				w.out = io.Discard
 			}
 			w.p.warn(e.inexact)
-			err = w.run(ctx, list, first, seeds)
+			if generated {
+				w.generator, w.save = &generator{coverage: generate.NewCoverage(), shrinkFor: shrinkFor}, cmp.Or(save, failuresDir)
+				list = []source{{name: generatedName}}
+				err = w.runGenerated(ctx, first, seeds)
+			} else {
+				err = w.run(ctx, seriesOf(list, first, seeds))
+			}
 			if errors.Is(err, errTimeOver) {
 				err = nil
 			}
@@ -95,6 +116,8 @@ printed at the end, also after Ctrl-C.`,
 	f.IntVar(&parallel, "parallel", 0, "number of parallel runs (default one per CPU core)")
 	f.BoolVar(&asJSON, "json", false, "print the result as JSON at the end")
 	f.StringVar(&save, "save", "", "save failed scenarios in this `directory`")
+	f.BoolVar(&generated, "generate", false, "run a random scenario for each seed")
+	f.Var((*human.Flag)(&shrinkFor), "shrink-for", "with --generate: shrink each failure for at most this much real time; 0 disables shrinking")
 	return cmd
 }
 
@@ -116,11 +139,12 @@ func validateSweepFlags(seeds int, lasts time.Duration, first uint64) error {
 
 // A sweep runs scenarios with many seeds.
 type sweep struct {
-	e    *engine
-	out  io.Writer
-	p    *progress
-	save string
-	json bool
+	e         *engine
+	out       io.Writer
+	p         *progress
+	save      string
+	json      bool
+	generator *generator // nil without --generate
 
 	mu       sync.Mutex
 	rows     map[string]*row // by source name; mu guards the fields from here on
@@ -128,44 +152,55 @@ type sweep struct {
 	runs     int
 }
 
-// run runs every scenario with each seed in turn. If ctx ends, run returns the context's cause. If
-// a problem on this host, such as a full disk, prevents a run, the sweep stops and returns that
-// error.
-func (w *sweep) run(ctx context.Context, list []source, first uint64, seeds int) error {
+// seriesOf yields every scenario with each seed in turn. If seeds is 0, the series is endless.
+func seriesOf(list []source, first uint64, seeds int) iter.Seq2[source, uint64] {
+	return func(yield func(source, uint64) bool) {
+		for n := 0; seeds == 0 || n < seeds; n++ {
+			for _, s := range list {
+				if !yield(s, first+uint64(n)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// run runs scenarios, each with its seed. If ctx ends, run returns the context's cause. If a problem
+// on this host, such as a full disk, prevents a run, the sweep stops and returns that error.
+func (w *sweep) run(ctx context.Context, series iter.Seq2[source, uint64]) error {
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	defer w.p.end()
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, cap(w.e.slots))
-	for n := 0; seeds == 0 || n < seeds; n++ {
-		for _, s := range list {
-			select {
-			case slots <- struct{}{}:
-			case <-ctx.Done():
-				return context.Cause(ctx)
-			}
-			wg.Go(func() {
-				defer func() { <-slots }()
-				seed := first + uint64(n)
-				r, err := w.e.run(ctx, s, runOptions{seed: seed})
-				var died *crashError
-				switch {
-				case ctx.Err() != nil: // interrupted, so the run does not count
-				case err != nil && !errors.As(err, &died): // a host problem, such as disk space or memory
-					stop(fmt.Errorf("%s seed %d: %w", s.label(), seed, err))
-				default:
-					w.record(s, seed, r, err)
-				}
-			})
+	for s, seed := range series {
+		select {
+		case slots <- struct{}{}:
+		case <-ctx.Done():
+			return context.Cause(ctx)
 		}
+		wg.Go(func() {
+			defer func() { <-slots }()
+			r, err := w.e.run(ctx, s, runOptions{seed: seed})
+			var died *crashError
+			switch {
+			case ctx.Err() != nil: // interrupted, so the run does not count
+			case err != nil && !errors.As(err, &died): // a host problem, such as disk space or memory
+				stop(fmt.Errorf("%s seed %d: %w", s.label(), seed, err))
+			default:
+				if failed := w.record(s, seed, r, err); failed && w.generator != nil {
+					w.shrinkFailure(ctx, s, seed)
+				}
+			}
+		})
 	}
 	wg.Wait()
 	return context.Cause(ctx)
 }
 
-// record counts a completed run.
-func (w *sweep) record(s source, seed uint64, r *netsim.Report, err error) {
+// record counts a completed run, and reports whether it has failed.
+func (w *sweep) record(s source, seed uint64, r *netsim.Report, err error) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	x := w.rows[s.name]
@@ -182,15 +217,23 @@ func (w *sweep) record(s source, seed uint64, r *netsim.Report, err error) {
 	}
 	x.add(r, seed, what != "")
 	w.runs++
+	if w.generator != nil && r != nil {
+		w.generator.coverage.Add(r.Reached)
+	}
 	if what != "" {
 		w.reportFailure(s, seed, what, err)
 	}
 	w.p.sweepStatus(fmt.Sprintf("%d finished, %d failed; latest run: %s seed %d", w.runs, len(w.failures), s.label(), seed))
+	return what != ""
 }
 
 // reportFailure prints a failed run, and saves it if --save is set. The caller must hold w.mu.
 func (w *sweep) reportFailure(s source, seed uint64, what string, err error) {
-	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", human.ShellQuote(s.name), seed)}
+	name := s.name
+	if w.generator != nil {
+		name = failurePath(w.save, s, seed) + ".yaml"
+	}
+	f := failedRun{s.label(), seed, what, fmt.Sprintf("netsim run %s --seed %d -v", human.ShellQuote(name), seed)}
 	w.failures = append(w.failures, f)
 	w.p.end()
 	plain.Fprintf(w.out, "%s seed %d: %s\n  replay: %s\n", s.label(), seed, plain.Lines(what), f.Replay)
@@ -214,12 +257,18 @@ func (w *sweep) verdict() error {
 	return nil
 }
 
-// saveFailure writes the scenario of a failed run to dir, with its faults expanded for seed.
+// failurePath returns the path of the files of a failed run, without an extension.
+func failurePath(dir string, s source, seed uint64) string {
+	return filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(s.label(), "/", "_"), seed))
+}
+
+// saveFailure writes the scenario of a failed run to dir, with its faults expanded for seed. A
+// generated scenario is written exactly as it ran, because the file is the only way to replay it.
 func saveFailure(dir string, s source, seed uint64, what string, err error) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	base := filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(s.label(), "/", "_"), seed))
+	base := failurePath(dir, s, seed)
 	var f *crashError
 	if errors.As(err, &f) {
 		if err := writeFile(base+".stderr", []byte(f.stderr)); err != nil {
@@ -229,7 +278,11 @@ func saveFailure(dir string, s source, seed uint64, what string, err error) erro
 	if err := s.copyTraces(dir); err != nil { // the saved scenario refers to them by relative path
 		return err
 	}
-	return writeFile(base+".yaml", append([]byte("# "+what+"\n"), s.Replay(seed).Print()...))
+	saved := s.Scenario
+	if !s.generated {
+		saved = s.Replay(seed)
+	}
+	return writeFile(base+".yaml", append([]byte("# "+what+"\n"), saved.Print()...))
 }
 
 // A row holds the results of one scenario.
@@ -253,10 +306,11 @@ type failedRun struct {
 
 // sweepSummary is the output of "netsim sweep --json".
 type sweepSummary struct {
-	Runs      int         `json:"runs"`
-	Failed    int         `json:"failed"`
-	Scenarios []*row      `json:"scenarios"`
-	Failures  []failedRun `json:"failures"`
+	Runs      int             `json:"runs"`
+	Failed    int             `json:"failed"`
+	Scenarios []*row          `json:"scenarios"`
+	Failures  []failedRun     `json:"failures"`
+	Coverage  []generate.Goal `json:"coverage,omitempty"` // only with --generate
 }
 
 // add counts a run. r is nil if the run crashed.
@@ -284,8 +338,14 @@ func (w *sweep) end(out io.Writer, list []source) error {
 			sum.Scenarios, sum.Runs, sum.Failed = append(sum.Scenarios, x), sum.Runs+x.Runs, sum.Failed+x.Failed
 		}
 	}
+	if w.generator != nil {
+		sum.Coverage = w.generator.coverage.Goals
+	}
 	if w.json {
 		return json.NewEncoder(out).Encode(sum)
+	}
+	if _, err := io.WriteString(out, describeCoverage(sum.Coverage)); err != nil {
+		return err
 	}
 	return sum.table(out)
 }

@@ -190,7 +190,8 @@ func exemptStrings(t *testing.T) map[string]bool {
 // notForUsers lists the paths whose strings users never read.
 var notForUsers = []string{
 	".ci", ".git", "artifacts/bench", "artifacts/planted", "artifacts/canonical/vector", "netsim/exact", // tools for developers
-	"artifacts/legacy", // the frozen texts of released builds
+	"artifacts/legacy",             // the frozen texts of released builds
+	"cmd/netsim/internal/generate", // templates with the keys of scenarios
 }
 
 // productFiles returns the repository's source files with one of the extensions, except for tests.

@@ -1,0 +1,130 @@
+package generate
+
+import (
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/netsim/scenario"
+	"github.com/starling-swarm/starling/netsim/scenario/strict"
+)
+
+// notGenerated lists the keys that the generator omits on purpose.
+var notGenerated = map[string]string{
+	"Scenario.expect":     "the invariants judge a generated run",
+	"Scenario.to_the_end": "until_stable replaces it",
+	"Mobility.trace":      "a scenario must be one file",
+	"Fault.draw":          "the seed determines it",
+	"Ship.brief":          "Parse resets it",
+	"Ship.sim":            "no step submits the result",
+	"Ship.hil":            "no step submits the result",
+}
+
+// keysOf calls visit for each key of the struct v, with its value. It descends into
+// values for which visit returns true.
+func keysOf(v reflect.Value, visit func(key string, f reflect.StructField, value reflect.Value, isDefault bool) bool) {
+	switch v.Kind() {
+	case reflect.Pointer:
+		if !v.IsNil() {
+			keysOf(v.Elem(), visit)
+		}
+	case reflect.Slice:
+		for i := range v.Len() {
+			keysOf(v.Index(i), visit)
+		}
+	case reflect.Struct:
+		if v.NumField() == 0 || v.Type().Field(0).Tag.Get("yaml") == "" {
+			return
+		}
+		defaults := reflect.New(v.Type())
+		strict.Fill(defaults.Interface())
+		for f, value := range v.Fields() {
+			name, _, _ := strings.Cut(f.Tag.Get("yaml"), ",")
+			if name == "" || visit(v.Type().Name()+"."+name, f, value, reflect.DeepEqual(value.Interface(), defaults.Elem().FieldByIndex(f.Index).Interface())) {
+				keysOf(value, visit)
+			}
+		}
+	}
+}
+
+// The test fails if the scenario language gains a step, a fault, another key or one of a key's listed
+// values, and the generator does not produce it.
+func TestGeneratesEveryKeyOfTheLanguage(t *testing.T) {
+	produced := map[string]bool{}
+	coverage := NewCoverage()
+	missing := func() (keys []string) {
+		for key, ok := range produced {
+			if !ok {
+				keys = append(keys, key)
+			}
+		}
+		slices.Sort(keys)
+		return keys
+	}
+	for seed := uint64(1); seed == 1 || seed <= 2000 && len(missing()) > 0; seed++ {
+		s, err := Scenario(seed, coverage.Steer(seed)...)
+		require.NoError(t, err)
+		keysOf(reflect.ValueOf(s), func(key string, f reflect.StructField, value reflect.Value, isDefault bool) bool {
+			if notGenerated[key] != "" {
+				return false
+			}
+			produced[key] = produced[key] || !isDefault
+			for word := range strings.FieldsSeq(f.Tag.Get("oneof")) {
+				if name := f.Name + "=" + word; !produced[name] { // all kinds of machines share their radios
+					produced[name] = value.String() == word
+				}
+			}
+			return true
+		})
+	}
+	require.Empty(t, missing())
+}
+
+func TestASeedGivesOneScenarioThatSurvivesItsFile(t *testing.T) {
+	for seed := range uint64(20) {
+		s, err := Scenario(seed + 1)
+		require.NoError(t, err)
+		again, err := Scenario(seed + 1)
+		require.NoError(t, err)
+		read, err := scenario.Parse("saved", again.Print())
+		require.NoError(t, err)
+		require.Equal(t, s, read)
+	}
+}
+
+func TestSteeringLeadsToTheGoalThatIsNotReached(t *testing.T) {
+	c := NewCoverage()
+	reached := map[string][]string{}
+	for _, g := range c.Goals {
+		if g.Name != "garble" {
+			reached[g.Kind] = append(reached[g.Kind], g.Name)
+		}
+	}
+	for range 2000 {
+		c.Add(reached)
+	}
+	garbled := 0
+	for seed := range uint64(40) {
+		s, err := Scenario(seed+1, c.Steer(seed+1)...)
+		require.NoError(t, err)
+		if slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.Garble != nil }) {
+			garbled++
+		}
+	}
+	require.InDelta(t, 20, garbled, 4, "every second seed is steered")
+}
+
+func TestEveryGoalNamesFeaturesThatExist(t *testing.T) {
+	for _, g := range NewCoverage().Goals {
+		for i, feature := range g.features {
+			changes := false
+			for seed := uint64(1); seed <= 20 && !changes; seed++ {
+				changes = write(seed, 0, g.features[:i]) != write(seed, 0, g.features[:i+1])
+			}
+			require.True(t, changes, "the feature %s of %s %s has no effect", feature, g.Kind, g.Name)
+		}
+	}
+}

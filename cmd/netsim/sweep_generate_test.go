@@ -1,0 +1,119 @@
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/planted"
+	"github.com/starling-swarm/starling/cmd/netsim/internal/generate"
+	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/scenario"
+)
+
+// withChild makes the commands run a shell script in place of each simulation.
+func withChild(t *testing.T, script string) {
+	program := filepath.Join(t.TempDir(), "child")
+	require.NoError(t, os.WriteFile(program, []byte("#!/bin/sh\n"+script+"\n"), 0o755))
+	before := makeEngine
+	t.Cleanup(func() { makeEngine = before })
+	makeEngine = func(_ context.Context, parallel int) (*engine, error) {
+		return &engine{program: program, slots: slots(parallel)}, nil
+	}
+}
+
+func TestGeneratedSweepReportsCoverage(t *testing.T) {
+	withChild(t, `echo '{"report": {"reached": {"step": ["ship"], "invariant": ["good-slot"]}}}'`)
+	code, out, errs := play(t, "sweep", "--generate", "--seeds", "27", "--json")
+	require.Zero(t, code, errs)
+	var sum sweepSummary
+	require.NoError(t, json.Unmarshal([]byte(out), &sum))
+	require.Equal(t, 27, sum.Runs)
+	reached := slices.DeleteFunc(sum.Coverage, func(g generate.Goal) bool { return g.Runs == 0 })
+	require.Equal(t, []generate.Goal{{Kind: "invariant", Name: "good-slot", Runs: 27}, {Kind: "step", Name: "ship", Runs: 27}}, reached)
+
+	_, out, _ = play(t, "sweep", "--generate", "--seeds", "1")
+	require.Regexp(t, `step +1 of \d+ +ship \(1\) +publish pause`, out)
+}
+
+func TestGeneratedFailureIsSavedAndShrunk(t *testing.T) {
+	withChild(t, `echo '{"report": {"violations": [{"invariant": "good-slot"}]}}'`)
+	dir := t.TempDir()
+	code, out, errs := play(t, "sweep", "--generate", "--seed", "7", "--seeds", "1", "--save", dir, "--parallel", "1")
+	require.Equal(t, exitBroken, code, errs)
+	path := filepath.Join(dir, "generated-7.yaml")
+	require.Contains(t, out, "replay: netsim run "+path+" --seed 7 -v")
+	ran, err := generate.Scenario(7)
+	require.NoError(t, err)
+	saved, err := open(path, io.Discard)
+	require.NoError(t, err)
+	require.Equal(t, ran, saved.Scenario)
+	small, err := open(filepath.Join(dir, "generated-7-small.yaml"), io.Discard)
+	require.NoError(t, err)
+	require.Empty(t, small.Story)
+}
+
+func TestGenerateFlagsAreChecked(t *testing.T) {
+	for _, args := range [][]string{{"--generate", "demo"}, {"--shrink-for", "1m", "demo"}, {"--generate", "--shrink-for", "-1m"}} {
+		code, _, errs := play(t, append([]string{"sweep"}, args...)...)
+		require.Equal(t, exitUsage, code, errs)
+	}
+}
+
+// plantedSeeds is how many generated scenarios may run for one planted bug.
+const plantedSeeds = 300
+
+// The scenarios are not steered, and nothing tells the generator which bug is enabled. A bug counts as
+// found if a scenario violates an invariant, and passes without the bug.
+func TestGeneratedScenariosFindPlantedBugs(t *testing.T) {
+	if os.Getenv("NETSIM_PLANTED") == "" {
+		t.Skip("runs the simulator for an hour: NETSIM_PLANTED=1 go test -v -timeout 3h -run TestGeneratedScenariosFindPlantedBugs ./cmd/netsim")
+	}
+	built, err := exact.Build(t.Context(), exact.Source{Package: ".", Flags: []string{"-tags=planted"}}, filepath.Join(t.TempDir(), "netsim"))
+	require.NoError(t, err)
+	exact.Need(t, built.Why)
+	violation := func(t *testing.T, bug string, s *scenario.Scenario) string {
+		e := &engine{program: built.Path, slots: slots(1), env: []string{planted.Env + "=" + bug}}
+		r, err := e.run(t.Context(), source{Scenario: s}, runOptions{seed: s.Seed, budget: 10 * time.Minute})
+		if _, crashed := errors.AsType[*crashError](err); crashed {
+			return ""
+		}
+		require.NoError(t, err)
+		return r.Kind()
+	}
+	found := map[string]bool{}
+	for _, bug := range planted.Bugs() {
+		if _, tried := found[bug.Name]; tried { // one bug can violate two invariants
+			continue
+		}
+		t.Run(bug.Name, func(t *testing.T) {
+			result := "not found"
+			found[bug.Name] = false
+			for seed := uint64(1); seed <= plantedSeeds && !found[bug.Name]; seed++ {
+				s, err := generate.Scenario(seed)
+				require.NoError(t, err)
+				if kind := violation(t, bug.Name, s); kind != "" && violation(t, "none", s) == "" {
+					found[bug.Name], result = true, fmt.Sprintf("seed %d %s", seed, kind)
+				}
+			}
+			t.Log(result)
+		})
+	}
+	count := 0
+	for _, is := range found {
+		if is {
+			count++
+		}
+	}
+	t.Logf("found %d of %d planted bugs", count, len(found))
+	require.GreaterOrEqual(t, 5*count, 4*len(found), "the aim is four in five")
+}
