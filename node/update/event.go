@@ -244,7 +244,10 @@ type RestartAsked struct{}
 
 // Leaving signals a clean shutdown of this process, for example at power-off. A payload exit during
 // or just before it is not a failure. It produces at most a Save, and later events are ignored.
-type Leaving struct{}
+type Leaving struct {
+	// SwitchReboots is set if the driver reboots the machine for each Switch.
+	SwitchReboots bool
+}
 
 // CommitDone signals that the driver has marked the committed slot.
 type CommitDone struct{ Op uint32 }

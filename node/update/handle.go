@@ -64,7 +64,7 @@ func (u *Updater) handle(e Event) {
 	case RestartAsked:
 		u.onRestart()
 	case Leaving:
-		u.onLeaving()
+		u.onLeaving(e)
 	case CommitDone:
 		if e.Op == u.markOp {
 			u.markOp, u.marked = 0, true

@@ -206,7 +206,7 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 	case "restart-asked":
 		return RestartAsked{}
 	case "leaving":
-		return Leaving{}
+		return Leaving{SwitchReboots: has("reboots")}
 	case "gate":
 		if rest == "open" {
 			return GateOpen{}

@@ -189,13 +189,17 @@ func (u *Updater) markCrashed() {
 
 // onLeaving handles a clean shutdown of this process, and saves the state for the next process. All
 // later events count as part of the shutdown.
-func (u *Updater) onLeaving() {
+func (u *Updater) onLeaving(e Leaving) {
 	u.leaving = true
 	if !u.began {
 		return
 	}
 	u.creditHealthyTime()
-	u.refund()
+	// The reboot of a switch is part of the attempt. With a refund, a system that does not boot would
+	// never run out of attempts.
+	if !e.SwitchReboots || u.act != actSwitch {
+		u.refund()
+	}
 	u.ended, u.save = nil, true
 }
 

@@ -232,7 +232,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 		select {
 		case <-ctx.Done():
 			if r.node.Swarm.Leaving() && bye != nil {
-				r.step(ctx, g, update.Leaving{})
+				r.step(ctx, g, r.leaving())
 			}
 			return nil
 		case <-kept:
@@ -243,7 +243,7 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 			served = r.images.Resume(r.u.Record())
 			g.Go(func() error { return r.reconcile(ctx) })
 		case <-bye:
-			bye, e = nil, update.Leaving{}
+			bye, e = nil, r.leaving()
 		case e = <-r.events:
 		case p := <-r.probes.Results():
 			p.Reason = r.env.Secrets.String(p.Reason)
@@ -265,6 +265,12 @@ func (r *Runner) eventLoop(ctx context.Context, g *errgroup.Group, found install
 		}
 		r.step(ctx, g, e)
 	}
+}
+
+// leaving returns the event for a clean shutdown.
+func (r *Runner) leaving() update.Leaving {
+	script, ok := r.cfg.Installer.(*install.Script)
+	return update.Leaving{SwitchReboots: ok && script.Capabilities().Reboot}
 }
 
 // isBlank reports whether an update record shows that nothing was ever installed. If the record is
