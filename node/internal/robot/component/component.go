@@ -162,8 +162,17 @@ func (r *Runner) Output() string {
 	return ""
 }
 
-// Ping returns nil once the component's event loop has accepted an event.
+// Ping returns nil once the component's event loop has accepted an event. It also returns nil while
+// the loop waits for the first status of a driver script. That call has its own timeout, which is longer
+// than the watchdog's: the script for RAUC waits for an installation that is in progress.
 func (r *Runner) Ping(ctx context.Context) error {
+	select {
+	case <-r.ready:
+	default:
+		if _, ok := r.cfg.Installer.(*install.Script); ok {
+			return nil
+		}
+	}
 	select {
 	case r.events <- update.Tick{}:
 		return nil
