@@ -20,6 +20,9 @@
 // Lab.EmulatedSwitch adds delay, jitter, burst loss, fades and a shared channel.
 // Lab.NAT adds a router with a private network.
 //
+// Machine.Cut only kills processes. TestBoots and TestPowerCuts use a guest in QEMU instead, which has
+// a bootloader, a kernel and a disk that loses unsynced writes. .ci/boots runs them.
+//
 // # Running the tests
 //
 // The tests need root and the Debian packages debootstrap, systemd-container, iproute2 and

@@ -1,0 +1,201 @@
+//go:build linux
+
+package machines
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+var (
+	powerCuts = flag.Int("cuts", 30, "number of power cuts in TestPowerCuts")
+	cutSeed   = flag.Uint64("cut-seed", 1, "seed of the moments at which TestPowerCuts cuts the power")
+)
+
+// witnessProgram prints at each start what it runs with: its version, the digest of its data, and its
+// setting, both from the environment and from the settings file.
+const witnessProgram = `#!/bin/sh
+set -- $(sha256sum <"$STARLING_SLOT/data")
+echo "program VERSION data=$1 speed=$SPEED file=$(jq -r .variables.SPEED "$STARLING_SETTINGS")" >/dev/console
+exec sleep infinity
+`
+
+var (
+	programLine = regexp.MustCompile(`(program \S+ data=.*)`)
+	// stepLine matches the steps of an update. A power cut falls between two of them.
+	stepLine = regexp.MustCompile(`(phase=(?:fetching|staging|armed|trial|committed)|program \S+ data|Restarting system|booted system)`)
+	// damageLine matches what a node logs if a file of its state is unreadable.
+	damageLine = regexp.MustCompile(`(?i)(starlingd.*(?:damaged|corrupt|was lost|is lost|cannot read|panic).*|EXT4-fs error.*)`)
+)
+
+// A cutSwarm updates one robot again and again.
+type cutSwarm struct {
+	guestSwarm
+	random *rand.Rand
+
+	serial   int // the version of the latest release
+	app      string
+	appData  [sha256.Size]byte
+	speed    int // the value of the setting, and the version of the fleet configuration
+	system   string
+	identity string // the robot's key
+}
+
+// TestPowerCuts cuts the power once in each of many updates. The seed selects a step of the update, and
+// a delay after that step. An update without a cut shows how long each step takes.
+func TestPowerCuts(t *testing.T) {
+	s := &cutSwarm{guestSwarm: newGuestSwarm(t), random: rand.New(rand.NewPCG(*cutSeed, 0)), system: "factory"}
+	s.identity = fmt.Sprint(s.robotStatus().Self.Key)
+	s.ends(s.updateBoth(), "done")
+	s.cutLosesUnsyncedWrites()
+
+	// Systems come last, because the node polls an installed system's script, which slows the guest down.
+	sixth := *powerCuts / 6
+	for _, kind := range []struct {
+		name  string
+		start func() (version string)
+		cuts  int
+	}{
+		{"application", s.updateApp, sixth},
+		{"application with settings", s.updateBoth, sixth},
+		{"settings", s.updateSettings, 2 * sixth},
+		{"system", s.updateSystem, *powerCuts - 4*sixth},
+	} {
+		if kind.cuts == 0 {
+			continue
+		}
+		from := s.robot.console.end()
+		s.ends(kind.start(), "done")
+		steps := s.stepDurations(from)
+		for i := range kind.cuts {
+			began, step := time.Now(), s.random.IntN(len(steps))
+			s.updateWithCut(kind.start, step, time.Duration(s.random.Float64()*float64(steps[step])))
+			t.Logf("%s update %d of %d has finished (%s)", kind.name, i+1, kind.cuts, time.Since(began).Round(time.Second))
+		}
+	}
+}
+
+// cutLosesUnsyncedWrites is the control. It overwrites three files: with fsync, only in the page cache,
+// and only in the disk's cache.
+func (s *cutSwarm) cutLosesUnsyncedWrites() {
+	const write = "echo %s | dd status=none bs=4096 conv=sync,notrunc%s of=/data/%s"
+	const read = "cd /data && grep -aho -e old -e new synced page-cache disk-cache"
+	g := s.robot
+	g.run("systemctl stop starlingd") // its fsync would flush the disk
+	for _, name := range []string{"synced", "page-cache", "disk-cache"} {
+		g.run(fmt.Sprintf(write, "old", ",fsync", name))
+	}
+	g.run(fmt.Sprintf("sync && "+write+" && "+write, "new", ",fsync", "synced", "new", "", "page-cache"))
+	require.Equal(s.t, "new\nnew\nnew", g.run(fmt.Sprintf(write+" && "+read, "new", " oflag=direct", "disk-cache")))
+	g.cut()
+	from := g.console.end()
+	g.powerOn()
+	require.Equal(s.t, "new\nold\nold", g.run(read))
+	g.await(from, regexp.MustCompile(`Started starlingd`))
+	g.await(from, programLine)
+	s.t.Log("control: a power cut keeps a synced write, and loses those in the page cache and in the disk's cache")
+}
+
+// stepDurations returns how long each step on the console took, from an index on.
+func (s *cutSwarm) stepDurations(from int) (all []time.Duration) {
+	steps := slices.DeleteFunc(s.robot.console.since(from), func(l consoleLine) bool { return !stepLine.MatchString(l.text) })
+	require.Greater(s.t, len(steps), 3)
+	for i := 1; i < len(steps); i++ {
+		all = append(all, steps[i].at.Sub(steps[i-1].at))
+	}
+	return append(all, time.Second) // after the last step
+}
+
+// updateWithCut runs one update with a power cut, and checks the robot afterwards. The cut follows the
+// given step after delay, or at the next step if that comes first.
+func (s *cutSwarm) updateWithCut(start func() string, step int, delay time.Duration) {
+	t, g := s.t, s.robot
+	oldProgram, oldSystem, from := s.program(), s.system, g.console.end()
+	version := start()
+	next := from
+	for range step + 1 {
+		next = g.await(next, stepLine)
+	}
+	g.console.await(next, stepLine, delay)
+	g.cut()
+	cutAt, moment := g.console.end(), ""
+	for _, l := range g.console.since(from) {
+		if name := stepLine.FindString(l.text); name != "" {
+			moment = fmt.Sprintf("%s after %q", time.Since(l.at).Round(time.Millisecond), name)
+		}
+	}
+	t.Logf("power cut in the update to %s, %s", version, moment)
+
+	g.powerOn()
+	require.Contains(t, []string{oldSystem, s.system}, g.system())
+	s.ends(version, "done")
+	var started []string
+	s.Until(guestTimeout, "the robot runs the update", func() error {
+		if started = g.console.matches(cutAt, programLine); len(started) == 0 || started[len(started)-1] != s.program() {
+			return fmt.Errorf("the program has started as %q, want %q", started, s.program())
+		}
+		return nil
+	})
+	require.Subset(t, []string{oldProgram, s.program()}, g.console.matches(from, programLine), "a start with mixed versions")
+	require.Equal(t, s.system, g.system())
+	require.Empty(t, g.console.matches(from, damageLine))
+	require.Empty(t, g.run("find /var/lib/starling -name '*damaged'"))
+	st := s.robotStatus()
+	require.Equal(t, s.identity, fmt.Sprint(st.Self.Key))
+	require.False(t, st.Warns("record_damaged", "image_damaged", "image_repaired"), "%+v", st.Warnings)
+}
+
+// program returns the line that the latest release prints with the latest settings.
+func (s *cutSwarm) program() string {
+	return fmt.Sprintf("program %s data=%x speed=%d file=%[3]d", s.app, s.appData, s.speed)
+}
+
+func (s *cutSwarm) nextVersion() string {
+	s.serial++
+	return fmt.Sprintf("%d.0", s.serial)
+}
+
+func (s *cutSwarm) shipApp(flags string) string {
+	data := make([]byte, 2<<20)
+	for i := range data {
+		data[i] = byte(s.random.Uint32())
+	}
+	s.app, s.appData = s.nextVersion(), sha256.Sum256(data)
+	write(s.laptop, "/opt/build/data", string(data))
+	write(s.laptop, "/opt/build/run", strings.Replace(witnessProgram, "VERSION", s.app, 1))
+	s.start("ship /opt/build --version " + s.app + flags)
+	return s.app
+}
+
+func (s *cutSwarm) setSpeed() {
+	s.speed++
+	s.laptop.Run(fmt.Sprint("starling config set SPEED=", s.speed))
+}
+
+func (s *cutSwarm) updateApp() string { return s.shipApp("") }
+
+func (s *cutSwarm) updateBoth() string {
+	s.setSpeed()
+	return s.shipApp(" --with-config")
+}
+
+func (s *cutSwarm) updateSettings() string {
+	s.setSpeed()
+	s.start("config apply")
+	return fmt.Sprint(s.speed)
+}
+
+func (s *cutSwarm) updateSystem() string {
+	s.system = s.nextVersion()
+	s.shipSystem(s.system, "")
+	return s.system
+}
