@@ -49,11 +49,12 @@ func TestDialBackProbesOnlyKnownAddresses(t *testing.T) {
 	}
 
 	require.Equal(t, inconclusive, request(dials.addr), "gossip may still deliver the port")
-	require.Equal(t, notDialed, request(dials.addr), "it has not")
+	// The robot's own checks name a known address, which restarts the time that gossip gets.
+	s.wait("the unknown address is refused", func() bool { return request(dials.addr) == notDialed })
 	require.Zero(t, dials.count.Load())
 
 	own := robot.rpc.Control.Addr().String()
-	require.Equal(t, dialedBack, request(own))
+	s.wait("the known address is probed", func() bool { return request(own) == dialedBack })
 	for n := 0; request(own) != inconclusive; n++ {
 		require.Less(t, n, 200, "there is no rate limit")
 	}
