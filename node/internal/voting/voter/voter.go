@@ -255,6 +255,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	g.Go(func() error { return vt.lead(ctx, r) })
 	g.Go(func() error { return vt.arbiter.wakeWaiters(ctx) })
 	g.Go(func() error { return vt.watchVoters(ctx, r) })
+	g.Go(func() error { return vt.recallUnseated(ctx, r) })
 	g.Go(func() error { return vt.maintainVoters(ctx, r) })
 	g.Go(func() error {
 		defer cancel()

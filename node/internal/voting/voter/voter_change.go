@@ -42,7 +42,6 @@ func (vt *Voter) watchVoters(ctx context.Context, r *consensus.Replica) error {
 	for {
 		if e := r.State().Electorate; e.Seat(vt.Cluster.Key()) >= 0 {
 			vt.probeVoters(ctx, &e)
-			vt.recallUnseated(ctx, r)
 		}
 		async.Signal(vt.wakeLeader)
 		select {
@@ -53,10 +52,17 @@ func (vt *Voter) watchVoters(ctx context.Context, r *consensus.Replica) error {
 	}
 }
 
-// recallUnseated invites the members again that an interrupted change has left in Raft's
-// configuration. With one or two voters, neither an election nor the change's certificate is
-// possible without such a member, and it forgets its invitation when it restarts.
-func (vt *Voter) recallUnseated(ctx context.Context, r *consensus.Replica) {
+// recallUnseated invites the members again that a change has left in Raft's configuration. With one
+// or two voters, neither an election nor the change's certificate is possible without such a member.
+// A new voter forgets its invitation when it restarts, and a replaced voter stops its replica at once.
+func (vt *Voter) recallUnseated(ctx context.Context, r *consensus.Replica) error {
+	for async.Sleep(ctx, vt.Cluster.Timing.Heartbeat) {
+		vt.recallUnseatedOnce(ctx, r)
+	}
+	return nil
+}
+
+func (vt *Voter) recallUnseatedOnce(ctx context.Context, r *consensus.Replica) {
 	o, applied := r.Certified().Order, r.State().Electorate.Version
 	_, led := r.Leader()
 	if len(o.Electorate.Voters) > 2 || !vt.Cluster.View().IsVoter() || led && applied <= o.Electorate.Version {
