@@ -22,12 +22,12 @@ var errTooManyRelays = errors.New("gossip: this node already has enough relays, 
 //
 // Attach closes conn. It reports whether the relay has accepted the session, and why the session ended.
 func (m *Membership) Attach(ctx context.Context, relay member.Index, conn net.Conn) (accepted bool, err error) {
-	own := &attachment{relay: relay, rows: map[member.Index]Member{}}
+	own := &attachment{relay: relay, rows: map[member.Index]Member{}, records: map[member.Index]record{}}
 	var sent record
 	s := &session{m: m, peer: relay, conn: conn}
 	s.handle = func(f *frame) error {
 		m.acceptRecords(f.records...) // first, because they may include this member's record of an earlier run
-		if !m.client.update(own, f.rows) {
+		if !m.client.update(own, f) {
 			return errTooManyRelays
 		}
 		if !accepted {
@@ -35,6 +35,7 @@ func (m *Membership) Attach(ctx context.Context, relay member.Index, conn net.Co
 			m.sessionsChanged()
 		}
 		m.adoptRelayedRows()
+		m.dropForgottenRuns()
 		return nil
 	}
 	s.fill = func(f *frame, _ bool) error {
@@ -128,6 +129,18 @@ func (m *Membership) adoptRelayedRows() {
 	}
 }
 
+// dropForgottenRuns replaces the records of other members' runs that no relay knows. Relays that have
+// restarted let a member start again at version 1, and this node's older record would hide the new one.
+func (m *Membership) dropForgottenRuns() {
+	for i, known := range m.client.records() {
+		held, _ := m.records.get(i)
+		if i != m.cfg.Self && !slices.ContainsFunc(known, func(r record) bool { return r.Instance == held.Instance }) {
+			m.records.forget(i)
+			m.acceptRecords(known...)
+		}
+	}
+}
+
 // awaitDetached waits until one of the given number of relays has ended its session. A relay does so
 // when it has received this node's departure.
 func (m *Membership) awaitDetached(ctx context.Context, relays int) error {
@@ -148,7 +161,9 @@ func (m *Membership) awaitDetached(ctx context.Context, relays int) error {
 // An attachment is the relayed member's state of one session.
 type attachment struct {
 	relay member.Index
-	rows  map[member.Index]Member // the relay's view; guarded by relayClient.mu
+	// The relay's view; guarded by relayClient.mu.
+	rows    map[member.Index]Member
+	records map[member.Index]record
 }
 
 // A relayClient holds this node's sessions with its relays. It is safe for concurrent use.
@@ -162,9 +177,9 @@ type relayClient struct {
 	metered   bool
 }
 
-// update stores the rows of a session, and adds the session if it is new. It reports false if the
+// update stores a frame of a session, and adds the session if it is new. It reports false if the
 // session cannot be added.
-func (c *relayClient) update(a *attachment, rows []row) bool {
+func (c *relayClient) update(a *attachment, f *frame) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !slices.Contains(c.sessions, a) {
@@ -173,10 +188,26 @@ func (c *relayClient) update(a *attachment, rows []row) bool {
 		}
 		c.sessions = append(c.sessions, a)
 	}
-	for _, r := range rows {
+	for _, r := range f.rows {
 		a.rows[r.Endpoint.Index] = r.Endpoint.member(r.State)
 	}
+	for _, r := range f.records {
+		a.records[r.Endpoint.Index] = r
+	}
 	return true
+}
+
+// records returns each relay's record of each member.
+func (c *relayClient) records() map[member.Index][]record {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	all := map[member.Index][]record{}
+	for _, a := range c.sessions {
+		for i, r := range a.records {
+			all[i] = append(all[i], r)
+		}
+	}
+	return all
 }
 
 func (c *relayClient) remove(a *attachment, holdUntil time.Time) {

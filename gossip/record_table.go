@@ -84,6 +84,13 @@ func (t *recordTable) get(i member.Index) (record, bool) {
 	return record{}, false
 }
 
+func (t *recordTable) forget(i member.Index) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.held, i)
+	t.view = nil
+}
+
 func (t *recordTable) empty() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -251,3 +251,24 @@ func FuzzRelayMessages(f *testing.F) {
 		}
 	})
 }
+
+// While member 1 is switched off, the relay restarts and forgets its record. Member 2 still has it.
+func TestRelayedMemberDropsARecordThatItsRelaysHaveForgotten(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		s.net.lose(behindNAT(1))
+		nodes := s.startAll(3)
+		s.attach(nodes[1], nodes[0])
+		s.attach(nodes[2], nodes[0])
+		s.within(settle, "all are online", func() bool { return allAlive(nodes) })
+		require.NoError(t, nodes[1].Leave(t.Context()))
+		s.halt(nodes[1])
+		s.within(settle, "the departure is known", allSee(nodes[2:], 1, Left))
+
+		s.halt(nodes[0])
+		nodes[0], nodes[1] = s.start(0), s.start(1)
+		synctest.Wait() // the old sessions end
+		s.attach(nodes[1], nodes[0])
+		s.attach(nodes[2], nodes[0])
+		s.within(settle, "all are online again", func() bool { return allAlive(nodes) })
+	})
+}
