@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -9,10 +10,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 // takenForDead lists the running members that another running member does not consider alive.
@@ -137,4 +140,30 @@ expect: {active: "1.1", left_behind: 1}
 `, nil)
 	require.Empty(t, s.report.Violations)
 	require.Empty(t, s.report.Unmet)
+}
+
+// A revocation that has not reached the voters can be superseded by another laptop's member list.
+func TestRevokeReportsMissingConfirmation(t *testing.T) {
+	texts := map[string]string{}
+	runScenario(t, strings.Replace(small, "3m", "70s", 1)+`
+to_the_end: true
+operators: [{name: laptop}, {name: second}]
+faults: [{at: 30s, for: 30s, partition: {groups: [second]}}]
+`, func(w *World, n Note) {
+		if n.Kind != "fault" {
+			return
+		}
+		go func() {
+			for _, x := range [][2]string{{"second", "cart-4"}, {"laptop", "cart-5"}} {
+				out, err := w.machineNamed(x[0]).running().node.Revoke(context.Background(), member.ID(x[1]))
+				if assert.NoError(t, err) {
+					w.observer.revoke(x[1])
+					texts[x[0]] = out.Text
+				}
+			}
+		}()
+	}).first("second", "not-published", "cart-4")
+	require.Contains(t, texts["second"], "The voters have not confirmed the revocation yet")
+	require.Contains(t, texts["laptop"], "cart-5 is revoked")
+	require.NotContains(t, texts["laptop"], "not confirmed")
 }

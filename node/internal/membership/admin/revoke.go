@@ -36,6 +36,9 @@ func (ad *Service) Revoke(ctx context.Context, id member.ID) (out *Revocation, e
 		out, err = ad.revokeOnce(ctx, id)
 		return err
 	}, func(r *member.Roster) bool { return r.ByID(id) == nil })
+	if err == nil && mayBeSuperseded(ad.Cluster.View()) {
+		out.Text += ". The voters have not confirmed the revocation yet, so a change from another laptop can still undo it. In that case, starling status on this laptop shows a warning"
+	}
 	return out, err
 }
 

@@ -54,7 +54,7 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 	defer timeout.Stop()
 	for {
 		v := ad.Cluster.View()
-		if !hasOtherOperator(v) || v.Order == nil || v.Order.Roster == v.RosterRef {
+		if !mayBeSuperseded(v) {
 			return v
 		}
 		select {
@@ -65,6 +65,11 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 			return v
 		}
 	}
+}
+
+// mayBeSuperseded reports whether the voters can still choose another operator's roster over that of v.
+func mayBeSuperseded(v *verified.View) bool {
+	return hasOtherOperator(v) && v.Order != nil && v.Order.Roster != v.RosterRef
 }
 
 // hasOtherOperator reports whether the swarm has another node that may sign rosters. A node counts
