@@ -81,6 +81,9 @@ func runPrepared(t *testing.T, text string, seen func(w *World, n Note), prepare
 		out.report, err = w.run(t.Context(), o)
 		require.NoError(t, err)
 		time.Sleep(10 * time.Minute) // lets the nodes' remaining goroutines time out
+		for _, m := range w.machines() {
+			m.powerOn(false) // a simulated disk without power cannot be read or removed
+		}
 	})
 	return out
 }

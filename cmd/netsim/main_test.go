@@ -42,16 +42,35 @@ expect: {active: "1.1"}
 `
 
 // Most tests run scenarios in the test binary itself. These runs are not exact, but they avoid a
-// build with the deterministic runtime.
+// build with the deterministic runtime. With NETSIM_EXACT=1, they use that build, so that a failure
+// can be replayed.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == childName {
 		main()
 		return
 	}
-	makeEngine = func(_ context.Context, parallel int) (*engine, error) {
-		return plainEngine(parallel, errors.New("this is a test"))
+	makeEngine = inexactEngine
+	if os.Getenv("NETSIM_EXACT") != "" {
+		makeEngine = func(_ context.Context, parallel int) (*engine, error) {
+			e, err := builtEngine()
+			if err != nil {
+				return nil, err
+			}
+			return &engine{program: e.program, inexact: e.inexact, slots: slots(parallel)}, nil
+		}
 	}
 	os.Exit(m.Run())
+}
+
+func inexactEngine(_ context.Context, parallel int) (*engine, error) {
+	return plainEngine(parallel, errors.New("this is a test"))
+}
+
+// withInexactEngine makes the commands of one test run without the deterministic runtime.
+func withInexactEngine(t *testing.T) {
+	before := makeEngine
+	t.Cleanup(func() { makeEngine = before })
+	makeEngine = inexactEngine
 }
 
 // builtEngine is built once for all tests that need exact replay.
@@ -121,6 +140,7 @@ func file(t *testing.T, change ...string) string {
 }
 
 func TestRun(t *testing.T) {
+	withInexactEngine(t)
 	path := file(t)
 	page := filepath.Join(t.TempDir(), "page.html")
 	code, out, errs := play(t, "run", path, "--html", page)
@@ -144,6 +164,7 @@ func TestTheHelpHasEveryPromise(t *testing.T) {
 }
 
 func TestRunJSON(t *testing.T) {
+	withInexactEngine(t)
 	code, out, errs := play(t, "run", file(t), "--json", "--seed", "4")
 	require.Zero(t, code, errs)
 	require.Empty(t, errs, "tools read standard output; nobody reads this")
