@@ -106,6 +106,11 @@ func (c checkedProcess) StartedAt() time.Time       { return c.m.lastRun().since
 func (c checkedProcess) WasOn(d time.Duration) bool { return c.m.wasOn(d) }
 func (c checkedProcess) Up() bool                   { return c.m.isUp() }
 
+func (c checkedProcess) Left() bool {
+	l := c.m.lastRun()
+	return l != nil && l.leaving.Load()
+}
+
 func (c checkedProcess) Node() invariant.Node {
 	if l := c.m.running(); l != nil {
 		return l.node
@@ -155,7 +160,9 @@ func (w *World) noteHarm(f *scenario.Fault, names []string) {
 		return
 	}
 	for _, name := range names {
-		w.checks.OnHarm(name)
+		if w.checks.OnHarm(name); f.BadWrite != nil {
+			w.checks.OnBadDisk(name)
+		}
 	}
 }
 

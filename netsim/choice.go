@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 
 	"golang.org/x/sync/errgroup"
 
@@ -96,14 +97,14 @@ func (o *operator) planOf(r *node.RolloutView) (*rollout.Plan, error) {
 	return nil, fmt.Errorf("the plan of rollout %d was not signed by an operator of this scenario", r.ID)
 }
 
-// skip removes robots from all open rollouts.
-func (o *operator) skip(ctx context.Context, who func(*node.View) member.Set, a *attempt) error {
+// skip removes robots from the open rollout with the given ID, or from all open rollouts if it is 0.
+func (o *operator) skip(ctx context.Context, id uint64, who func(*node.View) member.Set, a *attempt) error {
 	return a.deliver(ctx, o, func(n *node.Node) (intents [][]byte, err error) {
 		set := who(n.View())
 		if len(set) == 0 {
 			return nil, errors.New("the selector matches no robot to skip")
 		}
-		open := n.Status().Open()
+		open := slices.DeleteFunc(n.Status().Open(), func(r *node.RolloutView) bool { return id != 0 && r.ID != id })
 		if len(open) == 0 {
 			return nil, errors.New("no rollout is in progress")
 		}

@@ -2,6 +2,7 @@ package netsim
 
 import (
 	"fmt"
+	"maps"
 	"sync"
 	"time"
 
@@ -91,6 +92,13 @@ func (x *observer) revoke(name string) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.revoked[name] = true
+}
+
+// keepRevoked forgets the revocations that are missing from a roster that has superseded an operator's own.
+func (x *observer) keepRevoked(r *member.Roster) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	maps.DeleteFunc(x.revoked, func(name string, _ bool) bool { return r.ByID(member.ID(name)) != nil })
 }
 
 func (x *observer) isRevoked(name string) bool {
@@ -209,6 +217,8 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 		}
 	case "leader":
 		w.observer.markReached(scenario.Condition{Event: scenario.HasLeader})
+	case "not-published":
+		w.observer.keepRevoked(l.node.View().Roster)
 	case "order":
 		return // onOrder logs each order once for the whole swarm
 	}

@@ -75,9 +75,10 @@ func (p *payload) Activate(ctx context.Context, to install.Payload, back bool) e
 	return p.Driver.Activate(ctx, to, back)
 }
 
-// Move prepares the next start of a program that a person has stopped.
+// Move rolls back a program that a person has stopped, without starting it.
 func (p *payload) Move(ctx context.Context, to install.Payload) error {
 	p.r.settings.onLaunch(p, to)
+	exact.As(0, func() { p.w.truth.onActivate(p, to, true) })
 	return p.Driver.Move(ctx, to)
 }
 

@@ -186,7 +186,10 @@ func (s *robotSettings) onLaunch(p *payload, what install.Payload) {
 	}
 	if v := p.r.lastView(); len(program.Ran) == 0 && state.Running == update.Packaged && v != nil && v.Order != nil {
 		c := v.Order.Component(fleetconfig.Component)
-		l.Skipped = c != nil && !c.Active.IsZero() && !v.Order.Quarantined(c.Active.Digest) && !slices.Contains(state.Ran, c.Active.Digest)
+		if c != nil && !c.Active.IsZero() && !v.Order.Quarantined(c.Active.Digest) && !slices.Contains(state.Ran, c.Active.Digest) {
+			_, active := w.appliedTo(p, c.Active)
+			l.Skipped = !maps.Equal(l.Values, active)
+		}
 	}
 	changes := invariant.DifferentValues(before.values, l.Values)
 	now := givenValues{values: l.Values, behaviour: w.effectOf(p, w.release(what.Release.Digest), l.Values), changed: before.changed || len(changes) > 0 && len(program.Ran) > 0}

@@ -74,7 +74,7 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		}
 		return a.each(w.pick(s.Revoke, w.random("revoke").number()), func(name string) error { return o.revoke(ctx, n, name) })
 	case s.Skip != nil:
-		return o.skip(ctx, func(v *node.View) member.Set { return w.membersOf(v, s.Skip) }, a)
+		return o.skip(ctx, 0, func(v *node.View) member.Set { return w.membersOf(v, s.Skip) }, a)
 	case s.Retry != nil:
 		n, err := o.activeNode()
 		if err != nil {
@@ -114,11 +114,10 @@ func (o *operator) revoke(ctx context.Context, n *node.Node, name string) error 
 		return err
 	}
 	o.w.observer.revoke(name)
-	if len(n.Status().Open()) == 0 {
-		return nil
-	}
-	if err := o.skip(ctx, func(*node.View) member.Set { return set }, &attempt{}); err != nil {
-		o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
+	for _, r := range n.Status().Open() {
+		if err := o.skip(ctx, r.ID, func(*node.View) member.Set { return set }, &attempt{}); err != nil {
+			o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
+		}
 	}
 	return nil
 }

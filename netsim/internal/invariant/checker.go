@@ -40,10 +40,12 @@ type Checker struct {
 	skipped        map[uint64]member.Set           // robots that an operator has skipped, by rollout
 	adversaries    map[string]bool                 // machines that were ever compromised
 	harmed         map[string]bool                 // see OnHarm
+	badDisks       map[string]bool                 // see OnBadDisk
 	suspects       map[robotRelease]bool           // halves of failed pairs, either of which a robot may blame
 	failedAt       map[robotRelease]uint64         // the number of rollouts when the robot last reported a failure
 	groups         []*group                        // robots that switch together, oldest first
 	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
+	lastAway       map[int]time.Time               // by roster index; see noteAway
 	longestOutage  Outage
 }
 
@@ -53,8 +55,8 @@ func New(cfg Config) *Checker {
 		cfg: cfg, live: liveness{late: overdueTimer{}, decided: map[string]bool{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
 		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
-		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{},
-		adversaries: map[string]bool{}, harmed: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
+		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{}, lastAway: map[int]time.Time{},
+		adversaries: map[string]bool{}, harmed: map[string]bool{}, badDisks: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
 		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{},
 	}
 }
@@ -166,15 +168,14 @@ func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 	c.report(list)
 }
 
-// OnPowerOff records that a payload has stopped with its machine. After a clean shutdown, the trial
-// time so far still counts.
+// OnPowerOff records that a payload has stopped with its machine. The trial time so far still counts
+// after a clean shutdown, or if it was enough for the node to decide on the commit.
 func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.reachIf(clean && p.State().Trial && !c.harmed[p.Robot.Name], "blamed-for-its-own")
-	if h := c.historyOf(p); clean {
-		h.served += c.now() - h.begun
-	} else {
+	h := c.historyOf(p)
+	if h.served += c.now() - h.begun; !clean && h.served < c.leastTrial(h.trying.Digest) {
 		h.served = 0
 	}
 }

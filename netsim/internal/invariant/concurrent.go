@@ -74,9 +74,9 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
 // There are two such cases. In the first, the robot is pinned to the release. In the second, the
-// release is not quarantined and came from the robot's last ended rollout. Only rollouts that
-// completed, expired, were replaced or were ended by a re-bootstrap count as ended here. The caller
-// holds mu.
+// release is not quarantined and came from the robot's last completed rollout, or from a later one
+// that expired, was replaced or was ended by a re-bootstrap. Settings count as a release of the
+// rollout that shipped them. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
 	if v == nil || v.Me() == nil {
@@ -88,15 +88,20 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	if o.Level < rollout.ChoiceLevel {
 		return false
 	}
-	var last *rolloutHistory
+	var completed, source uint64 // the IDs of the last completed rollout, and of the last one of the release
 	for _, x := range c.orders.rollouts {
 		plan, r := c.plans[x.last.Rollout.Plan], x.last.Rollout
-		if x.component == p.Component && plan != nil && plan.eligible.Has(int(v.Self)) && (last == nil || last.id < x.id) &&
-			(r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
-			last = x
+		if plan == nil || x.component != p.Component && !(p.isSettings() && !plan.plan.Settings.IsZero()) || !plan.eligible.Has(int(v.Self)) {
+			continue
+		}
+		if r.Status == order.Finished {
+			completed = max(completed, x.id)
+		}
+		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
+			source = max(source, x.id)
 		}
 	}
-	return last != nil && last.last.Rollout.Release == runs && !o.Quarantined(runs.Digest)
+	return source > 0 && source >= completed && !o.Quarantined(runs.Digest)
 }
 
 // IsAhead reports whether a robot may run a release that is not the active release. That is allowed

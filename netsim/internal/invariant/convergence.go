@@ -45,7 +45,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 	since := max(c.live.since, c.live.moved)
 	if r := o.Rollout; r != nil && !r.Status.Final() {
 		plan := c.planOf(r)
-		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r) && !c.windowClosed(o)
+		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r, plan.plan.HoldsOnSilence()) && !c.windowClosed(o)
 		if plan != nil && c.overdue("waits-for-nobody", "", !waits, now, since, stallLimit(plan.plan)) {
 			list = append(list, newFinding("waits-for-nobody", "rollout %d made no progress at swarm state %s in %s for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
@@ -122,8 +122,9 @@ func (c *Checker) selections(component string, i member.Index) (out []*rolloutHi
 
 // allReachable reports whether the updated robots of a rollout are all in the largest connected
 // group (see Core). A robot counts as updated if it has been in a batch and runs the rollout's
-// release. If any such robot is unreachable, the stage's gate is allowed to wait for it.
-func (c *Checker) allReachable(r *order.Rollout) bool {
+// release. If any such robot is unreachable, the stage's gate is allowed to wait for it. It may also wait
+// for any other robot of a batch, if that robot has shut down cleanly or the plan holds on silence.
+func (c *Checker) allReachable(r *order.Rollout, holdsOnSilence bool) bool {
 	in := map[*Machine]bool{}
 	for _, m := range c.live.core {
 		in[m] = true
@@ -134,7 +135,7 @@ func (c *Checker) allReachable(r *order.Rollout) bool {
 			continue
 		}
 		for _, p := range robot.Payloads {
-			if p.Component == r.Component && p.State().Running == r.Release {
+			if p.Component == r.Component && (holdsOnSilence || robot.Left() || p.State().Running == r.Release) {
 				return false
 			}
 		}

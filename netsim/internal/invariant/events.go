@@ -48,11 +48,21 @@ func highWatermarkOf(v *node.View) highWatermark {
 	return h
 }
 
+// OnBadDisk records that a machine's disk damages synced writes. Its node may then forget any state.
+func (c *Checker) OnBadDisk(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.badDisks[name] = true
+}
+
 // verifiedProblems checks a view of a machine's node, and records its order.
 func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := highWatermarkOf(v)
+	if c.badDisks[m.Name] {
+		delete(c.highWatermarks, m)
+	}
 	for _, fall := range c.highWatermarks[m].regressions(now) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
 	}
@@ -120,7 +130,11 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 		}
 		name := string(v.Roster.Members[i].ID)
 		robot := c.machine(name)
-		if robot == nil || c.adversaries[name] {
+		if robot == nil {
+			continue
+		}
+		if c.adversaries[name] { // it can report any run time
+			results = append(results, robotResult{robot: name, held: 365 * 24 * time.Hour, activated: true, present: true})
 			continue
 		}
 		for _, p := range robot.Payloads {
@@ -308,8 +322,8 @@ func haltReason(v *node.View) string {
 }
 
 // checkService checks the number of robots and voters that an update has taken out of service. It
-// does not count robots that have since been switched off or are shutting down. The caller holds
-// mu.
+// does not count robots that have since been switched off, are shutting down, or whose program a
+// person has stopped. The caller holds mu.
 func (c *Checker) checkService(s *switching) (list []finding) {
 	var inPlan, all member.Set
 	var underWay []*rolloutHistory // robots that any of these has switched count against the plan
@@ -318,7 +332,7 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 	}
 	for p, h := range c.histories {
 		v := p.Robot.View()
-		if h.out != p.Robot.Starts() || !p.Robot.Up() || v == nil {
+		if h.out != p.Robot.Starts() || !p.Robot.Up() || v == nil || p.StoppedByHand() {
 			continue
 		}
 		all = all.With(int(v.Self))
@@ -356,7 +370,7 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 			s.present = s.present.With(int(at.Self))
 		}
 	}
-	s.longOffline = c.longOffline()
+	s.longOffline, s.shipped = c.longOffline(), time.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces

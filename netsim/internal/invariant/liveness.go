@@ -97,13 +97,13 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 		}
 		for _, p := range r.Payloads {
 			s := p.State()
-			if p.StoppedByHand() { // the deadline does not run while it is stopped
-				s = PayloadState{}
+			c.mu.Lock()
+			if p.StoppedByHand() { // the deadline does not run, and the person decides when the trial resumes
+				s, c.historyOf(p).out = PayloadState{}, 0
 			}
 			if s.Trial {
 				c.live.pending = now
 			}
-			c.mu.Lock()
 			if text := c.historyOf(p).stuckReason(r.Name, s, now, r.StartedAt().Sub(c.cfg.Start), c.trialLimit(p)); text != "" {
 				list = append(list, newFinding("good-slot", "%s", text))
 			}
@@ -321,6 +321,9 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	return nil
 }
 
+// cleanShutdownFactor multiplies the time after which a voter is replaced, if it announced its shutdown.
+const cleanShutdownFactor = 6
+
 // checkVoterCount checks that the largest connected group (see Core) eventually has the intended
 // number of voters, unless the operator has chosen the voters.
 func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limits) []finding {
@@ -334,6 +337,11 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 			can++
 		}
 		if o.Electorate.Has(v.Self) {
+			there++
+		}
+	}
+	for _, m := range c.machines() { // a voter that was shut down cleanly keeps its seat for longer
+		if v := m.LastView(); v != nil && m.Left() && m.WasOn(cleanShutdownFactor*within.voters) && o.Electorate.Has(v.Self) {
 			there++
 		}
 	}

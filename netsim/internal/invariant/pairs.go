@@ -81,7 +81,9 @@ func (c *Checker) checkPair(p *Payload, now pair, settings []manifest.Ref, linke
 		list = append(list, newFinding("rolled-out-pairs", "%s retries %s, which has failed, because another rollout has started", p.Robot.Name, describePair(p, now.release, settings)))
 	}
 	h.change(now, p.Values(linked))
-	c.historyOf(p.Robot.settings()).formality = false
+	if !maps.Equal(was.values, now.values) {
+		c.historyOf(p.Robot.settings()).formality = false
+	}
 	// The robot cannot tell which half is at fault if it has changed both, or if each works without
 	// the other.
 	if rel := c.release(now.release.Digest); !works && (h.joint || rel != nil && !rel.spec.Accepts(now.values)) {

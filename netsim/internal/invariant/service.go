@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -19,7 +20,7 @@ type signedPlan struct {
 	longOffline []string         // see Checker.longOffline
 	present     member.Set       // online robots that could have been canaries
 	off         map[*Machine]int // start counts of the robots that were offline
-	away        member.Set       // see Checker.noteAway
+	shipped     time.Time        // when the operator proposed it
 	tested      member.Set       // robots that activated the release in the canary stage
 }
 

@@ -15,8 +15,8 @@ type Launch struct {
 	Kept bool
 	// Settings is the release of the settings that is linked on the robot.
 	Settings manifest.Ref
-	// Skipped is set if this is the program's first start, and the robot has not tried the swarm's
-	// active settings.
+	// Skipped is set if this is the program's first start, and the robot has not tried the values
+	// of the swarm's active settings.
 	Skipped bool
 	// Restart is set if the same release is still running.
 	Restart bool

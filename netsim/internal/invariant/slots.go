@@ -21,7 +21,7 @@ type payloadHistory struct {
 	begun      time.Duration // when it was last activated or started
 	served     time.Duration // trial time before clean shutdowns
 	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
-	// formality is set while settings that follow a joint switch have restarted no program. Their trial
+	// formality is set while settings that follow a joint switch have changed no values. Their trial
 	// then has nothing to test.
 	formality bool
 	pairs     pairHistory // empty unless the scenario has settings

@@ -3,6 +3,7 @@ package invariant
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -12,8 +13,8 @@ import (
 // From rollout.IntermittentLevel on, an online robot may take the place of an offline robot of an
 // earlier stage. This file checks such exchanges against what really happened to the robots.
 
-// noteAway records, for each plan, the robots that a leader may have considered offline since the
-// plan was made. A weak link or a compromised member can make any robot appear offline.
+// noteAway records the robots that a leader may consider offline. A weak link or a compromised member
+// can make any robot appear offline.
 func (c *Checker) noteAway() {
 	var away member.Set
 	everyone := len(c.live.core) == 0
@@ -28,19 +29,20 @@ func (c *Checker) noteAway() {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, p := range c.plans {
-		if p.away = p.away.Union(away); len(c.adversaries) > 0 {
-			p.away = p.eligible
-		}
+	for _, i := range away.All() {
+		c.lastAway[i] = time.Now()
 	}
 }
 
 // wasAway returns the robots of plan p that have been offline, or have restarted, since about the time
 // when it was made. The caller holds mu.
-func (c *Checker) wasAway(p *signedPlan) member.Set {
-	away := p.away
+func (c *Checker) wasAway(p *signedPlan) (away member.Set) {
+	if len(c.adversaries) > 0 {
+		return p.eligible
+	}
+	since := p.shipped.Add(-limitsOf(c.cfg.Profile, 1).order)
 	for _, r := range c.robots() {
-		if v := r.LastView(); v != nil && (!r.Up() || r.StartedAt().Unix() >= p.plan.Created-int64(limitsOf(c.cfg.Profile, 1).order.Seconds())) {
+		if v := r.LastView(); v != nil && (!r.Up() || r.StartedAt().After(since) || c.lastAway[int(v.Self)].After(since)) {
 			away = away.With(int(v.Self))
 		}
 	}

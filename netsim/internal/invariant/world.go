@@ -87,6 +87,8 @@ type Process interface {
 	StartedAt() time.Time
 	// WasOn reports whether the node has run at any time during the last d.
 	WasOn(d time.Duration) bool
+	// Left reports whether the node has announced its shutdown and has not been started since.
+	Left() bool
 	// Up reports whether the node is running and not shutting down.
 	Up() bool
 }

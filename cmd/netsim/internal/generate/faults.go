@@ -11,7 +11,7 @@ var faults = []option{
 	{"clog", 4, "$for, $pick, clog: {$ends}"},
 	{"swizzle", 4, "$for, pick: $machines, swizzle: {gap: <1s|3s>}"},
 	{"loss", 8, "$for, $pick, loss: {rate: <10|30|70>%, burst: <1|5>, $ends}"},
-	{"bandwidth", 4, "$for, $pick, bandwidth: {factor: <0.1|5>%, $ends}"},
+	{"bandwidth", 4, "$for, $pick, bandwidth: {factor: <2|10>%, $ends}"}, // at lower rates, its queue outlasts the fault by minutes
 	{"delay", 4, "$for, $pick, delay: {add: <200ms|2s>, jitter: <0s|300ms>, $ends}"},
 	{"duplicate", 3, "$for, $pick, duplicate: {rate: <10|50>%, $ends}"},
 	{"reorder", 3, "$for, $pick, reorder: {rate: 30%, by: <20ms|1s>, $ends}"},

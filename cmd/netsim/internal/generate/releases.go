@@ -33,7 +33,8 @@ func (d *draft) releases() {
 		d.line("metrics: [{name: error_m, every: 2s<|, usual: 5, spread: 2%, noise: 5%>}]")
 	}
 	d.line("releases:")
-	pair := d.has("pair", 8)
+	mayHaveSettings := !d.hasFault("bad_write") // the simulator reads their state from the robot's disk
+	pair := mayHaveSettings && d.has("pair", 8)
 	if pair {
 		d.line(`  - {version: "1.0", size: 8KiB, rejects: NEW}`)
 	} else {
@@ -51,7 +52,7 @@ func (d *draft) releases() {
 		d.line(`  - {component: nav, version: "1.1", size: $size<|||, behaviour: $bad>}`)
 		d.ships = slices.Insert(d.ships, d.between(0, len(d.ships)), ship{release: "nav/1.1"})
 	}
-	if pair || d.has("settings", 18) {
+	if pair || mayHaveSettings && d.has("settings", 18) {
 		d.settings(pair)
 	}
 }
