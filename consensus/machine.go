@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/hashicorp/raft"
 
@@ -105,11 +106,15 @@ func (r *Replica) updateTally(f func(*tally) error) {
 	}
 }
 
-// isVoter reports whether k belongs to the certified electorate. Only such keys may send Raft RPCs.
+// isVoter reports whether k may send Raft RPCs, which requires a seat in the certified electorate. A
+// replaced sole voter keeps that right until Raft has removed it. Its log may be longer than that of its
+// successor, and it must then win an election.
 func (r *Replica) isVoter(k envelope.Key) bool {
 	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.tally.ledger.Electorate().Seat(k) >= 0
+	e := r.tally.ledger.Electorate()
+	seated, sole := e.Seat(k) >= 0, len(e.Voters) == 1
+	r.mu.Unlock()
+	return seated || sole && slices.ContainsFunc(r.Unseated(), func(v order.Voter) bool { return v.Key == k })
 }
 
 // AddSignature accepts a signature sent by the voter given as from. That voter may be relaying

@@ -178,13 +178,18 @@ func (vt *Voter) Observe(h *member.Health, sealed []byte) {
 }
 
 // HasSeat reports whether m may use the voters' protocols. That requires m to be a voter in the
-// newest certified electorate, or in the state that this replica has applied.
+// newest certified electorate, or in the state that this replica has applied. A replaced sole voter
+// also counts until Raft has removed it, because it may have the longer log and must then win an election.
 func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
 	if v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0 {
 		return true
 	}
 	r := vt.Replica()
-	return r != nil && r.State().Electorate.Seat(m.Key) >= 0
+	if r == nil {
+		return false
+	}
+	e := &r.State().Electorate
+	return e.Seat(m.Key) >= 0 || len(e.Voters) == 1 && slices.ContainsFunc(r.Unseated(), func(s order.Voter) bool { return s.Key == m.Key })
 }
 
 // Run runs a replica whenever this node is a voter or is invited to become one.
