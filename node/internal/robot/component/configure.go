@@ -119,7 +119,7 @@ func (r *Runner) Verdict() error {
 	switch {
 	case s.Program == member.ProgramRunning:
 		return nil
-	case s.Program.Failing():
+	case s.Program.Failing() && time.Since(s.history.exitedAt) >= exitGrace:
 		return errors.New(s.ProgramCause)
 	}
 	return install.ErrNotYet

@@ -20,6 +20,8 @@ const (
 	// A crash loop ends when the program has run twice as long as before its last exit, and at least
 	// for crashLoopSettles.
 	crashLoopSettles = 20 * time.Second
+	// A shutdown often ends the program up to this long before the node.
+	exitGrace = time.Second
 )
 
 // A programHistory records the recent starts and exits of one release's program, from which the
@@ -28,9 +30,10 @@ const (
 type programHistory struct {
 	release    manifest.Digest
 	startedAt  time.Time
-	passed     bool          // a probe has passed since the start
-	startError string        // why the last start failed; empty if it succeeded
-	exit       install.Exit  // the last exit, if exits > 0
+	passed     bool         // a probe has passed since the start
+	startError string       // why the last start failed; empty if it succeeded
+	exit       install.Exit // the last exit, if exits > 0
+	exitedAt   time.Time
 	exits      int           // consecutive exits after short runs
 	lastRun    time.Duration // duration of the run before the last exit
 }
@@ -68,7 +71,7 @@ func (p *programHistory) exited(now time.Time, x install.Exit) {
 	if p.lastRun >= shortRun {
 		p.exits = 0
 	}
-	p.exit, p.startedAt, p.startError = x, time.Time{}, ""
+	p.exit, p.exitedAt, p.startedAt, p.startError = x, now, time.Time{}, ""
 	p.exits++
 	if x.Again {
 		p.startedAt = now
