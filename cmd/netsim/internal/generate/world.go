@@ -121,7 +121,12 @@ func (d *draft) network() (world string) {
 		d.words["link"] = ", radio: <lan|lan|wifi>"
 		d.words["remote"] = ", <site: depot|site: depot|site: home|nat: true|nat: true, metered: true|outbound_only: true>"
 		d.words["station"] = "<|, per_site: true|, site: depot|, nat: true|, outbound_only: true|, metered: true>"
-		d.words["laptop"] = "<|||, site: depot|, metered: true|, outbound_only: true>"
+		d.words["laptop"] = "<|||, site: depot>"
+		if d.has("relayed-laptop", 30) { // it cannot detect that a founding member is behind NAT
+			d.words["laptop"] = ", <metered|outbound_only>: true"
+			d.words["remote"] = ", <site: depot|outbound_only: true|outbound_only: true, site: home|outbound_only: true, nat: true>"
+			d.words["station"] = "<|, site: depot|, outbound_only: true|, metered: true>"
+		}
 		return ", sites: [{name: depot<|, rate: 5Mbit/s, round_trip: 80ms|, mtu: 1380B><|, label: true>}, {name: home, nat: true}]<|, nat_timeout: 1m>"
 	case d.hasRadios():
 		// All places are within range of each other, so only faults partition the swarm.
