@@ -178,6 +178,12 @@ func (c *Checker) OnPowerOff(p *Payload, clean bool) {
 	if h.served += c.now() - h.begun; !clean && h.served < c.leastTrial(h.trying.Digest) {
 		h.served = 0
 	}
+	if p.State().Trial {
+		// A trial that is interrupted again and again never has enough healthy time in one piece.
+		if h.reboots++; h.reboots > 1 {
+			c.harmed[p.Robot.Name] = true
+		}
+	}
 }
 
 // Step runs the periodic checks of the whole swarm.

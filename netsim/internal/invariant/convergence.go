@@ -17,7 +17,7 @@ import (
 // argument want is the name of the active release, for use in the message.
 func unsettled(s PayloadState, active, wanted bool, want string) string {
 	switch {
-	case s.Trial || s.OutOfService:
+	case s.Trial && !(s.Running.IsZero() && s.Committed.IsZero()) || s.OutOfService: // a failed first installation only stops
 		return "is on trial with " + s.Running.Version
 	case s.Running != s.Committed:
 		return "runs " + nameOf(s.Running) + ", but has committed " + nameOf(s.Committed)
@@ -102,7 +102,9 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 			}
 		}
 	}
-	fits := rel != nil && rel.fits(p.Robot.Model) && !h.release(a.Active.Digest).reverted && !c.mayKeep(o, p, s.Committed) &&
+	t := h.release(a.Active.Digest)
+	failed := t.reverted || t.activated && s.Committed.IsZero() && s.Running.IsZero()
+	fits := rel != nil && rel.fits(p.Robot.Model) && !failed && !c.mayKeep(o, p, s.Committed) &&
 		!(p.isSettings() && c.keepsLastGoodPair(p.Robot, o)) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)

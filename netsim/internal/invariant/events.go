@@ -228,7 +228,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if v == nil {
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
-	h.trying, h.begun, h.served = to, c.now(), 0
+	h.trying, h.begun, h.served, h.reboots = to, c.now(), 0, 0
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
 	if was.Committed.IsZero() || follows {
