@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -255,6 +256,10 @@ faults:
   - {at: 1m, pick: cart-1, power_cut: {}}
 `)
 	require.Empty(t, Unsupported(s))
+	if exact.Pinned() {
+		require.Empty(t, Missing(s))
+		return
+	}
 	_, err := Run(t.Context(), s, Options{Dir: t.TempDir()})
 	for _, what := range []string{"faults[0]: clock", "faults[1]: disk_full", "faults[2]: bad_write"} {
 		require.ErrorContains(t, err, what+" requires a netsim build with exact replay")

@@ -184,6 +184,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 		try(func(c *Scenario) { c.Fleet[i].Connection = Connection{} })
 	}
 	try(func(c *Scenario) { c.ToTheEnd = false })
+	try(func(c *Scenario) { c.UntilStable = false })
 	for i := range s.Releases {
 		try(func(c *Scenario) { c.Releases[i].Installed = false })
 	}
