@@ -105,6 +105,9 @@ func TestManifestCheckRefuses(t *testing.T) {
 		"target backslash":     target(`x\y`),
 		"target not UTF-8":     target("x\xff"),
 		"target long":          target(strings.Repeat("x", manifest.MaxPathBytes+1)),
+		"path up, with its parent and in order": func(m *manifest.Manifest) {
+			m.Entries = append([]manifest.Entry{{Path: "..", Kind: manifest.Dir}, {Path: "../x", Kind: manifest.File}}, m.Entries...)
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := rich()

@@ -15,6 +15,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
+func TestLinkInASlotIsNotFollowed(t *testing.T) {
+	img, sample := tamper(t, false, func(dir, outside string) error {
+		return replace(filepath.Join(dir, "bin"), func(p string) error { return os.Symlink(outside, p) })
+	})
+	repairAndSeal(t, img, sample)
+}
+
 // TestScribbled replaces the image's files with other objects, as a misbehaving program could.
 // Whenever the store encounters them, it must change nothing outside the slot, return no corrupt
 // data, and be able to repair the image.

@@ -2,6 +2,7 @@ package operator
 
 import (
 	"math/rand/v2"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 func TestCanariesAreDrawnAmongAffectedRobots(t *testing.T) {
@@ -103,4 +105,18 @@ func TestAReleaseWithSettingsHasAnAffectedCanary(t *testing.T) {
 	f.Swarm.Status.Order.Level = rollout.WindowLevel
 	_, err := f.try()
 	require.ErrorContains(t, err, "--with-config requires feature level 7")
+}
+
+func TestDataFromTheAgentMustMatchItsHash(t *testing.T) {
+	m := &manifest.Manifest{Chunks: []manifest.Chunk{{Digest: manifest.Sum([]byte("hall2")), Bytes: 5}}}
+	for data, want := range map[string]bool{"hall2": true, "hall3": false, "hall": false, "hall22": false} {
+		require.Equal(t, want, isWholeImage([]byte(data), m), data)
+	}
+	cl := api.Dial(agentServing(t, func(w http.ResponseWriter, _ *http.Request) {
+		_, err := w.Write(m.Encode())
+		require.NoError(t, err)
+	}))
+	defer cl.Close()
+	_, err := (&Operator{Client: cl}).Manifest(t.Context(), manifest.Sum([]byte("another manifest")))
+	require.ErrorIs(t, err, manifest.ErrDigest)
 }

@@ -2,6 +2,8 @@ package component
 
 import (
 	"context"
+	"os"
+	"path/filepath"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -80,4 +83,38 @@ func TestAFrozenRobotDownloadsNothing(t *testing.T) {
 	e, err := r.desired(t.Context(), n.view)
 	require.NoError(t, err)
 	require.Equal(t, update.Unwanted{Reason: FrozenPrefix + "fire"}, e)
+}
+
+// downloaded puts an image with one file into slot A, and returns the action that stages it.
+func downloaded(t *testing.T, r *Runner, n *loneNode, name string, data []byte) update.Stage {
+	n.manifest = &manifest.Manifest{
+		Format: manifest.Format, PieceBytes: manifest.PieceBytesFor(1),
+		Entries: []manifest.Entry{{Path: name, Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}},
+		Chunks:  []manifest.Chunk{{Digest: manifest.Sum(data), Bytes: uint32(len(data))}},
+	}
+	img, err := r.images.Open(update.A, n.manifest)
+	require.NoError(t, err)
+	require.NoError(t, img.WriteChunk(0, data))
+	return update.Stage{Slot: update.A, Content: update.SlotRecord{Manifest: n.manifest.Digest()}}
+}
+
+func TestADamagedSlotIsNotStaged(t *testing.T) {
+	r, n := newLone(t)
+	a := downloaded(t, r, n, "run", []byte("right"))
+	require.NoError(t, os.WriteFile(filepath.Join(r.cfg.Installer.SlotDir(update.A), "run"), []byte("wrong"), 0o644))
+	failed, _ := r.stage(t.Context(), a).(update.StageFailed)
+	require.True(t, failed.Damaged, failed.Err)
+}
+
+func TestAMissingLibraryDefersTheUpdate(t *testing.T) {
+	t.Setenv("PATH", "") // hides this machine's dpkg
+	record, err := syspkg.Record{Packages: []syspkg.Package{{Libraries: []string{"libstarling-absent.so.1"}}}}.Encode()
+	require.NoError(t, err)
+	r, n := newLone(t)
+	r.node.Permits = slowVoter{loneNode: n}
+	failed, _ := r.stage(t.Context(), downloaded(t, r, n, syspkg.File, record)).(update.StageFailed)
+	require.Equal(t, cause.MissingPackages, failed.Code, failed.Err)
+	require.True(t, failed.Later)
+	refused, _ := r.arm(t.Context(), update.Arm{Slot: update.A}).(update.Refused)
+	require.Equal(t, cause.MissingPackages, refused.Code, "the packages are checked again before the switch")
 }
