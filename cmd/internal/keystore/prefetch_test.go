@@ -49,3 +49,21 @@ func TestAKeyIsOpenedAhead(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, want, got, "the file was replaced meanwhile")
 }
+
+func TestKeyFilesArePrivate(t *testing.T) {
+	t.Setenv("STARLING_PASSPHRASE", "unused") // prevents a prompt
+	h := swarmdir.Dir(t.TempDir())
+	path := h.KeyFile(trust.RoleBuilder)
+	requirePrivate := func() {
+		t.Helper()
+		info, err := os.Stat(path)
+		require.NoError(t, err)
+		require.Equal(t, os.FileMode(0o600), info.Mode())
+	}
+	require.NoError(t, writeKey(path, trust.RoleBuilder, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), nil))
+	requirePrivate()
+	require.NoError(t, os.Chmod(path, 0o644))
+	_, err := (&Store{Note: t.Logf}).Open(h, trust.RoleBuilder)
+	require.NoError(t, err)
+	requirePrivate()
+}

@@ -30,3 +30,14 @@ func TestAPowerCutDoesNotRestoreARemovedSecret(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
+
+func TestOtherUsersCannotReadSecrets(t *testing.T) {
+	s := Open(t.TempDir(), t.TempDir(), slog.New(slog.DiscardHandler))
+	values := map[string]string{"TOKEN": "hunter2"}
+	settings := s.Save(Config{Robot: "r07", Values: values, Secrets: []string{"TOKEN"}}, values, Reader{}).File
+	for _, path := range []string{settings, filepath.Join(filepath.Dir(settings), lastFile)} {
+		info, err := os.Stat(path)
+		require.NoError(t, err)
+		require.Zero(t, info.Mode()&0o077, path)
+	}
+}
