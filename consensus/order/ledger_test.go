@@ -176,6 +176,25 @@ func TestLedgerFollowsElectorates(t *testing.T) {
 	require.ErrorIs(t, away.Accept(l.Chain()[0]), order.ErrOld)
 }
 
+func TestWithChainRefusesABrokenChain(t *testing.T) {
+	f, l := newTestSwarm(t)
+	first := certified(f.change(10, 1, 2, 3, 5), 1, 2, 3)
+	foreign := *first.Order
+	foreign.Parent = manifest.Sum([]byte("another genesis"))
+	f.changed(first.Order)
+	second := certified(f.change(20, 1, 2, 5, 6), 1, 2, 5)
+	_, err := l.WithChain([]order.Proven{first, second})
+	require.NoError(t, err)
+	for name, chain := range map[string][]order.Proven{
+		"no certificate":  {{Order: first.Order}},
+		"repeated change": {first, first},
+		"another genesis": {certified(&foreign, 1, 2, 3)},
+	} {
+		_, err := l.WithChain(chain)
+		require.ErrorIs(t, err, order.ErrUncertified, name)
+	}
+}
+
 // A robot that missed a voter change sees a later order that a quorum of its known voters also
 // signed. That is not a fork; the robot needs the change first.
 func TestLedgerMissedAChange(t *testing.T) {

@@ -77,6 +77,22 @@ func TestCarryIsAcceptedOnceAndOnlyFromTheGenesisRole(t *testing.T) {
 	require.ErrorIs(t, g.carry(c, "operator"), ErrSeen, "a replay would undo the rollback")
 }
 
+func TestCarriedStateMustMatchTheBootstrap(t *testing.T) {
+	g, _ := canaryRig(t)
+	old := g.state
+	c := g.rebootstrap(old, 9)
+	for name, change := range map[string]func(*State){
+		"another swarm":   func(s *State) { s.Swarm += "x" },
+		"more rollouts":   func(s *State) { s.Rollouts++ },
+		"same generation": func(s *State) { s.Generation++ },
+	} {
+		s := old.Clone()
+		change(s)
+		c.State = s.Encode()
+		require.ErrorContains(t, g.carry(c, "operator"), "does not match the bootstrap", name)
+	}
+}
+
 func TestCarryChangesNothingBelowItsLevel(t *testing.T) {
 	g, _ := canaryRig(t)
 	g.at(WindowLevel)

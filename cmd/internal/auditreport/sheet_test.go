@@ -227,6 +227,20 @@ func TestALargeSegmentIsFetched(t *testing.T) {
 	require.Len(t, f.Segments, 1)
 }
 
+func TestTheExporterCannotChangeARecordersLog(t *testing.T) {
+	o := newOrchard(t)
+	whole, short := o.part("a", beat(30), beat(40)), o.part("a", beat(30))
+	other := o.part("a", beat(30), beat(41))
+	for name, forged := range map[string]Segment{
+		"shortened":     {whole.Head, whole.Signature, short.Data},
+		"other records": {whole.Head, whole.Signature, other.Data},
+		"other head":    {short.Head, whole.Signature, short.Data},
+	} {
+		_, err := o.file(20, forged).Sheet()
+		require.ErrorIs(t, err, ErrDamaged, name)
+	}
+}
+
 func TestAChangedFileIsRefused(t *testing.T) {
 	o := newOrchard(t)
 	export := func(by string) []byte {

@@ -6,7 +6,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
@@ -49,8 +51,27 @@ func TestOnlyCopiesOnOnlineRobotsCount(t *testing.T) {
 	require.False(t, copied(), "the robot has another release")
 	report(wanted.release.Digest, true)
 	require.False(t, copied(), "the robot is shutting down")
+	sequence++
+	modified := &member.Health{Robot: 3, Sequence: sequence, Component: "app", Running: wanted.release.Digest}
+	modified.SetCause(cause.Cause{Code: cause.FilesModified, Detail: "app.conf"})
+	require.True(t, c.Health.Merge(modified, nil))
+	require.False(t, copied(), "the robot's copy is modified")
 	report(wanted.release.Digest, false)
 	require.NoError(t, robot.Leave(t.Context()))
 	await(gossip.Left)
 	require.False(t, copied(), "the robot is offline")
+}
+
+func TestANeededVoterMayNotLeave(t *testing.T) {
+	v := clustertest.FourVoters(1)
+	v.Key, v.Electorate.Voters[0].Key = clustertest.Robot, clustertest.Robot
+	clustertest.InStage(order.Running, order.Canary, "")(v.Order)
+	require.Equal(t, []string{"the new voters have not received rollout 4 yet"}, neededAsVoter(v, true))
+	v.Order.Index = 7
+	require.Empty(t, neededAsVoter(v, true), "the other three voters have a quorum")
+	v.Electorate.Voters = v.Electorate.Voters[:1]
+	require.Equal(t, []string{"rollout 4 needs this node as a voter"}, neededAsVoter(v, false))
+	v.Order.Rollout = nil
+	require.Empty(t, neededAsVoter(v, false))
+	require.NotEmpty(t, neededAsVoter(v, true), "robots need the only voter to catch up")
 }
