@@ -78,11 +78,22 @@ func InBubble(b Bubble, body func(ctx context.Context) int) {
 		go heart.watch(b)
 		runtime.Gosched() // let the watchdog start before the simulation
 		synctest.Test(t, func(t *testing.T) {
+			resetScheduler()
 			time.Sleep(time.Until(b.Start))
 			go heart.beat(b)
 			os.Exit(body(t.Context()))
 		})
 	}}}, nil, nil)
+}
+
+// resetScheduler removes two effects of real time at startup: goroutines that are still in the run
+// queues, and the count of scheduling rounds. Both decide the order when many goroutines wake at once.
+func resetScheduler() {
+	runtime.Gosched() // in every 61st round, this returns at once
+	runtime.Gosched()
+	if rtSettle != nil {
+		rtSettle()
+	}
 }
 
 // mix scrambles a seed with splitmix64, so that consecutive seeds give unrelated sequences.

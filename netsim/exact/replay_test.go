@@ -40,6 +40,15 @@ func TestReplay(t *testing.T) {
 	require.NotEqual(t, first[1], first[2], "the seed changes nothing")
 }
 
+// Hundreds of goroutines wake before the first collection. Without noise, the state of the scheduler after
+// startup differs in about one run of five.
+func TestSchedulingBeforeTheBubbleHasNoEffect(t *testing.T) {
+	slowtest.Skip(t)
+	pinned, _ := needChild(t)
+	all := digests(t, pinned, 20, 1, "-parts=crowd")
+	require.True(t, alike(all), all)
+}
+
 // whereTheyPart shows the first difference of two recorded runs.
 func whereTheyPart(t *testing.T, one, other string) string {
 	a, err := os.Open(one)
