@@ -117,8 +117,15 @@ func (u *Updater) onPrepared(e Event) {
 			u.stageFailed(e)
 		}
 	case Granted:
-		if answers(prepArm, e.Op) {
+		if !answers(prepArm, e.Op) {
+			break
+		}
+		if u.act == actNone {
 			u.beginTrial()
+		} else {
+			// The committed payload is being started. The driver could finish that after a switch,
+			// and would then stop the new payload. Arm again afterwards.
+			u.rec.Phase = member.Staged
 		}
 	case Refused:
 		if answers(prepArm, e.Op) {
