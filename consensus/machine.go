@@ -108,7 +108,8 @@ func (r *Replica) updateTally(f func(*tally) error) {
 
 // isVoter reports whether k may send Raft RPCs, which requires a seat in the certified electorate. A
 // replaced sole voter keeps that right until Raft has removed it. Its log may be longer than that of its
-// successor, and it must then win an election.
+// successor, and it must then win an election. The exception also admits a member that a sole voter is
+// adding, whose Raft vote that voter already needs.
 func (r *Replica) isVoter(k envelope.Key) bool {
 	r.mu.Lock()
 	e := r.tally.ledger.Electorate()

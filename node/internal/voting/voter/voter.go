@@ -180,6 +180,7 @@ func (vt *Voter) Observe(h *member.Health, sealed []byte) {
 // HasSeat reports whether m may use the voters' protocols. That requires m to be a voter in the
 // newest certified electorate, or in the state that this replica has applied. A replaced sole voter
 // also counts until Raft has removed it, because it may have the longer log and must then win an election.
+// So does a member that a sole voter is adding. The replica applies the same rule to its connections.
 func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
 	if v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0 {
 		return true
