@@ -73,7 +73,6 @@ func receivesConfig(t *testing.T, r robot, open func(robot) (Driver, error)) {
 		text, err := os.ReadFile(path)
 		require.NoError(t, err)
 		text = bytes.Replace(text, []byte(`RATE: "${RATE}"`), []byte(`NAME: "${NAME}", RATE: "0", URL: "ntrip://${PASSWORD}@base"`), 1)
-		text = bytes.Replace(text, []byte("    pid: host\n"), nil, 1) // podman-compose does not support it
 		require.NoError(t, os.WriteFile(path, append(text, "x-starling: {format: 1}\n"...), 0o644))
 	}
 	r.writeSettings(update.A, manifest.Settings{Env: map[string]string{"NAME": "/${STARLING_ROBOT}/$STARLING_LABEL_SITE$STARLING_LABEL_NONE", "RATE": "1"}})

@@ -97,12 +97,16 @@ func (r robot) writeCompose(slot update.Slot, script string) Payload {
 	image.Config = config
 	list, err := json.Marshal([]*container.Image{image})
 	require.NoError(r.t, err)
+	hostPIDs := "" // podman takes it from containers.conf, and podman-compose does not support the key
+	if r.engine == "docker" {
+		hostPIDs = "pid: host"
+	}
 	for name, text := range map[string]string{
 		manifest.ComposeImages + "/" + containerList: string(list), manifest.ComposeServices: `["nav"]`,
 		"compose.yaml": `services:
   nav:
     image: ` + image.Tag() + `
-    pid: host
+    ` + hostPIDs + `
     environment: {STARLING_DATA: "${STARLING_DATA}", STARLING_CACHE: "${STARLING_CACHE}", STARLING_VERSION: "${STARLING_VERSION}", RATE: "${RATE}"}
     volumes: ["${STARLING_DATA}:${STARLING_DATA}", "${STARLING_CACHE}:${STARLING_CACHE}"]
 `} {
