@@ -12,6 +12,12 @@ var signatureCacheCode string
 // grows faster than the number of nodes, or which dominates memory use.
 var shortcuts = []Patch{
 	{
+		Name: "huge-pages", File: "runtime/mem_linux.go",
+		Why:  "page faults and TLB misses grow with the heap, and are expensive in a virtual machine",
+		find: "\t// Disable huge pages if the GODEBUG for it is set.\n",
+		with: "\tsysHugePageOS(v, n)\n",
+	},
+	{
 		Name: "signature-known", File: "crypto/ed25519/ed25519.go",
 		Why:  "every node verifies the same signatures, which another node has just made",
 		find: "\treturn VerifyWithOptions(publicKey, message, sig, &Options{Hash: crypto.Hash(0)}) == nil\n}\n",
