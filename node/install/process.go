@@ -178,7 +178,8 @@ func (d *DirSlot) recordPid(p *process) {
 	}
 }
 
-// readPid returns the process in the pid file, or nil if there is no file.
+// readPid returns the process in the pid file, or nil if there is no file. A power cut can leave the
+// file empty, which means the same.
 func (d *DirSlot) readPid() (*process, error) {
 	in, err := os.Open(d.pidPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -189,7 +190,9 @@ func (d *DirSlot) readPid() (*process, error) {
 	}
 	defer in.Close()
 	var f pidFile
-	if err := json.NewDecoder(io.LimitReader(in, maxPidFile)).Decode(&f); err != nil {
+	if err := json.NewDecoder(io.LimitReader(in, maxPidFile)).Decode(&f); errors.Is(err, io.EOF) {
+		return nil, nil
+	} else if err != nil {
 		return nil, fmt.Errorf("%s: %w", d.pidPath(), err)
 	}
 	slot, err := update.ParseSlot(f.Slot)
