@@ -41,14 +41,16 @@ func (r *Replica) sign(ctx context.Context) error {
 				return nil
 			}
 			err := r.signOne(c)
+			expected := false
 			if errors.Is(err, ErrNotHere) {
-				if missingSince = since; time.Since(since) < documentBeats*r.cfg.Heartbeat {
-					continue
-				}
+				missingSince, expected = since, time.Since(since) < documentBeats*r.cfg.Heartbeat
 			}
-			if err != nil && c.order.Index > logged {
+			if err != nil && !expected && c.order.Index > logged {
 				logged = c.order.Index
 				r.log.Warn("cannot sign the swarm state", "index", c.order.Index, "err", err)
+			}
+			if err != nil && c.change {
+				break // later orders need its certificate, and signing one of them would skip it for good
 			}
 		}
 		if len(todo) > 0 {

@@ -1,10 +1,12 @@
 package consensus
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
@@ -100,6 +102,32 @@ func TestSeatChangesHands(t *testing.T) {
 		index = s.propose(checkpoint())
 		s.certified(index)
 		require.True(t, s.seats[4].r.Certified().Certificate.By(&s.seats[4].r.State().Electorate))
+	})
+}
+
+func TestChangeThatWasRefusedAtFirstIsStillCertified(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSwarm(t, 4).found()
+		s.certified(s.propose(checkpoint()))
+		four := voter(4)
+		s.start(4)
+		s.prepare(four)
+		accepted := time.Now().Add(time.Second)
+		s.mu.Lock()
+		for i := range 4 {
+			change := uint64(0) // the index of the first order that this voter checks
+			s.checker[i] = func(_, next *rollout.State) error {
+				if change = cmp.Or(change, next.Index); next.Index == change && time.Now().Before(accepted) {
+					return ErrNotHere
+				}
+				return nil
+			}
+		}
+		s.mu.Unlock()
+		s.propose(s.change((s.leader()+1)%4, &four))
+		later := s.propose(checkpoint())
+		require.True(t, time.Now().Before(accepted))
+		s.until("the new voters have certified a later order", func() bool { return s.seats[4].r.Certified().Order.Index >= later })
 	})
 }
 

@@ -28,6 +28,14 @@ const maxAhead = rollout.MaxAheadSeconds * time.Second
 // every other invalid decision. For the same reason, check uses the documents that the new state
 // refers to, and not this node's newest documents.
 func (vt *Voter) check(prev, next *rollout.State) error {
+	if r := vt.Replica(); r != nil {
+		return vt.checkAt(prev, next, r.State())
+	}
+	return vt.checkAt(prev, next, next)
+}
+
+// checkAt is check on a replica whose newest state is applied.
+func (vt *Voter) checkAt(prev, next, applied *rollout.State) error {
 	v := vt.Cluster.View()
 	if vt.Renewal.isPaused(next.Generation, renewPauseCalls*vt.Cluster.Timing.Call) {
 		return errRenewing
@@ -62,6 +70,10 @@ func (vt *Voter) check(prev, next *rollout.State) error {
 		if err := vt.checkStart(v, next.Rollout); err != nil {
 			return err
 		}
+	}
+	// No later order can supersede a change of voters, so it is enough that the log has the failure by now.
+	if prev.Electorate.Version != next.Electorate.Version {
+		next = applied
 	}
 	return vt.checkWithheld(v, next)
 }
@@ -195,6 +207,9 @@ func (vt *Voter) checkStart(v *verified.View, r *rollout.Rollout) error {
 // rollout's copy of the roster data, because the state could never accept that report.
 func (vt *Voter) checkWithheld(v *verified.View, next *rollout.State) error {
 	r := next.Rollout
+	if r == nil {
+		return nil
+	}
 	components := []string{r.Plan.Component}
 	if !r.Plan.Settings.IsZero() {
 		components = append(components, fleetconfig.Component)

@@ -104,6 +104,23 @@ func TestAVoterRefusesAStateThatOmitsAFailure(t *testing.T) {
 	}
 }
 
+func TestAChangeOfVotersIsSignedOnceTheLogHasTheFailure(t *testing.T) {
+	b := newFixture(t)
+	prev := b.startedState()
+	change := prev.Clone()
+	change.Electorate.Version++
+	later := change.Clone()
+	later.Rollout.Records = []rollout.Record{{Robot: 1, Sequence: 1, Result: member.Failed}}
+	h := &member.Health{
+		Format: member.HealthFormat, Robot: 1, Sequence: 1, Generation: 1, Component: "app", Release: b.rel.Digest(), Result: member.Failed,
+	}
+	require.True(t, b.Health.Merge(h, h.Seal("field").Sign(clustertest.Key(11)).Encode()))
+
+	require.ErrorContains(t, b.checkAt(prev, change, change), "omitted the failure")
+	require.NoError(t, b.checkAt(prev, change, later))
+	require.ErrorContains(t, b.checkAt(prev, prev, later), "omitted the failure", "any other order is superseded instead")
+}
+
 func TestTheLeaderChecksAPublication(t *testing.T) {
 	b := newFixture(t)
 	b.view.Trust = b.first

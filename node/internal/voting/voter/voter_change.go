@@ -205,9 +205,34 @@ func (vt *Voter) changeVoters(ctx context.Context, r *consensus.Replica, state *
 	if err := vt.collectEndorsements(ctx, state, d); err != nil {
 		return err
 	}
+	if err := vt.certifyClock(ctx, r); err != nil {
+		return err
+	}
 	return r.Propose(ctx, &rollout.Decision{
 		Format: rollout.DecisionFormat, Kind: rollout.KindSetVoters, Time: vt.Cluster.View().Now().Unix(), SetVoters: d,
 	})
+}
+
+// certifyClock returns once a quorum has signed a time that is at most a minute behind this leader's
+// clock. No later order can supersede a change of voters, so a change that is dated in the future would
+// block all decisions until that date. A checkpoint with such a date only makes the leader step down.
+func (vt *Voter) certifyClock(ctx context.Context, r *consensus.Replica) error {
+	now := vt.Cluster.View().Now()
+	recent := func() bool { return r.Certified().Order.Time >= now.Add(-time.Minute).Unix() }
+	if recent() {
+		return nil
+	}
+	if err := r.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindCheckpoint, Time: now.Unix()}); err != nil {
+		return err
+	}
+	for v := vt.Cluster.View(); !recent(); v = vt.Cluster.View() {
+		select {
+		case <-v.Superseded:
+		case <-ctx.Done():
+			return fmt.Errorf("the voters have not signed this leader's time: %w", ctx.Err())
+		}
+	}
+	return nil
 }
 
 // prepareCandidate invites a member and adds it to Raft.
