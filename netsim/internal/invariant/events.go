@@ -141,7 +141,11 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			if p.Component != r.Component {
 				continue
 			}
-			t := c.historyOf(p).release(r.Release.Digest)
+			h := c.historyOf(p)
+			t := h.release(r.Release.Digest)
+			if p.State().Trial && (h.paused || p.StoppedByHand()) {
+				continue // a robot reports a trial that a person has interrupted as deferred
+			}
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
@@ -228,7 +232,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if v == nil {
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
-	h.trying, h.begun, h.served, h.reboots = to, c.now(), 0, 0
+	h.trying, h.begun, h.served, h.reboots, h.paused = to, c.now(), 0, 0, false
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
 	if was.Committed.IsZero() || follows {

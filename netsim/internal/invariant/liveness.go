@@ -99,7 +99,8 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 			s := p.State()
 			c.mu.Lock()
 			if p.StoppedByHand() { // the deadline does not run, and the person decides when the trial resumes
-				s, c.historyOf(p).out = PayloadState{}, 0
+				h := c.historyOf(p)
+				s, h.out, h.paused = PayloadState{}, 0, s.Trial
 			}
 			if s.Trial {
 				c.live.pending = now
