@@ -104,6 +104,29 @@ func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
 	}
 }
 
+// A plan's digest does not cover its signatures, so any member can serve a copy without them.
+func TestAPlanWithoutItsSignatureIsDownloadedAgain(t *testing.T) {
+	t.Parallel()
+	s := newSwarm(t, 1, "1.0.0")
+	robot := s.robots[0]
+	s.wait("the robot knows the operator's node", func() bool { return len(robot.cluster.Candidates()) > 0 })
+	v := robot.cluster.ReadyView()
+	plan := s.plan(manifest.Ref{}, manifest.Ref{Version: "1.1.0", Counter: 2, Digest: manifest.Sum(nil)})
+	digest, err := robot.cluster.Docs.Put(join.PlanDocument, plan.Seal().Sign(newKey(t)).Encode())
+	require.NoError(t, err)
+	signed := plan.Seal().Sign(s.operator).Encode()
+	_, err = s.op.cluster.Docs.Put(join.PlanDocument, signed)
+	require.NoError(t, err)
+
+	s.wait("the robot accepts the plan", func() bool {
+		_, err := robot.documents.Plan(s.ctx, v, digest)
+		return err == nil
+	})
+	stored, err := robot.cluster.Docs.Get(join.PlanDocument, digest)
+	require.NoError(t, err)
+	require.Equal(t, signed, stored)
+}
+
 // A robot can reach only the attacker's robot, which serves an outdated state of the swarm.
 func TestAttackAsAFrozenMirror(t *testing.T) {
 	if os.Getenv("STARLING_LONG") == "" {

@@ -117,12 +117,21 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 			return data, nil
 		}
 	}
+	return df.fetch(ctx, k, d, nil)
+}
+
+// fetch downloads a document from the first member whose copy passes check, which may be nil.
+func (df *Fetcher) fetch(ctx context.Context, k join.DocumentKind, d manifest.Digest, check func([]byte) error) ([]byte, error) {
 	defer df.pending.begin(d)()
 	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
 	from := df.Sources(df.Cluster.View())
 	from = from[:min(len(from), maxSources)]
 	data, err := rpc.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
-		return df.Request(ctx, to, k, d, request)
+		data, err := df.Request(ctx, to, k, d, request)
+		if err == nil && check != nil {
+			err = check(data)
+		}
+		return data, err
 	})
 	switch {
 	case err == nil:
@@ -239,8 +248,23 @@ func (df *Fetcher) Plan(ctx context.Context, v *verified.View, d manifest.Digest
 	if err != nil {
 		return nil, err
 	}
+	defer df.OnPlan() // the plan may have just arrived
 	p, _, err := rollout.OpenPlan(doc, v.Swarm, v.Roles().Plan)
-	df.OnPlan() // the plan may have just arrived
+	if !errors.Is(err, envelope.ErrUnsigned) {
+		return p, err
+	}
+	// The digest does not cover the signatures, so a disk or a member can have damaged them unnoticed.
+	doc, missing := df.fetch(ctx, join.PlanDocument, d, func(data []byte) error {
+		_, _, err := rollout.OpenPlan(data, v.Swarm, v.Roles().Plan)
+		return err
+	})
+	if missing != nil {
+		return nil, fmt.Errorf("%w; no member has a valid copy: %v", err, missing)
+	}
+	if err := df.Cluster.Docs.Replace(join.PlanDocument, doc); err != nil {
+		return nil, err
+	}
+	p, _, err = rollout.OpenPlan(doc, v.Swarm, v.Roles().Plan)
 	return p, err
 }
 

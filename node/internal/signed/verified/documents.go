@@ -104,7 +104,8 @@ func touch(path string) error {
 }
 
 // Replace stores a document and overwrites any stored document with the same digest. Pack notices
-// need this, because their digest identifies the pair of images and not the content.
+// need this, because their digest identifies the pair of images and not the content. So does a plan with
+// damaged signatures.
 func (d Documents) Replace(k join.DocumentKind, data []byte) error {
 	g, err := k.Digest(data)
 	if err != nil {
