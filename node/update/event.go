@@ -116,6 +116,9 @@ type Back struct {
 	// ByHand marks a manual request on the robot. It ignores a closed gate, counts as a failure of
 	// the release, and prevents the same rollout from installing it again.
 	ByHand bool
+	// OrEmpty permits a rollback to the placeholder Packaged if the previous release is gone. The
+	// driver must then treat the other slot as empty.
+	OrEmpty bool
 }
 
 // FetchDone signals that every chunk is in the slot and verified.

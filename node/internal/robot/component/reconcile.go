@@ -63,8 +63,8 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 		cancel()
 	}()
 	e, err := r.node.Targets.Wanted(ctx, v, r.cfg.Name, r.current.Load().Released())
-	if _, back := e.(update.Back); back {
-		return e, r.awaitRollbackTurn(ctx, v)
+	if back, ok := e.(update.Back); ok {
+		return e, r.awaitRollbackTurn(ctx, v, back)
 	}
 	return r.keepConcurrentRollout(v, r.withDefaultHealthTimes(e)), err
 }
@@ -122,10 +122,10 @@ func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
 // first release. It waits only if the robot is a voter and has a slot to roll back to. A normal
 // update requests permission to switch in the arming phase. This kind of rollback skips that phase,
 // so the state machine cannot request the permission itself.
-func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View) error {
+func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View, back update.Back) error {
 	s := r.Status()
-	whole := s.Filled[0] && s.Filled[1] && s.Phase == member.Committed
-	if !whole || !v.Order.Electorate.Has(v.Self) {
+	possible := s.Phase == member.Committed && (back.OrEmpty || s.Filled[0] && s.Filled[1]) || s.Phase == member.Reverted && back.OrEmpty
+	if !possible || !v.Order.Electorate.Has(v.Self) {
 		return nil
 	}
 	return r.node.Permits.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)

@@ -123,6 +123,11 @@ func (d *driver) version(ctx context.Context, p install.Payload) (*version, erro
 			return nil, deferral("interrupted before the switch")
 		}
 	}
+	if p.Release == update.Packaged {
+		if err := d.sv.emptySlot(p.Slot); err != nil {
+			return nil, err
+		}
+	}
 	if v := d.sv.slots[p.Slot].Load(); v != nil {
 		return v, nil
 	}

@@ -21,7 +21,7 @@ import (
 // which the document is resolved, so that a restart cannot change the values.
 type stagedFile struct {
 	Format   uint              `json:"format"`
-	Document manifest.Digest   `json:"document"`
+	Document manifest.Digest   `json:"document"` // zero if the slot counts as empty
 	Robot    fleetconfig.Robot `json:"robot"`
 }
 
@@ -64,6 +64,17 @@ func (sv *Service) openSlots(stateDir string) (*install.Data, error) {
 	return links, links.Switch(update.A)
 }
 
+// emptySlot makes a slot stand for "no configuration" again, whatever was downloaded into it.
+func (sv *Service) emptySlot(s update.Slot) error {
+	if v, unreadable := sv.load(s, false); unreadable != nil || !v.document.IsZero() { // no write otherwise: the disk may be full
+		if err := statedir.Save(sv.stagedPath(s), stagedFile{Format: 1}); err != nil {
+			return err
+		}
+	}
+	sv.slots[s].Store(&version{})
+	return nil
+}
+
 func (sv *Service) readDocument(s update.Slot) ([]byte, error) {
 	path := sv.slotsPath(s.String(), fleetconfig.File)
 	in, err := os.Open(path)
@@ -80,7 +91,7 @@ func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
 	staged, found, unread := statedir.Load[stagedFile](sv.stagedPath(s))
 	data, err := sv.readDocument(s)
 	switch {
-	case !stage && !found && unread == nil && errors.Is(err, fs.ErrNotExist):
+	case !stage && !found && unread == nil && errors.Is(err, fs.ErrNotExist), !stage && found && staged.Document.IsZero():
 		return &version{}, nil
 	case err != nil:
 		return nil, err

@@ -60,7 +60,7 @@ func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string
 		if r := ho.Programs.Named(component); r != nil && v.Withdrawn(r.Status().Before.Digest) {
 			return update.Unwanted{Reason: "the previous release was withdrawn, so there is no release to roll back to"}, nil
 		}
-		return update.Back{Reason: t.Reason}, nil
+		return update.Back{Reason: t.Reason, OrEmpty: component == fleetconfig.Component}, nil
 	}
 	return ho.Towards(ctx, v, component, running, t, settings)
 }
