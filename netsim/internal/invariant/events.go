@@ -197,7 +197,8 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 	if back {
 		list = append(list, c.checkRevert(p, h, was, to.Release)...)
 	} else {
-		if text := h.switchProblem(p.Robot.Name, was, to.Slot, intact); text != "" {
+		forgotten := c.badDisks[p.Robot.Name] && to.Release == was.Committed // the record of the commit was damaged
+		if text := h.switchProblem(p.Robot.Name, was, to.Slot, intact); text != "" && !forgotten {
 			list = append(list, newFinding("good-slot", "%s", text))
 		}
 		list = append(list, c.checkSwitch(p, h, v, was, to.Release)...)
@@ -235,7 +236,8 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	h.trying, h.begun, h.served, h.reboots, h.paused = to, c.now(), 0, 0, false
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
-	if was.Committed.IsZero() || follows {
+	installed := slices.ContainsFunc(p.Robot.Payloads, func(q *Payload) bool { return !q.isSettings() && len(c.historyOf(q).good) > 0 })
+	if was.Committed.IsZero() || follows || !installed { // the switch takes no program out of service
 		h.out = 0
 	} else if !resumes {
 		h.out = p.Robot.Starts()

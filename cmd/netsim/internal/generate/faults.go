@@ -73,6 +73,9 @@ func (d *draft) faults() {
 			if o.feature == "lie" && d.hasBadPeer() { // before the downloads begin
 				start = "when: published $release, timeout: 2m"
 			}
+			if o.feature == "new_address" && d.hasSites() { // after members behind NAT have learnt a second address
+				start = "when: joined + $absence, timeout: 8m"
+			}
 			list = append(list, d.expand(start+", "+o.template))
 		}
 	}

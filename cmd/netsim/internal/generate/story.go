@@ -123,4 +123,10 @@ func (d *draft) ship(start string, s ship) {
 	d.step(start + ", ship: {version: $release" + always + s.keys + d.keys(planKeys...) + "}")
 }
 
-func (d *draft) step(template string) { d.line("  - {" + template + "$by, timeout: $timeout}") }
+func (d *draft) step(template string) {
+	step := d.expand(template + "$by")
+	if strings.Contains(step, "revoke:") { // members pull unpublished rosters from the first laptop
+		step = strings.TrimSuffix(step, ", by: second")
+	}
+	d.line("  - {" + step + ", timeout: $timeout}")
+}
