@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
 
@@ -33,8 +34,9 @@ var (
 	programLine = regexp.MustCompile(`(program \S+ data=.*)`)
 	// stepLine matches the steps of an update. A power cut falls between two of them.
 	stepLine = regexp.MustCompile(`(phase=(?:fetching|staging|armed|trial|committed)|program \S+ data|Restarting system|booted system)`)
-	// damageLine matches what a node logs if a file of its state is unreadable.
-	damageLine = regexp.MustCompile(`(?i)(starlingd.*(?:damaged|corrupt|was lost|is lost|cannot read|panic).*|EXT4-fs error.*)`)
+	// damageLine matches what a node logs if a file of its state is unreadable. The key "damaged="
+	// only counts the unsynced chunks of a download, which the node fetches again.
+	damageLine = regexp.MustCompile(`(?i)(starlingd.*(?:damaged(?:[^=]|$)|corrupt|was lost|is lost|cannot read|panic).*|EXT4-fs error.*)`)
 )
 
 // A cutSwarm updates one robot again and again.
@@ -53,34 +55,40 @@ type cutSwarm struct {
 // TestPowerCuts cuts the power once in each of many updates. The seed selects a step of the update, and
 // a delay after that step. An update without a cut shows how long each step takes.
 func TestPowerCuts(t *testing.T) {
-	s := &cutSwarm{guestSwarm: newGuestSwarm(t), random: rand.New(rand.NewPCG(*cutSeed, 0)), system: "factory"}
+	each := *powerCuts * 4 / 15 // system updates take several times as long, so they get fewer cuts
+	t.Run("programs", func(t *testing.T) {
+		s := newCutSwarm(t, 0)
+		s.cutLosesUnsyncedWrites()
+		s.cutUpdates("application", s.updateApp, each)
+		s.cutUpdates("application with settings", s.updateBoth, each)
+		s.cutUpdates("settings", s.updateSettings, each)
+	})
+	t.Run("system", func(t *testing.T) {
+		s := newCutSwarm(t, 1)
+		s.cutUpdates("system", s.updateSystem, *powerCuts-3*each)
+	})
+}
+
+// newCutSwarm returns a swarm whose robot runs a program with settings. Each stream has other moments.
+func newCutSwarm(t *testing.T, stream uint64) *cutSwarm {
+	s := &cutSwarm{guestSwarm: newGuestSwarm(t), random: rand.New(rand.NewPCG(*cutSeed, stream)), system: "factory"}
 	s.identity = fmt.Sprint(s.robotStatus().Self.Key)
 	s.ends(s.updateBoth(), "done")
-	s.cutLosesUnsyncedWrites()
+	return s
+}
 
-	// Systems come last, because the node polls an installed system's script, which slows the guest down.
-	sixth := *powerCuts / 6
-	for _, kind := range []struct {
-		name  string
-		start func() (version string)
-		cuts  int
-	}{
-		{"application", s.updateApp, sixth},
-		{"application with settings", s.updateBoth, sixth},
-		{"settings", s.updateSettings, 2 * sixth},
-		{"system", s.updateSystem, *powerCuts - 4*sixth},
-	} {
-		if kind.cuts == 0 {
-			continue
-		}
-		from := s.robot.console.end()
-		s.ends(kind.start(), "done")
-		steps := s.stepDurations(from)
-		for i := range kind.cuts {
-			began, step := time.Now(), s.random.IntN(len(steps))
-			s.updateWithCut(kind.start, step, time.Duration(s.random.Float64()*float64(steps[step])))
-			t.Logf("%s update %d of %d has finished (%s)", kind.name, i+1, kind.cuts, time.Since(began).Round(time.Second))
-		}
+// cutUpdates runs one update without a power cut, and then the given number with one cut each.
+func (s *cutSwarm) cutUpdates(kind string, start func() (version string), cuts int) {
+	if cuts == 0 {
+		return
+	}
+	from := s.robot.console.end()
+	s.ends(start(), "done")
+	steps := s.stepDurations(from)
+	for i := range cuts {
+		began, step := time.Now(), s.random.IntN(len(steps))
+		s.updateWithCut(start, step, time.Duration(s.random.Float64()*float64(steps[step])))
+		s.t.Logf("%s update %d of %d has finished (%s)", kind, i+1, cuts, time.Since(began).Round(time.Second))
 	}
 }
 
@@ -147,7 +155,7 @@ func (s *cutSwarm) updateWithCut(start func() string, step int, delay time.Durat
 	})
 	require.Subset(t, []string{oldProgram, s.program()}, g.console.matches(from, programLine), "a start with mixed versions")
 	require.Equal(t, s.system, g.system())
-	require.Empty(t, g.console.matches(from, damageLine))
+	assert.Empty(t, g.console.matches(from, damageLine))
 	require.Empty(t, g.run("find /var/lib/starling -name '*damaged'"))
 	st := s.robotStatus()
 	require.Equal(t, s.identity, fmt.Sprint(st.Self.Key))
