@@ -52,7 +52,7 @@ type Checker struct {
 // New returns a Checker for a world that has no machines or releases yet.
 func New(cfg Config) *Checker {
 	return &Checker{
-		cfg: cfg, live: liveness{late: overdueTimer{}, decided: map[string]bool{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
+		cfg: cfg, live: liveness{late: overdueTimer{}, decided: map[string]bool{}, lostLogs: map[seat]bool{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
 		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
 		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{}, lastAway: map[int]time.Time{},
@@ -70,6 +70,12 @@ func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProb
 // OnEvent checks an event from the history of a node.
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
 	c.report(c.checkBlame(m, e))
+	if e.Kind == "seat-lost" {
+		s := seatOf(m.LastView())
+		c.mu.Lock()
+		c.live.lostLogs[s] = s != seat{} && c.badDisks[m.Name]
+		c.mu.Unlock()
+	}
 	c.reachIf(e.Kind == "chunk-rejected" || e.Kind == "wrong-bytes", "verified-first")
 	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
 		c.report([]finding{newFinding("verified-first", "%s: %s, although the sender is not compromised", m.Name, e.Text)})

@@ -143,16 +143,15 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			}
 			h := c.historyOf(p)
 			t := h.release(r.Release.Digest)
-			if p.State().Trial && (h.paused || p.StoppedByHand()) {
-				continue // a robot reports a trial that a person has interrupted as deferred
-			}
+			// A robot reports itself as deferred while it continues an interrupted trial.
+			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand()) && t.longest(c.now()) < reportDelay
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
 			justStarted := plan.plan.HoldsOnSilence() && time.Since(robot.StartedAt()) < limitsOf(c.cfg.Profile, 1).order // the leader may still list it as offline
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
-				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: c.orders.rollouts[r.ID].late.Has(i),
+				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: deferred || c.orders.rollouts[r.ID].late.Has(i),
 			})
 		}
 	}
@@ -233,7 +232,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if v == nil {
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
-	h.trying, h.begun, h.served, h.reboots, h.paused = to, c.now(), 0, 0, false
+	h.trying, h.begun, h.served, h.reboots, h.interrupted = to, c.now(), 0, 0, false
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
 	installed := slices.ContainsFunc(p.Robot.Payloads, func(q *Payload) bool { return !q.isSettings() && len(c.historyOf(q).good) > 0 })

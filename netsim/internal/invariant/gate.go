@@ -17,7 +17,7 @@ type robotResult struct {
 	activated bool // the robot activated the release
 	reverted  bool // the robot has rolled it back
 	present   bool // the robot is running and in the roster
-	late      bool // the robot had its turn in the final soak, which does not wait for it
+	late      bool // the stage does not wait for the robot: it is deferred, or had its turn in the final soak
 }
 
 // reportDelay is how long a health report may take to reach the leader. A robot that committed more

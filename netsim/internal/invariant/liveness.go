@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 )
 
 // This file has the periodic checks, including the liveness invariants.
@@ -28,8 +29,28 @@ type liveness struct {
 	queried  map[*Machine]uint64 // the last completed rollout for which the node's status was checked
 	pending  time.Duration       // when a liveness condition was last false before its deadline, or a robot was on trial
 	decided  map[string]bool     // the liveness conditions whose deadline has passed
+	lostLogs map[seat]bool       // the Raft logs that a bad disk has destroyed
 
 	chosenVoters atomic.Bool // see OnVotersSet
+}
+
+// A seat identifies one Raft log.
+type seat struct {
+	generation uint32
+	server     string
+}
+
+// seatOf returns the seat of the node with view v. It is zero if the node is not a voter.
+func seatOf(v *node.View) (s seat) {
+	if v == nil || v.Order == nil {
+		return s
+	}
+	for _, voter := range v.Order.Electorate.Voters {
+		if voter.Member == v.Self {
+			s = seat{v.Order.Generation, voter.Server}
+		}
+	}
+	return s
 }
 
 // OnVotersSet records whether the operator has chosen the voters, or has left the choice to the swarm.
@@ -98,14 +119,17 @@ func (c *Checker) checkStuck(now time.Duration) (list []finding) {
 		for _, p := range r.Payloads {
 			s := p.State()
 			c.mu.Lock()
+			h := c.historyOf(p)
+			if s.Trial && (p.StoppedByHand() || h.out != 0 && h.out != r.Starts()) {
+				h.interrupted = true
+			}
 			if p.StoppedByHand() { // the deadline does not run, and the person decides when the trial resumes
-				h := c.historyOf(p)
-				s, h.out, h.paused = PayloadState{}, 0, s.Trial
+				s, h.out = PayloadState{}, 0
 			}
 			if s.Trial {
 				c.live.pending = now
 			}
-			if text := c.historyOf(p).stuckReason(r.Name, s, now, r.StartedAt().Sub(c.cfg.Start), c.trialLimit(p)); text != "" {
+			if text := h.stuckReason(r.Name, s, now, r.StartedAt().Sub(c.cfg.Start), c.trialLimit(p)); text != "" {
 				list = append(list, newFinding("good-slot", "%s", text))
 			}
 			c.mu.Unlock()
@@ -220,11 +244,11 @@ func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 }
 
 // connectedVoters returns the voters in the largest connected group (see Core) that have two-way
-// connectivity with all other voters in that group.
+// connectivity with all other voters in that group. It omits voters whose disk has destroyed their Raft log.
 func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machine) {
 	var voters []*Machine
 	for _, m := range c.live.core {
-		if v := m.View(); v != nil && e.Has(v.Self) {
+		if v := m.View(); v != nil && e.Has(v.Self) && !c.live.lostLogs[seatOf(v)] {
 			voters = append(voters, m)
 		}
 	}
@@ -347,6 +371,9 @@ func (c *Checker) checkVoterCount(now time.Duration, o *order.Order, within limi
 		}
 	}
 	want := min(c.cfg.Voters, defaultVoters, can)
+	if len(o.Electorate.Voters) == 1 && can == 2 { // one voter is more available than two
+		want = 1
+	}
 	so := there >= want || c.live.chosenVoters.Load() || len(c.UnderWay(o)) > 0
 	if c.overdue("voters-at-last", "", so || len(c.connectedVoters(&o.Electorate)) < quorumOf(len(o.Electorate.Voters)), now, c.live.since, within.voters) {
 		return []finding{newFinding("voters-at-last", "the number of available voters is %d after %s, but could be %d", there, within.voters, want)}

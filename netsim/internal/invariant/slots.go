@@ -21,8 +21,9 @@ type payloadHistory struct {
 	begun      time.Duration // when it was last activated or started
 	served     time.Duration // trial time before clean shutdowns
 	reboots    int           // during the current trial
-	paused     bool          // a person has stopped the program during the current trial
 	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
+	// interrupted is set if a person has stopped the program, or the node has restarted, during its last trial.
+	interrupted bool
 	// formality is set while settings that follow a joint switch have changed no values. Their trial
 	// then has nothing to test.
 	formality bool
