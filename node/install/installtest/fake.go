@@ -326,10 +326,9 @@ func wait(ctx context.Context, d time.Duration) error {
 	defer t.Stop()
 	select {
 	case <-t.C:
-		return nil
 	case <-ctx.Done():
-		return ctx.Err()
 	}
+	return ctx.Err() // in virtual time, a power cut can come at the instant of the timer
 }
 
 func scripted(text string) error {
