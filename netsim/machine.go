@@ -41,6 +41,7 @@ type nodeRun struct {
 	node    *node.Node
 	stop    context.CancelFunc
 	since   time.Time
+	loaded  uint64        // the number of the last event before the node ran
 	done    chan struct{} // closed after the node has stopped and been closed
 	err     error         // the result of Run and Close; valid once done is closed
 	leaving atomic.Bool   // a clean shutdown is in progress
@@ -75,6 +76,9 @@ func (m *machine) start(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	l := &nodeRun{node: n, stop: cancel, since: time.Now(), done: make(chan struct{})}
+	for _, e := range n.Events(0) {
+		l.loaded = e.Number
+	}
 	m.mu.Lock()
 	m.current, m.previous = l, l
 	m.starts++

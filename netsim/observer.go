@@ -198,7 +198,11 @@ func (w *World) readEnded(m *machine, s lastSeen) {
 // because they were processed before the node restarted.
 func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	lived := e.Time.Sub(l.since)
-	if lived < 0 || w.clocks && e.Time == e.Time.Round(0) { // with per-machine clocks, only loaded events lack a monotonic reading
+	loaded := lived < 0
+	if w.clocks { // the event has the time of the machine's own clock
+		lived, loaded = time.Since(l.since), e.Number <= l.loaded
+	}
+	if loaded {
 		return
 	}
 	w.reached.addEvent(e)
