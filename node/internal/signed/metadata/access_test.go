@@ -21,3 +21,16 @@ func TestOnlyVotersAndOperatorsMayPush(t *testing.T) {
 		return errors.Is(err, canonical.ErrMalformed)
 	}, clustertest.Person, clustertest.Job, clustertest.Robot)
 }
+
+func TestOnlyALaptopWithANewerGenerationCausesAPull(t *testing.T) {
+	c := clustertest.Mixed(t)
+	pullsAfter := func(generation uint32) func(envelope.Key) bool {
+		return func(peer envelope.Key) bool {
+			sy := NewSyncer(Config{Cluster: c})
+			sy.noteGeneration(peer, generation)
+			return len(sy.ahead) == 1 && <-sy.ahead == peer
+		}
+	}
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()))
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()+1), clustertest.Person)
+}

@@ -110,6 +110,10 @@ func (sy *Syncer) PullPeriodically(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return nil
+		case from := <-sy.ahead:
+			if err := sy.Pull(ctx, from, ""); err != nil && ctx.Err() == nil {
+				sy.Log.Debug("cannot pull the swarm state", "peer", from.Short(), "err", err)
+			}
 		case <-newcomer:
 			newcomer = nil
 			timer.Reset(async.Jitter(sy.Cluster.Timing.Retry))

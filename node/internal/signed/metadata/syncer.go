@@ -36,11 +36,14 @@ type Config struct {
 type Syncer struct {
 	Config
 	Refusals Refusals
-	newcomer chan struct{} // signals that gossip has seen a member that is not in the roster; capacity 1
+	newcomer chan struct{}     // signals that gossip has seen a member that is not in the roster; capacity 1
+	ahead    chan envelope.Key // an operator's node with a newer generation; capacity 1, further ones are dropped
 }
 
 // NewSyncer returns a Syncer. The node starts the Syncer's loops once the node is ready.
-func NewSyncer(cfg Config) *Syncer { return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1)} }
+func NewSyncer(cfg Config) *Syncer {
+	return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1), ahead: make(chan envelope.Key, 1)}
+}
 
 // Protocols lists the protocols that the Syncer serves.
 func (sy *Syncer) Protocols() []rpc.Protocol {
@@ -72,6 +75,7 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 		return nil, err
 	}
 	v := sy.Cluster.View()
+	sy.noteGeneration(peer, q.Order.Generation)
 	r := join.MetaReply{Format: join.MetaFormat}
 	if v.Trust != nil && v.Trust.Ref().Digest != q.Trust {
 		r.Trust = v.Trust.Bundle().Encode()
@@ -94,6 +98,17 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 	}
 	r.Addresses = sy.addresses(v, most)
 	return canonical.Encode(r), nil
+}
+
+// noteGeneration schedules a pull from an operator's laptop that has a newer generation. After a key
+// rotation, the laptop may have no gossip key in common with this node, and cannot announce it.
+func (sy *Syncer) noteGeneration(peer envelope.Key, generation uint32) {
+	if generation > sy.Cluster.View().Generation() && sy.Cluster.IsPerson(peer) {
+		select {
+		case sy.ahead <- peer:
+		default:
+		}
+	}
 }
 
 // AddOrders adds to a reply the genesis and the orders of v that the requester lacks.
