@@ -114,6 +114,13 @@ func (o *operator) revoke(ctx context.Context, n *node.Node, name string) error 
 		return err
 	}
 	o.w.observer.revoke(name)
+	// A step can follow the start of a rollout before this node has seen it. A person's command cannot.
+	behind := func() bool {
+		newest, own := o.w.observer.order(), n.View().Order
+		return newest != nil && own != nil && own.Rollouts < newest.Rollouts
+	}
+	for behind() && sleepUntil(ctx, time.Now().Add(tick)) == nil {
+	}
 	for _, r := range n.Status().Open() {
 		if err := o.skip(ctx, r.ID, func(*node.View) member.Set { return set }, &attempt{}); err != nil {
 			o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
