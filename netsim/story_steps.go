@@ -168,11 +168,14 @@ func (o *operator) withdraw(ctx context.Context, n *node.Node, in rollout.Intent
 		a.intents = [][]byte{o.signIntent(in)}
 	}
 	d.Intent = a.intents[0]
+	if p := o.w.observer.planOf(r.ID); p != nil && p.Release == d.Releases[0] && !p.Settings.IsZero() {
+		d.Settings = []manifest.Ref{p.Settings}
+	}
 	return o.sendWithdrawal(ctx, n, d)
 }
 
 func (o *operator) sendWithdrawal(ctx context.Context, n *node.Node, d *rollout.Withdrawal) error {
-	d.Format, d.Swarm = rollout.WithdrawalFormat, o.w.swarm
+	d.Format, d.Swarm = d.MinFormat(), o.w.swarm
 	o.w.checks.OnWithdraw(d)
 	_, err := n.Withdraw(ctx, d.Seal().Sign(o.key).Encode())
 	return err
