@@ -25,7 +25,7 @@ func (r *reached) add(kind, name string) {
 }
 
 // guardEvents lists the kinds of events with which a node rejects data or a peer.
-var guardEvents = []string{"chunk-rejected", "peer-stalled", "wrong-bytes", "file-damaged", "revoked", "signed-twice"}
+var guardEvents = []string{"chunk-rejected", "peer-stalled", "record-damaged", "revoked", "signed-twice"}
 
 // addEvent records the guard that a node's event shows, if any.
 func (r *reached) addEvent(e node.Event) {

@@ -76,7 +76,7 @@ func (c *Checker) OnEvent(m *Machine, e node.Event) {
 		c.live.lostLogs[s] = s != seat{} && c.badDisks[m.Name]
 		c.mu.Unlock()
 	}
-	c.reachIf(e.Kind == "chunk-rejected" || e.Kind == "wrong-bytes", "verified-first")
+	c.reachIf(e.Kind == "chunk-rejected", "verified-first")
 	if e.Kind == "chunk-rejected" && !c.wasAdversary(e.Member) {
 		c.report([]finding{newFinding("verified-first", "%s: %s, although the sender is not compromised", m.Name, e.Text)})
 	}
