@@ -67,7 +67,7 @@ func (sv *Service) openSlots(stateDir string) (*install.Data, error) {
 // emptySlot makes a slot stand for "no configuration" again, whatever was downloaded into it.
 func (sv *Service) emptySlot(s update.Slot) error {
 	if v, unreadable := sv.load(s, false); unreadable != nil || !v.document.IsZero() { // no write otherwise: the disk may be full
-		if err := statedir.Save(sv.stagedPath(s), stagedFile{Format: 1}); err != nil {
+		if err := statedir.SaveVital(sv.stagedPath(s), stagedFile{Format: 1}); err != nil {
 			return err
 		}
 	}
