@@ -25,7 +25,11 @@ func TestBytesOfAMember(t *testing.T) {
 	// The total is n*own + voters + n*n*each, so the second difference of three equally spaced
 	// sizes gives each.
 	const step = 70
-	a, b, c := bytesOfNodes(t, step), bytesOfNodes(t, 2*step), bytesOfNodes(t, 3*step)
+	measure := func(members int) (kept float64) { // in a subtest, because a test retains its worlds until it ends
+		require.True(t, t.Run(fmt.Sprint(members), func(t *testing.T) { kept = bytesOfNodes(t, members) }))
+		return kept
+	}
+	a, b, c := measure(step), measure(2*step), measure(3*step)
 	each := (c - 2*b + a) / (2 * step * step)
 	t.Logf("%d, %d and %d nodes keep %.1f, %.1f and %.1f MiB: %.0f bytes for each further member", step, 2*step, 3*step, a/(1<<20), b/(1<<20), c/(1<<20), each)
 	require.Positive(t, each)
