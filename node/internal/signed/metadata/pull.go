@@ -189,14 +189,7 @@ const maxOfflinePulls = 3
 // offline member thus gets only occasional requests, regardless of the swarm's size.
 func (sy *Syncer) pullFromMissing(ctx context.Context) {
 	v, all := sy.Cluster.View(), sy.Discovery.Book.All()
-	var missing []envelope.Key
-	for _, a := range all {
-		row, known := sy.Cluster.Gossip.Lookup(a.Member)
-		if key := v.KeyOf(a.Member); a.Member != v.Self && !key.IsZero() && (!known || row.State > gossip.Suspect) {
-			missing = append(missing, key)
-		}
-	}
-	rand.Shuffle(len(missing), func(i, j int) { missing[i], missing[j] = missing[j], missing[i] })
+	missing := sy.offline(v, all)
 	if most := 2*len(missing) > len(all); most {
 		missing = missing[:min(maxOfflinePulls, len(missing))]
 	} else if len(all) > 0 && rand.IntN(len(all)) < len(missing) {
@@ -211,6 +204,18 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 		}
 		sy.Log.Debug("member unreachable", "peer", v.Member(key).ID, "err", err)
 	}
+}
+
+// offline returns those of the members that gossip considers offline, in random order.
+func (sy *Syncer) offline(v *verified.View, members []join.Address) (keys []envelope.Key) {
+	for _, a := range members {
+		row, known := sy.Cluster.Gossip.Lookup(a.Member)
+		if key := v.KeyOf(a.Member); a.Member != v.Self && !key.IsZero() && (!known || row.State > gossip.Suspect) {
+			keys = append(keys, key)
+		}
+	}
+	rand.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	return keys
 }
 
 // findGossipKey pulls from each member in the address book, operators first, until this node has a

@@ -51,7 +51,11 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 		case <-v.Superseded:
 		}
 		before := v
-		if v = sy.Cluster.View(); !sy.Cluster.IsEager(v) {
+		v = sy.Cluster.View()
+		if before.Order != nil && v.Generation() > before.Generation() && sy.Cluster.IsPerson(sy.Cluster.Key()) {
+			sy.announceGeneration(ctx, v, &pushes)
+		}
+		if !sy.Cluster.IsEager(v) {
 			continue
 		}
 		request, err := sy.encodePush(before, v)
@@ -73,6 +77,19 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 				return nil
 			})
 		}
+	}
+}
+
+// announceGeneration pulls from the members that gossip does not reach. The request names the new
+// generation, so they pull it in turn (see noteGeneration).
+func (sy *Syncer) announceGeneration(ctx context.Context, v *verified.View, calls *errgroup.Group) {
+	for _, key := range sy.offline(v, sy.Discovery.Book.All()) {
+		calls.TryGo(func() error {
+			if err := sy.Pull(ctx, key, ""); err != nil && ctx.Err() == nil {
+				sy.Log.Debug("cannot pull the swarm state", "peer", key.Short(), "err", err)
+			}
+			return nil
+		})
 	}
 }
 
