@@ -3,6 +3,7 @@ package invariant
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -32,6 +33,12 @@ func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	c.mu.Lock()
 	h := &c.historyOf(p).pairs
 	before := h.current()
+	// A crashed program may start with new values just before the switch restarts it. That restart is
+	// needed to reset its count of exits.
+	overtaken := c.now() < h.restartDue
+	if h.restartDue = 0; !l.Restart && before.release == l.Release && !maps.Equal(l.Values, before.values) {
+		h.restartDue = c.now() + time.Second
+	}
 	list = append(list, c.checkPair(p, pair{l.Release, l.Values}, settings, l.Settings)...)
 	c.reachIf(len(l.Values) > 0, "own-settings")
 	c.reachIf(h.joint && len(h.started) > 1, "rolled-out-pairs")
@@ -46,7 +53,7 @@ func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	case p.AwaitsSecret():
 		list = append(list, newFinding("own-settings", "%s starts %s for the first time before its secrets are sealed for the robot", p.Robot.Name, p.Component))
 	}
-	if l.Restart && !l.Kept && maps.Equal(l.Values, before.values) {
+	if l.Restart && !l.Kept && !overtaken && maps.Equal(l.Values, before.values) {
 		list = append(list, newFinding("no-needless-restart", "%s restarts %s although its values have not changed", p.Robot.Name, p.Component))
 	}
 	c.report(list)
