@@ -1,9 +1,11 @@
 #!/bin/sh
 # Runs in a virtual machine that is laptop and robot at once, and says what became of programs that take too much.
 set -eu
+trap '[ $? = 0 ] || journalctl --no-pager --lines 80' EXIT
 cd /root
 export HOME=/root STARLING_PASSPHRASE="correct horse"
 laptop() { STARLING_HOME=/root/laptop starling "$@"; }
+fail() { echo "FAILED: $1" && exit 1; }
 await() { until "$@" >/dev/null 2>&1; do sleep 2; done; }
 lists() { laptop node ls | grep -E "$1"; }
 ship() { laptop ship "$@" --yes --quick --soak 1s --wave-soak 0s --final-soak 0s --min-healthy 2m --waves 100%; }
@@ -28,10 +30,10 @@ tried() {
   what=$1 version=$((version + 1))
   echo "$2" >settings.yaml
   shift 2
-  if ship "$@" --settings settings.yaml --version $version; then exit 1; fi
+  if ship "$@" --settings settings.yaml --version $version; then fail "the rollout succeeded"; fi
   await lists ' 1 +reverted'
   await pgrep --full '^sleep infinity'
-  [ "$(pgrep --exact starlingd)" = "$node" ]
+  [ "$(pgrep --exact starlingd)" = "$node" ] || fail "the node was process $node, and is now: $(pgrep --list-full --exact starlingd)"
   echo "RESULT $what: $(starling status --json --addr unix:/var/lib/starling/api.sock | grep -o '"last_exit": *"[^"]*')"
 }
 program 'exec tail /dev/zero'
