@@ -11,6 +11,11 @@ lists() { laptop node ls | grep -E "$1"; }
 ship() { laptop ship "$@" --yes --quick --soak 1s --wave-soak 0s --final-soak 0s --min-healthy 2m --waves 100%; }
 program() { printf '#!/bin/sh\n%s\n' "$1" >build/run && chmod +x build/run; }
 
+# By default, the emulated machine thrashes for minutes before the kernel kills a process, and systemd's
+# watchdogs restart Starling's services meanwhile.
+echo y >/sys/kernel/mm/lru_gen/enabled
+echo 5000 >/sys/kernel/mm/lru_gen/min_ttl_ms
+
 mkdir -p build /etc/starling
 printf 'dir: /var/lib/starling\ncomponents: {app: {min_healthy: 1s}}\n' >/etc/starling/robot.yaml
 laptop init orchard --listen 127.0.0.1:0
@@ -33,7 +38,7 @@ tried() {
   if ship "$@" --settings settings.yaml --version $version; then fail "the rollout succeeded"; fi
   await lists ' 1 +reverted'
   await pgrep --full '^sleep infinity'
-  [ "$(pgrep --exact starlingd)" = "$node" ] || fail "the node was process $node, and is now: $(pgrep --list-full --exact starlingd)"
+  [ "$(pgrep --exact starlingd)" = "$node" ] || fail "the services were the processes $node, and are now: $(pgrep --list-full --exact starlingd)"
   echo "RESULT $what: $(starling status --json --addr unix:/var/lib/starling/api.sock | grep -o '"last_exit": *"[^"]*')"
 }
 program 'exec tail /dev/zero'
