@@ -29,15 +29,16 @@ func TestHostile(t *testing.T) {
 	if testing.Short() {
 		flood = "200M"
 	}
-	for i, x := range []struct{ what, run string }{
-		{"forks away", "setsid sleep infinity 1.1 & exit 0"},
-		{"kills the daemon, again and again", "while :; do pkill -KILL starlingd; sleep 1; done"},
-		{"fills the disk with its log, and ends", "head -c " + flood + " /dev/zero | tr '\\0' '\\n'; exit 1"},
+	for i, x := range []struct{ what, run, flags string }{
+		{"forks away", "setsid sleep infinity 1.1 & exit 0", ""},
+		{"kills the daemon, again and again", "while :; do pkill -KILL starlingd; sleep 1; done", ""},
+		// The trial must outlast the writing, which takes minutes on a busy machine.
+		{"fills the disk with its log, and ends", "head -c " + flood + " /dev/zero | tr '\\0' '\\n'; exit 1", " --min-healthy 5m"},
 	} {
 		version := fmt.Sprintf("1.%d", i+1)
 		s.laptop.Run("mkdir -p build && cat >build/run <<'END' && chmod +x build/run\n#!/bin/sh\n" + x.run + "\nEND")
 		began := time.Now()
-		s.shipBy("starling ship ./build --version " + version + " --quick --detach")
+		s.shipBy("starling ship ./build --version " + version + " --quick --detach" + x.flags)
 		s.Until(5*time.Minute, "the robot is back from a program that "+x.what, func() error {
 			st, err := status(s.laptop)
 			if err != nil {

@@ -18,7 +18,7 @@ import (
 // test uses a qemu VM with 1 GB of memory, because containers share the host's memory and may lack
 // cgroup controllers.
 func TestLimits(t *testing.T) {
-	out := inQemu(t, "limits.sh", 9*time.Minute, "-no-reboot")
+	out := inQemu(t, "limits.sh", 20*time.Minute, "-no-reboot")
 	for what, want := range map[string]string{
 		"all memory": "out of memory", "more than its limit": "out of memory", "too many tasks": "Cannot fork",
 		"another device": "nvme0n1.*Operation not permitted", "a container above its limit": "memory",
