@@ -93,6 +93,10 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 			if p.Component == r.Component && x.present && x.opened {
 				x.runs = p.State().Committed == r.Release && !p.Unhealthy()
 			}
+			// A robot that is revoked during its trial cannot be skipped, and its silence fails the gate.
+			if r.Status == order.Held && slices.Contains(p.State().Ran, r.Release.Digest) && c.cfg.World.Revoked(robot.Name) {
+				x.absent = false
+			}
 		}
 		list = append(list, x)
 	}
