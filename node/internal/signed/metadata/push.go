@@ -32,7 +32,7 @@ const (
 // part as if it had pulled it.
 type OrderPush struct {
 	Format  uint         `cbor:"0,keyasint"`
-	Trust   []byte       `cbor:"1,keyasint"` // Trust, Roster and Genesis come together
+	Trust   []byte       `cbor:"1,keyasint"` // Trust and Roster come with Genesis; Roster may come alone
 	Roster  []byte       `cbor:"2,keyasint"`
 	Genesis []byte       `cbor:"3,keyasint"`
 	Order   []join.Proof `cbor:"4,keyasint"` // at most one
@@ -52,8 +52,11 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 		}
 		before := v
 		v = sy.Cluster.View()
-		if before.Order != nil && v.Generation() > before.Generation() && sy.Cluster.IsPerson(sy.Cluster.Key()) {
-			sy.announceGeneration(ctx, v, &pushes)
+		if before.Order != nil && v.Order != nil && sy.Cluster.IsPerson(sy.Cluster.Key()) {
+			sy.pushRevocation(ctx, before, v, &pushes)
+			if v.Generation() > before.Generation() {
+				sy.announceGeneration(ctx, v, &pushes)
+			}
 		}
 		if !sy.Cluster.IsEager(v) {
 			continue
@@ -65,18 +68,43 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 		if request == nil {
 			continue
 		}
-		for _, to := range sy.Cluster.Candidates() {
-			pushes.TryGo(func() error {
-				err := sy.RPC.Redial(ctx, to, func() bool { return true }, func() error {
-					_, err := sy.RPC.Call(ctx, to, PushProtocol, request, 0)
-					return err
-				})
-				if err != nil && ctx.Err() == nil {
-					sy.Log.Debug("cannot push the swarm state", "peer", to.Short(), "err", err)
-				}
-				return nil
+		sy.push(ctx, &pushes, sy.Cluster.Candidates(), request)
+	}
+}
+
+// push starts to send a request to the given members.
+func (sy *Syncer) push(ctx context.Context, calls *errgroup.Group, members []envelope.Key, request []byte) {
+	for _, to := range members {
+		calls.TryGo(func() error {
+			err := sy.RPC.Redial(ctx, to, func() bool { return true }, func() error {
+				_, err := sy.RPC.Call(ctx, to, PushProtocol, request, 0)
+				return err
 			})
+			if err != nil && ctx.Err() == nil {
+				sy.Log.Debug("cannot push the swarm state", "peer", to.Short(), "err", err)
+			}
+			return nil
+		})
+	}
+}
+
+// pushRevocation sends a roster that revokes a voter to the other voters. A revoked leader cannot
+// publish that roster, and would lead until they have pulled it.
+func (sy *Syncer) pushRevocation(ctx context.Context, before, v *verified.View, calls *errgroup.Group) {
+	var others []envelope.Key
+	revoked := false
+	for _, voter := range v.Order.Electorate.Voters {
+		if v.Member(voter.Key) == nil {
+			revoked = revoked || before.Member(voter.Key) != nil
+		} else if voter.Key != sy.Cluster.Key() {
+			others = append(others, voter.Key)
 		}
+	}
+	if !revoked {
+		return
+	}
+	if request := canonical.Encode(OrderPush{Format: PushFormat, Roster: v.SealedRoster}); len(request) <= maxOrderPushBytes {
+		sy.push(ctx, calls, others, request)
 	}
 }
 
