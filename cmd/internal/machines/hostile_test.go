@@ -33,7 +33,7 @@ func TestHostile(t *testing.T) {
 		{"forks away", "setsid sleep infinity 1.1 & exit 0", ""},
 		{"kills the daemon, again and again", "while :; do pkill -KILL starlingd; sleep 1; done", ""},
 		// The trial must outlast the writing, which takes minutes on a busy machine.
-		{"fills the disk with its log, and ends", "head -c " + flood + " /dev/zero | tr '\\0' '\\n'; exit 1", " --min-healthy 5m --healthy-deadline 10m"},
+		{"fills the disk with its log, and ends", "head -c " + flood + " /dev/zero | tr '\\0' '\\n'; exit 1", " --min-healthy 170s"},
 	} {
 		version := fmt.Sprintf("1.%d", i+1)
 		s.laptop.Run("mkdir -p build && cat >build/run <<'END' && chmod +x build/run\n#!/bin/sh\n" + x.run + "\nEND")
