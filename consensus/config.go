@@ -42,6 +42,9 @@ type Config struct {
 	// first, and then the newest order. They identify the peers that a new voter may accept, and
 	// reveal a voter that has lost its log. Known may be empty.
 	Known []order.Proven
+	// FirstStart states that this node has never run a replica in this generation. A founding voter
+	// that was offline when the generation began then starts with an empty log, instead of ErrLost.
+	FirstStart bool
 	// Streams connects voters. Run closes it.
 	Streams Streams
 	// Checker decides, from the node's own information, whether this voter may sign next. It

@@ -179,8 +179,8 @@ func (r *Replica) loadProof() {
 
 // lost returns ErrLost if this voter should have a Raft log, in which case a missing log means that
 // data was lost. A voter should have a log if the current generation has certified at least one
-// order and the voter has been in any of that generation's voter sets. The caller must hold mu or
-// have exclusive access.
+// order and the voter has been in any of that generation's voter sets, except as described at
+// Config.FirstStart. The caller must hold mu or have exclusive access.
 func (r *Replica) lost() error {
 	seat := func(e *order.Electorate) bool { return slices.Contains(e.Voters, r.self) }
 	l := r.tally.ledger
@@ -188,6 +188,9 @@ func (r *Replica) lost() error {
 		return nil
 	}
 	was := seat(&l.Genesis().Order.Electorate)
+	if was && r.cfg.FirstStart {
+		return nil
+	}
 	for _, p := range l.Chain() {
 		was = was || seat(&p.Order.Electorate)
 	}

@@ -157,6 +157,25 @@ func TestLeaderLosesItsSeat(t *testing.T) {
 	})
 }
 
+func TestAFoundingVoterMayStartAfterTheFirstOrder(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSwarm(t, 4)
+		for i := range 3 {
+			s.start(i)
+		}
+		s.certified(s.propose(checkpoint()))
+
+		c := s.config(3)
+		c.Known = []order.Proven{s.seats[0].r.Certified()}
+		_, err := New(c)
+		require.ErrorIs(t, err, ErrLost)
+		c.FirstStart = true
+		r, err := New(c)
+		require.NoError(t, err)
+		require.NoError(t, r.Close())
+	})
+}
+
 func TestLostLogComesBackUnderNewServer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()

@@ -32,6 +32,17 @@ func (vt *Voter) LogDir(v *verified.View) string {
 	return vt.Cluster.Dir.Path("raft", fmt.Sprintf("g%d", v.Generation()))
 }
 
+// entersGeneration reports whether this node has just moved to the generation of v from an earlier one,
+// and so cannot have voted in it. A node without an earlier generation may instead have lost its state.
+// Call it before RemoveOldLogs.
+func (vt *Voter) entersGeneration(v *verified.View) bool {
+	absent := func(path string) bool {
+		_, err := os.Lstat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	return vt.swept > 0 && vt.swept < uint64(v.Generation()) && absent(vt.LogDir(v)) && absent(vt.LogDir(v)+damagedSuffix)
+}
+
 // moveDamagedLog renames a damaged Raft directory, so that the log counts as lost. If the disk is
 // full, it leaves the directory in place, because the log is then probably intact.
 func (vt *Voter) moveDamagedLog(v *verified.View) error {

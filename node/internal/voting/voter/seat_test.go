@@ -85,6 +85,23 @@ func TestSeatsOfPastGenerationsAreRemoved(t *testing.T) {
 	require.Equal(t, []string{"g10", "g10/snapshots", "g10.damaged", "gone"}, listTree(t, w.Cluster.Dir.Path("raft")))
 }
 
+func TestOnlyANodeFromAnEarlierGenerationIsKnownNotToHaveVoted(t *testing.T) {
+	w := newVoter(t)
+	in := func(g uint32) *verified.View {
+		return &verified.View{Genesis: &order.Genesis{Order: order.Order{Generation: g}}}
+	}
+	require.False(t, w.entersGeneration(in(2)), "the node may have lost its state")
+	w.RemoveOldLogs(in(1))
+	require.True(t, w.entersGeneration(in(2)))
+	for _, dir := range []string{w.LogDir(in(2)), w.LogDir(in(2)) + damagedSuffix} {
+		require.NoError(t, os.MkdirAll(dir, 0o700))
+		require.False(t, w.entersGeneration(in(2)), "%s shows that it has run a replica", dir)
+		require.NoError(t, os.Remove(dir))
+	}
+	w.RemoveOldLogs(in(2))
+	require.False(t, w.entersGeneration(in(2)), "from now on, a missing log is lost")
+}
+
 // A directory that is repeatedly unreadable is renamed, and the log then counts as lost. A single
 // failure, or a failure for another reason, does not have that effect.
 func TestADamagedSeatIsGivenUpSlowly(t *testing.T) {

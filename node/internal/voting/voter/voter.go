@@ -197,6 +197,7 @@ func (vt *Voter) HasSeat(v *verified.View, m *member.Member) bool {
 func (vt *Voter) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		next, v := vt.seatChanged.Next(), vt.Cluster.View()
+		first := vt.entersGeneration(v)
 		vt.RemoveOldLogs(v)
 		server, _ := vt.serverID(v)
 		if server == "" {
@@ -208,7 +209,7 @@ func (vt *Voter) Run(ctx context.Context) error {
 			continue
 		}
 		began := time.Now()
-		err := vt.runReplica(ctx, v, server)
+		err := vt.runReplica(ctx, v, server, first)
 		if err == nil || ctx.Err() != nil || vt.recordReplicaFailure(v, server, err, time.Since(began)) {
 			continue
 		}
@@ -218,8 +219,8 @@ func (vt *Voter) Run(ctx context.Context) error {
 }
 
 // runReplica runs a replica under the given Raft server ID. It returns when the node stops being a
-// voter, the node's invitation expires, or the generation ends.
-func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string) error {
+// voter, the node's invitation expires, or the generation ends. For first, see consensus.Config.FirstStart.
+func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string, first bool) error {
 	dir := vt.LogDir(v)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
@@ -233,7 +234,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 	streams, applied := newRaftStreams(vt.RPC.Control), make(chan []byte, appliedDepth)
 	r, err := consensus.New(consensus.Config{
 		Dir: dir, Key: vt.Cluster.PrivateKey, Self: v.Self, Server: server,
-		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v),
+		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v), FirstStart: first,
 		Streams: streams, Checker: vt.check, Push: vt.pushSignature, Heartbeat: vt.Cluster.Timing.Heartbeat, Log: vt.Log,
 		Applied: func(index uint64, decision []byte) {
 			vt.Audit.RecordApplied(v.Generation(), index, decision)
