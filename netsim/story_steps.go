@@ -114,6 +114,7 @@ func (o *operator) revoke(ctx context.Context, n *node.Node, name string) error 
 		return err
 	}
 	o.w.observer.revoke(name)
+	o.w.checks.OnRevoke(name)
 	// A step can follow the start of a rollout before this node has seen it. The command does not wait.
 	behind := func() bool {
 		newest, own := o.w.observer.order(), n.View().Order

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -18,6 +19,7 @@ type rolloutRobot struct {
 	present bool // running and connected to the core
 	opened  bool // has been in an open batch
 	runs    bool // has committed the release and is healthy
+	later   bool // switches together with others in a later wave, so it cannot replace an absent robot
 }
 
 // waitsForAbsent reports whether a rollout is blocked only by absent robots. A robot is absent if
@@ -33,7 +35,7 @@ func waitsForAbsent(robots []rolloutRobot) bool {
 			absent = true
 		case r.opened && !(r.present && r.runs):
 			return false
-		case r.present && !r.opened:
+		case r.present && !r.opened && !r.later:
 			next = true
 		}
 	}
@@ -87,6 +89,7 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 			continue
 		}
 		x := rolloutRobot{present: core[robot], opened: member.Set(r.Opened).Has(int(v.Self))}
+		x.later = plan.plan.Choice.Together.Has(int(v.Self)) && (r.Stage == order.Canary || int(r.Wave) < len(plan.cohorts)-1)
 		starts, off := plan.off[robot]
 		x.absent = c.cfg.World.Revoked(robot.Name) || (off && starts == robot.Starts())
 		for _, p := range robot.Payloads {
@@ -94,13 +97,37 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 				x.runs = p.State().Committed == r.Release && !p.Unhealthy()
 			}
 			// A robot that is revoked during its trial cannot be skipped, and its silence fails the gate.
-			if r.Status == order.Held && slices.Contains(p.State().Ran, r.Release.Digest) && c.cfg.World.Revoked(robot.Name) {
+			if r.Status == order.Held && c.revokedDuringTrial(p, r.Release) {
 				x.absent = false
 			}
 		}
 		list = append(list, x)
 	}
 	return list
+}
+
+// OnRevoke records that an operator has revoked a member.
+func (c *Checker) OnRevoke(name string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if m := c.machine(name); m != nil {
+		for _, p := range m.Payloads {
+			c.historyOf(p).revokedAt = c.now()
+		}
+	}
+}
+
+// revokedDuringTrial reports whether a payload has run a release, but its robot was revoked before it
+// could report the commit.
+func (c *Checker) revokedDuringTrial(p *Payload, release manifest.Ref) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h := c.historyOf(p)
+	if h.revokedAt == 0 || !slices.Contains(p.State().Ran, release.Digest) {
+		return false
+	}
+	committed := h.release(release.Digest).from
+	return committed == 0 || committed+reportDelay > h.revokedAt
 }
 
 // longOffline returns the robots that have been offline for so long that every member must have

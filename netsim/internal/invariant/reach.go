@@ -50,10 +50,19 @@ func (c *Checker) noteReachable(now time.Duration) {
 		if v.Votes() && c.connectedSeats(r, v) < quorumOf(len(v.Electorate.Voters)) {
 			c.withdrawals.noQuorumAt = now
 		}
-		for _, voter := range c.reachableVoters(r, v) {
-			if u := voter.View(); u == nil || !v.Pointer().Before(u.Pointer()) {
-				c.voterReachable[r] = now
-			}
+		c.noteReachableFrom(r, now)
+	}
+}
+
+// noteReachableFrom is noteReachable for one robot. The caller holds mu.
+func (c *Checker) noteReachableFrom(r *Machine, now time.Duration) {
+	v := r.View()
+	if v == nil || v.Electorate == nil || v.Roster == nil {
+		return
+	}
+	for _, voter := range c.reachableVoters(r, v) {
+		if u := voter.View(); u == nil || !v.Pointer().Before(u.Pointer()) {
+			c.voterReachable[r] = now
 		}
 	}
 }

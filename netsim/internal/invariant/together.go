@@ -57,7 +57,7 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 			return "" // p is not the first
 		case ready.installed && q.Robot.WasOn(reachWindow): // the leader may not know yet that it has gone offline
 			g.due[q] = q.Robot.Starts()
-		default:
+		case !q.Robot.Left(): // the group does not wait for a robot that has announced its shutdown
 			late = append(late, q.Robot.Name)
 		}
 	}
@@ -96,4 +96,5 @@ func (c *Checker) OnInstall(p *Payload, release manifest.Ref) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.historyOf(p).release(release.Digest).installed = true
+	c.noteReachableFrom(p.Robot, c.now()) // it may request its switch before the next Step
 }
