@@ -49,6 +49,9 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			}
 		}
 		if r.Final || slices.Contains(stop, r.Status) {
+			if r, err = awaitFirstReports(ctx, cl, s, r); err != nil {
+				return nil, err
+			}
 			return settle(ctx, cl, r, show)
 		}
 	}
@@ -108,7 +111,34 @@ const (
 	settleTimeout = 20 * time.Minute
 	// settlePollInterval is the interval at which pending robots are polled.
 	settlePollInterval = time.Second
+	// firstReportsTimeout is longer than a node waits for the first report of a robot on a metered link.
+	firstReportsTimeout = 3 * time.Minute
 )
+
+// awaitFirstReports returns a completed rollout once the node can list its pending robots. A node that has
+// just started cannot, while a robot's first report may still arrive. Other rollouts are returned at once.
+func awaitFirstReports(ctx context.Context, cl *api.Client, s *node.Status, r *node.RolloutView) (*node.RolloutView, error) {
+	if !s.Self.Operator && !s.Self.Voter && s.Self.RoleValue() != member.Base {
+		return r, nil // this node never lists them
+	}
+	poll := time.NewTicker(settlePollInterval)
+	defer poll.Stop()
+	for began := time.Now(); s.Rollout != nil && s.Rollout.ID == r.ID && time.Since(began) < firstReportsTimeout; {
+		if r = s.Rollout; r.StatusValue() != order.Finished || r.Missing != nil || r.Counts == nil || r.Counts.Heard == r.Counts.Robots {
+			break
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return nil, ended(ctx, "stopped waiting for the robots' reports; rollout %d has completed, but robots may be pending", r.ID)
+		}
+		var err error
+		if s, err = cl.Status(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
 
 // settle waits until all robots that can act on a rollout's result have done so. It skips a robot
 // that is offline, has failed with the release, is waiting for another component, or is held by a

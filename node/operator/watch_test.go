@@ -4,8 +4,10 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"iter"
 	"net/http"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -58,6 +60,38 @@ func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 			require.Equal(t, tt.missing, got.Missing)
 			require.Equal(t, tt.text, got.Text)
 			require.Equal(t, len(tt.runs)/2, looks)
+		})
+	}
+}
+
+// A node that has just started does not know yet whether a robot without a report is pending.
+func TestWatchWaitsUntilThePendingRobotsAreKnown(t *testing.T) {
+	for role, want := range map[string][]string{"operator": {"r02"}, "base": {"r02"}, "robot": nil} {
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+			var responses atomic.Int32
+			cl := api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+				r := &node.RolloutView{ID: 4, Component: "app", Status: "done", Final: true, Counts: &node.RolloutCounts{Robots: 2, Heard: 1}}
+				if responses.Add(1) > 1 {
+					r.Missing = []string{"r02"}
+				}
+				var out any = node.Status{Joined: true, Self: node.Self{Role: role, Operator: role == "operator"}, Rollout: r}
+				format := "%s"
+				switch q.URL.Path {
+				case "/v1/nodes":
+					out = node.Nodes{}
+				case "/v1/watch":
+					format = "data: %s\n\n"
+				}
+				data, err := json.Marshal(out)
+				require.NoError(t, err)
+				_, err = fmt.Fprintf(w, format, data)
+				require.NoError(t, err)
+			}))
+			defer cl.Close()
+			got, err := Watch(t.Context(), cl, 4, nil, nil)
+			require.NoError(t, err)
+			require.Equal(t, want, got.Missing)
 		})
 	}
 }
