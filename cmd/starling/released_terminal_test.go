@@ -63,6 +63,7 @@ func (s *terminal) types(code int, format string, args ...any) string {
 	line := fmt.Sprintf(format, args...)
 	cmd := exec.CommandContext(ctx, "sh", "-c", line)
 	cmd.Dir = s.dir
+	cmd.WaitDelay = patience // the timeout ends only the shell, and its child keeps the output open
 	cmd.Env = append(append(os.Environ(), s.env()...), "PATH="+string(s.todays)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
 	s.t.Logf("$ %s\n%s", line, out)
