@@ -49,7 +49,7 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			}
 		}
 		if r.Final || slices.Contains(stop, r.Status) {
-			if r, err = awaitFirstReports(ctx, cl, s, r); err != nil {
+			if r, err = pollFirstReports(ctx, cl, s, r); err != nil {
 				return nil, err
 			}
 			return settle(ctx, cl, r, show)
@@ -115,18 +115,19 @@ const (
 	firstReportsTimeout = 3 * time.Minute
 )
 
-// awaitFirstReports returns a completed rollout once the node can list its pending robots. A node that has
-// just started cannot, while a robot's first report may still arrive. Other rollouts are returned at once.
-func awaitFirstReports(ctx context.Context, cl *api.Client, s *node.Status, r *node.RolloutView) (*node.RolloutView, error) {
-	if !s.Self.Operator && !s.Self.Voter && s.Self.RoleValue() != member.Base {
-		return r, nil // this node never lists them
-	}
+// AwaitsFirstReports reports whether the rollout r has completed, but the node cannot list its pending
+// robots yet: it has just started, and a robot's first report may still arrive. [Watch] waits for that list.
+func AwaitsFirstReports(s *node.Status, r *node.RolloutView) bool {
+	getsAllReports := s.Self.Operator || s.Self.Voter || s.Self.RoleValue() == member.Base
+	return getsAllReports && s.Rollout != nil && s.Rollout.ID == r.ID &&
+		r.StatusValue() == order.Finished && r.Missing == nil && r.Counts != nil && r.Counts.Heard < r.Counts.Robots
+}
+
+// pollFirstReports returns the state of the rollout r once AwaitsFirstReports is false.
+func pollFirstReports(ctx context.Context, cl *api.Client, s *node.Status, r *node.RolloutView) (*node.RolloutView, error) {
 	poll := time.NewTicker(settlePollInterval)
 	defer poll.Stop()
-	for began := time.Now(); s.Rollout != nil && s.Rollout.ID == r.ID && time.Since(began) < firstReportsTimeout; {
-		if r = s.Rollout; r.StatusValue() != order.Finished || r.Missing != nil || r.Counts == nil || r.Counts.Heard == r.Counts.Robots {
-			break
-		}
+	for began := time.Now(); AwaitsFirstReports(s, r) && time.Since(began) < firstReportsTimeout; {
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
@@ -135,6 +136,9 @@ func awaitFirstReports(ctx context.Context, cl *api.Client, s *node.Status, r *n
 		var err error
 		if s, err = cl.Status(ctx); err != nil {
 			return nil, err
+		}
+		if s.Rollout != nil && s.Rollout.ID == r.ID {
+			r = s.Rollout
 		}
 	}
 	return r, nil

@@ -129,6 +129,9 @@ func (w *Watcher) Show(ctx context.Context, s *node.Status, r *node.RolloutView)
 	}
 	w.showRobots(at, all, r)
 	w.showRollout(at, s, r)
+	if !w.c.JSON && !w.c.Quiet && operator.AwaitsFirstReports(s, r) {
+		w.printf("%s    waiting for a report from %s, because this node has just started (about a minute)", at, human.Count(r.Counts.Robots-r.Counts.Heard, "robot"))
+	}
 	if w.c.JSON || w.c.Quiet || r.Final && len(r.Missing) == 0 {
 		return nil
 	}
