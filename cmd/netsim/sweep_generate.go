@@ -5,9 +5,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/netsim/internal/generate"
 )
@@ -87,12 +88,13 @@ func (w *sweep) shrinkFailure(ctx context.Context, s source, seed uint64) {
 	}
 }
 
-// describeCoverage returns a table with one line for each kind of goal.
+// describeCoverage returns a table with one line for each kind of goal, or "" if no run has reached any.
 func describeCoverage(goals []generate.Goal) string {
-	if len(goals) == 0 {
+	if !slices.ContainsFunc(goals, func(g generate.Goal) bool { return g.Runs > 0 }) {
 		return ""
 	}
-	text := fmt.Sprintf("%-10s %8s  %-36s %s\n", "KIND", "REACHED", "RAREST (RUNS)", "NOT REACHED")
+	text := "Coverage: what the runs have exercised. These are not failures; --json lists all counts.\n"
+	text += fmt.Sprintf("%-10s %8s  %-36s %s\n", "KIND", "REACHED", "RAREST (RUNS)", "NOT REACHED")
 	for rest := goals; len(rest) > 0; {
 		var missed []string
 		n, rarest, least := 0, "-", 0
@@ -103,7 +105,7 @@ func describeCoverage(goals []generate.Goal) string {
 				rarest, least = fmt.Sprintf("%s (%d)", g.Name, g.Runs), g.Runs
 			}
 		}
-		text += fmt.Sprintf("%-10s %8s  %-36s %s\n", rest[0].Kind, fmt.Sprintf("%d of %d", n-len(missed), n), rarest, cmp.Or(strings.Join(missed, " "), "-"))
+		text += fmt.Sprintf("%-10s %8s  %-36s %s\n", rest[0].Kind, fmt.Sprintf("%d of %d", n-len(missed), n), rarest, cmp.Or(human.JoinFirst(missed, 3, " "), "-"))
 		rest = rest[n:]
 	}
 	return text + "\n"
