@@ -98,6 +98,7 @@ func (p *pair) start(t *testing.T) *pair {
 		require.NoError(t, p.client.Reset())
 		require.NoError(t, p.server.Reset())
 		time.Sleep(2 * preambleTimeout)
+		synctest.Wait() // orders the lanes' last writes before these reads
 		require.Zero(t, p.here.lanes+p.there.lanes)
 		require.Empty(t, p.there.accepted)
 	})
