@@ -249,6 +249,7 @@ func TestANewRobotWaitsForItsSecretsButNotForItsWindow(t *testing.T) {
 	r.awaitRollout(first, order.Finished)
 	opens := time.Now().UTC().Add(6 * time.Hour)
 	r.window = opens.Format("15:04-") + opens.Add(time.Hour).Format("15:04 UTC")
+	r.secondComponent = "" // once a program without secrets runs, the settings do wait for the window
 	added := r.addRobot("r02")
 	app := added.programs.Named("app")
 	r.wait("the program waits", func() bool { return app.Status().Cause.Code == cause.AwaitsSecrets })

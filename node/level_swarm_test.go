@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -107,9 +108,11 @@ func TestALevelComesOnTheOperatorsWord(t *testing.T) {
 	}
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	level := func(m *testNode) uint { return m.cluster.ReadyView().Order.Level }
-	err := s.op.RaiseLevel(s.ctx, order.Level)
-	require.ErrorIs(t, err, ErrProposal)
-	require.ErrorContains(t, err, fmt.Sprintf("waiting for op (supports level %d)", order.Level-1))
+	s.wait("the leader has seen the laptop's level", func() bool {
+		err := s.op.RaiseLevel(s.ctx, order.Level)
+		require.ErrorIs(t, err, ErrProposal)
+		return strings.Contains(err.Error(), fmt.Sprintf("waiting for op (supports level %d)", order.Level-1))
+	})
 
 	s.op.stop()
 	<-s.op.gone
