@@ -12,7 +12,7 @@ releases:
 story:
   - {at: 20h, ship: {version: "1.1", install_deadline: 5m, canary: 10%, waves: [100%]}}
   - {at: 166h, ship: {version: "1.2", install_deadline: 5m, canary: 10%, waves: [100%]}}
-  - {at: 336h, ship: {version: "1.3", install_deadline: 5m, canary: 10%, waves: [100%]}}
+  - {at: 280h, ship: {version: "1.3", install_deadline: 5m, canary: 10%, waves: [100%]}}
 faults:
   - {every: 24h, jitter: 4h, times: 13, pick: random 1 of all, power_cut: {restart: 2m, torn: true}}
 expect: {active: "1.3"}
