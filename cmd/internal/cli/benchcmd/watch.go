@@ -94,8 +94,11 @@ func (b *benchRun) observeRollback(ctx context.Context) error {
 // release, for at most the grace period. The parameters late (a deadline) and open are passed to
 // await.
 func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
-	overAt, last := time.Time{}, []node.NodeView(nil)
+	overAt, last, failures := time.Time{}, []node.NodeView(nil), lateFailures{}
 	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {
+		for _, id := range b.robots {
+			failures.record(id, drill.ReportOf(all, id, b.component), to)
+		}
 		if last = all; !over(all) {
 			return false
 		}
@@ -111,19 +114,36 @@ func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what stri
 	if err != nil {
 		return err
 	}
-	if b.allRun(last, to) && !overAt.IsZero() {
+	healthy := b.allRun(last, to) && len(failures) == 0
+	if healthy && !overAt.IsZero() {
 		b.observe(true, "the bench robots (%s) have %s and are healthy", b.robotList(), what)
 		return nil
 	}
-	if b.allRun(last, to) {
+	if healthy {
 		return problem.New(api.TimedOut, "find the cause with starling rollout explain, then run this command again", "the bench robots have %s, but the rollout is not advancing: %s", what, b.r.Text)
 	}
 	for _, id := range b.robots {
 		if rep := drill.ReportOf(last, id, b.component); !hasCommitted(rep, to) {
 			b.observe(false, "%s has not %s: %s", id, what, formatReport(rep))
+		} else if failure, failed := failures[id]; failed {
+			b.observe(false, "%s has %s, but after the trial the program was %s", id, what, failure)
 		}
 	}
 	return nil
+}
+
+// lateFailures describes, for each robot, how its program failed after it had passed its trial. The
+// latest report is not enough, because a program that keeps crashing is running after each restart.
+type lateFailures map[string]string
+
+func (f lateFailures) record(robot string, rep node.ReportView, release manifest.Ref) {
+	if rep.PhaseValue() != member.Committed || rep.Running.Ref().Digest != release.Digest || !rep.Program.Failing() {
+		return
+	}
+	f[robot] = string(rep.Program)
+	if rep.ProgramCause != "" {
+		f[robot] += ": " + rep.ProgramCause
+	}
 }
 
 func (b *benchRun) allRun(all []node.NodeView, release manifest.Ref) bool {
