@@ -164,11 +164,14 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 }
 
 // AwaitRollback waits for robots to stop running the given release, which has been rolled back. It
-// waits only for robots that can roll back automatically. It returns the names of the robots that
-// still run the release.
+// waits only for robots that can roll back automatically, until their trial of the earlier release
+// has ended. It returns the names of the robots that still run the release.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
-	if err := awaitRobots(ctx, cl, func(n *node.NodeView) bool { return on(n) && !cannotLeave(n, component, was.Digest) }, func(*node.Status) error { return nil }); err != nil {
+	pending := func(n *node.NodeView) bool {
+		return (on(n) || inRollbackTrial(n, component, was.Digest)) && !cannotLeave(n, component, was.Digest)
+	}
+	if err := awaitRobots(ctx, cl, pending, func(*node.Status) error { return nil }); err != nil {
 		return nil, err
 	}
 	all, err := cl.Nodes(ctx)

@@ -157,7 +157,7 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
 		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.StatusValue() == order.Finished)
-		if !followed && r.StatusValue() != order.Finished && inRollbackTrial(n, r) {
+		if !followed && r.StatusValue() != order.Finished && inRollbackTrial(n, r.Component, r.Release.Digest) {
 			return true
 		}
 		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.StatusValue() == order.Finished && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
@@ -213,7 +213,10 @@ func awaitRobots(ctx context.Context, cl *api.Client, coming func(*node.NodeView
 			}
 		}
 		if len(names) == 0 {
-			return nil
+			if s, err = cl.Status(ctx); err != nil { // the last robot may have reported after s was read
+				return err
+			}
+			return seen(s)
 		}
 		if len(names) != last {
 			last, moved = len(names), time.Now()
@@ -252,11 +255,12 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.PhaseValue() != member.Armed && rep.PhaseValue() != member.Trial
 }
 
-// inRollbackTrial reports whether a robot is rolling back and has not committed the earlier release
-// yet.
-func inRollbackTrial(n *node.NodeView, r *node.RolloutView) bool {
+// inRollbackTrial reports whether a robot is rolling back from release d, and has neither committed
+// the earlier release nor returned to d after a failed trial.
+func inRollbackTrial(n *node.NodeView, component string, d manifest.Digest) bool {
 	return slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		return rep.Component == r.Component && rep.PhaseValue() == member.Trial && rep.Release != nil && rep.Release.Digest != r.Release.Digest
+		undecided := rep.PhaseValue() == member.Trial || rep.PhaseValue() == member.Reverting && !n.Runs(component, d)
+		return rep.Component == component && undecided && rep.Release != nil && rep.Release.Digest != d
 	})
 }
 

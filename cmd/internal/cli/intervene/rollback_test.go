@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net/http"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -12,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cmdtest"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -53,6 +56,67 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	require.NoError(t, watchRollback(t.Context(), c, cl, r))
 	require.Equal(t, "Rollback completed: no robot runs 1.1 any more\n", errOut.String())
 	require.Greater(t, looks, 3)
+}
+
+// A robot on which the earlier release fails its trial returns to the release that was rolled back.
+func TestRollbackReportsTheResultOfTheTrial(t *testing.T) {
+	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
+	report := func(phase, result string, running *node.ReleaseName) node.ReportView {
+		return node.ReportView{Component: "app", Release: &old, Phase: phase, Result: result, Running: running}
+	}
+	trial, reverted := report("trial", "unknown", &old), report("reverted", "failed", &bad)
+	pending := problem.Outcome{Code: api.Missing}
+	for name, tt := range map[string]struct {
+		reports []node.ReportView
+		want    error
+	}{
+		"fails between two requests":  {[]node.ReportView{trial, reverted}, pending},
+		"fails later":                 {[]node.ReportView{trial, trial, trial, reverted}, pending},
+		"is still reverting":          {[]node.ReportView{trial, report("reverting", "failed", &old), reverted}, pending},
+		"passes between two requests": {[]node.ReportView{report("armed", "unknown", &bad), report("committed", "good", &old)}, nil},
+	} {
+		r := node.RolloutView{ID: 12, Component: "app", Release: bad, Status: "reverted", Final: true, Counts: &node.RolloutCounts{}}
+		c := func() *cli.Env { return &cli.Env{Out: io.Discard, Err: io.Discard, JSON: true} }
+		t.Run("rollout/"+name, func(t *testing.T) {
+			t.Parallel()
+			require.Equal(t, tt.want, watchRollback(t.Context(), c(), agentWithReports(t, r, tt.reports), &r))
+		})
+		t.Run("version/"+name, func(t *testing.T) {
+			t.Parallel()
+			require.Equal(t, tt.want, awaitRolledBack(t.Context(), c(), agentWithReports(t, r, tt.reports), "app", bad.Ref()))
+		})
+	}
+}
+
+// agentWithReports serves the rolled-back rollout r with one robot, which moves to its next report
+// just before each request for the nodes.
+func agentWithReports(t *testing.T, r node.RolloutView, reports []node.ReportView) *api.Client {
+	var mu sync.Mutex
+	cl := api.Dial(cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
+		mu.Lock()
+		defer mu.Unlock()
+		if r.Missing = []string{}; reports[0].Running.Digest == r.Release.Digest {
+			r.Missing = []string{"r01"}
+		}
+		var out any = node.Status{Joined: true, Rollout: &r}
+		format := "%s"
+		switch q.URL.Path {
+		case "/v1/watch":
+			format = "data: %s\n\n"
+		case "/v1/nodes":
+			if len(reports) > 1 {
+				reports = reports[1:]
+			}
+			out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: "alive", Reports: reports[:1]}}}
+		}
+		data, err := json.Marshal(out)
+		require.NoError(t, err)
+		_, err = fmt.Fprintf(w, format, data)
+		require.NoError(t, err)
+	}))
+	t.Cleanup(cl.Close)
+	return cl
 }
 
 // A stopped robot keeps its release until a person starts its program.
