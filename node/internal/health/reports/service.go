@@ -144,15 +144,18 @@ func (rs *Service) sendNewerReport(ctx context.Context, to envelope.Key, h *memb
 }
 
 // handleNewerReport receives a report that was signed with this member's key by another machine or
-// an earlier run. If that report has a higher sequence number than this node's, the node's next
-// regular report continues above that number.
+// an earlier run. Unless this node has passed that report's sequence number, its next report
+// continues above that number.
 func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request []byte) ([]byte, error) {
 	v := rs.Cluster.View()
 	h, _, err := member.OpenHealth(request, v.Swarm, v.KeyOf)
-	if err != nil || h.Robot != v.Self || h.Sequence <= rs.Sequence.Load() {
+	if err != nil || h.Robot != v.Self || h.Sequence < rs.Sequence.Load() {
 		return nil, err
 	}
 	rs.Log.Warn("other members have a newer report from this member; check for a cloned or restored disk", "sequence", h.Sequence)
-	rs.newerReport.Store(h.Sequence) // wait for the next regular report, so that two running clones do not race
+	rs.newerReport.Store(h.Sequence)
+	if h.Leaving { // otherwise wait for the next regular report, so that two running clones do not race
+		rs.SendNow()
+	}
 	return nil, nil
 }
