@@ -5,7 +5,6 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -24,7 +23,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -155,38 +153,21 @@ func (a *Change) propose(ctx context.Context) error {
 	return err
 }
 
-// removesSigner reports whether the change removes a key that may have signed the swarm's current
-// genesis, roster, plans or freeze, or a stolen key that may have signed releases.
-func (a *Change) removesSigner(r *cosign.Review) bool {
-	was := a.Operator.Trust.Roles()
-	gone := func(was, is envelope.Keys) bool {
-		return slices.ContainsFunc(was.Keys, func(k envelope.Key) bool { return !slices.Contains(is.Keys, k) })
-	}
-	is := r.People.Roles
-	if a.stolen && gone(envelope.Keys{Keys: a.Operator.Trust.ReleaseKeys()}, envelope.Keys{Keys: r.People.Release}) {
-		return true
-	}
-	return gone(was.Plan, is.Plan) || gone(was.Genesis, is.Genesis) || gone(was.Roster, is.Roster) || a.Operator.Status.Halted && gone(was.Estop, is.Estop)
-}
-
 // confirm describes a change and its consequences, and prompts for confirmation.
 func (a *Change) confirm(r *cosign.Review) error {
-	effects, err := a.withdrawalEffects(r.Withdrawn(), r.Removed())
+	effects, err := a.reviewed(r).Check()
 	if err != nil {
 		return err
 	}
-	lines := slices.Concat(r.Lines, effects)
+	lines := slices.Concat(r.Lines, a.withdrawalEffects(r.Withdrawn(), r.Removed()))
 	if a.redate {
 		lines = append(lines, fmt.Sprintf("set the swarm's date back from %s to %s", cli.FormatDay(a.Operator.Trust.SignedAt()), cli.FormatDay(a.now)))
 	}
-	if names := a.revoked(r); len(names) > 0 {
-		lines = append(lines, "revoke these members: "+strings.Join(names, ", "))
+	if len(effects.Revoked) > 0 {
+		lines = append(lines, "revoke these members: "+strings.Join(effects.Revoked, ", "))
 	}
-	if a.removesSigner(r) && a.Operator.Status.Order != nil {
+	if effects.Rebootstrap && a.Operator.Status.Order != nil {
 		lines = append(lines, "re-bootstrap the swarm with the same voters (programs keep running)")
-		if err := a.Operator.Swarm().CheckCanRotate(); err != nil && !a.stolen {
-			return err
-		}
 		for _, o := range a.Operator.Status.Open() {
 			if slices.ContainsFunc(r.Withdrawn(), func(l trust.Listed) bool { return l.Ref == o.Release.Ref() }) {
 				lines = append(lines, fmt.Sprintf("end rollout %d: robots that have installed %s roll back", o.ID, &o.Release))
@@ -206,134 +187,36 @@ func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
 	return fmt.Sprintf("end rollout %d: robots that have installed %s keep it until the next rollout", r.ID, &r.Release)
 }
 
-// updateMembers edits the given members to reflect a change of keys. It gives the operator role to
-// the nodes of new operators. It revokes the nodes of operators who were removed or whose keys were
-// stolen.
-func (a *Change) updateMembers(r *cosign.Review, all []member.Member) {
-	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
-	for i := range all {
-		m := &all[i]
-		person := m.Labels[operator.PersonLabel]
-		if m.Role == member.Operator && person == "" && len(before.Operator) == 1 && !m.Revoked && len(m.Labels) < member.MaxLabels {
-			person, m.Labels = before.Name(before.Operator[0]), maps.Collect(maps.All(m.Labels))
-			m.Labels[operator.PersonLabel] = person
-		}
-		old, was := before.Find(before.Operator, person)
-		key, is := r.People.Find(r.People.Operator, person)
-		switch {
-		case m.Role == member.Base && is && !was:
-			m.Role = member.Operator
-		case m.Role != member.Operator || m.Key == a.OwnNodeKey():
-		case was && !is, a.stolen && a.removesSigner(r) && (!is || key != old):
-			m.Revoked = true
-		}
-	}
-}
-
 // OwnNodeKey returns the key of the node in the swarm directory, or zero.
 func (a *Change) OwnNodeKey() envelope.Key {
 	key, _ := keystore.PublicKey(a.Home.Path("node", "key")) // an unreadable key counts as missing
 	return key
 }
 
-func (a *Change) revoked(r *cosign.Review) (names []string) {
-	after := slices.Clone(a.Operator.Roster.Members)
-	a.updateMembers(r, after)
-	for i, m := range after {
-		if m.Revoked && !a.Operator.Roster.Members[i].Revoked {
-			names = append(names, string(m.ID))
-		}
-	}
-	return names
+// reviewed returns the change that r describes.
+func (a *Change) reviewed(r *cosign.Review) *operator.KeyChange {
+	return &operator.KeyChange{Operator: a.Operator, Keyring: r.People.Keyring, Withdraw: r.Withdrawn(), Stolen: a.stolen, OwnNode: a.OwnNodeKey()}
 }
 
 // apply applies a draft to the swarm. The owners must have signed the draft.
 func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) error {
-	was, is := a.Operator.Trust.Operator().Keys, r.People.Operator
-	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(was, is))
+	keys, err := a.c.Keys().OpenAmong(a.Home, trust.RoleOperator, slices.Concat(a.Operator.Trust.Operator().Keys, r.People.Operator))
 	if err != nil {
 		return err
-	}
-	among := func(of []envelope.Key) int {
-		return slices.IndexFunc(keys, func(k ed25519.PrivateKey) bool { return slices.Contains(of, envelope.KeyOf(k)) })
-	}
-	if among(is) < 0 {
-		return problem.New(api.Refused, "ask one of these operators to run the command: "+strings.Join(r.People.Names(is), ", "), "cannot publish the change: this laptop has no operator key that stays valid after the change")
 	}
 	b, err := trust.DecodeBundle(d.Trust)
 	if err != nil {
 		return err
 	}
-	if b, err = trust.Finish(a.Operator.Trust, b, trust.Signers{Operator: keys}, a.now); err != nil {
-		return err
-	}
-	set, err := trust.Open(a.Operator.Trust.Root(), b, a.Operator.Trust.Bundle(), time.Time{})
-	if err != nil {
-		return err
-	}
-	out := &Result{Changes: r.Lines, Revoked: a.revoked(r), Text: "the swarm has accepted the change"}
-	if !a.stolen {
-		if err := a.Operator.AwaitQuorum(ctx); err != nil {
-			return err
-		}
-	}
-	a.submitted = true
-	if a.removesSigner(r) || among(was) < 0 {
-		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
-		err = Rebootstrap(ctx, a.Operator, node.Successors{
-			Trust: set, Members: func(all []member.Member) { a.updateMembers(r, all) }, Reason: "keys have changed", Keys: keys, Stolen: a.stolen,
-		}, !a.stolen)
-	} else {
-		err = a.publish(ctx, r, b, keys[among(was)])
-	}
-	if err != nil {
+	done, err := a.reviewed(r).Apply(ctx, b, keys, a.now)
+	if a.submitted = done != nil; err != nil {
 		return a.ExplainConflict(ctx, err)
 	}
-	a.Operator.Trust = set
+	out := &Result{Changes: r.Lines, Revoked: done.Revoked, Text: "the swarm has accepted the change"}
+	if done.Rebootstrap {
+		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
+	}
 	return a.finish(ctx, out)
-}
-
-// publish submits a change to the voters. It is used for changes that need no re-bootstrap.
-func (a *Change) publish(ctx context.Context, r *cosign.Review, b *trust.Bundle, key ed25519.PrivateKey) error {
-	next := *a.Operator.Roster
-	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, a.Operator.RosterRef.Digest
-	a.updateMembers(r, next.Members)
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(a.Operator.Status.Swarm), &next).Sign(key)
-	return a.Operator.PublishChange(ctx, key, b, e, next.Epoch)
-}
-
-// rebootstrapAttempts limits the attempts at a re-bootstrap that conflicts with concurrent changes.
-const rebootstrapAttempts = 4
-
-// Rebootstrap starts a new generation of the swarm through any member's agent.
-func Rebootstrap(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
-	was := v.Trust.Ref()
-	for try := 1; ; try++ {
-		err := rebootstrapOnce(ctx, v, next, confirm)
-		if err == nil || try == rebootstrapAttempts || !errors.Is(err, node.ErrOvertaken) {
-			return err
-		}
-		// Changed trust metadata needs new signatures, and a new rollout needs confirmation. After
-		// any other change it is safe to retry.
-		now, open := &operator.Operator{Client: v.Client}, len(v.Status.Open())
-		if now.Refresh(ctx) != nil || now.Trust.Ref() != was || len(now.Status.Open()) > open {
-			return err
-		}
-	}
-}
-
-func rebootstrapOnce(ctx context.Context, v *operator.Operator, next node.Successors, confirm bool) error {
-	hand, err := v.Client.Handover(ctx)
-	if err != nil {
-		return err
-	}
-	s, err := node.NewSuccession(v.Status.Swarm, hand, next)
-	if err != nil {
-		return err
-	}
-	s.Confirm = confirm
-	_, err = v.Client.Succeed(ctx, s)
-	return err
 }
 
 // ExplainConflict explains an error that was caused by a concurrent change, by naming the publisher

@@ -47,35 +47,22 @@ func Withdraw(ctx context.Context, c *cli.Env, names []string, component string)
 	return a.propose(ctx)
 }
 
-// withdrawalEffects describes what withdrawing the releases does to the swarm. Only the recovery from a
-// theft may withdraw a release that is active or being rolled out.
-func (a *Change) withdrawalEffects(releases, removed []trust.Listed) (lines []string, err error) {
+// withdrawalEffects describes what withdrawing the releases does to the swarm.
+func (a *Change) withdrawalEffects(releases, removed []trust.Listed) (lines []string) {
 	s := a.Operator.Status
 	withdrawn := func(d manifest.Digest) bool {
 		return slices.ContainsFunc(releases, func(l trust.Listed) bool { return l.Ref.Digest == d })
 	}
-	for _, r := range s.Open() {
-		if !a.stolen && (withdrawn(r.Release.Digest) || withdrawn(r.Settings.Ref().Digest)) {
-			return nil, problem.New(api.Refused, fmt.Sprintf("run \"starling rollback %d\", and withdraw the release when the rollback has ended", r.ID),
-				"nothing was changed: rollout %d (%s) is still in progress", r.ID, r.Subject())
-		}
-	}
 	for _, c := range s.Components {
 		active, previous := c.Active.Ref(), c.Previous.Ref()
 		switch {
-		case withdrawn(active.Digest) && a.stolen:
-			lines = append(lines, a.describeRollback(c, withdrawn, removed))
 		case withdrawn(active.Digest):
-			next := "there is no release to roll back to; ship a fixed release, then run this command again"
-			if _, listed := a.Operator.Trust.ReleaseByDigest(previous.Digest); listed && previous.Counter >= c.Floor && !withdrawn(previous.Digest) {
-				next = fmt.Sprintf("run \"starling rollback --to %s/%s\", or ship a fixed release, then run this command again", c.Name, previous.Version)
-			}
-			return nil, problem.New(api.Refused, next, "nothing was changed: %s %s is the active release", c.Name, active.Version)
+			lines = append(lines, a.describeRollback(c, withdrawn, removed))
 		case withdrawn(previous.Digest):
 			lines = append(lines, fmt.Sprintf("%s %s can then no longer be rolled back to %s", c.Name, active.Version, previous.Version))
 		}
 	}
-	return lines, nil
+	return lines
 }
 
 // describeRollback names the release that replaces a component's withdrawn active release.

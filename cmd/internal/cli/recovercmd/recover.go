@@ -120,7 +120,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 			all[i].Revoked = m.Revoked || r.Revoked && slices.Contains(r.Away, m.ID) && m.Key != own
 		}
 	}}
-	if err := keychange.Rebootstrap(ctx, v, next, false); err != nil {
+	if err := v.Rebootstrap(ctx, next, false); err != nil {
 		return a.ExplainConflict(ctx, err)
 	}
 	r.Done = true
