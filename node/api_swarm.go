@@ -108,6 +108,12 @@ func (n *Node) Publish(ctx context.Context, data []byte) error { return n.admin.
 // NewSuccession. They include the secret gossip key, so give them only to this machine's owner.
 func (n *Node) Handover(ctx context.Context) (*Handover, error) { return n.admin.Handover(ctx) }
 
+// HandoverWithState is like Handover, and adds the replicated state and the rollbacks that the voters
+// have not recorded. NewSuccession then carries both into the next generation.
+func (n *Node) HandoverWithState(ctx context.Context) (*Handover, error) {
+	return n.admin.HandoverWithState(ctx)
+}
+
 // Reach contacts the member at an address and learns the other members from it. The address is a
 // host, or the host:port of the member's gossip listener. Errors wrap ErrNotReady, ErrRequest or
 // ErrNobodyThere.

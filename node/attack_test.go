@@ -46,7 +46,7 @@ func (s *swarm) rotateStolen() {
 	require.NoError(s.t, err)
 	set, err := trust.Open(v.Root, b, nil, time.Time{})
 	require.NoError(s.t, err)
-	hand, err := s.op.Handover(s.ctx)
+	hand, err := s.op.HandoverWithState(s.ctx)
 	require.NoError(s.t, err)
 	next, err := NewSuccession(v.Swarm, hand, Successors{Trust: set, Keys: []ed25519.PrivateKey{s.operator}, Stolen: true})
 	require.NoError(s.t, err)

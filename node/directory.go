@@ -62,7 +62,7 @@ func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, 
 	return admin.WithOperator(r, previous, key, spare)
 }
 
-// NewSuccession signs a key rotation based on the documents that Node.Handover returned. It
+// NewSuccession signs a key rotation based on the documents that Node.HandoverWithState returned. It
 // verifies those documents against the root of next.Trust.
 func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
 	return admin.NewSuccession(swarm, h, next)

@@ -230,7 +230,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
-		n.rollbacks.Spread, n.voter.RecordWithdrawals,
+		n.rollbacks.Spread, n.voter.RecordWithdrawals, n.admin.DeliverCarry,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)

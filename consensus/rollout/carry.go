@@ -28,6 +28,15 @@ func (c *Carry) Seal(swarm string) *envelope.Envelope {
 	return envelope.New(envelope.Carry, CarryFormat, envelope.SwarmScope(swarm), c)
 }
 
+// OpenCarry verifies and parses a Carry.
+func OpenCarry(data []byte, swarm string, keys envelope.Keys) (*Carry, error) {
+	var c Carry
+	if _, err := open(data, envelope.Carry, swarm, keys, CarryFormat, &c); err != nil {
+		return nil, err
+	}
+	return &c, nil
+}
+
 // IsCarryFor reports whether sealed holds a Carry for the genesis with the given digest. It does not
 // verify the signature.
 func IsCarryFor(sealed []byte, genesis manifest.Digest) (bool, error) {
@@ -113,13 +122,16 @@ func (s *State) predates(h *member.Health) bool {
 // state if no voter is reachable. It returns nil if decisions were made since s that o does not
 // describe, such as the start of another rollout.
 func (s *State) Follow(o *order.Order) *State {
-	if s.Generation == o.Generation && s.OrderIndex == o.Index {
+	if s.Generation == o.Generation && s.OrderIndex == o.Index && s.Parent == o.Parent { // split histories differ in Parent
 		return s
 	}
 	if o.Rollout == nil || o.Rollouts != s.Rollouts || o.Level != s.Level {
 		return nil
 	}
 	s = s.Clone()
+	if o.Rollout.Status == order.Superseded {
+		s = s.WithoutOpenRollouts()
+	}
 	shown := s.Rollout
 	s.forEachRollout(func() {
 		r := s.Rollout
@@ -134,7 +146,7 @@ func (s *State) Follow(o *order.Order) *State {
 			s.enterStage(order.Done, r.Wave)
 		}
 	})
-	if shown == nil || shown.ID != o.Rollout.ID {
+	if shown == nil || shown.ID != o.Rollout.ID || shown.PlanDigest != o.Rollout.Plan {
 		return nil
 	}
 	s.display(shown)

@@ -131,6 +131,8 @@ func ExplainPlanned(o *order.Order, roster *member.Roster, p *Plan) string {
 		text = human.WithCause("rolling back from "+stage, reason)
 	case r.Status == order.Finished:
 		text = human.WithCause(FinishedWords, reason)
+	case r.Status == order.Superseded && reason == "":
+		text = "ended by a re-bootstrap of the swarm"
 	case r.Status == order.Reverted && byOperator != "":
 		text = "rolled back " + byOperator + "; " + describeActive(o, r.Component)
 	case r.Status == order.Reverted:

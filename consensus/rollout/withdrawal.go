@@ -167,6 +167,10 @@ func (s *State) withdraw(data, active []byte) error {
 	if err != nil {
 		return err
 	}
+	return s.recordWithdrawal(w, active)
+}
+
+func (s *State) recordWithdrawal(w *Withdrawal, active []byte) error {
 	release, c := w.Releases[0], s.component(w.Component)
 	switch {
 	case w.Reinstate || c == nil:

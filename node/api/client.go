@@ -158,12 +158,22 @@ func (c *Client) Publish(ctx context.Context, p *node.Publication) (*Outcome, er
 // Handover returns the data that a new operator's node needs to join the swarm. The result is
 // secret.
 func (c *Client) Handover(ctx context.Context) (*node.Handover, error) {
-	data, err := c.do(ctx, http.MethodPost, "/v1/handover", "application/json", []byte("{}"))
+	return c.handover(ctx, "/v1/handover")
+}
+
+// HandoverWithState returns the input of a key rotation; see node.Node.HandoverWithState. An older
+// agent omits the state.
+func (c *Client) HandoverWithState(ctx context.Context) (*node.Handover, error) {
+	return c.handover(ctx, "/v1/handover?format=2")
+}
+
+func (c *Client) handover(ctx context.Context, path string) (*node.Handover, error) {
+	data, err := c.do(ctx, http.MethodPost, path, "application/json", []byte("{}"))
 	if err != nil {
 		return nil, err
 	}
 	var h node.Handover
-	if err := canonical.DecodeFormat(data, node.MaxPublicationBytes, "handover", 1, &h); err != nil {
+	if err := canonical.DecodeFormat(data, node.MaxPublicationBytes, "handover", 2, &h); err != nil {
 		return nil, ProblemOf(err)
 	}
 	return &h, nil

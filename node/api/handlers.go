@@ -343,7 +343,11 @@ func (s *Server) postHalt(r *http.Request, data []byte) (any, error) {
 // reads, but uses POST to restrict access: the response is secret, and any user in the socket's
 // Unix group may send GET requests.
 func (s *Server) postHandover(r *http.Request) (any, error) {
-	h, err := s.n.Handover(r.Context())
+	export := s.n.Handover
+	if r.URL.Query().Get("format") == "2" {
+		export = s.n.HandoverWithState
+	}
+	h, err := export(r.Context())
 	if err != nil {
 		return nil, err
 	}

@@ -218,7 +218,7 @@ func (v *Operator) Rebootstrap(ctx context.Context, next node.Successors, confir
 }
 
 func (v *Operator) rebootstrapOnce(ctx context.Context, next node.Successors, confirm bool) error {
-	hand, err := v.Client.Handover(ctx)
+	hand, err := v.Client.HandoverWithState(ctx)
 	if err != nil {
 		return err
 	}
@@ -227,6 +227,18 @@ func (v *Operator) rebootstrapOnce(ctx context.Context, next node.Successors, co
 		return err
 	}
 	s.Confirm = confirm
-	_, err = v.Client.Succeed(ctx, s)
-	return err
+	if _, err = v.Client.Succeed(ctx, s); err != nil {
+		return err
+	}
+	for _, what := range s.Dropped {
+		v.notify("warning: the re-bootstrap has dropped %s", what)
+	}
+	for _, p := range v.Status.PendingRollbacks {
+		if hand.State == nil {
+			v.notify("warning: the agent is too old to keep the rollback of %s %s; check it with: starling status", p.Release.Component, p.Release.Version)
+		} else {
+			v.notify("The rollback of %s %s stays in effect", p.Release.Component, p.Release.Version)
+		}
+	}
+	return nil
 }

@@ -97,7 +97,7 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		if r.Status == order.Finished {
 			completed = max(completed, x.id)
 		}
-		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
+		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || r.Status == order.Superseded || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
 			source = max(source, x.id)
 		}
 	}

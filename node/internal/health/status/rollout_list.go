@@ -123,9 +123,8 @@ func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 }
 
 // interruptedByBootstrap reports whether a rollout was still unfinished when generation g started.
-// A genesis that shows a rollout carries all open rollouts over.
 func interruptedByBootstrap(e *model.RolloutView, g *order.Genesis) bool {
-	if g == nil || g.Order.Rollout != nil || e.ID >= g.Order.Rollouts || g.Order.Quarantined(e.Release.Digest) {
+	if !rollout.EndedBy(g, e.ID) || g.Order.Quarantined(e.Release.Digest) {
 		return false
 	}
 	c := g.Order.Component(e.Component)

@@ -39,6 +39,12 @@ type Succession struct {
 	// Confirm makes an operator's node get the voters' confirmation first, as Renew does, so that
 	// none of their decisions is lost.
 	Confirm bool `cbor:"2,keyasint"`
+	// Carry is the signed state for the new voters, and Plan is the plan of its last rollout, signed
+	// again. Both require format 2, which only results from a Handover of format 2.
+	Carry []byte `cbor:"3,keyasint,omitempty"`
+	Plan  []byte `cbor:"4,keyasint,omitempty"`
+	// Dropped describes the state that is not kept, apart from open rollouts. It is not encoded.
+	Dropped []string `cbor:"-"`
 }
 
 // Successors describes the keys, members and voters after a key rotation.
@@ -76,7 +82,8 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 		return e.Encode()
 	}
 	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
-	was := v.Trust.Roles()
+	was, change := v.Trust.Roles(), h.transition(v)
+	change.stolen = next.Stolen
 	v.Trust = next.Trust
 	roster, err := rotatedRoster(v, next, docs)
 	if err != nil {
@@ -94,14 +101,22 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 		}
 		v.HaltCounter = t.Counter
 	}
+	var signed generation
 	if v.Order != nil {
 		g, err := rotatedGenesis(v, roster, next)
 		if err != nil {
 			return nil, err
 		}
-		docs.Genesis = sign(g.Seal())
+		if signed, err = change.seal(g, sign); err != nil {
+			return nil, err
+		}
 	}
-	return &Succession{Format: 1, Documents: canonical.Encode(docs)}, nil
+	docs.Genesis = signed.genesis
+	out := &Succession{Format: 1, Documents: canonical.Encode(docs), Dropped: signed.dropped}
+	if signed.carry != nil {
+		out.Format, out.Carry, out.Plan = StateFormat, signed.carry, signed.plan
+	}
+	return out, nil
 }
 
 func isValidHalt(sealed []byte, v *verified.View) bool {
@@ -180,17 +195,14 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*
 	if g.Order.Rollouts, err = nextCounter(v.Order.Rollouts, math.MaxUint64, true, v.Trust.Ref().Root); err != nil {
 		return nil, err
 	}
-	if next.Stolen {
-		resetHostileValues(&g.Order, v)
-	}
-	return g, errors.Join(g.Order.Check(), g.Roles.Check())
+	return g, nil
 }
 
 // Succeed applies an encoded Succession. Other members then pull it from this node. The error wraps
 // ErrOvertaken if the swarm has made further decisions since the Succession was signed.
 func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 	var s Succession
-	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", 1, &s); err != nil {
+	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", StateFormat, &s); err != nil {
 		return err
 	}
 	docs, err := join.DecodeMetaReply(s.Documents)
@@ -214,12 +226,24 @@ func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 		next.Genesis != nil && (next.Genesis.After.Generation != v.Generation() || s.Confirm && next.Genesis.After != v.Pointer()) {
 		return fmt.Errorf("%w: the swarm state changed after this change was signed; run the command again", verified.ErrOvertaken)
 	}
+	if next.Genesis != nil {
+		if err := ad.carrier().store(generation{carry: s.Carry, plan: s.Plan}, next.Genesis); err != nil {
+			return fmt.Errorf("store the swarm state for the new voters: %w", err)
+		}
+	}
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, docs); err != nil {
 		return err
 	}
 	for _, m := range next.Roster.Members {
 		if m.Revoked {
 			ad.Disconnect(m.Key)
+		}
+	}
+	if v = ad.Cluster.View(); s.Carry != nil && quorumOnline(v, ad.Cluster.Members()) { // the operator may close the laptop next
+		ctx, cancel := context.WithTimeout(ctx, ad.Cluster.Timing.Call)
+		defer cancel()
+		if err := ad.carrier().await(ctx); err != nil {
+			ad.Log.Info("the new voters have not received the swarm state yet", "err", err)
 		}
 	}
 	return nil

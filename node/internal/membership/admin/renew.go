@@ -101,15 +101,7 @@ func (ad *Service) Renew(ctx context.Context) error {
 			return err
 		}
 		g := v.NextGenesis(v.Electorate.Voters, "renewed by the operator")
-		if carried != nil {
-			announceCarry(g, carried)
-			if err := ad.carrier().prepare(g, carried, ad.Signer()); err != nil {
-				return fmt.Errorf("store the swarm state for the next generation: %w", err)
-			}
-		} else if r := ad.Voter.Replica(); r != nil {
-			g.Counters = r.State().Counters
-		}
-		if err := ad.writeGenesis(ctx, g, nil); err != nil {
+		if err := ad.enter(ctx, ad.transition(v, carried), g, nil); err != nil {
 			return err
 		}
 		return ad.freeSlots(ctx, ad.Cluster.View())
@@ -127,11 +119,11 @@ func errInProgress(id uint64) error {
 // stateToRenew returns the state from which the next generation continues, or nil if the genesis holds
 // all that can be kept. The state selects no revoked robot, because a new robot may get its slot.
 func (ad *Service) stateToRenew(ctx context.Context, v *verified.View) (*rollout.State, error) {
-	s := ad.stateToCarry(ctx, v)
+	s, complete := ad.findState(ctx, v)
 	switch {
 	case s == nil && (!canCarry(v) || ad.awaitsCarry(ctx, v)):
 		return nil, nil
-	case s == nil:
+	case s == nil, !complete && !ad.awaitsCarry(ctx, v):
 		return nil, fmt.Errorf("%w: nothing was changed, because no voter has sent the swarm state; try again in a minute", model.ErrRequest)
 	case !s.Rollout.Status.Final():
 		return nil, errInProgress(s.Rollout.ID)

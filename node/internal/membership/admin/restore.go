@@ -34,6 +34,8 @@ type Handover struct {
 	Profile string `cbor:"1,keyasint"`
 	// Documents is an encoded join.MetaReply with everything that a new member would receive.
 	Documents []byte `cbor:"2,keyasint"`
+	// State holds the replicated state and the unrecorded rollbacks, for NewSuccession. It requires format 2.
+	State []byte `cbor:"3,keyasint,omitempty"`
 }
 
 // Handover exports the swarm's metadata. The result is secret, and must be given only to the owner

@@ -26,6 +26,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/statecopy"
@@ -41,6 +42,7 @@ type Config struct {
 	Syncer    *metadata.Syncer
 	Voter     *voter.Voter
 	StateCopy *statecopy.Copy
+	Documents *documents.Fetcher
 	History   *history.Log
 	// NodeByID returns the status of a member.
 	NodeByID func(member.ID) (*model.NodeView, error)
@@ -81,6 +83,7 @@ func New(cfg Config) *Service {
 	}
 	ad.Proposer = &voter.Proposer{Cluster: cfg.Cluster, RPC: cfg.RPC, Voter: cfg.Voter}
 	ad.publisher = &publisher{Cluster: cfg.Cluster, Proposer: ad.Proposer, Log: cfg.Log, key: ad.Signer}
+	ad.Proposer.DeliverCarry = ad.carrier().propose
 	ad.Proposer.Unpublished = func(v *verified.View, x *rollout.Extract) bool {
 		return cfg.Cluster.OperatorNode && ad.publisher.dependsOnUnpublished(v, x)
 	}
@@ -113,7 +116,6 @@ func (ad *Service) Run(ctx context.Context) error {
 	g.Go(func() error { return ad.serve(ctx) })
 	g.Go(func() error { return ad.publisher.run(ctx) })
 	g.Go(func() error { return ad.finishRestore(ctx) })
-	g.Go(func() error { return ad.carrier().run(ctx) })
 	return g.Wait()
 }
 

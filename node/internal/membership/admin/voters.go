@@ -56,7 +56,7 @@ type VotersChange struct {
 	// decision that this node could find. Any later decision is lost.
 	KnownUntil *time.Time `json:"known_until,omitempty"`
 	// Carried is true if the new voters continue from the previous voters' state. Otherwise the open
-	// rollouts end, and robots that have missed a partial rollout do not catch up with it.
+	// rollouts end, and robots that have missed a partial rollout may not catch up with it.
 	Carried bool `json:"carried"`
 }
 
@@ -85,8 +85,7 @@ func (ad *Service) SetVoters(ctx context.Context, q VotersRequest) (out *VotersC
 			if at := time.Unix(v.Order.Time, 0).UTC(); !quorum {
 				out.KnownUntil = &at
 			}
-			carried = ad.stateToCarry(ctx, v)
-			out.Carried = carried != nil
+			carried, out.Carried = ad.findState(ctx, v)
 		}
 		if q.DryRun {
 			return nil
@@ -102,8 +101,15 @@ func (ad *Service) hasQuorum(v *verified.View, members map[member.Index]gossip.M
 		return false
 	}
 	_, led := ad.Voter.Leader(v, members)
+	return led && quorumOnline(v, members)
+}
+
+func quorumOnline(v *verified.View, members map[member.Index]gossip.Member) bool {
+	if v.Electorate == nil {
+		return false
+	}
 	offline := describeVoters(v, members, v.Electorate.Voters, false).Offline
-	return led && len(v.Electorate.Voters)-len(offline) >= order.Quorum(len(v.Electorate.Voters))
+	return len(v.Electorate.Voters)-len(offline) >= order.Quorum(len(v.Electorate.Voters))
 }
 
 // newestView returns the view with the newest order that this node can find, and reports whether a
@@ -147,25 +153,6 @@ func (ad *Service) votersRespond(ctx context.Context, v *verified.View) bool {
 	return running >= order.Quorum(len(v.Electorate.Voters))
 }
 
-// canCarry reports whether v's generation has a state that the next one can continue from.
-func canCarry(v *verified.View) bool {
-	return v.Order.Level >= rollout.IntermittentLevel && v.Order.Rollout != nil && v.Alarm == ""
-}
-
-// stateToCarry returns the replicated state as of v's order, or nil if it is not available.
-func (ad *Service) stateToCarry(ctx context.Context, v *verified.View) *rollout.State {
-	if !canCarry(v) {
-		return nil
-	}
-	if err := ad.StateCopy.Refresh(ctx, v); err != nil {
-		ad.Log.Info("no voter has sent the swarm state; using this node's copy", "err", err)
-	}
-	if s := ad.StateCopy.State(); s != nil {
-		return s.Follow(v.Certified())
-	}
-	return nil
-}
-
 // awaitsCarry reports whether the voters may still be waiting for the state of the previous
 // generation. Choosing the same voters again then repairs the swarm.
 func (ad *Service) awaitsCarry(ctx context.Context, v *verified.View) bool {
@@ -190,17 +177,10 @@ func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats 
 	if err != nil {
 		return err
 	}
-	if carried != nil {
-		announceCarry(g, carried)
-		if err := ad.carrier().prepare(g, carried, ad.Signer()); err != nil {
-			return fmt.Errorf("store the swarm state for the new voters: %w", err)
-		}
-	} else if v.Order != nil && v.Order.Rollouts == 0 {
+	if v.Order != nil && v.Order.Rollouts == 0 {
 		keepRolloutIDs(g, 0, nil)
-	} else if r := ad.Voter.Replica(); r != nil {
-		g.Counters = r.State().Counters
 	}
-	return ad.writeGenesis(ctx, g, roster)
+	return ad.enter(ctx, ad.transition(v, carried), g, roster)
 }
 
 // recordFixed returns the signed roster that records whether the voters of g are fixed, and makes g

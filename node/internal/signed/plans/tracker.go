@@ -38,7 +38,7 @@ type Tracker struct {
 func (pt *Tracker) OpenPlans() (out []*rollout.Plan) {
 	pt.mu.Lock()
 	defer pt.mu.Unlock()
-	pt.track(pt.Cluster.View().Order)
+	pt.track(pt.Cluster.View())
 	for _, r := range pt.open {
 		if p := pt.Cache.Get(r.Plan); p != nil {
 			out = append(out, p)
@@ -62,11 +62,12 @@ func (pt *Tracker) RolloutFor(release manifest.Digest) *order.Rollout {
 	return nil
 }
 
-// track updates the set of rollouts that may be open, given the newest order o. An order names only
+// track updates the set of rollouts that may be open, given the newest view. An order names only
 // one rollout. If that rollout is running or held, track adds it to the set. A rollout from an
 // earlier order stays in the set until its release becomes active, blocked or replaced. The caller
 // must hold pt.mu.
-func (pt *Tracker) track(o *order.Order) {
+func (pt *Tracker) track(v *verified.View) {
+	o := v.Order
 	if o == nil {
 		return
 	}
@@ -81,7 +82,7 @@ func (pt *Tracker) track(o *order.Order) {
 		}
 	}
 	over := func(component string, r *order.Rollout) bool {
-		return r != o.Rollout && !rollout.GoesOn(o, component, r.Release)
+		return r != o.Rollout && (!rollout.GoesOn(o, component, r.Release) || rollout.EndedBy(v.Genesis, r.ID))
 	}
 	maps.DeleteFunc(pt.open, over)
 	maps.DeleteFunc(pt.reported, over)
@@ -101,7 +102,7 @@ func (pt *Tracker) SetReported(at order.Pointer, open []order.Rollout) bool {
 	for i := range open {
 		pt.reported[open[i].Component] = &open[i]
 	}
-	pt.track(v.Order)
+	pt.track(v)
 	return len(was)+len(pt.reported) > 0 && !reflect.DeepEqual(was, pt.reported)
 }
 
@@ -112,7 +113,7 @@ func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 		return nil
 	}
 	pt.mu.Lock()
-	pt.track(v.Order)
+	pt.track(v)
 	var open []*order.Rollout
 	for _, r := range pt.open {
 		if r.Component != v.Order.Rollout.Component && pt.reported[r.Component] == nil {

@@ -322,7 +322,8 @@ func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) 
 	if err := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...)); err != nil {
 		return nil, err
 	}
-	v.Order, v.Electorate = k.ledger.Newest().Order, k.ledger.Electorate()
+	v.Proven = k.ledger.Newest()
+	v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 	return v, nil
 }
 

@@ -5,6 +5,7 @@
 //   - A voter stores each certified state. After a restart without a quorum, Raft cannot rebuild it.
 //   - An operator's node needs it to continue rollouts under new voters.
 //   - A robot that has missed a partial rollout finds its selection there.
+//   - In a small swarm with few or fixed voters, robots keep it for an operator who takes over.
 //
 // Nothing is copied below rollout.IntermittentLevel.
 package statecopy
@@ -20,6 +21,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -28,11 +30,18 @@ import (
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-const file = "certified-state"
+const (
+	file = "certified-state"
+	// fewVoters is the largest number of voters for which robots keep a copy under automatic choice.
+	fewVoters = 2
+	// maxSearched limits the members from which Search requests the state.
+	maxSearched = 16
+)
 
 // errMissing means that a member does not have the state of the requested order.
 var errMissing = errors.New("the member has no copy of this swarm state")
@@ -83,6 +92,8 @@ func (c *Copy) Run(ctx context.Context) error {
 		case c.isCurrent(v):
 		case v.IsVoter():
 			err = c.store(c.fromReplica(v.Pointer()))
+		case !c.Cluster.OperatorNode && c.keepsForTakeover(v):
+			robot, err = selectionCheck{}, c.Refresh(ctx, v)
 		case !c.Cluster.OperatorNode:
 			err = robot.run(ctx, c, v)
 		case !cluster.IsJob(v.Me()) && !c.Cluster.Metered.Load():
@@ -106,9 +117,21 @@ func (c *Copy) Run(ctx context.Context) error {
 	}
 }
 
+// keepsForTakeover reports whether this member keeps the state because all voters may be away when an
+// operator needs it. On a slow network, it skips the many orders of a running rollout.
+func (c *Copy) keepsForTakeover(v *verified.View) bool {
+	r := v.Order.Rollout
+	if r == nil || v.Roster == nil || c.Cluster.IsLarge(v) || c.Cluster.Metered.Load() {
+		return false
+	}
+	return (len(v.Electorate.Voters) <= fewVoters || policy.Of(v.Roster).FixedVoters) && (c.Cluster.IsEager(v) || r.Status != order.Running)
+}
+
 // isCurrent reports whether there is no newer state to copy.
 func (c *Copy) isCurrent(v *verified.View) bool {
-	return v.Proven.Certificate == nil || v.Order.Level < rollout.IntermittentLevel || isAt(c.State(), v.Pointer())
+	s := c.State()
+	return v.Proven.Certificate == nil || v.Order.Level < rollout.IntermittentLevel ||
+		isAt(s, v.Pointer()) && s.Parent == v.Order.Parent // split histories differ in Parent
 }
 
 func isAt(s *rollout.State, at order.Pointer) bool {
@@ -122,6 +145,25 @@ func (c *Copy) Refresh(ctx context.Context, v *verified.View) error {
 	}
 	s, _, err := c.download(ctx, v, false)
 	return c.store(s, err)
+}
+
+// Search is like Refresh, but also requests the state from robots, and waits for at most Timing.Call.
+func (c *Copy) Search(ctx context.Context, v *verified.View) error {
+	if c.isCurrent(v) || c.store(c.fromReplica(v.Pointer())) == nil {
+		return nil
+	}
+	from := c.sources(v)
+	from = append(from, slices.DeleteFunc(c.Cluster.Reachable(v), func(k envelope.Key) bool { return slices.Contains(from, k) })...)
+	if len(from) == 0 {
+		return errMissing
+	}
+	timeout := c.Cluster.Timing.Call
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	return c.store(rpc.Hedge(ctx, from[:min(len(from), maxSearched)], timeout/8, func(ctx context.Context, to envelope.Key) (*rollout.State, error) {
+		s, _, err := c.request(ctx, v, to, false)
+		return s, err
+	}))
 }
 
 func (c *Copy) fromReplica(at order.Pointer) (*rollout.State, error) {

@@ -69,6 +69,18 @@ func (c *Copy) handle(_ context.Context, peer envelope.Key, q *request) (*respon
 // With ifSelected, the state is nil unless it has a selection for this robot. That response has no
 // proof, so a compromised member can delay the robot until its next request.
 func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) (s *rollout.State, pending bool, err error) {
+	errs := []error{errMissing}
+	for _, to := range c.sources(v) {
+		if s, pending, err = c.request(ctx, v, to, ifSelected); err == nil {
+			return s, pending, nil
+		}
+		errs = append(errs, err)
+	}
+	return nil, false, errors.Join(errs...)
+}
+
+// sources returns the voters and operators' nodes that may be online.
+func (c *Copy) sources(v *verified.View) []envelope.Key {
 	var from []envelope.Key
 	for _, seat := range v.Electorate.Voters {
 		if seat.Member != v.Self && c.Cluster.MayBeOnline(seat.Key) {
@@ -76,18 +88,15 @@ func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) 
 		}
 	}
 	rand.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
-	from = append(from, slices.DeleteFunc(c.Cluster.OnlineOperators(v), func(k envelope.Key) bool { return v.Electorate.Seat(k) >= 0 })...)
-	errs := []error{errMissing}
-	for _, to := range from {
-		a, err := protocol.Call(ctx, c.RPC, to, request{format, v.Pointer(), ifSelected})
-		if err == nil {
-			if s, pending, err = openResponse(a, v.Proven.Certificate, ifSelected); err == nil {
-				return s, pending, nil
-			}
-		}
-		errs = append(errs, err)
+	return append(from, slices.DeleteFunc(c.Cluster.OnlineOperators(v), func(k envelope.Key) bool { return v.Electorate.Seat(k) >= 0 })...)
+}
+
+func (c *Copy) request(ctx context.Context, v *verified.View, to envelope.Key, ifSelected bool) (s *rollout.State, pending bool, err error) {
+	a, err := protocol.Call(ctx, c.RPC, to, request{format, v.Pointer(), ifSelected})
+	if err != nil {
+		return nil, false, err
 	}
-	return nil, false, errors.Join(errs...)
+	return openResponse(a, v.Proven.Certificate, ifSelected)
 }
 
 // openResponse verifies the state in a response against the certificate.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -68,6 +70,10 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		}
 	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
 		a.fail(Refused, err)
+		return a
+	}
+	if vt.carryWait.delays(r.State(), d.Kind, vt.Cluster.Timing.Call/2) {
+		a.Code, a.Text = NotLeader, "the leader has not received the previous voters' state yet"
 		return a
 	}
 	if d.Publish != nil {
@@ -164,6 +170,31 @@ func isSuperseded(v *verified.View, s *rollout.State, d *rollout.Decision) bool 
 	}
 	current, err := rollout.IsCarryFor(d.Carry, v.GenesisRef)
 	return err == nil && !current // a malformed Carry is refused later
+}
+
+// discardsCarry reports whether the voters refuse a rollout.Carry after a decision of kind k.
+func discardsCarry(k rollout.Kind) bool {
+	return k == rollout.KindStart || k == rollout.KindIntent || k == rollout.KindLevel
+}
+
+// A carryWait delays the commands that would overtake a rollout.Carry. The delay is limited, because the
+// node that holds the Carry may be lost.
+type carryWait struct {
+	mu      sync.Mutex
+	genesis manifest.Digest
+	since   time.Time // of the first command in the generation of genesis
+}
+
+func (w *carryWait) delays(s *rollout.State, k rollout.Kind, limit time.Duration) bool {
+	if s.Inheritance == nil || !discardsCarry(k) {
+		return false
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.genesis != s.Inheritance.Genesis {
+		w.genesis, w.since = s.Inheritance.Genesis, time.Now()
+	}
+	return time.Since(w.since) < limit
 }
 
 // lacksTrust reports whether a decision of kind k starts a rollout and this node cannot verify it

@@ -96,6 +96,8 @@ type Proposer struct {
 	// Unpublished reports whether a rollout depends on metadata that this node has not published
 	// yet. The leader would permanently refuse to start such a rollout.
 	Unpublished func(*verified.View, *rollout.Extract) bool
+	// DeliverCarry proposes the rollout.Carry that this node holds, if any. It may be nil.
+	DeliverCarry func(context.Context) error
 }
 
 // Submit finds the leader and sends it a decision that carries its own signatures: a rollout start
@@ -143,6 +145,11 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollout.Decision) error {
 	if d.Start != nil && pr.Unpublished(v, &d.Start.Extract) {
 		return errors.New("an earlier change signed on this node has not been published yet")
+	}
+	if discardsCarry(d.Kind) && pr.DeliverCarry != nil {
+		if err := pr.DeliverCarry(ctx); err != nil {
+			return err
+		}
 	}
 	request := Proposal{Format: 1, Decision: d.Encode()}
 	queue := slices.Clone(v.Electorate.Voters) // voters not tried yet

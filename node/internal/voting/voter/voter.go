@@ -108,6 +108,7 @@ type Voter struct {
 	seatChanged *async.Broadcast      // Serving or seating has changed
 	wasUpToDate atomic.Bool           // the voter knows which order is the newest
 	seating     seating
+	carryWait   carryWait
 	endorsing   chan struct{} // full while the voter considers a change of voters
 	handOver    handOver
 	wakeLeader  chan struct{} // capacity 1; makes maintainVoters decide again
