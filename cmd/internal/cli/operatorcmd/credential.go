@@ -20,7 +20,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/operator"
@@ -91,7 +90,7 @@ func createCredential(ctx context.Context, c *cli.Env, name string, o credential
 		if err := safefile.Write(file, cred.Encode(), 0o600); err != nil { // first, so that the command can be repeated
 			return fmt.Errorf("write the credential: %w", err)
 		}
-		return enrollJob(ctx, v, cred)
+		return v.EnrollJob(ctx, cred.Name, envelope.KeyOf(cred.MemberKey()))
 	}
 	err = a.Edit(ctx, func(p *keystore.People) error {
 		if err := p.AddJob(name, envelope.KeyOf(cred.OperatorKey())); err != nil || releaseKey.IsZero() {
@@ -162,38 +161,4 @@ func stableAddresses(v *operator.Operator, all []join.Address) (out []string) {
 		out = append(out, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk))))
 	}
 	return out
-}
-
-// enrollJob adds the credential's member to the roster, unless it is listed. Builds of all versions
-// treat it as a spare operator's node, so its absence raises no alert.
-func enrollJob(ctx context.Context, v *operator.Operator, cred *keystore.Credential) error {
-	key := envelope.KeyOf(cred.MemberKey())
-	if v.Roster.ByKey(key) != nil {
-		return nil
-	}
-	next, err := node.WithOperator(v.Roster, v.RosterRef.Digest, key, true)
-	if err != nil {
-		return err
-	}
-	m := next.ByKey(key)
-	m.NoVote, m.Labels = true, map[string]string{node.SpareLabel: node.SpareCI, operator.PersonLabel: cred.Name}
-	m.ID = member.ID(cred.Name)
-	for n := 2; slices.ContainsFunc(v.Roster.Members, func(other member.Member) bool { return other.ID == m.ID }); n++ {
-		m.ID = member.ID(fmt.Sprintf("%.27s-%d", cred.Name, n))
-	}
-	if err := cmp.Or(next.Check(), envelope.Fits(envelope.Roster, next), v.AwaitQuorum(ctx)); err != nil {
-		return err
-	}
-	signer, err := v.Keys.Signer()
-	if err != nil {
-		return err
-	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), next)
-	if err := e.SignWith(signer); err != nil {
-		return err
-	}
-	if err := v.PublishChange(ctx, signer, nil, e, next.Epoch); err != nil {
-		return fmt.Errorf("add member %s: %w", m.ID, err)
-	}
-	return v.Refresh(ctx)
 }

@@ -1,0 +1,45 @@
+package operator
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// EnrollJob adds the member of a CI job to the roster, unless it is listed. Builds of all versions
+// treat it as a spare operator's node, so its absence raises no alert.
+func (v *Operator) EnrollJob(ctx context.Context, name string, key envelope.Key) error {
+	if v.Roster.ByKey(key) != nil {
+		return nil
+	}
+	next, err := node.WithOperator(v.Roster, v.RosterRef.Digest, key, true)
+	if err != nil {
+		return err
+	}
+	m := next.ByKey(key)
+	m.NoVote, m.Labels = true, map[string]string{node.SpareLabel: node.SpareCI, PersonLabel: name}
+	m.ID = member.ID(name)
+	for n := 2; slices.ContainsFunc(v.Roster.Members, func(other member.Member) bool { return other.ID == m.ID }); n++ {
+		m.ID = member.ID(fmt.Sprintf("%.27s-%d", name, n))
+	}
+	if err := cmp.Or(next.Check(), envelope.Fits(envelope.Roster, next), v.AwaitQuorum(ctx)); err != nil {
+		return err
+	}
+	signer, err := v.signer()
+	if err != nil {
+		return err
+	}
+	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), next)
+	if err := e.SignWith(signer); err != nil {
+		return err
+	}
+	if err := v.PublishChange(ctx, signer, nil, e, next.Epoch); err != nil {
+		return fmt.Errorf("add member %s: %w", m.ID, err)
+	}
+	return v.Refresh(ctx)
+}
