@@ -65,7 +65,7 @@ func (w *World) breaches() []Breach {
 func (w *World) newChecker() *invariant.Checker {
 	return invariant.New(invariant.Config{
 		World: checkedWorld{w}, Network: w.net, Start: Start, Profile: w.scenario.World.Profile, Voters: w.scenario.World.Voters.Count,
-		MinHealthy: minHealthy, HealthyDeadline: healthyDeadline,
+		MinHealthy: minHealthy, HealthyDeadline: healthyDeadline, MaySplit: w.maySplit(),
 	})
 }
 

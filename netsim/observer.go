@@ -2,7 +2,6 @@ package netsim
 
 import (
 	"fmt"
-	"maps"
 	"sync"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/internal/format"
+	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -19,6 +19,7 @@ import (
 // An observer holds what is known from polling every node once a second.
 type observer struct {
 	seen         map[*machine]lastSeen // owned by the observer's goroutine
+	position     invariant.Position    // of newest; owned by the same goroutine
 	pollRequests chan chan struct{}    // requests an immediate poll; the observer then closes the received channel
 
 	mu           sync.Mutex
@@ -94,13 +95,6 @@ func (x *observer) revoke(name string) {
 	x.revoked[name] = true
 }
 
-// keepRevoked forgets the revocations that are missing from a roster that has superseded an operator's own.
-func (x *observer) keepRevoked(r *member.Roster) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	maps.DeleteFunc(x.revoked, func(name string, _ bool) bool { return r.ByID(member.ID(name)) != nil })
-}
-
 func (x *observer) isRevoked(name string) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -167,7 +161,7 @@ func (w *World) readNodes() {
 		v := l.node.View()
 		if v != nil && (s.view == nil || *v != *s.view) {
 			w.checks.OnVerified(m.checked, v)
-			w.onOrder(v.Order)
+			w.onOrder(v)
 		}
 		s.view = v
 		for _, e := range l.node.Events(s.events) {
@@ -221,8 +215,6 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 		}
 	case "leader":
 		w.observer.markReached(scenario.Condition{Event: scenario.HasLeader})
-	case "not-published":
-		w.observer.keepRevoked(l.node.View().Roster)
 	case "order":
 		return // onOrder logs each order once for the whole swarm
 	}
@@ -236,11 +228,12 @@ func (w *World) refOf(component, version string) scenario.Ref {
 }
 
 // onOrder processes an order that a node has verified.
-func (w *World) onOrder(o *order.Order) {
-	was := w.observer.order()
-	if o == nil || (was != nil && !was.Pointer().Before(o.Pointer())) {
+func (w *World) onOrder(v *node.View) {
+	o, was, at := v.Order, w.observer.order(), invariant.PositionOf(v)
+	if !w.observer.position.Before(at) {
 		return
 	}
+	w.observer.position = at
 	if was != nil && was.Electorate.Version != o.Electorate.Version {
 		w.observer.markReached(scenario.Condition{Event: "voters-changed"})
 	}

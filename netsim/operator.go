@@ -9,41 +9,42 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/netsim/exact"
-	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
-	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/join"
-	planning "github.com/starling-swarm/starling/node/operator"
 )
 
-// An operator is a laptop that holds signing keys.
+// An operator is a laptop or a CI job that holds signing keys.
 type operator struct {
 	machine
-	w        *World
-	key      ed25519.PrivateKey
-	starting time.Duration // time from the command until the plan is signed
-	intents  uint64        // guarded by World.mu: the last intent counter used with this key
+	w          *World
+	key        ed25519.PrivateKey
+	starting   time.Duration      // time from the command until the plan is signed
+	releaseKey ed25519.PrivateKey // nil unless the operator is a CI job
+	accepted   atomic.Bool        // the owner has authorized key
+	backup     *backup            // the last one; nil if there is none
 }
 
 // A release is a release that the simulator has built.
 type release struct {
 	*manifest.Release
-	spec *scenario.Release
-	star string // path of the bundle
+	spec   *scenario.Release
+	source bundle.Spec
+	star   string // path of the bundle
 	// files holds the expected contents of each variant, by model and path. The model "" matches
 	// any robot.
 	files    map[string]map[string][]byte
 	settings *settingsVersion // nil for a program
+
+	published atomic.Bool // voters have accepted it
 
 	named  sync.Once
 	digest manifest.Digest
@@ -60,17 +61,13 @@ var errOff = errors.New("the operator's laptop is offline")
 // operatorKey returns the key of the operator with index i in the scenario.
 func (w *World) operatorKey(i int) ed25519.PrivateKey { return w.random("operator", i).key() }
 
-// operatorKeys returns the keys of all operators.
-func (w *World) operatorKeys() (keys []ed25519.PrivateKey) {
-	for i := range w.scenario.Operators {
-		keys = append(keys, w.operatorKey(i))
-	}
-	return keys
-}
-
 // signers returns the keys that the operator holds.
 func (o *operator) signers() trust.Signers {
-	return trust.Signers{Owner: []ed25519.PrivateKey{o.w.owner}, Operator: []ed25519.PrivateKey{o.key}}
+	owner := o.w.owner
+	if o.isJob() {
+		owner = o.releaseKey
+	}
+	return trust.Signers{Owner: []ed25519.PrivateKey{owner}, Operator: []ed25519.PrivateKey{o.key}}
 }
 
 // build builds a release with pseudorandom contents that depend on the seed and the release's name.
@@ -101,15 +98,26 @@ func (w *World) build(ctx context.Context, s *scenario.Release) (*release, error
 		}
 		spec.Variants, out.files[model] = append(spec.Variants, v), files
 	}
-	out.star = dir + ".star"
-	var err error
-	if out.Release, err = bundle.Build(ctx, spec, w.owner, out.star, nil); err != nil {
-		return nil, fmt.Errorf("build %s: %w", s.Ref(), err)
-	}
-	w.checks.AddRelease(out.Release, s)
-	add(w, &w.releases, out)
-	return out, nil
+	out.star, out.source = dir+".star", spec
+	return out, w.addRelease(ctx, out)
 }
+
+// addRelease writes the bundle of r and registers the release.
+func (w *World) addRelease(ctx context.Context, r *release) (err error) {
+	if r.Release, err = bundle.Build(ctx, r.source, w.owner, r.star, nil); err != nil {
+		return fmt.Errorf("build %s: %w", r.spec.Ref(), err)
+	}
+	checked := *r.spec // robots may report settings as failed only if they have a bad value
+	if i := slices.IndexFunc(checked.Settings, isBadSetting); i >= 0 {
+		checked.Behaviour = checked.Settings[i].Behaviour
+	}
+	w.checks.AddRelease(r.Release, &checked)
+	add(w, &w.releases, r)
+	return nil
+}
+
+// maxFallbacks is the number of earlier releases that a release names as its rollback targets.
+const maxFallbacks = 4
 
 // nextCounter returns the counter of a component's next release.
 func (w *World) nextCounter(component string) uint64 {
@@ -128,7 +136,7 @@ func (w *World) fallbacks(component string) []manifest.Ref {
 			refs = append(refs, r.Ref())
 		}
 	}
-	return refs[max(0, len(refs)-4):]
+	return refs[max(0, len(refs)-maxFallbacks):]
 }
 
 // imageBytes generates a pseudorandom image. The first part of the image is copied from the
@@ -151,11 +159,8 @@ func (w *World) imageBytes(s *scenario.Release, model string) []byte {
 
 // createSwarm creates the swarm, publishes its first releases, and boots the first operator's node.
 func (w *World) createSwarm(ctx context.Context, o *operator, first []*release) error {
-	var keys []envelope.Key
-	for _, k := range w.operatorKeys() {
-		keys = append(keys, envelope.KeyOf(k))
-	}
-	b, err := trust.Init([]envelope.Key{envelope.KeyOf(w.owner)}, 1, keys, o.signers(), time.Now())
+	o.accepted.Store(true)
+	b, err := trust.Init([]envelope.Key{envelope.KeyOf(w.owner)}, 1, []envelope.Key{envelope.KeyOf(o.key)}, o.signers(), time.Now())
 	if err != nil {
 		return fmt.Errorf("create the swarm: %w", err)
 	}
@@ -197,10 +202,10 @@ func (m *machine) ready(ctx context.Context) error {
 	}
 }
 
-// activeNode returns the operator's node, or errOff if it is off or has not joined.
+// activeNode returns the operator's node, or errOff if it is off or has not joined as an operator.
 func (o *operator) activeNode() (*node.Node, error) {
 	l := o.running()
-	if l == nil || l.node.View() == nil {
+	if l == nil || l.node.View() == nil || !o.accepted.Load() {
 		return nil, errOff
 	}
 	return l.node, nil
@@ -214,196 +219,6 @@ func (o *operator) invite(ctx context.Context, r node.InviteRequest) (*join.Invi
 	}
 	r.Seconds = int64(30 * 24 * time.Hour / time.Second)
 	return n.Invite(ctx, r)
-}
-
-// publish seeds a release and adds it to the trust metadata. If the metadata already lists the
-// release, publish only waits for the voters to accept the metadata.
-func (o *operator) publish(ctx context.Context, r *release) error {
-	n, err := o.activeNode()
-	if err != nil {
-		return err
-	}
-	if n.View().Order == nil { // otherwise the swarm would bootstrap with this release
-		return errors.New("the swarm is not bootstrapped yet")
-	}
-	o.w.transfers.begin(o.w.net, r)
-	if _, err := n.Import(ctx, r.star); err != nil {
-		return fmt.Errorf("seed %s: %w", r.Version, err)
-	}
-	have := n.View().Trust
-	if l, ok := have.Release(r.Component, r.Version); ok && l.Ref == r.Ref() {
-		return awaitTrust(ctx, n, r)
-	}
-	b, err := trust.Publish(have.Bundle(), []*manifest.Release{r.Release}, o.signers(), o.clock())
-	if err != nil {
-		return fmt.Errorf("publish %s: %w", r.Version, err)
-	}
-	if done, err := n.TakeTrust(ctx, b.Encode()); err != nil {
-		return fmt.Errorf("publish %s: %w", r.Version, err)
-	} else if done {
-		return nil
-	}
-	return awaitTrust(ctx, n, r)
-}
-
-// awaitTrust waits until the voters have accepted the trust metadata of node n. That metadata lists
-// release r.
-func awaitTrust(ctx context.Context, n *node.Node, r *release) error {
-	for v := n.View(); v.Order == nil || v.Order.Trust != v.Trust.Ref(); v = n.View() {
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-			return fmt.Errorf("publish %s: the voters have not accepted the release yet: %w", r.Version, err)
-		}
-	}
-	return nil
-}
-
-// ship starts a rollout of a release.
-func (o *operator) ship(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
-	if !a.started {
-		if v := o.view(); v == nil || !a.began(v.Order) {
-			if err := o.proposeStart(ctx, r, s, a); err != nil {
-				return err
-			}
-		}
-		a.started = true
-		o.w.started.Add(1)
-	}
-	if o.w.isRehearsed(r) {
-		return o.openGates(ctx, r)
-	}
-	return nil
-}
-
-// proposeStart publishes a release and proposes a plan for it.
-func (o *operator) proposeStart(ctx context.Context, r *release, s *scenario.Ship, a *attempt) error {
-	if s.WithConfig != "" {
-		settings, err := o.releaseToPublish(ctx, s.WithConfig)
-		if err != nil {
-			return err
-		}
-		if err := o.publish(ctx, settings); err != nil {
-			return err
-		}
-	}
-	if err := o.publish(ctx, r); err != nil {
-		return err
-	}
-	asked := time.Now()
-	full, err := o.queryRobots(ctx, r)
-	if err != nil {
-		return err
-	}
-	if err := sleepUntil(ctx, asked.Add(o.starting)); err != nil { // the real command unlocks its key in this time
-		return err
-	}
-	n, err := o.activeNode()
-	if err != nil {
-		return err
-	}
-	v := n.View()
-	if v.Order == nil {
-		return errors.New("the swarm is not bootstrapped yet")
-	}
-	if a.began(v.Order) {
-		return nil
-	}
-	var p *rollout.Plan
-	exact.As(o.number, func() { p, err = o.w.plan(r, s) })
-	if err != nil {
-		return err
-	}
-	if c := v.Order.Component(p.Component); c != nil {
-		p.From = c.Active
-	}
-	if o.w.isRehearsed(r) {
-		p.Choose(rehearsedChoice(p.Choice, v.Roster, v.Order.Generation))
-	} else if err := o.assign(n, p, r, s, full); err != nil {
-		return err
-	}
-	if err := p.Check(); err != nil {
-		return err
-	}
-	sealed := p.Seal().Sign(o.key)
-	x, err := rollout.NewExtract(p, r.Release, v.Roster, v.RosterRef, v.Order.Trust.Digest)
-	if err != nil {
-		return err
-	}
-	if err := o.preflight(ctx, func(v *planning.Operator) error { return v.CheckPlan(ctx, p, r.Release, x) }); err != nil {
-		return err
-	}
-	o.w.checks.OnShip(p, sealed.Digest(), r.Release, v)
-	o.w.noteShipped(r)
-	o.w.observer.shipped(p, sealed.Digest(), asked.Sub(Start))
-	start := &rollout.Start{
-		Intent: o.signIntent(rollout.Intent{Verb: rollout.VerbStart, Plan: sealed.Digest(), Extract: x.Digest()}),
-		Plan:   sealed.Encode(), Release: r.Encode(), Extract: x,
-	}
-	if p.From.Counter > p.Release.Counter {
-		for _, b := range o.w.built() {
-			if b.Ref() == p.From {
-				start.From = b.Encode()
-			}
-		}
-	}
-	if p.DespiteQuarantine {
-		if err := o.sendWithdrawal(ctx, n, &rollout.Withdrawal{Component: p.Component, Releases: []manifest.Ref{p.Release}, Rollouts: v.Order.Rollouts + 1, Reinstate: true}); err != nil {
-			return err
-		}
-	}
-	a.proposes(sealed.Digest(), v.Order)
-	return n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start})
-}
-
-// signIntent signs an operator command (an intent). It first fills in the format, the swarm and the
-// next counter value.
-func (o *operator) signIntent(in rollout.Intent) []byte {
-	in.Format, in.Swarm, in.Counter = max(in.Format, rollout.IntentFormat), o.w.swarm, o.w.count(&o.intents)
-	return in.Seal().Sign(o.key).Encode()
-}
-
-// submitIntent signs an operator command (an intent) for the last rollout, and proposes it to the
-// swarm.
-func (o *operator) submitIntent(ctx context.Context, in rollout.Intent, a *attempt) error {
-	return a.deliver(ctx, o, func(n *node.Node) ([][]byte, error) {
-		if err := o.checkIntent(ctx, in); err != nil {
-			return nil, err
-		}
-		if v := n.View(); v.Order != nil && v.Order.Rollout != nil {
-			in.Rollout = v.Order.Rollout.ID
-		}
-		switch in.Verb {
-		case rollout.VerbResume:
-			o.w.checks.OnResume(in.Rollout)
-		case rollout.VerbPause:
-			o.w.checks.OnPause(in.Rollout)
-		}
-		return [][]byte{o.signIntent(in)}, nil
-	})
-}
-
-// halt freezes or unfreezes updates.
-func (o *operator) halt(ctx context.Context, halted bool, reason string) error {
-	n, err := o.activeNode()
-	if err != nil {
-		return err
-	}
-	t := halt.Token{Format: halt.Format, Swarm: o.w.swarm, Counter: o.w.count(&o.w.halts), Halted: halted, Reason: reason}
-	e := t.Seal()
-	for _, each := range clone(o.w, &o.w.operators) { // with two operators, clearing a halt needs both signatures
-		e = e.Sign(each.key)
-	}
-	if halted && !o.w.observer.isHalted() { // a retry belongs to the same freeze
-		add(o.w, &o.w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})
-	}
-	out, err := n.Halt(ctx, e.Encode())
-	if err != nil {
-		return err
-	}
-	o.w.observer.halt(halted)
-	if !slices.ContainsFunc(out.Told, func(name string) bool { return o.w.robotNamed(name) != nil }) {
-		return errors.New("no robot has received the freeze yet; the laptop forwards it when it reaches a robot")
-	}
-	return nil
 }
 
 // fits reports whether the release has a variant for a model.

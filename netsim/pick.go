@@ -61,13 +61,16 @@ func (w *World) isRelease(component, version string, name scenario.Ref) bool {
 
 // memberNames converts a set of roster indexes to names.
 func (w *World) memberNames(s member.Set) []string {
-	var v = w.anyView()
+	v := w.anyView()
 	if v == nil || v.Roster == nil {
 		return nil
 	}
 	var names []string
 	for _, id := range v.Roster.Names(s) {
-		names = append(names, string(id))
+		if m := w.machineNamed(id); m != nil {
+			id = m.name // a restored laptop keeps its name in the scenario
+		}
+		names = append(names, id)
 	}
 	return names
 }

@@ -157,9 +157,15 @@ func TestNothingIsPlanted(t *testing.T) {
 	}
 }
 
-// TestEveryInvariantHasABug checks that each invariant has a planted bug that violates it.
+// TestEveryInvariantHasABug checks that each invariant has a planted bug that violates it, or a bug
+// of a released build.
 func TestEveryInvariantHasABug(t *testing.T) {
+	released, err := os.ReadFile("../.ci/promise/faults")
+	require.NoError(t, err)
 	for _, i := range scenario.Invariants() {
+		if bytes.Contains(released, []byte(" "+i.Name+":")) {
+			continue
+		}
 		require.True(t, slices.ContainsFunc(planted.Bugs(), func(b planted.Bug) bool { return b.Breaks == i.Name }), "nobody has shown that %s is noticed when it breaks", i.Name)
 	}
 }

@@ -8,10 +8,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
+	planning "github.com/starling-swarm/starling/node/operator"
 )
 
 // populate builds the releases and creates the swarm. It adds the operators, the base machines and
@@ -39,6 +41,10 @@ func (w *World) populate(ctx context.Context) error {
 			return err
 		}
 		o.cfg.OperatorKey = o.key
+		if spec.CI {
+			o.releaseKey, o.cfg.OutboundOnly = w.random("release", i).key(), true
+			o.switchedOff.Add(1) // only its steps start it
+		}
 		w.addToChecker(&o.machine, nil)
 		add(w, &w.operators, o)
 		if i > 0 {
@@ -95,9 +101,10 @@ func (w *World) addMembers(ctx context.Context) error {
 const headStart = 5 * time.Second
 
 func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
+	founder := clone(w, &w.operators)[0]
 	if m.Kind == scenario.Robots {
 		defer time.Sleep(joinGap)
-		return w.addRobot(ctx, &w.scenario.Fleet[m.Group], m.Index)
+		return w.addRobot(ctx, founder, &w.scenario.Fleet[m.Group], m.Index)
 	}
 	r, b := &robot{}, w.scenario.Base
 	if err := w.machine(&r.machine, m.Name, attachment{b.Radio, b.Range, b.Up, b.Down}); err != nil {
@@ -105,7 +112,7 @@ func (w *World) addMember(ctx context.Context, m scenario.Machine) error {
 	}
 	w.addToChecker(&r.machine, nil)
 	add(w, &w.bases, r)
-	return w.admit(ctx, r, node.InviteRequest{Role: "base"})
+	return w.admit(ctx, founder, r, node.InviteRequest{Role: "base"})
 }
 
 // otherVoters describes how the swarm's initial voters differ from the voters that the scenario
@@ -148,12 +155,18 @@ func (w *World) bootstrap(ctx context.Context, n int) error {
 	}
 }
 
-// addOperators adds the laptops of all operators but the first. They join as non-voting base
-// machines that hold an operator key.
+// acceptTimeout limits how long the story waits for the further operators, who may be out of range.
+const acceptTimeout = time.Minute
+
+// addOperators adds all operators but the first. A laptop joins as a base station, and becomes an
+// operator's node when the owner accepts its key.
 func (w *World) addOperators(ctx context.Context) error {
 	all := clone(w, &w.operators)
 	for _, o := range all[1:] {
-		i, err := all[0].invite(ctx, node.InviteRequest{Role: "base", NoVote: true})
+		if o.isJob() {
+			continue
+		}
+		i, err := all[0].invite(ctx, node.InviteRequest{Role: "base", NoVote: true, Labels: map[string]string{planning.PersonLabel: o.name}})
 		if err != nil {
 			return fmt.Errorf("invite %s: %w", o.name, err)
 		}
@@ -162,14 +175,38 @@ func (w *World) addOperators(ctx context.Context) error {
 			return err
 		}
 	}
-	return nil
+	waiting, done := context.WithTimeout(ctx, acceptTimeout)
+	go func() {
+		defer done()
+		for left := all[1:]; len(left) > 0 && sleepUntil(ctx, time.Now().Add(retryPause)) == nil; {
+			left = slices.DeleteFunc(left, func(o *operator) bool { return all[0].tryAccept(ctx, o) })
+		}
+	}()
+	<-waiting.Done()
+	return ctx.Err()
+}
+
+// tryAccept makes one attempt to authorize another operator, and reports whether it has succeeded.
+func (o *operator) tryAccept(ctx context.Context, other *operator) bool {
+	if v := o.view(); v == nil || v.Order == nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	if err := o.run(ctx, &attempt{}, func(c *command) error { return c.accept(ctx, other) }); err != nil {
+		o.w.truth.note(o.name, "accept", "%s is not an operator yet: %s", other.name, o.failure(err))
+		return false
+	}
+	v := other.view()
+	other.accepted.Store(v == nil || v.Me() != nil && v.Me().Role == member.Operator)
+	return other.accepted.Load()
 }
 
 // joinGap is the delay between starting two robots.
 const joinGap = 50 * time.Millisecond
 
 // addRobot creates robot i of a group and boots it with an invite.
-func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
+func (w *World) addRobot(ctx context.Context, by *operator, g *scenario.Group, i int) error {
 	r := &robot{group: g, model: g.Model}
 	if err := w.machine(&r.machine, g.Robot(i), attachmentOf(g)); err != nil {
 		return err
@@ -183,16 +220,16 @@ func (w *World) addRobot(ctx context.Context, g *scenario.Group, i int) error {
 	add(w, &w.robots, r)
 	labels := map[string]string{"model": g.Model}
 	maps.Copy(labels, g.Labels)
-	return w.admit(ctx, r, node.InviteRequest{Labels: labels})
+	return w.admit(ctx, by, r, node.InviteRequest{Labels: labels})
 }
 
 // admit gives a machine an invite and boots it.
-func (w *World) admit(ctx context.Context, r *robot, q node.InviteRequest) error {
+func (w *World) admit(ctx context.Context, by *operator, r *robot, q node.InviteRequest) error {
 	q.Labels = w.withSiteLabel(r.name, q.Labels)
 	// A swarm uses four voters if it has that many candidates, so a lower count needs NoVote.
 	count := w.scenario.World.Voters.Count
 	q.NoVote = count < foundingVoters && len(clone(w, &w.bases))+len(w.allRobots()) > count
-	i, err := clone(w, &w.operators)[0].invite(ctx, q)
+	i, err := by.invite(ctx, q)
 	if err != nil {
 		return fmt.Errorf("invite %s: %w", r.name, err)
 	}

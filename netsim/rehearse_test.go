@@ -50,7 +50,7 @@ func offer(t *testing.T, dir string) (plan, star string, key ed25519.PrivateKey)
 	synctest.Test(t, func(t *testing.T) {
 		w, err := newWorld(s, Options{Seed: s.Seed, Dir: filepath.Join(dir, "work")}.withDefaults())
 		require.NoError(t, err)
-		key = w.operatorKeys()[0]
+		key = w.operatorKey(0)
 		o := &operator{w: w, key: key}
 		docs, err := trust.Init([]envelope.Key{envelope.KeyOf(w.owner)}, 1, []envelope.Key{envelope.KeyOf(key)}, o.signers(), time.Now())
 		require.NoError(t, err)
@@ -155,11 +155,10 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 		got := *w.observer.planOf(1)
 		require.Equal(t, uint64(77), got.WaveGate.ExposureSeconds)
 		require.Equal(t, 1, got.Choice.First.Count(), "as many go first")
-		require.Equal(t, rollout.Choice{Generation: 1, First: got.Choice.First}, got.Choice)
 		want := *sub.Plan
-		want.Choice = got.Choice
+		want.Choice = rollout.Choice{Generation: 1, First: got.Choice.First}
 		want.Swarm, want.Release, want.From, want.Created, want.Expires = got.Swarm, got.Release, got.From, got.Created, got.Expires
-		require.Equal(t, want, got)
+		require.Equal(t, want.Seal().Digest(), got.Seal().Digest())
 	})
 }
 

@@ -69,17 +69,8 @@ func (w *World) buildSettings(ctx context.Context, s *scenario.Release, v *node.
 		return nil, err
 	}
 	out := &release{spec: s, settings: version, star: dir + ".star", files: map[string]map[string][]byte{"": {fleetconfig.File: data}}}
-	spec := bundle.Spec{Component: s.Component, Version: s.Version, Counter: w.nextCounter(s.Component), Fallbacks: w.fallbacks(s.Component), Variants: []bundle.VariantSpec{variant}}
-	if out.Release, err = bundle.Build(ctx, spec, w.owner, out.star, nil); err != nil {
-		return nil, err
-	}
-	checked := *s // robots may report the release as failed only if it has a bad value
-	if i := slices.IndexFunc(s.Settings, isBadSetting); i >= 0 {
-		checked.Behaviour = s.Settings[i].Behaviour
-	}
-	w.checks.AddRelease(out.Release, &checked)
-	add(w, &w.releases, out)
-	return out, nil
+	out.source = bundle.Spec{Component: s.Component, Version: s.Version, Counter: w.nextCounter(s.Component), Fallbacks: w.fallbacks(s.Component), Variants: []bundle.VariantSpec{variant}}
+	return out, w.addRelease(ctx, out)
 }
 
 func isBadSetting(s scenario.Setting) bool { return s.Behaviour.Kind != scenario.OK }

@@ -3,7 +3,6 @@ package netsim
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -43,6 +41,7 @@ func (w *World) story(ctx context.Context) error {
 				if err := w.retryStep(ctx, o, i); err != nil {
 					return err
 				}
+				o.endJob(ctx)
 			}
 			return nil
 		})
@@ -107,8 +106,7 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 		why := o.failure(err)
 		w.truth.note(o.name, "step-failed", "%s: %s", key, why)
 		w.noteStep(i, stepProgress{state: stepFails})
-		code := api.ProblemOf(err).Code
-		refused := code == api.Refused || code == api.Usage
+		refused := isRefusal(err)
 		if refused {
 			w.reached.add("guard", key+"-refused")
 		}
@@ -146,7 +144,7 @@ func (w *World) leavers(s *scenario.Step) []string {
 
 // failure describes a failed attempt in one line.
 func (o *operator) failure(err error) string {
-	if unanswered := errors.Is(err, node.ErrNoQuorum) || errors.Is(err, context.DeadlineExceeded); unanswered && o.isCutOff() {
+	if code := api.ProblemOf(err).Code; (code == api.NoQuorum || code == api.TimedOut) && o.isCutOff() {
 		return "no robot is reachable"
 	}
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
@@ -195,10 +193,10 @@ func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time
 	return sleepUntil(ctx, time.Now().Add(c.Delay))
 }
 
-// actor returns the operator who runs a step. Operators switch their own laptops off and on.
+// actor returns the operator who runs a step. Operators switch, back up and restore their own laptops.
 func (w *World) actor(s *scenario.Step) *operator {
 	by := s.By
-	if who := cmp.Or(s.Leave, s.Return); by == "" && who != nil {
+	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore); by == "" && who != nil {
 		by = who.String()
 	}
 	for _, o := range clone(w, &w.operators) {
@@ -213,38 +211,12 @@ func (w *World) actor(s *scenario.Step) *operator {
 // still have taken effect, fully or in part, if only the response was lost. The state lets later
 // tries finish the step without applying any part of it twice.
 type attempt struct {
-	intents [][]byte          // signed, but not yet acknowledged
-	refused func(left int)    // if not nil, called when the last left intents will never apply
-	plans   []manifest.Digest // digests of the plans that were proposed
-	started bool              // one of plans has been committed
-	picked  []string          // machines that remain to be processed
-}
-
-// deliver proposes the step's unacknowledged intents, which are signed operator commands, to the
-// swarm. If there are no such intents, it first creates them with the function given as sign.
-// Resending is safe, because the swarm recognizes an applied intent by its counter.
-func (a *attempt) deliver(ctx context.Context, o *operator, sign func(*node.Node) ([][]byte, error)) error {
-	n, err := o.activeNode()
-	if err == nil && len(a.intents) == 0 {
-		a.intents, err = sign(n)
-	}
-	if err != nil {
-		return err
-	}
-	for ; len(a.intents) > 0; a.intents = a.intents[1:] {
-		switch err := n.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: a.intents[0]}); {
-		case err == nil, errors.Is(err, rollout.ErrSeen):
-		case errors.Is(err, node.ErrProposal):
-			if a.refused != nil {
-				a.refused(len(a.intents))
-			}
-			a.intents = nil
-			return err
-		default:
-			return err
-		}
-	}
-	return nil
+	unconfirmed *rollout.Decision // an intent that was sent, but not acknowledged
+	onSigned    func()            // see command.once
+	undoSkip    func()            // retracts the last skip from the invariant checker
+	plans       []manifest.Digest // digests of the plans that were proposed
+	started     bool              // one of plans has been committed
+	picked      []string          // machines that remain to be processed
 }
 
 // proposes records the plan that the current try of a step is about to propose, so that the method

@@ -3,18 +3,15 @@ package netsim
 import (
 	"cmp"
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 	planning "github.com/starling-swarm/starling/node/operator"
@@ -26,30 +23,6 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 	defer cancel()
 	o := w.actor(s)
 	switch {
-	case s.Ship != nil:
-		r, err := o.releaseToPublish(ctx, s.Ship.Version)
-		if err != nil {
-			return err
-		}
-		return o.ship(ctx, r, s.Ship, a)
-	case s.Publish != nil:
-		r, err := o.releaseToPublish(ctx, *s.Publish)
-		if err != nil {
-			return err
-		}
-		return o.publish(ctx, r)
-	case s.Pause != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Reason: *s.Pause}, a)
-	case s.Resume != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbResume, Reason: *s.Resume}, a)
-	case s.Renew != nil:
-		return o.submitIntent(ctx, rollout.Intent{Verb: rollout.VerbRenew, Reason: *s.Renew}, a)
-	case s.Rollback != nil:
-		return w.rollback(ctx, o, s.Rollback, a)
-	case s.Halt != nil:
-		return o.halt(ctx, true, *s.Halt)
-	case s.Clear != nil:
-		return o.halt(ctx, false, *s.Clear)
 	case s.Leave != nil:
 		w.noteSent()
 		return a.each(w.leavers(s), func(name string) error {
@@ -60,172 +33,207 @@ func (w *World) doStep(ctx context.Context, s *scenario.Step, a *attempt) error 
 		})
 	case s.Return != nil:
 		for _, name := range w.pick(s.Return, w.random("return").number()) {
-			if m := w.machineNamed(name); m != nil && m.running() == nil {
+			if m := w.operatorNamed(name); m != nil && m.running() == nil && !m.isJob() {
 				if err := m.start(context.WithoutCancel(ctx)); err != nil {
 					return err
 				}
 			}
 		}
 		return nil
+	case s.Invite != nil:
+		return w.inviteLate(context.WithoutCancel(ctx), o, s.Invite)
+	case s.Restore != nil:
+		return o.restore(ctx)
+	case o.isJob():
+		if err := o.beginJob(ctx); err != nil {
+			return err
+		}
+	}
+	return o.run(ctx, a, func(c *command) error { return c.do(ctx, s) })
+}
+
+// do runs the command of a step.
+func (c *command) do(ctx context.Context, s *scenario.Step) error {
+	w := c.o.w
+	key, _ := s.Action()
+	each := func(p *scenario.Pick, do func(name string) error) error {
+		return c.step.each(w.pick(p, w.random(key).number()), do)
+	}
+	switch {
+	case s.Ship != nil:
+		return c.ship(ctx, s.Ship)
+	case s.Publish != nil:
+		return errorOf(c.publish(ctx, *s.Publish))
+	case s.Pause != nil, s.Resume != nil, s.Renew != nil, s.Rollback != nil:
+		return c.intervene(ctx, s)
+	case s.Halt != nil:
+		return c.freeze(ctx, true, *s.Halt)
+	case s.Clear != nil:
+		return c.freeze(ctx, false, *s.Clear)
 	case s.Revoke != nil:
-		n, err := o.activeNode()
-		if err != nil {
-			return err
-		}
-		return a.each(w.pick(s.Revoke, w.random("revoke").number()), func(name string) error { return o.revoke(ctx, n, name) })
+		return each(s.Revoke, func(name string) error { return c.revoke(ctx, name) })
 	case s.Skip != nil:
-		return o.skip(ctx, 0, func(v *node.View) member.Set { return w.membersOf(v, s.Skip) }, a)
+		return c.skip(ctx, w.membersOf(c.Roster, s.Skip))
 	case s.Retry != nil:
-		n, err := o.activeNode()
-		if err != nil {
-			return err
-		}
-		return a.each(w.pick(s.Retry, w.random("retry").number()), func(name string) error {
+		return each(s.Retry, func(name string) error {
 			w.checks.OnRetry(name)
-			_, err := n.Retry(ctx, member.ID(name), "")
-			return err
+			return errorOf(c.Client.Retry(ctx, member.ID(name), ""))
 		})
 	case s.Label != nil:
-		n, err := o.activeNode()
-		if err != nil {
-			return err
-		}
-		return a.each(w.pick(&s.Label.Pick, w.random("label").number()), func(name string) error {
-			return n.SetLabels(ctx, member.ID(name), s.Label.Set)
-		})
-	case s.Invite != nil:
-		return w.inviteLate(context.WithoutCancel(ctx), s.Invite)
-	case s.Rotate != nil:
-		return o.rotate(ctx, *s.Rotate, s.Stolen)
+		return each(&s.Label.Pick, func(name string) error { return errorOf(c.Client.SetLabels(ctx, member.ID(name), s.Label.Set)) })
 	case s.Genesis != nil:
-		return w.rebootstrap(ctx, o, s.Genesis)
+		return c.rebootstrap(ctx, s.Genesis)
 	case s.Voters != nil:
-		return w.setVoters(ctx, o, s.Voters)
+		return c.setVoters(ctx, s.Voters)
+	case s.Rotate != nil:
+		return c.rotate(ctx, s.Stolen)
+	case s.Withdraw != nil:
+		return c.withdraw(ctx, *s.Withdraw)
+	case s.RemoveOperator != nil:
+		return c.removeOperator(ctx, s.RemoveOperator.String(), s.Stolen)
+	case s.Backup != nil:
+		return c.backUp(ctx)
 	}
-	key, _ := s.Action()
 	return fmt.Errorf("the simulator does not support the step %q", key)
+}
+
+// errorOf discards the result of a call.
+func errorOf[T any](_ T, err error) error { return err }
+
+// intervene pauses, resumes, renews or rolls back the last rollout.
+func (c *command) intervene(ctx context.Context, s *scenario.Step) error {
+	r, checks := cmp.Or(c.Status.Rollout, &node.RolloutView{}), c.o.w.checks
+	switch {
+	case s.Pause != nil:
+		return c.once(ctx, func() { checks.OnPause(r) }, func() error { return errorOf(c.Pause(ctx, r.ID, *s.Pause)) })
+	case s.Resume != nil:
+		return c.once(ctx, func() { checks.OnResume(r) }, func() error { return errorOf(c.Resume(ctx, r.ID, planning.ResumeOptions{Reason: *s.Resume})) })
+	case s.Renew != nil:
+		return c.once(ctx, nil, func() error {
+			return c.Submit(ctx, rollout.Intent{Verb: rollout.VerbRenew, Rollout: r.ID, Reason: *s.Renew})
+		})
+	}
+	q := planning.RollbackRequest{ID: r.ID, Reason: s.Rollback.Reason}
+	if s.Rollback.To != "" {
+		q.Component, q.Version = s.Rollback.To.Split()
+	}
+	return c.once(ctx, nil, func() error { return errorOf(c.Rollback(ctx, q)) })
+}
+
+// freeze freezes or unfreezes updates.
+func (c *command) freeze(ctx context.Context, frozen bool, reason string) (err error) {
+	w := c.o.w
+	if frozen && !w.observer.isHalted() { // a retry belongs to the same freeze
+		add(w, &w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})
+	}
+	var out *node.Halting
+	if frozen {
+		out, err = c.Freeze(ctx, planning.FreezeRequest{Reason: reason})
+	} else {
+		out, err = c.Unfreeze(ctx, reason)
+	}
+	if err != nil {
+		return err
+	}
+	w.observer.halt(frozen)
+	if !slices.ContainsFunc(out.Told, func(name string) bool { return w.robotNamed(name) != nil }) {
+		return errors.New("no robot has received the freeze yet; the laptop forwards it when it reaches a robot")
+	}
+	return nil
+}
+
+// skip removes robots from all open rollouts.
+func (c *command) skip(ctx context.Context, set member.Set) error {
+	a, open := c.step, map[string]*node.RolloutView{}
+	for _, r := range c.Status.Open() {
+		open[r.Plan] = r
+	}
+	switch {
+	case a.unconfirmed != nil:
+	case len(set) == 0:
+		return errors.New("the selector matches no robot to skip")
+	case len(open) == 0:
+		return errors.New("no rollout is in progress")
+	}
+	return a.each(slices.Sorted(maps.Keys(open)), func(plan string) error {
+		err := c.once(ctx, nil, func() error {
+			r := open[plan]
+			if r == nil { // it has ended since the first try
+				return nil
+			}
+			a.undoSkip = c.o.w.checks.OnSkip(r, set)
+			return c.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"})
+		})
+		if isRefusal(err) {
+			a.undoSkip()
+		}
+		return err
+	})
 }
 
 // revoke revokes a robot and skips it in the open rollouts, as "starling node revoke" does. A failure to
 // skip it is only a warning.
-func (o *operator) revoke(ctx context.Context, n *node.Node, name string) error {
-	set := o.w.membersOf(n.View(), new(scenario.Named(name)))
-	if _, err := n.Revoke(ctx, member.ID(name)); err != nil {
+func (c *command) revoke(ctx context.Context, name string) error {
+	o, set := c.o, c.o.w.membersOf(c.Roster, new(scenario.Named(name)))
+	if _, err := c.Client.Revoke(ctx, member.ID(name)); err != nil {
 		return err
 	}
-	o.w.observer.revoke(name)
-	o.w.checks.OnRevoke(name)
-	// A step can follow the start of a rollout before this node has seen it. The command does not wait.
-	behind := func() bool {
-		newest, own := o.w.observer.order(), n.View().Order
-		return newest != nil && own != nil && own.Rollouts < newest.Rollouts
-	}
-	for behind() && sleepUntil(ctx, time.Now().Add(tick)) == nil {
-	}
-	for _, r := range n.Status().Open() {
-		if err := o.skip(ctx, r.ID, func(*node.View) member.Set { return set }, &attempt{}); err != nil {
-			o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
+	c.noteRevoked(member.ID(name))
+	err := o.run(ctx, &attempt{}, func(c *command) error {
+		if len(c.Status.Open()) == 0 {
+			return nil
 		}
+		return c.skip(ctx, set)
+	})
+	if err != nil {
+		o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
 	}
 	return nil
 }
 
-func (w *World) rollback(ctx context.Context, o *operator, s *scenario.Rollback, a *attempt) error {
-	in := rollout.Intent{Verb: rollout.VerbRollback, Reason: s.Reason}
-	if s.To != "" {
-		r, err := w.releaseNamed(s.To)
-		if err != nil {
-			return err
-		}
-		in.To = r.Ref()
+// noteRevoked records that the command has revoked a member of its snapshot.
+func (c *command) noteRevoked(id member.ID) {
+	w := c.o.w
+	if m, entry := w.machineNamed(string(id)), c.Roster.ByID(id); m != nil && entry != nil {
+		w.observer.revoke(m.name)
+		w.checks.OnRevoke(m.name)
+		w.checks.OnRevocation(c.o.checked, entry)
 	}
-	n, err := o.activeNode()
-	if err != nil {
-		return err
-	}
-	if v := n.View(); v.Order != nil && v.Order.Rollout != nil && !n.Status().Quorum.OK {
-		if len(a.intents) == 0 {
-			if err := o.checkIntent(ctx, in); err != nil {
-				return err
-			}
-		}
-		return o.withdraw(ctx, n, in, a)
-	}
-	return o.submitIntent(ctx, in, a)
-}
-
-// withdraw rolls the last rollout back without a quorum. If that rollout is already rolled back, it
-// rolls back the active release.
-func (o *operator) withdraw(ctx context.Context, n *node.Node, in rollout.Intent, a *attempt) error {
-	now := n.View().Effective()
-	r := now.Rollout
-	d := &rollout.Withdrawal{Component: r.Component, Releases: []manifest.Ref{r.Release}, To: cmp.Or(in.To, r.From), Rollouts: now.Rollouts, Reason: in.Reason}
-	if r.Status == order.Reverted {
-		if d.Releases[0] = now.Component(r.Component).Active; in.To.IsZero() || in.To == d.Releases[0] {
-			return nil
-		}
-	}
-	if in.Rollout = r.ID; len(a.intents) == 0 { // otherwise an earlier try has proposed the intent
-		a.intents = [][]byte{o.signIntent(in)}
-	}
-	d.Intent = a.intents[0]
-	if p := o.w.observer.planOf(r.ID); p != nil && p.Release == d.Releases[0] && !p.Settings.IsZero() {
-		d.Settings = []manifest.Ref{p.Settings}
-	}
-	return o.sendWithdrawal(ctx, n, d)
-}
-
-func (o *operator) sendWithdrawal(ctx context.Context, n *node.Node, d *rollout.Withdrawal) error {
-	d.Format, d.Swarm = d.MinFormat(), o.w.swarm
-	o.w.checks.OnWithdraw(d)
-	_, err := n.Withdraw(ctx, d.Seal().Sign(o.key).Encode())
-	return err
 }
 
 // rebootstrap starts the next generation of the swarm.
-func (w *World) rebootstrap(ctx context.Context, o *operator, s *scenario.Genesis) error {
-	n, err := o.activeNode()
-	if err != nil {
-		return err
+func (c *command) rebootstrap(ctx context.Context, s *scenario.Genesis) error {
+	if c.Status.Order == nil {
+		return errNotBootstrapped
 	}
-	v := n.View()
-	if v.Order == nil {
-		return errors.New("the swarm is not bootstrapped yet")
-	}
-	voters := cmp.Or(s.Voters, w.scenario.World.Voters.Count)
-	return n.BeginAnew(ctx, v.Order.Generation, voters)
+	return errorOf(c.Client.BeginAnew(ctx, c.Status.Order.Generation, cmp.Or(s.Voters, c.o.w.scenario.World.Voters.Count)))
 }
 
-// setVoters chooses the voters, like "starling voters set".
-func (w *World) setVoters(ctx context.Context, o *operator, s *scenario.SetVoters) error {
-	n, err := o.activeNode()
-	if err != nil {
-		return err
-	}
-	var q node.VotersRequest
+// setVoters chooses the voters.
+func (c *command) setVoters(ctx context.Context, s *scenario.SetVoters) error {
+	w := c.o.w
+	var ids []member.ID
 	for _, name := range w.pick(s.Pick, w.random("voters").number()) {
-		q.Names = append(q.Names, member.ID(name))
+		if o := w.operatorNamed(name); o != nil && o.lastView() != nil {
+			name = string(o.lastView().ID) // a restored laptop is another member
+		}
+		ids = append(ids, member.ID(name))
 	}
-	if s.Pick != nil && len(q.Names) == 0 {
+	if s.Pick != nil && len(ids) == 0 {
 		return fmt.Errorf("%q selects no machine", s.Pick)
 	}
-	if _, err := n.SetVoters(ctx, q); err != nil {
-		return err
+	change, err := c.SetVoters(ctx, ids)
+	if change != nil {
+		w.checks.OnVotersSet(s.Pick != nil)
 	}
-	w.checks.OnVotersSet(s.Pick != nil)
-	counters := n.View().Genesis.Counters // later commands must have higher counters
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, c := range counters {
-		for _, each := range w.operators {
-			each.intents = max(each.intents, c.Value)
-		}
-	}
-	return nil
+	return err
 }
 
 // inviteLate adds the robots of groups that are marked late.
-func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
+func (w *World) inviteLate(ctx context.Context, by *operator, s *scenario.Invite) error {
+	if _, err := by.activeNode(); err != nil {
+		return err
+	}
 	for _, name := range s.Groups {
 		for g := range w.scenario.Fleet {
 			group := &w.scenario.Fleet[g]
@@ -236,7 +244,7 @@ func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
 				if w.machineNamed(group.Robot(i)) != nil {
 					continue // an earlier attempt added it
 				}
-				if err := w.addRobot(ctx, group, i); err != nil {
+				if err := w.addRobot(ctx, by, group, i); err != nil {
 					return err
 				}
 				time.Sleep(s.Over / time.Duration(group.Count))
@@ -244,41 +252,4 @@ func (w *World) inviteLate(ctx context.Context, s *scenario.Invite) error {
 		}
 	}
 	return nil
-}
-
-// rotate replaces the operator's key, as "starling key rotate operator" does.
-func (o *operator) rotate(ctx context.Context, reason string, stolen bool) error {
-	n, err := o.activeNode()
-	if err == nil && !stolen {
-		err = o.preflight(ctx, func(v *planning.Operator) error { return cmp.Or(v.Swarm().CheckCanRotate(), v.AwaitQuorum(ctx)) })
-	}
-	if err != nil {
-		return err
-	}
-	was := n.View().Trust
-	key := o.w.random("rotated", int(was.Ref().Root)).key()
-	ring := was.Keyring()
-	ring.Replace(envelope.KeyOf(o.key), envelope.KeyOf(key))
-	b, err := trust.Draft(was.Bundle(), trust.Change{Keyring: ring}, o.clock())
-	if err == nil {
-		b, err = trust.CoSign(b, trust.Signers{Owner: o.signers().Owner, Operator: []ed25519.PrivateKey{key}}, o.clock())
-	}
-	if err != nil {
-		return fmt.Errorf("sign a new root: %w", err)
-	}
-	set, err := trust.Open(was.Root(), b, was.Bundle(), time.Time{})
-	hand, none := n.Handover(ctx)
-	if err := errors.Join(err, none); err != nil {
-		return err
-	}
-	s, err := node.NewSuccession(o.w.swarm, hand, node.Successors{Trust: set, Reason: reason, Keys: []ed25519.PrivateKey{key, o.key}, Stolen: stolen})
-	if err != nil {
-		return err
-	}
-	s.Confirm = !stolen
-	if err := n.Succeed(ctx, canonical.Encode(s)); err != nil {
-		return err
-	}
-	o.key, o.cfg.OperatorKey = key, key
-	return n.SetOperatorKey(key)
 }

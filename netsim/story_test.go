@@ -63,7 +63,9 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 				})
 				w.log = slog.New(beforeAnswer{c.kind, func() { applied <- struct{}{}; cutOff() }})
 			})
-			s.first("operator", "step-failed", c.step+": no robot is reachable")
+			if c.step != "rollback" { // it succeeds without a quorum
+				s.first("operator", "step-failed", c.step+": no robot is reachable")
+			}
 			require.Empty(t, s.report.Untold)
 			require.Len(t, applied, 1)
 		})

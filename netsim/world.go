@@ -69,7 +69,7 @@ type World struct {
 	releases        []*release             // oldest first
 	byName          map[string]*machine    // all machines
 	counters        map[string]uint64      // last release counter, by component
-	halts           uint64                 // last counter of a halt token
+	rebuilds        uint64                 // number of releases that were built again
 	freezes         []report.FreezeCommand // oldest first
 	lockHolds       uint64                 // number of faults that have held update locks
 	pending         int                    // see addPending
@@ -128,7 +128,7 @@ func (w *World) release(d manifest.Digest) *release {
 
 // releaseNamed returns the release with the given name in the scenario.
 func (w *World) releaseNamed(name scenario.Ref) (*release, error) {
-	for _, r := range w.built() {
+	for _, r := range slices.Backward(w.built()) { // see command.renumber
 		if r.spec.Ref() == name {
 			return r, nil
 		}

@@ -34,7 +34,7 @@ var wrong = []struct{ name, line, want string }{
 	{"idle link", `world: {links: [^{from: cart-1, to: all}]}`, `this link has no effect: set latency, jitter, rate, queue, loss or mtu`},
 	{"link of truth", `world: {links: [^{from: leader, to: all, loss: 1%}]}`, `the endpoints of a link must be fixed: select them by name, kind or label instead of "leader"`},
 	{"rate", `world: {links: [{from: cart-1, to: all, rate: ^2000}]}`, `"2000" is not a rate: write 2Mbit/s, 250kbit/s or 200KiB/s`},
-	{"operators", `operators: ^[]`, `found 0 operators: expected 1 or 2`},
+	{"operators", `operators: ^[]`, `found 0 operators: expected 1 to 4`},
 	{"operator's name", `operators: [{name: ^leader}]`, `"leader" is a reserved word in selectors: choose another name`},
 	{"two of a name", "operators: [{name: cart-2}]", `4:16: duplicate machine name "cart-2"`},
 	{"base radio", `base: {count: 1, radio: ^bluetooth}`, `"bluetooth": expected lan, wifi, wifi-mesh, tactical, lte, satellite or xbee-900`},
@@ -58,7 +58,7 @@ var wrong = []struct{ name, line, want string }{
 	{"two places", `base: {count: 1, place: ^{at: [0, 0], circle: {center: [0, 0], radius: 1}}}`, `at and circle: a group can have only one kind of placement`},
 	{"point", `operators: [{name: o, at: ^[1]}]`, `expected a point of 2 or 3 numbers, [x, y] or [x, y, z], found 1`},
 
-	{"no action", `story: [^{at: 1m}]`, `the step has no action: expected one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate`},
+	{"no action", `story: [^{at: 1m}]`, `the step has no action: expected one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator`},
 	{"two actions", `story: [{pause: x, halt: ^y}]`, `pause and halt: a step can have only one action`},
 	{"at and after", `story: [{at: 1m, after: ^joined, halt: y}]`, `a step can have "at" or "after", but not both`},
 	{"backwards", `story: [{at: 2m, halt: y}, {at: ^1m, clear: y}]`, `1m is earlier than the previous step, at 2m: steps must be in chronological order`},

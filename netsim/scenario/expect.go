@@ -109,6 +109,9 @@ func Invariants() []Invariant {
 		{"rolled-out-pairs", "a program runs only pairs of release and settings that were rolled out to its robot, or its last good pair; it reaches the active pair if that works, and retries no failed pair because of another rollout", false},
 		{"no-needless-restart", "new settings restart only the programs whose values change", false},
 		{"lock-respected", "no update or change of settings restarts a running program while its update lock is held", false},
+		{"members-agree", "connected members have the same trust metadata, member list and swarm state", true},
+		{"revocation-lasts", "a revoked member stays revoked, and all connected members learn of it", true},
+		{"healthy-can-update", "a swarm that the status calls healthy can be updated", true},
 	}
 }
 

@@ -139,6 +139,9 @@ type Operator struct {
 	// network delays. It covers starting the command, decrypting the key, and the voters' disk
 	// writes.
 	Start time.Duration `yaml:"start" default:"300ms" max:"20s"`
+	// CI makes the operator a CI job with a credential and a release key. Its node runs only during its
+	// steps and their rollouts, and keeps no state.
+	CI bool `yaml:"ci"`
 }
 
 // Start returns the initial position of m.

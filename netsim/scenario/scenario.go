@@ -68,7 +68,7 @@ type Scenario struct {
 	Fleet []Group `yaml:"fleet"`
 	// Base describes the base stations, which vote, seed and relay but run no program.
 	Base Base `yaml:"base"`
-	// Operators lists one or two laptops that hold the keys. The first bootstraps the swarm.
+	// Operators lists up to four laptops or CI jobs. The first bootstraps the swarm.
 	Operators []Operator `yaml:"operators" default:"[{name: operator}]"`
 	// Metrics lists the values that robots measure.
 	Metrics []Metric `yaml:"metrics"`

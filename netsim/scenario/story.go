@@ -22,7 +22,8 @@ type Step struct {
 	// Timeout limits the wait for After, and then the retries. A step with a Timeout is not retried
 	// if it is refused. Zero means no limit.
 	Timeout time.Duration `yaml:"timeout"`
-	// Stolen makes Rotate treat the old key as stolen, so that it waits for no quorum and no rollout.
+	// Stolen makes Rotate or RemoveOperator treat the old key as stolen, so that it waits for no quorum
+	// and no rollout.
 	Stolen bool `yaml:"stolen"`
 
 	Ship     *Ship      `yaml:"ship"`     // publish if needed, and start a rollout
@@ -43,6 +44,11 @@ type Step struct {
 	Genesis  *Genesis   `yaml:"genesis"` // re-bootstrap after the quorum is lost
 	Voters   *SetVoters `yaml:"voters"`  // choose the voters; needs no quorum
 	Rotate   *string    `yaml:"rotate"`  // rotate the operator's key; the text is the reason
+
+	Withdraw       *Ref  `yaml:"withdraw"`        // revoke the owner's signature of a release
+	Backup         *Pick `yaml:"backup"`          // back up one operator's laptop
+	Restore        *Pick `yaml:"restore"`         // lose that laptop, and restore its last backup on a new one
+	RemoveOperator *Pick `yaml:"remove_operator"` // remove one operator's key, and revoke the laptop
 }
 
 // Rollback rolls back to the previous release, or to one of the fallback releases.
@@ -105,7 +111,7 @@ type Ship struct {
 	First    *Pick `yaml:"first"`
 	Together *Pick `yaml:"together"`
 	Only     *Pick `yaml:"only"`
-	// Replace ends the component's open rollout. The robots that run its release become the
+	// Replace ends the component's open rollout, if any. The robots that run its release become the
 	// canaries, unless First is set.
 	Replace bool `yaml:"replace"`
 

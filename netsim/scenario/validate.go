@@ -115,8 +115,10 @@ func (c *checker) sizes() bool {
 	if len(c.s.Releases) == 0 {
 		c.fail("releases", "\"releases\" is missing: list at least the release that the robots start with")
 	}
-	if n := len(c.s.Operators); n < 1 || n > 2 {
-		c.fail("operators", "found %d operators: expected 1 or 2", n)
+	if n := len(c.s.Operators); n < 1 || n > 4 {
+		c.fail("operators", "found %d operators: expected 1 to 4", n)
+	} else if c.s.Operators[0].CI {
+		c.fail("operators[0].ci", "the first operator creates the swarm, so it cannot be a CI job")
 	}
 	return len(c.problems) == before
 }

@@ -1,6 +1,7 @@
 package scenario
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,17 +27,18 @@ func (c *checker) story() {
 		if step.At != nil && step.After != nil {
 			c.fail(path+".after", "a step can have \"at\" or \"after\", but not both")
 		}
-		if step.Stolen && step.Rotate == nil {
-			c.fail(path+".stolen", "\"stolen\" applies only to \"rotate\"")
+		if step.Stolen && step.Rotate == nil && step.RemoveOperator == nil {
+			c.fail(path+".stolen", "\"stolen\" applies only to \"rotate\" and \"remove_operator\"")
 		}
 		if step.By != "" && c.kinds[step.By] != Operators {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate")
+			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator")
 			continue
 		}
 		c.step(path, step, invited)
+		c.operatorsOf(path, step, c.s.Story[:i])
 	}
 	for i := range c.s.Fleet {
 		if g := &c.s.Fleet[i]; g.Late && !invited[g.Name] {
@@ -81,6 +83,8 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		c.ship(path+".ship", step.Ship)
 	case step.Publish != nil && *step.Publish == "":
 		c.fail(path+".publish", "\"publish\" needs a release")
+	case step.Withdraw != nil && *step.Withdraw == "":
+		c.fail(path+".withdraw", "\"withdraw\" needs a release")
 	case step.Skip != nil:
 		c.requirePick(path+".skip", *step.Skip)
 		if !step.Skip.Truth() {
@@ -97,6 +101,33 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		c.labels(path+".label.set", step.Label.Set, true)
 	case step.Invite != nil:
 		c.invite(path+".invite", step.Invite, invited)
+	}
+}
+
+// operatorsOf checks the operator who runs a step, and the operator to whom it applies.
+func (c *checker) operatorsOf(path string, step *Step, earlier []Step) {
+	isJob := func(name string) bool {
+		return slices.ContainsFunc(c.s.Operators, func(o Operator) bool { return o.Name == name && o.CI })
+	}
+	key, _ := step.Action()
+	if isJob(step.By) && step.Ship == nil {
+		c.fail(path+".by", "%s is a CI job, which can only ship", step.By)
+	}
+	who := cmp.Or(step.Backup, step.Restore, step.RemoveOperator)
+	if who == nil {
+		return
+	}
+	switch name, path := who.String(), path+"."+key; {
+	case c.kinds[name] != Operators:
+		c.fail(path, "expected the name of one operator")
+	case step.RemoveOperator != nil:
+		if name == cmp.Or(step.By, c.s.Operators[0].Name) {
+			c.fail(path, "%s cannot remove itself: name another operator in \"by\"", name)
+		}
+	case isJob(name) || cmp.Or(step.By, name) != name:
+		c.fail(path, "%q applies only to the acting operator's own laptop", key)
+	case step.Restore != nil && !slices.ContainsFunc(earlier, func(s Step) bool { return s.Backup != nil && s.Backup.String() == name }):
+		c.fail(path, "no earlier step backs up %s: add \"backup: %[1]s\"", name)
 	}
 }
 

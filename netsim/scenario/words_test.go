@@ -68,7 +68,7 @@ func TestChoose(t *testing.T) {
 		require.NoError(t, p.UnmarshalText([]byte(text)))
 		return p.Choose(draw, s.Who)
 	}
-	require.Equal(t, []string{"north", "south", "base-1", "base-2", "cart-1", "cart-2", "cart-3", "cart-4", "cart-5", "roam-1", "roam-2", "guard-1", "guard-2", "ring-1", "new-1"}, choose("all", 0))
+	require.Equal(t, []string{"north", "south", "job", "base-1", "base-2", "cart-1", "cart-2", "cart-3", "cart-4", "cart-5", "roam-1", "roam-2", "guard-1", "guard-2", "ring-1", "new-1"}, choose("all", 0))
 	require.Equal(t, []string{"cart-2", "guard-1", "guard-2"}, choose("cart-2 group=guard cart-2", 0))
 	require.Equal(t, []string{"cart-1", "cart-3", "cart-4", "cart-5"}, choose("site=hall but cart-2", 0))
 	require.Equal(t, []string{"roam-1", "roam-2", "guard-1", "guard-2"}, choose("model=cart-b", 0))

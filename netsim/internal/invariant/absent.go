@@ -67,7 +67,7 @@ func (c *Checker) checkWaitForAbsent(now time.Duration, o *order.Order) []findin
 func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 	r, p := o.Rollout, plan.plan
 	c.mu.Lock()
-	paused := c.paused[r.ID]
+	paused := c.paused[keyOf(r)]
 	c.mu.Unlock()
 	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
 	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() && !c.windowClosed(o) &&
@@ -81,7 +81,7 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 		core[m] = true
 	}
 	c.mu.Lock()
-	skipped := c.skipped[r.ID]
+	skipped := c.skipped[keyOf(r)]
 	c.mu.Unlock()
 	for _, robot := range c.robots() {
 		v := robot.LastView()

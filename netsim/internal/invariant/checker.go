@@ -19,6 +19,7 @@ const StepInterval = time.Second
 // OnRollout and Core. The other methods are safe for concurrent use.
 type Checker struct {
 	withdrawals withdrawals // guarded by mu
+	revocations revocations // guarded by mu
 
 	cfg  Config
 	live liveness // owned by the goroutine that calls Step
@@ -35,9 +36,9 @@ type Checker struct {
 	leaderships    leaderships
 	histories      map[*Payload]*payloadHistory
 	plans          map[manifest.Digest]*signedPlan // by the digest of the plan's envelope
-	resumed        map[uint64]bool                 // rollouts that an operator has resumed
-	paused         map[uint64]bool                 // rollouts that an operator has paused and not resumed
-	skipped        map[uint64]member.Set           // robots that an operator has skipped, by rollout
+	resumed        map[rolloutKey]bool             // rollouts that an operator has resumed
+	paused         map[rolloutKey]bool             // rollouts that an operator has paused and not resumed
+	skipped        map[rolloutKey]member.Set       // robots that an operator has skipped, by rollout
 	adversaries    map[string]bool                 // machines that were ever compromised
 	harmed         map[string]bool                 // see OnHarm
 	badDisks       map[string]bool                 // see OnBadDisk
@@ -51,11 +52,13 @@ type Checker struct {
 
 // New returns a Checker for a world that has no machines or releases yet.
 func New(cfg Config) *Checker {
+	orders := newOrders()
+	orders.maySplit = cfg.MaySplit
 	return &Checker{
 		cfg: cfg, live: liveness{late: overdueTimer{}, decided: map[string]bool{}, lostLogs: map[seat]bool{}, queried: map[*Machine]uint64{}}, byName: map[string]*Machine{},
-		orders: newOrders(), highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
+		orders: orders, highWatermarks: map[*Machine]highWatermark{}, leaderships: leaderships{},
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
-		resumed: map[uint64]bool{}, paused: map[uint64]bool{}, skipped: map[uint64]member.Set{}, lastAway: map[int]time.Time{},
+		resumed: map[rolloutKey]bool{}, paused: map[rolloutKey]bool{}, skipped: map[rolloutKey]member.Set{}, lastAway: map[int]time.Time{},
 		adversaries: map[string]bool{}, harmed: map[string]bool{}, badDisks: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
 		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{},
 	}

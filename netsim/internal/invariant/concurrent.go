@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 )
 
 // From rollout.ChoiceLevel on, different components can roll out concurrently, but an order
@@ -16,7 +17,7 @@ import (
 
 // mutuallyExclusive reports whether two rollouts must not run concurrently.
 func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
-	return a != b && a.generation == b.generation && (o.Level < rollout.ChoiceLevel || a.component == b.component)
+	return a != b && a.genesis == b.genesis && (o.Level < rollout.ChoiceLevel || a.component == b.component)
 }
 
 // startedDuring reports whether rollout c started while an earlier rollout, given as the argument,
@@ -31,11 +32,8 @@ func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 
 // predecessor returns the latest earlier rollout that must not run concurrently with c, or nil.
 func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHistory) {
-	if o.Level < rollout.ChoiceLevel {
-		return b.rollouts[c.id-1]
-	}
-	for id, x := range b.rollouts {
-		if id < c.id && mutuallyExclusive(o, c, x) && (last == nil || last.id < id) {
+	for _, x := range b.rollouts {
+		if x.id < c.id && mutuallyExclusive(o, c, x) && (last == nil || last.id < x.id) && (o.Level >= rollout.ChoiceLevel || x.id == c.id-1) {
 			last = x
 		}
 	}
@@ -48,13 +46,13 @@ func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHi
 func (b *orders) ended(c *rolloutHistory, o *order.Order) bool {
 	r := c.last.Rollout
 	active := slices.ContainsFunc(o.Components, func(x order.Component) bool { return x.Active.Digest == r.Release.Digest })
-	return b.wasReplaced(c) || r.Status.Final() || active || o.Quarantined(r.Release.Digest) || o.Generation != c.generation || o.Time > b.expires[r.Plan]
+	return b.wasReplaced(c) || r.Status.Final() || active || o.Quarantined(r.Release.Digest) || o.Generation != c.generation || b.discarded(c.position) || o.Time > b.expires[r.Plan]
 }
 
 // wasReplaced reports whether another rollout has replaced c.
 func (b *orders) wasReplaced(c *rolloutHistory) bool {
 	for _, x := range b.rollouts {
-		if x.replaces == c.id && x.generation == c.generation {
+		if x.replaces == c.id && x.genesis == c.position.genesis {
 			return true
 		}
 	}
@@ -64,7 +62,7 @@ func (b *orders) wasReplaced(c *rolloutHistory) bool {
 // underWay returns the rollouts that have not ended as of o, oldest first.
 func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	for _, c := range b.rollouts {
-		if shown := o.Rollout != nil && o.Rollout.ID == c.id; shown && !o.Rollout.Status.Final() || !shown && o.Level >= rollout.ChoiceLevel && !b.ended(c, o) {
+		if shown := o.Rollout != nil && keyOf(o.Rollout) == keyOf(c.last.Rollout); shown && !o.Rollout.Status.Final() || !shown && o.Level >= rollout.ChoiceLevel && !b.ended(c, o) {
 			list = append(list, c)
 		}
 	}
@@ -75,7 +73,7 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
 // There are two such cases. In the first, the robot is pinned to the release. In the second, the
 // release is not quarantined and came from the robot's last completed rollout, or from a later one
-// that expired, was replaced or was ended by a re-bootstrap. Settings count as a release of the
+// that expired, was replaced, or was ended or discarded by a re-bootstrap. Settings count as a release of the
 // rollout that shipped them. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
@@ -93,6 +91,9 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		plan, r := c.plans[x.last.Rollout.Plan], x.last.Rollout
 		if plan == nil || x.component != p.Component && !(p.isSettings() && !plan.plan.Settings.IsZero()) || !plan.eligible.Has(int(v.Self)) {
 			continue
+		}
+		if c.orders.discarded(x.position) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
+			return !o.Quarantined(runs.Digest)
 		}
 		if r.Status == order.Finished {
 			completed = max(completed, x.id)
@@ -112,20 +113,9 @@ func (c *Checker) IsAhead(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	return c.mayKeep(o, p, runs) || slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.last.Rollout.Release == runs })
 }
 
-// Plan returns the plan with the given digest in text form, or nil if OnShip has not seen it.
-func (c *Checker) Plan(digest string) *rollout.Plan {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for d, s := range c.plans {
-		if d.String() == digest {
-			return s.plan
-		}
-	}
-	return nil
-}
-
 // OnSkip records that an operator skips robots in a rollout. Call undo if the swarm refuses.
-func (c *Checker) OnSkip(id uint64, set member.Set) (undo func()) {
+func (c *Checker) OnSkip(r *node.RolloutView, set member.Set) (undo func()) {
+	id := rolloutKey{r.ID, r.Plan}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	added := set.Minus(c.skipped[id])

@@ -40,7 +40,10 @@ func proofOf(v *node.View) *proof {
 
 // highWatermarkOf returns the monotonic counters of a view.
 func highWatermarkOf(v *node.View) highWatermark {
-	h := highWatermark{pointer: v.Pointer(), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
+	h := highWatermark{Position: PositionOf(v), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
+	if v.Order != nil {
+		h.rosterDecided = v.Order.Roster == v.RosterRef
+	}
 	if v.Trust != nil {
 		t := v.Trust.Ref()
 		h.root, h.targets, h.snapshot, h.timestamp = t.Root, t.Targets, t.Snapshot, t.Timestamp
@@ -63,7 +66,12 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if c.badDisks[m.Name] {
 		delete(c.highWatermarks, m)
 	}
-	for _, fall := range c.highWatermarks[m].regressions(now) {
+	list = c.checkRevocationsKept(m, v)
+	floor := c.highWatermarks[m]
+	if c.cfg.MaySplit {
+		floor = floor.afterMerge(now)
+	}
+	for _, fall := range floor.regressions(now) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
 	}
 	if was := c.highWatermarks[m].pointer.Generation; now.pointer.Generation < was {
@@ -76,7 +84,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if p == nil {
 		return list
 	}
-	_, known := c.orders.at[v.Pointer()]
+	_, known := c.orders.at[p.position()]
 	if !known {
 		list = append(list, overLimit(m.Name, sizesOf(v))...)
 	}
@@ -91,14 +99,14 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if plan == nil {
 		return list
 	}
-	c.reachIf(c.orders.predecessor(v.Order, c.orders.rollouts[r.ID]) != nil, "one-active-rollout")
+	c.reachIf(c.orders.predecessor(v.Order, c.orders.rollouts[keyOf(r)]) != nil, "one-active-rollout")
 	c.reachIf(r.Opened.Count() > 0, "same-cohort")
 	c.reachIf(!r.Status.Final() && r.Open.Count() > 0 && (v.Halted || r.Status == order.Held), "stop-stops")
 	var away member.Set
-	if v.Order.Level >= rollout.IntermittentLevel && plan.outsideCohorts(r, c.skipped[r.ID], nil) != "" {
+	if v.Order.Level >= rollout.IntermittentLevel && plan.outsideCohorts(r, c.skipped[keyOf(r)], nil) != "" {
 		away = c.wasAway(plan)
 	}
-	if text := plan.outsideCohorts(r, c.skipped[r.ID], away); text != "" && c.orders.rollouts[r.ID].voters == plan.voters {
+	if text := plan.outsideCohorts(r, c.skipped[keyOf(r)], away); text != "" && c.orders.rollouts[keyOf(r)].voters == plan.voters {
 		list = append(list, newFinding("same-cohort", "%s: %s", m.Name, text))
 	}
 	for _, stage := range over {
@@ -111,16 +119,16 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 // conditions for moving on. The caller holds mu.
 func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Rollout, s stageRecord) []finding {
 	gate, has := gateOf(plan.plan, s.stage)
-	if !has || c.resumed[r.ID] {
+	if !has || c.resumed[keyOf(r)] {
 		return nil // resuming overrides the gate
 	}
 	c.cfg.World.Exercised("gate-first")
 	robots := s.opened
 	if s.stage != order.Soak {
-		robots = robots.Minus(c.orders.rollouts[r.ID].openedBefore(s.stage, s.wave))
+		robots = robots.Minus(c.orders.rollouts[keyOf(r)].openedBefore(s.stage, s.wave))
 	}
-	robots = robots.Minus(c.skipped[r.ID])
-	if s.stage == order.Canary && robots.Count() == 0 && plan.hasSubstitute(c.skipped[r.ID]) {
+	robots = robots.Minus(c.skipped[keyOf(r)])
+	if s.stage == order.Canary && robots.Count() == 0 && plan.hasSubstitute(c.skipped[keyOf(r)]) {
 		return []finding{newFinding("gate-first", "rollout %d passed the canary stage although all canaries were skipped and none was replaced", r.ID)}
 	}
 	var results []robotResult
@@ -151,7 +159,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			justStarted := plan.plan.HoldsOnSilence() && time.Since(robot.StartedAt()) < limitsOf(c.cfg.Profile, 1).order // the leader may still list it as offline
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted,
-				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: deferred || c.orders.rollouts[r.ID].late.Has(i),
+				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: deferred || c.orders.rollouts[keyOf(r)].late.Has(i),
 			})
 		}
 	}
@@ -307,7 +315,7 @@ func (c *Checker) noVoterReachable(m *Machine, v *node.View) string {
 	}
 	for _, voter := range c.reachableVoters(m, v) {
 		u := voter.View()
-		if u == nil || !v.Pointer().Before(u.Pointer()) || c.now()-c.orders.since < ackWindow {
+		if u == nil || !PositionOf(v).Before(PositionOf(u)) || c.now()-c.orders.since < ackWindow {
 			return "" // nil means an adversary, or a voter that has just gone down
 		}
 		best = fmt.Sprintf("the robot is at state %s, but every reachable voter has a newer state", v.Pointer())
@@ -382,7 +390,8 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 }
 
 // OnResume records that an operator resumes a rollout.
-func (c *Checker) OnResume(id uint64) {
+func (c *Checker) OnResume(r *node.RolloutView) {
+	id := rolloutKey{r.ID, r.Plan}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.resumed[id] = true
@@ -390,7 +399,8 @@ func (c *Checker) OnResume(id uint64) {
 }
 
 // OnPause records that an operator pauses a rollout.
-func (c *Checker) OnPause(id uint64) {
+func (c *Checker) OnPause(r *node.RolloutView) {
+	id := rolloutKey{r.ID, r.Plan}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.paused[id] = true

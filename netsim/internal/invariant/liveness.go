@@ -102,7 +102,7 @@ func (c *Checker) checkLeaders() (list []finding) {
 		}
 		if term, leads := l.Leads(); leads {
 			c.mu.Lock()
-			list = append(list, c.leaderships.secondLeader(leaderTerm{v.Genesis.Order.Generation, term}, m.Name)...)
+			list = append(list, c.leaderships.secondLeader(leaderTerm{v.Genesis.Order.Generation, term, v.GenesisRef}, m.Name)...)
 			c.reachIf(len(c.leaderships) > 1, "one-leader")
 			c.mu.Unlock()
 		}
@@ -175,7 +175,7 @@ func (c *Checker) checkSizes() (list []finding) {
 func (c *Checker) honestCore() (core []*Machine) {
 	byHost := map[int]*Machine{}
 	for _, m := range c.machines() {
-		if v := m.View(); v != nil && v.Me() != nil && !c.wasAdversary(m.Name) && !c.cfg.World.Revoked(m.Name) {
+		if v := m.View(); v != nil && v.Me() != nil && !c.wasAdversary(m.Name) && !c.isExcluded(m, v.Me().Key) {
 			byHost[m.Host] = m
 		}
 	}
@@ -223,6 +223,8 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 		return list
 	}
 	list = append(list, c.checkOrderSpread(now, limits)...)
+	list = append(list, c.checkAgreement(now, o, limits)...)
+	list = append(list, c.checkRevocationsSpread(now, limits)...)
 	list = append(list, c.checkConvergence(now, o, limits)...)
 	list = append(list, c.checkVoterCount(now, o, limits)...)
 	list = append(list, c.checkUnhealthyReported(now, o, limits)...)
@@ -235,9 +237,10 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 
 // orderOf returns the newest order that any of the machines has verified, or nil.
 func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
+	var at Position
 	for _, m := range core {
-		if v := m.View(); v != nil && v.Order != nil && (newest == nil || newest.Pointer().Before(v.Order.Pointer())) {
-			newest = v.Order
+		if v := m.View(); at.Before(PositionOf(v)) {
+			newest, at = v.Order, PositionOf(v)
 		}
 	}
 	return newest
@@ -317,7 +320,9 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 	var members []coreMember
 	var want []string
 	for _, m := range c.live.core {
-		want = append(want, m.Name)
+		if v := m.View(); v != nil {
+			want = append(want, string(v.ID))
+		}
 	}
 	slices.Sort(want)
 	for _, m := range c.live.core {

@@ -100,7 +100,7 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 	var rollouts []*order.Rollout
 	for _, o := range append(slices.Clip(c.orders.history), v.Effective()) {
 		if r := o.Rollout; r != nil {
-			rollouts = append(slices.DeleteFunc(rollouts, func(x *order.Rollout) bool { return x.ID == r.ID }), r)
+			rollouts = append(slices.DeleteFunc(rollouts, func(x *order.Rollout) bool { return x.ID == r.ID && x.Plan == r.Plan }), r)
 		}
 		all := append(c.offersOf(o, rollouts, v.Self), pinned...)
 		if active := c.release(activeIn(o, p.Component).Digest); active != nil && !active.fits(p.Robot.Model) {

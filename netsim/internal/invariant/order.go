@@ -13,9 +13,9 @@ import (
 
 // orders is the union of all orders that any node has verified.
 type orders struct {
-	at       map[order.Pointer]decided
-	genesis  map[uint32]generationStart // by generation
-	rollouts map[uint64]*rolloutHistory // by ID
+	at       map[Position]decided
+	genesis  map[manifest.Digest]generationStart
+	rollouts map[rolloutKey]*rolloutHistory
 	active   map[manifest.Digest]bool
 	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
 	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
@@ -23,6 +23,8 @@ type orders struct {
 	history  []*order.Order // oldest first
 	newest   *order.Order
 	since    time.Duration // when newest was first seen
+	position Position      // of newest
+	maySplit bool          // see Config
 }
 
 // decided is what was certified at one index, and the first machine that was seen with it.
@@ -31,17 +33,13 @@ type decided struct {
 	who          string
 }
 
-type generationStart struct {
-	digest manifest.Digest
-	who    string
-}
-
 // A rolloutHistory is what the orders have shown of one rollout.
 type rolloutHistory struct {
 	id         uint64
 	component  string
 	replaces   uint64 // the rollout that it replaced, or 0
 	generation uint32
+	genesis    manifest.Digest // of the generation in which it started
 	start      uint64
 	voters     uint32 // electorate version of the first order that contained it
 	// unfinished is the highest index at which the rollout had not ended.
@@ -52,6 +50,7 @@ type rolloutHistory struct {
 	late       member.Set    // the robots of batches in the final soak
 	stages     []stageRecord // oldest first
 	last       *order.Order
+	position   Position // of last
 }
 
 // A stageRecord identifies one stage of a rollout, and holds the robots of all batches up to and
@@ -64,7 +63,7 @@ type stageRecord struct {
 
 func newOrders() *orders {
 	return &orders{
-		at: map[order.Pointer]decided{}, genesis: map[uint32]generationStart{}, rollouts: map[uint64]*rolloutHistory{},
+		at: map[Position]decided{}, genesis: map[manifest.Digest]generationStart{}, rollouts: map[rolloutKey]*rolloutHistory{},
 		active: map[manifest.Digest]bool{}, expires: map[manifest.Digest]int64{}, replaces: map[manifest.Digest]uint64{},
 		links: checkedLinks{},
 	}
@@ -160,7 +159,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	if c := p.newest.Certificate; c != nil {
 		d.state = c.Statement.State
 	}
-	was, known := b.at[at]
+	was, known := b.at[p.position()]
 	switch {
 	case known && was.order != d.order:
 		findings = append(findings, newFinding("one-order", "two different swarm states at %s: %s has state %s, but %s has %s", at, was.who, was.order.Short(), who, d.order.Short()))
@@ -169,7 +168,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	case known:
 		return nil, nil
 	}
-	b.at[at] = d
+	b.at[p.position()] = d
 	i := len(b.history)
 	for i > 0 && at.Before(b.history[i-1].Pointer()) {
 		i--
@@ -182,51 +181,53 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	for _, c := range o.Components {
 		b.active[c.Active.Digest] = true
 	}
-	if b.newest == nil || b.newest.Pointer().Before(at) {
-		b.newest, b.since = o, now
+	if b.position.Before(p.position()) {
+		b.newest, b.since, b.position = o, now, p.position()
 	}
 	if o.Rollout == nil {
 		return findings, nil
 	}
-	more, over := b.checkRollout(o)
-	if c := b.rollouts[o.Rollout.ID]; o.Rollout.Batch > c.batch {
+	more, over := b.checkRollout(o, p.position())
+	if c := b.rollouts[keyOf(o.Rollout)]; o.Rollout.Batch > c.batch {
 		c.batch, c.openedAt = o.Rollout.Batch, now
 	}
 	return append(findings, more...), over
 }
 
-// checkGenesis checks that all nodes have the same genesis for a generation.
-func (b *orders) checkGenesis(who string, p *proof) []finding {
-	g := p.newest.Order.Generation
-	was, known := b.genesis[g]
-	if !known {
-		b.genesis[g] = generationStart{p.digest, who}
+// checkGenesis records a genesis. Only operators who are apart may start one generation twice.
+func (b *orders) checkGenesis(who string, p *proof) (list []finding) {
+	if _, known := b.genesis[p.digest]; known {
 		return nil
 	}
-	if was.digest != p.digest {
-		return []finding{newFinding("one-generation", "generation %d has two bootstraps: %s on %s and %s on %s", g, was.digest.Short(), was.who, p.digest.Short(), who)}
+	g := p.newest.Order.Generation
+	for digest, was := range b.genesis {
+		if was.at.pointer.Generation == g && (g == 1 || !b.maySplit) {
+			list = append(list, newFinding("one-generation", "generation %d has two bootstraps: %s on %s and %s on %s", g, digest.Short(), was.who, p.digest.Short(), who))
+		}
 	}
-	return nil
+	b.genesis[p.digest] = generationStart{p.position(), p.genesis.After, who}
+	return list
 }
 
 // checkRollout records the rollout in order o. Some pairs of rollouts must not run concurrently,
 // and it checks that this rollout does not overlap the other rollout of such a pair. Two rollouts
 // overlap if the earlier rollout is still unfinished at the log index just before the later rollout
 // starts, or at any higher index.
-func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageRecord) {
+func (b *orders) checkRollout(o *order.Order, at Position) (findings []finding, over []stageRecord) {
 	r := o.Rollout
-	c := b.rollouts[r.ID]
+	c := b.rollouts[keyOf(r)]
 	if c == nil {
-		c = &rolloutHistory{id: r.ID, component: r.Component, replaces: b.replaces[r.Plan], generation: o.Generation, start: r.Start, voters: o.Electorate.Version}
+		c = &rolloutHistory{id: r.ID, component: r.Component, replaces: b.replaces[r.Plan], generation: o.Generation, genesis: at.genesis, start: r.Start, voters: o.Electorate.Version}
 		if was := b.predecessor(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.ended(was, o) && c.replaces != was.id {
 			findings = append(findings, newFinding("one-active-rollout", "rollout %d appears in state %s, but rollout %d has not ended (it was %s in state %s)", r.ID, o.Pointer(), was.id, was.last.Rollout.Status, was.last.Pointer()))
 		}
-		b.rollouts[r.ID] = c
+		b.rollouts[keyOf(r)] = c
 	}
-	if !r.Status.Final() {
+	if !r.Status.Final() && at.genesis == c.genesis {
 		c.unfinished = max(c.unfinished, o.Index)
 	}
-	for id, other := range b.rollouts {
+	for _, other := range b.rollouts {
+		id := other.id
 		if !mutuallyExclusive(o, c, other) {
 			continue
 		}
@@ -241,9 +242,13 @@ func (b *orders) checkRollout(o *order.Order) (findings []finding, over []stageR
 	if r.Stage == order.Soak {
 		c.late = c.late.Union(r.Open)
 	}
-	if c.last == nil || c.last.Pointer().Before(o.Pointer()) {
+	if c.position.Before(at) {
+		if at.genesis != c.position.genesis && b.discarded(c.position) { // the rollout may repeat stages
+			c.stages = slices.DeleteFunc(c.stages, func(s stageRecord) bool { return s.stage > r.Stage || s.stage == r.Stage && s.wave >= r.Wave })
+			c.stages = append(c.stages, stageRecord{r.Stage, r.Wave, r.Opened})
+		}
 		over = c.enterStage(r)
-		c.last = o
+		c.last, c.position = o, at
 	}
 	return findings, over
 }
@@ -278,10 +283,23 @@ func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set 
 
 // A highWatermark holds the counters that must never decrease on a machine, even across restarts.
 type highWatermark struct {
-	pointer             order.Pointer
+	Position
+	rosterDecided       bool // the order names the roster
 	roster, halt        uint64
 	root, targets       uint64
 	snapshot, timestamp uint64
+}
+
+// afterMerge returns h without the counters that may be lower in the winner of two histories.
+func (h highWatermark) afterMerge(now highWatermark) highWatermark {
+	if h.genesis != now.genesis || !h.rosterDecided {
+		h.roster = 0
+	}
+	if now.root > h.root {
+		h.targets = 0
+	}
+	h.snapshot, h.timestamp = 0, 0
+	return h
 }
 
 // regressions compares the current counters, given as now, with the earlier counters in h. It
@@ -293,7 +311,7 @@ func (h highWatermark) regressions(now highWatermark) []string {
 			list = append(list, fmt.Sprintf("%s decreased from %d to %d", what, from, to))
 		}
 	}
-	if now.pointer.Before(h.pointer) {
+	if now.Before(h.Position) {
 		list = append(list, fmt.Sprintf("the swarm state regressed from %s to %s", h.pointer, now.pointer))
 	}
 	fell("member list version", h.roster, now.roster)
@@ -309,6 +327,7 @@ func (h highWatermark) regressions(now highWatermark) []string {
 type leaderTerm struct {
 	generation uint32
 	term       uint64
+	genesis    manifest.Digest
 }
 
 // leaderships maps each term to its leader.

@@ -196,6 +196,6 @@ func TestStagesPass(t *testing.T) {
 	require.Equal(t, order.Canary, over[0].stage)
 	require.Equal(t, 2, over[0].opened.Count(), "both canaries")
 	require.Empty(t, see(6, order.Canary, 0, 7, 8), "somebody who is behind shows nothing new")
-	require.Equal(t, []int{7, 8}, b.rollouts[1].openedBefore(order.Wave, 1).All())
+	require.Equal(t, []int{7, 8}, b.rollouts[keyOf(b.newest.Rollout)].openedBefore(order.Wave, 1).All())
 	require.Len(t, see(9, order.Wave, 2, 7, 8, 9, 10), 1, "wave 1 is over")
 }

@@ -114,9 +114,9 @@ func (c *Checker) onlyOtherRolloutsSinceFailure(m *Machine, releases []manifest.
 	if last == 0 || c.harmed[m.Name] || c.orders.newest.Rollouts == last {
 		return false
 	}
-	for id, x := range c.orders.rollouts {
+	for _, x := range c.orders.rollouts {
 		r := x.last.Rollout
-		if s := c.plans[r.Plan]; id > last && (s == nil || slices.Contains(releases, r.Release) || slices.Contains(releases, s.plan.Settings)) {
+		if s := c.plans[r.Plan]; x.id > last && (s == nil || slices.Contains(releases, r.Release) || slices.Contains(releases, s.plan.Settings)) {
 			return false
 		}
 	}

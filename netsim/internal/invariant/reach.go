@@ -61,7 +61,7 @@ func (c *Checker) noteReachableFrom(r *Machine, now time.Duration) {
 		return
 	}
 	for _, voter := range c.reachableVoters(r, v) {
-		if u := voter.View(); u == nil || !v.Pointer().Before(u.Pointer()) {
+		if u := voter.View(); u == nil || !PositionOf(v).Before(PositionOf(u)) {
 			c.voterReachable[r] = now
 		}
 	}

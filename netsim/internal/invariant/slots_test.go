@@ -76,11 +76,11 @@ func TestBytesOf(t *testing.T) {
 
 func TestLeaderships(t *testing.T) {
 	l := leaderships{}
-	require.Empty(t, l.secondLeader(leaderTerm{1, 4}, "a"))
-	require.Empty(t, l.secondLeader(leaderTerm{1, 4}, "a"))
-	require.Empty(t, l.secondLeader(leaderTerm{1, 5}, "b"))
-	require.Empty(t, l.secondLeader(leaderTerm{2, 4}, "b"), "a generation counts anew")
-	require.Equal(t, []string{"one-leader"}, names(l.secondLeader(leaderTerm{1, 4}, "b")))
+	require.Empty(t, l.secondLeader(leaderTerm{generation: 1, term: 4}, "a"))
+	require.Empty(t, l.secondLeader(leaderTerm{generation: 1, term: 4}, "a"))
+	require.Empty(t, l.secondLeader(leaderTerm{generation: 1, term: 5}, "b"))
+	require.Empty(t, l.secondLeader(leaderTerm{generation: 2, term: 4}, "b"), "a generation counts anew")
+	require.Equal(t, []string{"one-leader"}, names(l.secondLeader(leaderTerm{generation: 1, term: 4}, "b")))
 }
 
 func TestCaps(t *testing.T) {

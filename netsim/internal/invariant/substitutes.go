@@ -71,11 +71,11 @@ func (p *signedPlan) withoutSubstitutes(stage order.Stage, extra, vacant member.
 func (c *Checker) tooManyCanaries(o *order.Order, robot member.Index) string {
 	r := o.Rollout
 	p := c.plans[r.Plan]
-	if p == nil || o.Level < rollout.IntermittentLevel || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[r.ID].voters != p.voters {
+	if p == nil || o.Level < rollout.IntermittentLevel || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[keyOf(r)].voters != p.voters {
 		return ""
 	}
 	p.tested = p.tested.With(int(robot))
-	if n, limit := p.tested.Minus(c.skipped[r.ID]).Count(), p.cohorts[0].Count(); n > limit {
+	if n, limit := p.tested.Minus(c.skipped[keyOf(r)]).Count(), p.cohorts[0].Count(); n > limit {
 		return fmt.Sprintf("%d robots have activated the release in the canary stage of rollout %d, but the plan has %d canaries", n, r.ID, limit)
 	}
 	return ""

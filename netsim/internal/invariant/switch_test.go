@@ -78,7 +78,7 @@ func TestOutside(t *testing.T) {
 }
 
 func TestHeightFalls(t *testing.T) {
-	high := highWatermark{pointer: order.Pointer{Generation: 2, Index: 7}, roster: 3, halt: 2, root: 1, targets: 4, snapshot: 5, timestamp: 6}
+	high := highWatermark{Position: Position{pointer: order.Pointer{Generation: 2, Index: 7}}, roster: 3, halt: 2, root: 1, targets: 4, snapshot: 5, timestamp: 6}
 	require.Empty(t, high.regressions(high))
 	for name, change := range map[string]func(h *highWatermark){
 		"the swarm state regressed from g2/7 to g1/9": func(h *highWatermark) { h.pointer = order.Pointer{Generation: 1, Index: 9} },

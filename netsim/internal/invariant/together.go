@@ -35,7 +35,7 @@ func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open tim
 			}
 		}
 	}
-	return others, c.orders.rollouts[r.ID].openedAt
+	return others, c.orders.rollouts[keyOf(r)].openedAt
 }
 
 // outOfStep checks the first switch in a group of robots that must switch together. Until half the

@@ -31,6 +31,8 @@ type Config struct {
 	Voters  int       // number of voters that the scenario requests
 	// MinHealthy and HealthyDeadline are the nodes' settings for a trial that has no plan.
 	MinHealthy, HealthyDeadline time.Duration
+	// MaySplit means that several machines sign documents, so that histories can split and merge.
+	MaySplit bool
 }
 
 // World provides swarm-wide facts and receives violations.

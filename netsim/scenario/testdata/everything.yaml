@@ -37,6 +37,7 @@ base: {count: 2, per_site: true, range: 900, place: {at: [3, 3]}}
 operators:
   - {name: north, radio: lte, range: 5, down: 50Mbit/s, start: 1s, at: [1, 2]}
   - {name: south, site: home}
+  - {name: job, ci: true}
 metrics: [{name: path_error_m, usual: 0.12, spread: 5%, noise: 20%, every: 30s}, {name: speed_mps}]
 releases:
   - {version: "1.0", size: 2097152, installed: true, variants: [{model: cart-a, size: 3MiB, behaviour: ok}, {model: cart-b, behaviour: slow-leak 5m}]}
@@ -105,6 +106,10 @@ story:
   - {genesis: {voters: 4}}
   - {voters: {pick: base}}
   - {rotate: yearly, stolen: true, timeout: 60s}
+  - {withdraw: "1.2"}
+  - {backup: south}
+  - {restore: south}
+  - {remove_operator: job}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
   - {from: 0s, for: 1m, partition: {groups: [leader, cart-1 cart-2]}}

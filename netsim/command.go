@@ -1,0 +1,165 @@
+package netsim
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+	planning "github.com/starling-swarm/starling/node/operator"
+)
+
+// A command is one run of the starling command on an operator's machine. It uses package operator and
+// the API of that machine's node, as the real command does.
+type command struct {
+	*planning.Operator
+	o     *operator
+	node  *node.Node
+	step  *attempt
+	asked time.Time // when planning began
+}
+
+// run connects a command to the operator's node and calls do.
+func (o *operator) run(ctx context.Context, a *attempt, do func(*command) error) error {
+	n, err := o.activeNode()
+	if err != nil {
+		return err
+	}
+	c := &command{o: o, node: n, step: a, asked: time.Now()}
+	l := &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}
+	server := &http.Server{Handler: c.observe(api.New(n, api.Options{}).Handler()), ReadHeaderTimeout: commandTimeout}
+	exact.As(o.number, func() {
+		go server.Serve(l) //nolint:errcheck // it always ends with http.ErrServerClosed
+	})
+	defer server.Close() //nolint:errcheck // closing a pipe cannot fail
+	client := api.DialFunc(o.name, l.dial)
+	defer client.Close()
+	if c.Operator, err = planning.Connect(ctx, client, planning.StaticKey(o.key)); err != nil {
+		return err
+	}
+	return do(c)
+}
+
+// observe reports the documents that the command has signed to the invariant checker, before the node
+// receives them.
+func (c *command) observe(next http.Handler) http.Handler {
+	observers := map[string]func([]byte) error{"/v1/decisions": c.onDecision, "/v1/withdrawals": c.onWithdrawal}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if on := observers[r.URL.Path]; on != nil && r.Method == http.MethodPost {
+			body, err := io.ReadAll(r.Body)
+			if err == nil {
+				exact.As(0, func() { err = on(body) })
+			}
+			if err != nil {
+				c.o.w.truth.note(c.o.name, "step-failed", "the simulator cannot read the request %s: %v", r.URL.Path, err)
+			}
+			r.Body = io.NopCloser(bytes.NewReader(body))
+		}
+		next.ServeHTTP(w, r)
+	})
+}
+
+// ownKey returns the key set that verifies the command's signatures.
+func (c *command) ownKey() envelope.Keys {
+	return envelope.Keys{Keys: []envelope.Key{envelope.KeyOf(c.o.key)}, Threshold: 1}
+}
+
+func (c *command) onWithdrawal(body []byte) error {
+	d, err := rollout.OpenWithdrawal(body, c.o.w.swarm, c.ownKey())
+	if err == nil {
+		c.o.w.checks.OnWithdraw(d)
+	}
+	return err
+}
+
+func (c *command) onDecision(body []byte) error {
+	d, err := rollout.DecodeDecision(body)
+	switch {
+	case err != nil:
+		return err
+	case d.Kind == rollout.KindStart:
+		return c.onStart(d.Start)
+	case d.Kind == rollout.KindIntent:
+		if c.step.unconfirmed == nil && c.step.onSigned != nil {
+			c.step.onSigned()
+		}
+		c.step.unconfirmed = d
+	}
+	return nil
+}
+
+func (c *command) onStart(s *rollout.Start) error {
+	w, v := c.o.w, c.node.View()
+	p, sealed, err := rollout.OpenPlan(s.Plan, w.swarm, c.ownKey())
+	if err != nil {
+		return err
+	}
+	r := w.release(p.Release.Digest)
+	w.checks.OnShip(p, sealed.Digest(), r.Release, v)
+	w.noteShipped(r)
+	w.observer.shipped(p, sealed.Digest(), c.asked.Sub(Start))
+	c.step.proposes(sealed.Digest(), v.Order)
+	return nil
+}
+
+// once calls submit, which signs one intent. If an earlier try has signed it but got no response, once
+// resends that intent instead, which the swarm recognizes by its counter. onSigned may be nil.
+func (c *command) once(ctx context.Context, onSigned func(), submit func() error) (err error) {
+	a := c.step
+	if a.onSigned = onSigned; a.unconfirmed == nil {
+		err = submit()
+	} else if _, err = c.Propose(ctx, a.unconfirmed); errors.Is(err, rollout.ErrSeen) {
+		err = nil
+	}
+	if err == nil || isRefusal(err) {
+		a.unconfirmed = nil
+	}
+	return err
+}
+
+// isRefusal reports whether a command was rejected, so that it has no effect.
+func isRefusal(err error) bool {
+	return err != nil && slices.Contains([]api.Code{api.Refused, api.Usage}, api.ProblemOf(err).Code)
+}
+
+// A pipeListener accepts connections from within the process. A real socket would not work in virtual
+// time.
+type pipeListener struct {
+	conns  chan net.Conn
+	closed chan struct{}
+}
+
+func (l *pipeListener) dial(context.Context, string, string) (net.Conn, error) {
+	client, server := net.Pipe()
+	select {
+	case l.conns <- server:
+		return client, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Accept() (net.Conn, error) {
+	select {
+	case c := <-l.conns:
+		return c, nil
+	case <-l.closed:
+		return nil, net.ErrClosed
+	}
+}
+
+func (l *pipeListener) Close() error {
+	close(l.closed) // http.Server closes a listener once
+	return nil
+}
+
+func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }

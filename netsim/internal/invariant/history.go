@@ -1,0 +1,77 @@
+package invariant
+
+import (
+	"bytes"
+	"cmp"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+)
+
+// Operators who are apart can start generations from the same state. Generation numbers, log indexes and
+// rollout IDs then repeat, so the types in this file identify orders and rollouts.
+
+// A Position ranks an order among the orders of all histories. The zero value precedes all orders.
+type Position struct {
+	pointer order.Pointer
+	time    int64 // of the genesis
+	genesis manifest.Digest
+}
+
+// PositionOf returns the position of the order in a view, which may be nil.
+func PositionOf(v *node.View) Position {
+	if v == nil || v.Order == nil || v.Genesis == nil {
+		return Position{}
+	}
+	return Position{v.Pointer(), v.Genesis.Order.Time, v.GenesisRef}
+}
+
+func (p *proof) position() Position {
+	return Position{p.newest.Order.Pointer(), p.genesis.Order.Time, p.digest}
+}
+
+// Before reports whether a member at p must adopt the order at q.
+func (p Position) Before(q Position) bool {
+	return cmp.Or(cmp.Compare(p.pointer.Generation, q.pointer.Generation), cmp.Compare(p.time, q.time),
+		bytes.Compare(p.genesis[:], q.genesis[:]), cmp.Compare(p.pointer.Index, q.pointer.Index)) < 0
+}
+
+// A rolloutKey identifies a rollout in all histories.
+type rolloutKey struct {
+	id   uint64
+	plan string
+}
+
+func keyOf(r *order.Rollout) rolloutKey { return rolloutKey{r.ID, r.Plan.String()} }
+
+// A generationStart is a genesis, and the first machine that was seen with it.
+type generationStart struct {
+	at    Position
+	after order.Pointer // the newest order that its signer had
+	who   string
+}
+
+// discarded reports whether a later genesis was signed without knowledge of the order at p.
+func (b *orders) discarded(p Position) bool {
+	for digest, g := range b.genesis {
+		if digest != p.genesis && p.Before(g.at) && g.after.Before(p.pointer) {
+			return true
+		}
+	}
+	return false
+}
+
+// OnReinstall records that a machine has lost its state, and is now the given member.
+func (c *Checker) OnReinstall(m *Machine, id member.ID) {
+	c.registry.Lock()
+	c.byName[string(id)] = m
+	c.registry.Unlock()
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.highWatermarks, m)
+	for _, r := range c.revocations.all {
+		delete(r.knownTo, m)
+	}
+}

@@ -1,0 +1,116 @@
+package netsim
+
+import (
+	"context"
+	"crypto/ed25519"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/scenario"
+	planning "github.com/starling-swarm/starling/node/operator"
+)
+
+// This file has the steps that an owner signs. Every laptop holds the owner's key.
+
+// changeKeys signs a change and applies it. newKeys are the operator keys that it gives to this laptop.
+func (c *command) changeKeys(ctx context.Context, change trust.Change, stolen bool, newKeys ...ed25519.PrivateKey) (*planning.KeyChangeEffects, error) {
+	k := &planning.KeyChange{Operator: c.Operator, Keyring: change.Keyring, Withdraw: change.Withdraw, Stolen: stolen}
+	if me := c.node.View().Me(); me != nil {
+		k.OwnNode = me.Key
+	}
+	if _, err := k.Check(); err != nil {
+		return nil, err
+	}
+	now := c.o.clock()
+	draft, err := trust.Draft(c.Trust.Bundle(), change, now)
+	if err == nil {
+		draft, err = trust.CoSign(draft, trust.Signers{Owner: c.o.signers().Owner}, now)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("sign the change: %w", err)
+	}
+	return k.Apply(ctx, draft, append(newKeys, c.o.key), now)
+}
+
+// keyring returns the swarm's keys. The first change records the founder as the holder of its keys.
+func (c *command) keyring() trust.Keyring {
+	k := c.Trust.Keyring()
+	if founder := c.o.w.scenario.Operators[0].Name; len(k.Holders) == 0 {
+		k.Holders[k.Owner.Keys[0]], k.Holders[k.Operator[0]] = founder, founder
+	}
+	return k
+}
+
+// accept authorizes the keys of another operator, like "starling operator accept" for a laptop and
+// "starling operator credential" for a CI job.
+func (c *command) accept(ctx context.Context, o *operator) error {
+	k, key := c.keyring(), envelope.KeyOf(o.key)
+	roles := k.Delegated()
+	switch {
+	case slices.Contains(k.Operator, key):
+		return nil
+	case o.isJob():
+		if err := c.EnrollJob(ctx, o.name, envelope.KeyOf(o.jobMemberKey())); err != nil {
+			return err
+		}
+		release := envelope.KeyOf(o.releaseKey)
+		roles, k.Release, k.Holders[release] = []*envelope.Keys{&k.Roles.Plan}, append(k.Release, release), o.name
+	case c.Roster.ByID(member.ID(o.name)) == nil:
+		return fmt.Errorf("%s has not joined yet", o.name)
+	}
+	for _, role := range roles {
+		role.Keys = append(role.Keys, key)
+	}
+	k.Operator, k.Holders[key] = append(k.Operator, key), o.name
+	return errorOf(c.changeKeys(ctx, trust.Change{Keyring: k}, false))
+}
+
+// rotate replaces the operator's key, like "starling key rotate operator".
+func (c *command) rotate(ctx context.Context, stolen bool) error {
+	o, k := c.o, c.keyring()
+	key := o.w.random("rotated", envelope.KeyOf(o.key)).key()
+	if !slices.Contains(k.Operator, envelope.KeyOf(key)) { // otherwise an earlier try has taken effect
+		k.Replace(envelope.KeyOf(o.key), envelope.KeyOf(key))
+		if _, err := c.changeKeys(ctx, trust.Change{Keyring: k}, stolen, key); err != nil {
+			return err
+		}
+	}
+	o.key, o.cfg.OperatorKey = key, key
+	return errorOf(c.Client.SetOperatorKey(ctx, key))
+}
+
+// removeOperator removes the operator key of a person or a CI job, like "starling operator rm".
+func (c *command) removeOperator(ctx context.Context, name string, stolen bool) error {
+	k := c.keyring()
+	held := func(key envelope.Key) bool { return k.Holders[key] == name }
+	for _, role := range k.Delegated() {
+		role.Keys = slices.DeleteFunc(role.Keys, held)
+	}
+	k.Operator = slices.DeleteFunc(k.Operator, held)
+	effects, err := c.changeKeys(ctx, trust.Change{Keyring: k}, stolen)
+	if err != nil {
+		return err
+	}
+	c.o.w.checks.OnOperatorRemoved(c.o.w.machineNamed(name).checked, c.node.View())
+	for _, id := range effects.Revoked {
+		c.noteRevoked(member.ID(id))
+	}
+	return nil
+}
+
+// withdraw revokes the signature of a release, like "starling release withdraw".
+func (c *command) withdraw(ctx context.Context, name scenario.Ref) error {
+	if r, err := c.o.w.releaseNamed(name); err == nil && c.Trust.Withdrawn(r.Digest()) {
+		return nil
+	}
+	l, err := c.FindRelease(name.Split())
+	if err != nil {
+		return err
+	}
+	change := c.Trust.Withdrawal([]trust.Listed{l}, false)
+	change.Keyring = c.keyring()
+	return errorOf(c.changeKeys(ctx, change, false))
+}
