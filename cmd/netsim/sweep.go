@@ -28,7 +28,7 @@ func sweepCommand() *cobra.Command {
 	var seeds, parallel int
 	var lasts time.Duration
 	var save string
-	var asJSON, generated bool
+	var asJSON, generated, apart bool
 	shrinkFor := 5 * time.Minute
 	cmd := &cobra.Command{
 		Use:   "sweep [SCENARIO...]",
@@ -57,7 +57,7 @@ sweep. To run a sweep in parts, give each part its own range of seeds.`,
 			if err := validateSweepFlags(seeds, lasts, first); err != nil {
 				return err
 			}
-			if err := validateGenerateFlags(generated, args, cmd.Flags().Changed("shrink-for"), shrinkFor); err != nil {
+			if err := validateGenerateFlags(generated, apart, args, cmd.Flags().Changed("shrink-for"), shrinkFor); err != nil {
 				return err
 			}
 			list, err := selectScenarios(args, cmd.ErrOrStderr())
@@ -91,7 +91,7 @@ sweep. To run a sweep in parts, give each part its own range of seeds.`,
 			}
 			w.p.warn(e.inexact)
 			if generated {
-				w.generator, w.save = &generator{coverage: generate.NewCoverage(), shrinkFor: shrinkFor}, cmp.Or(save, failuresDir)
+				w.generator, w.save = &generator{coverage: generate.NewCoverage(), shrinkFor: shrinkFor, apart: apart}, cmp.Or(save, failuresDir)
 				list = []source{{name: generatedName}}
 				err = w.runGenerated(ctx, first, seeds)
 			} else {
@@ -117,6 +117,7 @@ sweep. To run a sweep in parts, give each part its own range of seeds.`,
 	f.BoolVar(&asJSON, "json", false, "print the result as JSON at the end")
 	f.StringVar(&save, "save", "", "save failed scenarios in this `directory`")
 	f.BoolVar(&generated, "generate", false, "run a random scenario for each seed")
+	f.BoolVar(&apart, "apart", false, "with --generate: draw only scenarios in which two or three operators work apart")
 	f.Var((*human.Flag)(&shrinkFor), "shrink-for", "with --generate: shrink each failure for at most this much real time; 0 disables shrinking")
 	return cmd
 }

@@ -25,13 +25,16 @@ const (
 type generator struct {
 	coverage  *generate.Coverage // guarded by sweep.mu during a round
 	shrinkFor time.Duration
+	apart     bool // --apart
 }
 
 // validateGenerateFlags returns a usage error if the arguments and flags do not fit --generate.
-func validateGenerateFlags(generated bool, args []string, shrinks bool, shrinkFor time.Duration) error {
+func validateGenerateFlags(generated, apart bool, args []string, shrinks bool, shrinkFor time.Duration) error {
 	switch {
 	case generated && len(args) > 0:
 		return usagef("--generate draws its own scenarios: remove %s", args[0])
+	case apart && !generated:
+		return usagef("--apart requires --generate")
 	case shrinks && !generated:
 		return usagef("--shrink-for requires --generate; to shrink another scenario, run: netsim shrink")
 	case shrinkFor < 0:
@@ -46,7 +49,11 @@ func (w *sweep) runGenerated(ctx context.Context, first uint64, seeds int) error
 		var round []source
 		for ; len(round) < roundSeeds && (seeds == 0 || done < seeds); done++ {
 			seed := first + uint64(done)
-			s, err := generate.Scenario(seed, w.generator.coverage.Steer(seed)...)
+			features := []string{generate.Apart}
+			if !w.generator.apart {
+				features = w.generator.coverage.Steer(seed)
+			}
+			s, err := generate.Scenario(seed, features...)
 			if err != nil {
 				return err
 			}

@@ -45,6 +45,9 @@ var invariantFeatures = map[string]string{
 	"rolled-out-pairs":            "pair",
 	"no-needless-restart":         "settings tugs",
 	"lock-respected":              "settings fault:hold_lock",
+	"members-agree":               Apart,
+	"revocation-lasts":            Apart,
+	"healthy-can-update":          Apart,
 }
 
 // guardFeatures lists the product's guards that a run can observe, and the features that trigger them.

@@ -39,6 +39,10 @@ func write(seed, attempt uint64, features []string) string {
 	d.line("name: generated")
 	d.line(fmt.Sprintf("about: Generated from seed %d.", seed))
 	d.line(fmt.Sprintf("seed: %d", seed))
+	if slices.Contains(features, Apart) || len(features) == 0 && d.has(Apart, 10) { // it ignores most features
+		d.apart()
+		return d.text.String()
+	}
 	d.world()
 	d.releases()
 	d.story()

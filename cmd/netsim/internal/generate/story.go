@@ -30,7 +30,7 @@ func (d *draft) hasStep(key string) bool {
 	return slices.ContainsFunc(d.enabled(steps), func(o option) bool { return o.feature == key })
 }
 
-// stepFeature returns the feature that produces a step, or "" if every scenario has the step.
+// stepFeature returns the features that produce a step, or "" if every scenario has the step.
 func stepFeature(key string) string {
 	switch key {
 	case "ship":
@@ -39,6 +39,11 @@ func stepFeature(key string) string {
 		return "halt"
 	case "return":
 		return "leave"
+	case "backup":
+		key = "restore"
+	}
+	if slices.Contains(apartSteps, key) {
+		return Apart + " " + key
 	}
 	return key
 }
@@ -123,10 +128,4 @@ func (d *draft) ship(start string, s ship) {
 	d.step(start + ", ship: {version: $release" + always + s.keys + d.keys(planKeys...) + "}")
 }
 
-func (d *draft) step(template string) {
-	step := d.expand(template + "$by")
-	if strings.Contains(step, "revoke:") { // members pull unpublished rosters from the first laptop
-		step = strings.TrimSuffix(step, ", by: second")
-	}
-	d.line("  - {" + step + ", timeout: $timeout}")
-}
+func (d *draft) step(template string) { d.line("  - {" + template + "$by, timeout: $timeout}") }
