@@ -139,3 +139,17 @@ func TestKeyRotationKeepsAnUnrecordedRollback(t *testing.T) {
 	require.True(t, s.op.View().Order.Quarantined(bad.Digest))
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 }
+
+func TestVotingLaptopWarnsAboutAnImageThatNoMemberHas(t *testing.T) {
+	t.Parallel()
+	s := shelfSwarm(t)
+	s.kill(s.robots[1])
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	b, err := trust.AddRelease(s.op.View().Trust.Bundle(), rel, s.signers(), time.Now())
+	require.NoError(t, err)
+	PUBLISH
+	s.wait("the release is published", func() bool { return s.op.View().Order.Trust.Digest == b.Digest() })
+	s.rollOut(rel)
+	s.wait("the laptop warns", func() bool { return strings.Contains(baseWarning(s.op), "needed by r01, r02") })
+}

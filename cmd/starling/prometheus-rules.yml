@@ -355,7 +355,7 @@ groups:
         expr: max by (swarm, member, name) (starling_condition{code="base_incomplete"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A base station cannot download a current release, because its disk is full or no online member has the image."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A base station or voting laptop cannot download a current release, because its disk is full or no online member has the image."
           next: "Free disk space, switch on the laptop that shipped the release, or run starling release import FILE.star on the base station."
       - alert: StarlingImageAdded
         expr: max by (swarm, member, name) (starling_condition{code="image_added"} * on (job, instance) group_left (swarm) starling_node_info)

@@ -118,7 +118,7 @@ type Departure struct {
 	Missing []string `json:"missing"`
 }
 
-// A MirroredImage is an image that a base station keeps for the robots.
+// A MirroredImage is an image that a base station or a voting laptop keeps for the robots.
 type MirroredImage struct {
 	Release ReleaseName `json:"release"`
 	// Variant is empty, and Bytes is 0, until the release's document has been downloaded.

@@ -470,7 +470,7 @@ var Conditions = []Condition{
 	},
 	{
 		Code: "base_incomplete", Rule: "node", Severity: Warning, For: linger,
-		Cause:  "A base station cannot download a current release, because its disk is full or no online member has the image.",
+		Cause:  "A base station or voting laptop cannot download a current release, because its disk is full or no online member has the image.",
 		Remedy: "Free disk space, switch on the laptop that shipped the release, or run `starling release import FILE.star` on the base station.",
 		warn:   warnMirror,
 	},

@@ -286,16 +286,20 @@ func (sn *Snapshot) reportGrace(i member.Index) time.Duration {
 	return firstReportGrace
 }
 
-// warnMirror warns on a base station about the most urgent image that it cannot download. An image that
-// no robot needs may well be lost, so it causes a warning only if the disk is full.
+// warnMirror warns about the most urgent image that a base station or a voting laptop cannot download.
+// An image that no robot needs may well be lost, so it causes a warning only if the disk is full.
 func warnMirror(c *localCheck) {
 	i := slices.IndexFunc(c.machine.Mirrored, func(x model.MirroredImage) bool { return x.Needed && x.Problem != "" || x.DiskFull })
 	if i < 0 {
 		return
 	}
 	x, next := c.machine.Mirrored[i], "switch on the laptop that shipped the release, or run: starling release import FILE.star"
+	self := "base station"
+	if c.OperatorNode {
+		self, next = "laptop", "switch on a robot that has the release, or run: starling release import FILE.star"
+	}
 	if x.DiskFull {
 		next = "free space on the disk that holds " + c.machine.Dir + ", or " + reduceReserveHint
 	}
-	c.warn(true, "base_incomplete", next, "this base station cannot download %s: %s", model.DescribeImage(&x.Release, x.Variant), x.Problem)
+	c.warn(true, "base_incomplete", next, "this %s cannot download %s: %s", self, model.DescribeImage(&x.Release, x.Variant), x.Problem)
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -35,8 +36,8 @@ type Config struct {
 	Log       *slog.Logger
 }
 
-// A Mirror downloads the images of the current releases into the cache, if this node is a base station.
-// It is safe for concurrent use.
+// A Mirror downloads the images of the current releases into the cache, if this node is a base station
+// or a laptop that votes. It is safe for concurrent use.
 type Mirror struct {
 	Config
 	replan chan struct{}    // capacity 1; a release document has arrived
@@ -68,7 +69,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		v := m.Cluster.View()
 		var wanted []target
 		var again <-chan time.Time // health reports and concurrent rollouts change without a new view
-		if m.isBase(v) {
+		if m.isBase(v) || m.Cluster.OperatorNode && v.IsVoter() {
 			wanted, again = m.targets(v), time.After(m.Cluster.Timing.Pull)
 		}
 		if !slices.Equal(wanted, current) {
@@ -133,15 +134,32 @@ func (m *Mirror) ahead(t *task) (wait bool, bytes int64) {
 	return wait, bytes
 }
 
-// View returns the state of each image, most urgent first. It is empty unless this node is a base
-// station.
+// View returns the state of each image, most urgent first. A laptop lists only the images that it
+// lacks and that a robot has yet to install.
 func (m *Mirror) View() (out []model.MirroredImage) {
 	m.mu.Lock()
-	defer m.mu.Unlock()
+	var tasks []task
 	for _, t := range m.tasks {
+		tasks = append(tasks, task{target: t.target, state: t.state})
+	}
+	m.mu.Unlock()
+	for _, t := range tasks {
 		x := model.MirroredImage{Release: *model.ReleaseByRef(t.component, t.release), Variant: t.variant, Bytes: t.bytes, Needed: t.needed, Progress: 1000}
 		if !m.Images.Cache.Complete(t.image) {
 			x.Progress, x.Problem, x.DiskFull = t.progress, t.problem, t.diskFull
+		}
+		if m.Cluster.OperatorNode {
+			if x.Progress == 1000 || !x.Needed {
+				continue
+			}
+			if rel := m.Cluster.Releases.Get(t.release.Digest); rel != nil {
+				waiting := m.waitingRobots(m.Cluster.View(), t.target, rel)
+				if len(waiting) == 0 {
+					continue
+				} else if x.Problem != "" {
+					x.Problem += " (needed by " + human.JoinFirst(waiting, model.MaxNamed, ", ") + ")"
+				}
+			}
 		}
 		out = append(out, x)
 	}

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -58,6 +60,7 @@ func (t *task) run(ctx context.Context) {
 		longest = neededBackoff * timing.Pull
 	}
 	for backoff, first := timing.Retry, true; ; first = false {
+		tried := t.m.Cluster.Reachable(t.m.Cluster.View())
 		err := t.sync(ctx)
 		if ctx.Err() != nil {
 			return
@@ -82,11 +85,32 @@ func (t *task) run(ctx context.Context) {
 		if !async.Sleep(ctx, timing.Retry) {
 			return
 		}
+		if !t.pause(ctx, delay-timing.Retry, err != nil && t.m.Cluster.OperatorNode, tried) {
+			return
+		}
+	}
+}
+
+// pause waits for the next attempt, and reports false if ctx has ended. With watch, it also ends when a
+// member outside tried is online, because a robot on a shelf is only on for a short time.
+func (t *task) pause(ctx context.Context, delay time.Duration, watch bool, tried []envelope.Key) bool {
+	c, end := t.m.Cluster, time.After(delay)
+	for {
+		var check <-chan time.Time
+		if watch && !c.IsLarge(c.View()) {
+			if slices.ContainsFunc(c.Reachable(c.View()), func(k envelope.Key) bool { return !slices.Contains(tried, k) }) {
+				return true
+			}
+			check = time.After(c.Timing.Retry)
+		}
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-t.retry:
-		case <-time.After(delay - timing.Retry):
+			return true
+		case <-end:
+			return true
+		case <-check:
 		}
 	}
 }

@@ -204,7 +204,9 @@ func (ad *Service) recordFixed(v *verified.View, g *order.Genesis, fixed bool) (
 // requestedVoters resolves the names of a VotersRequest, sorted by index.
 func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, names []member.ID) (seats []order.Voter, err error) {
 	if len(names) == 0 {
-		names = automaticVoters(v, members)
+		if names = automaticVoters(v, members); len(names) == 0 {
+			return nil, fmt.Errorf("%w: no member that can vote is online; switch on a robot or base station that accepts connections", model.ErrRequest)
+		}
 	}
 	for _, name := range names {
 		m := v.Roster.ByID(name)
@@ -217,10 +219,8 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
 		case slices.ContainsFunc(seats, func(s order.Voter) bool { return s.Member == m.Index }):
 			why = "it is named twice"
-		case m.NoVote || cluster.IsSpare(m):
-			why = "it has joined without the right to vote; name another member"
-		case members[m.Index].Relayed:
-			why = "it is behind NAT or on a metered link; name a member that accepts connections, such as a base station"
+		default:
+			why = whyNoVoter(m, members)
 		}
 		if why != "" {
 			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", model.ErrRequest, m.ID, why)
@@ -234,16 +234,30 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 	return seats, nil
 }
 
+// whyNoVoter returns the reason why an operator cannot make m a voter, or "". Further operators' laptops
+// join with NoVote, which only keeps the voters from choosing them.
+func whyNoVoter(m *member.Member, members map[member.Index]gossip.Member) string {
+	switch {
+	case m == nil || cluster.IsJob(m) || m.NoVote && m.Role != member.Operator:
+		return "it has joined without the right to vote; name another member"
+	case cluster.IsSpare(m):
+		return "it is a spare; a restored laptop can vote after it has reached another member"
+	case members[m.Index].Relayed:
+		return "it is behind NAT or on a metered link; name a member that accepts connections, such as a base station"
+	}
+	return ""
+}
+
 // automaticVoters returns the first voters under automatic choice: the base stations and robots that
 // are online, in that order. Two voters would tolerate no failure, so this node joins them. It also
 // votes if no other member can.
 func automaticVoters(v *verified.View, members map[member.Index]gossip.Member) (names []member.ID) {
-	seats := founders(v, members, member.MaxMembers)
+	seats := slices.DeleteFunc(founders(v, members, member.MaxMembers), func(s order.Voter) bool { return whyNoVoter(v.Roster.At(s.Member), members) != "" })
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return cmp.Compare(v.Roster.At(b.Member).Role, v.Roster.At(a.Member).Role) })
 	for _, s := range seats[:min(len(seats), electorate.InitialVoters)] {
 		names = append(names, v.Roster.At(s.Member).ID)
 	}
-	if len(names) == 0 || len(names) == 2 && !members[v.Self].Relayed {
+	if (len(names) == 0 || len(names) == 2) && whyNoVoter(v.Me(), members) == "" {
 		names = append(names, v.ID)
 	}
 	return names

@@ -20,7 +20,7 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 		return fmt.Errorf("member %d is not in the member list, or has a different key", in.Member)
 	case why == becauseLost && *remove != in.Member && s.Fixed():
 		return errFixed
-	case m.NoVote || n.NoVote:
+	case (m.NoVote || n.NoVote) && !(m.Role == member.Operator && s.State.Electorate.Has(in.Member)): // an operator has chosen that laptop
 		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
 		return fmt.Errorf("the Raft server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)

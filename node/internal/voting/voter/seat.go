@@ -82,7 +82,7 @@ func (vt *Voter) seatStatus(v *verified.View, generation uint32) electorate.Resp
 		return a
 	}
 	relayed := vt.isRelayed(v) // see the documentation of package electorate
-	a.Ready = !me.NoVote && !relayed && v.Alarm == "" && !vt.Cluster.Leaving.Load()
+	a.Ready = (!me.NoVote || v.IsVoter()) && !relayed && v.Alarm == "" && !vt.Cluster.Leaving.Load()
 	if s := vt.Serving.Load(); s != nil && !relayed {
 		a.Server = *s
 	}

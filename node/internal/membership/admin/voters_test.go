@@ -1,0 +1,21 @@
+package admin
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
+	for spare, allowed := range map[string]bool{"": true, "yes": false, cluster.SpareCI: false} {
+		laptop := member.Member{ID: "ana", Role: member.Operator, NoVote: true, Labels: map[string]string{cluster.SpareLabel: spare}}
+		v := &verified.View{ID: laptop.ID, Roster: &member.Roster{Members: []member.Member{laptop}}}
+		_, err := requestedVoters(v, nil, []member.ID{Laptop})
+		require.Equal(t, allowed, err == nil, "spare=%s: %v", spare, err)
+		require.Equal(t, allowed, len(automaticVoters(v, nil)) == 1, "spare=%s", spare)
+	}
+}
