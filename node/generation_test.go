@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -11,9 +12,11 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 // shelfSwarm returns a swarm whose laptop is the only voter, and whose robots r01 and r02 run 1.0.0.
@@ -146,10 +149,28 @@ func TestVotingLaptopWarnsAboutAnImageThatNoMemberHas(t *testing.T) {
 	s.kill(s.robots[1])
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)
-	b, err := trust.AddRelease(s.op.View().Trust.Bundle(), rel, s.signers(), time.Now())
+	b, err := trust.Publish(s.op.View().Trust.Bundle(), []*manifest.Release{rel}, s.signers(), time.Now())
 	require.NoError(t, err)
-	PUBLISH
+	require.NoError(t, s.op.cluster.Keeper.OfferLocal(s.ctx, &join.MetaReply{Trust: b.Encode()}))
 	s.wait("the release is published", func() bool { return s.op.View().Order.Trust.Digest == b.Digest() })
 	s.rollOut(rel)
 	s.wait("the laptop warns", func() bool { return strings.Contains(baseWarning(s.op), "needed by r01, r02") })
+}
+
+func TestLeaderRefusesAStartWithAFalseListOfRobots(t *testing.T) {
+	t.Parallel()
+	s := shelfSwarm(t)
+	star := filepath.Join(s.dir, "1.1.0.star")
+	rel := s.build("1.1.0", star)
+	s.publish(rel, star)
+	v := s.op.cluster.View()
+	p := s.plan(v.Order.Component("app").Active, rel.Ref())
+	x, err := rollout.NewExtract(p, rel, v.Roster, v.RosterRef, v.Trust.Ref().Digest)
+	require.NoError(t, err)
+	x.Keys[0] ^= 1
+	plan := p.Seal().Sign(s.operator)
+	in := rollout.Intent{Format: rollout.IntentFormat, Swarm: v.Swarm, Counter: uint64(time.Now().UnixNano()), Verb: rollout.VerbStart, Plan: plan.Digest(), Extract: x.Digest()}
+	start := &rollout.Start{Intent: in.Seal().Sign(s.operator).Encode(), Plan: plan.Encode(), Release: rel.Encode(), Extract: x}
+	require.ErrorIs(t, s.op.Propose(s.ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: start}), ErrProposal)
+	s.rollOut(rel)
 }

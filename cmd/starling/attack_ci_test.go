@@ -245,7 +245,7 @@ func (t *thief) decrypt(ctx context.Context) (err error) {
 	return err
 }
 
-// stall starts a rollout of maps3.star with a false list of robots. The voters never sign the result.
+// stall starts a rollout of maps3.star with a false list of robots. The voters would never sign the result.
 func (t *thief) stall(ctx context.Context) error {
 	b, err := bundle.Open(t.ts.MkAbs("maps3.star"))
 	t.ts.Check(err)

@@ -237,7 +237,27 @@ func TestGolden(t *testing.T) {
 
 	g = golden(t, 7, intermittentLog)
 	require.Equal(t, order.Finished, g.state.Rollout.Status)
+
+	g = golden(t, 8, apartLog)
+	require.Equal(t, "1.1", g.state.component("app").Active.Version)
 }
+
+// apartLog builds a level 8 log, in which an outdated rollback arrives before and after a current one.
+func apartLog(t *testing.T) *rig {
+	g := newRig(t, 10, 4, 1)
+	g.at(ApartLevel)
+	one, two := g.installed("app", "1.0", 1), g.installed("app", "1.1", 2)
+	outdated := g.withdrawal(two, one)
+	three := g.installed("app", "1.2", 3)
+	require.True(t, outdated.Settled(g.state.Order()))
+	require.ErrorIs(t, g.record(outdated, nil), ErrStale)
+	require.NoError(t, g.record(g.withdrawal(three, two), nil))
+	require.True(t, outdated.Settled(g.state.Order()))
+	require.ErrorIs(t, g.record(outdated, nil), ErrStale)
+	return g
+}
+
+func TestOutdatedWithdrawalNeverBlocksTheRollbackTarget(t *testing.T) { apartLog(t) }
 
 // intermittentLog builds a level 7 log. It covers a replaced canary, an interrupted trial, soak time
 // from earlier boots, a wave that waits for offline robots, and robots in storage. It then covers

@@ -34,6 +34,8 @@ const (
 	RecoveryLevel = 5
 	// IntermittentLevel is the feature level with the rules for fleets that are mostly switched off.
 	IntermittentLevel = 7
+	// ApartLevel is the feature level with the rules for operators who act on outdated knowledge.
+	ApartLevel = 8
 	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
 	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10

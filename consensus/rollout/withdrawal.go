@@ -90,18 +90,32 @@ func (w *Withdrawal) Lists(d manifest.Digest) bool {
 }
 
 // Settled reports whether a certified order makes w unnecessary, because the order blocks the
-// release or no longer leads any robot to it.
+// release or no longer leads any robot to it, or because w is Overtaken.
 func (w *Withdrawal) Settled(o *order.Order) bool {
 	release, c, r := w.Releases[0], o.Component(w.Component), o.Rollout
 	switch {
 	case o.Rollouts < w.Rollouts:
 		return false
-	case c == nil || o.Quarantined(release.Digest):
+	case c == nil || o.Quarantined(release.Digest) || w.Overtaken(o):
 		return true
 	case r != nil && r.Release.Digest == release.Digest: // a release that no robot received is not blocked
 		return r.Status == order.RollingOff || r.Status == order.Reverted
 	}
 	return release.Counter < c.Active.Counter && (o.Level < IntermittentLevel || c.Previous.Digest != release.Digest)
+}
+
+// Overtaken reports whether w has no effect, because a rollout that the operator did not know has made a
+// newer release active. The withdrawn release is then the rollback target, and must not be blocked. The
+// same holds once the swarm has rolled back to it, which leaves no previous release.
+func (w *Withdrawal) Overtaken(o *order.Order) bool {
+	release, c := w.Releases[0], o.Component(w.Component)
+	switch {
+	case c == nil || o.Rollouts <= w.Rollouts || c.Active == w.To || o.Quarantined(release.Digest):
+		return false
+	case w.Lists(c.Active.Digest):
+		return c.Previous.IsZero() && !w.To.IsZero()
+	}
+	return c.Active.Counter > release.Counter
 }
 
 // Amend returns o as it will be once the voters have recorded w. It does not modify o. The argument
@@ -181,6 +195,8 @@ func (s *State) recordWithdrawal(w *Withdrawal, active []byte) error {
 		return fmt.Errorf("%w: %s was rolled out again after this rollback", ErrReplay, release)
 	case s.quarantined(release.Digest):
 		return fmt.Errorf("%w: %s is blocked: %w", ErrReplay, release, ErrSeen)
+	case s.Level >= ApartLevel && w.Overtaken(s.Order()):
+		return fmt.Errorf("%w: a later rollout has replaced %s", ErrStale, release)
 	}
 	earlier, why := s.Clone(), legacy.CommandReason(cause.RolloutRolledBack, w.Reason)
 	for _, r := range w.Releases {

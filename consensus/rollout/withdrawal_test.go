@@ -26,7 +26,7 @@ func (g *rig) record(w *Withdrawal, active []byte) error {
 		return err
 	}
 	predicted, after := w.Amend(before, active), g.state.Order()
-	require.False(g.t, w.Settled(before))
+	require.Equal(g.t, w.Overtaken(before), w.Settled(before))
 	require.True(g.t, w.Settled(after))
 	require.Equal(g.t, after.Components, predicted.Components)
 	require.ElementsMatch(g.t, after.Quarantine, predicted.Quarantine)

@@ -1,9 +1,11 @@
 package voter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -104,7 +106,10 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		}
 	}
 	d.Time = vt.Cluster.View().Now().Unix()
-	err := r.Propose(ctx, d)
+	err := vt.checkProposal(r.State(), d)
+	if err == nil {
+		err = r.Propose(ctx, d)
+	}
 	var elsewhere consensus.ErrNotLeader
 	switch {
 	case err == nil:
@@ -119,6 +124,40 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		a.Text = human.Clip(err.Error(), 1<<10)
 	}
 	return a
+}
+
+// checkProposal makes the checks that Apply cannot make, before d enters the log. The voters would
+// never sign the result of a false start, and the log cannot be undone. A final refusal wraps
+// consensus.ErrRefused.
+func (vt *Voter) checkProposal(s *rollout.State, d *rollout.Decision) (err error) {
+	v, next := vt.Cluster.View(), s.Clone()
+	switch d.Kind {
+	case rollout.KindStart:
+		var p *rollout.Plan
+		if p, _, err = rollout.OpenPlan(d.Start.Plan, s.Swarm, s.Roles.Plan); err == nil {
+			err = vt.checkStart(v, &rollout.Rollout{Plan: *p, Extract: d.Start.Extract})
+		}
+		if err != nil { // the error of Apply is more precise, for example for a stale plan
+			err = cmp.Or(next.Apply(s.Index+1, d), err)
+		}
+	case rollout.KindIntent:
+		if next.Apply(s.Index+1, d) != nil {
+			return nil // the log decides
+		}
+		for _, c := range next.Components {
+			if v.Withdrawn(c.Active.Digest) && !slices.Contains(s.Components, c) {
+				err = fmt.Errorf("%w: the rollback would activate %s %s, which was withdrawn", rollout.ErrForbidden, c.Name, c.Active.Version)
+			}
+		}
+	case rollout.KindWithdraw: // Apply makes this check from rollout.ApartLevel on
+		if w, invalid := rollout.OpenWithdrawal(d.Withdrawal, s.Swarm, s.Roles.Plan); invalid == nil && w.Overtaken(s.Order()) {
+			err = fmt.Errorf("%w: a later rollout has replaced %s", rollout.ErrStale, w.Releases[0])
+		}
+	}
+	if err == nil || errors.Is(err, consensus.ErrNotHere) {
+		return err
+	}
+	return fmt.Errorf("%w: %w", consensus.ErrRefused, err)
 }
 
 // fetchPublished downloads the trust metadata and the roster that a publish decision refers to from

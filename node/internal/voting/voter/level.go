@@ -51,6 +51,7 @@ var levelFeatures = map[uint]string{
 	5: "waves that wait for busy robots, immediate updates of deferred robots once they are ready, and rollbacks that respect --needs and --replace",
 	6: "update windows in plans, and stages that wait for the update windows of their robots",
 	7: "rollouts that use the robots that are online, and voters and selections that outlast robots that are switched off",
+	8: "protection against rollbacks from a laptop that has missed a newer release",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all
