@@ -74,3 +74,21 @@ func lastWord(ts *testscript.TestScript, _ bool, args []string) {
 	_, err = v.Client.Succeed(ctx, s)
 	ts.Check(err)
 }
+
+// stateless implements the script command "stateless KEYFILE SOCKET". It re-bootstraps the swarm as an
+// older command does, without the voters' state.
+func stateless(ts *testscript.TestScript, _ bool, args []string) {
+	key, _, err := trust.OpenKey([]byte(ts.ReadFile(args[0])), []byte(ts.Getenv("STARLING_PASSPHRASE")))
+	ts.Check(err)
+	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	defer cancel()
+	v := &operator.Operator{Client: api.Dial(ts.MkAbs(args[1]))}
+	defer v.Client.Close()
+	ts.Check(v.Refresh(ctx))
+	hand, err := v.Client.Handover(ctx)
+	ts.Check(err)
+	s, err := node.NewSuccession(v.Status.Swarm, hand, node.Successors{Trust: v.Trust, Keys: []ed25519.PrivateKey{key}})
+	ts.Check(err)
+	_, err = v.Client.Succeed(ctx, s)
+	ts.Check(err)
+}

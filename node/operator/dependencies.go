@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -250,6 +251,10 @@ type withdrawal struct {
 	to        manifest.Ref
 	settings  []manifest.Ref // the releases of the fleet configuration that are rolled back with it
 	partial   bool           // it also removes the releases of completed partial rollouts
+	newer     []manifest.Ref // see aboveActive; set if the target is the active release
+	// byName sends the voters a rollout.Withdrawal instead of an intent. An intent relies on their
+	// record of earlier rollouts, which a re-bootstrap may have lost.
+	byName bool
 }
 
 // breaks reports whether the release r of another component needs a release that w removes. It
@@ -302,7 +307,7 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 		if c.Name == w.component || c.Active == nil || v.Swarm().OpenRollout(c.Name) != nil {
 			continue
 		}
-		kept := aboveActive(all, c.Name, c.Active.Ref()) // from a partial, replaced or expired rollout
+		kept := cmp.Or(aboveActive(all, c.Name, c.Active.Ref())...) // from a partial, replaced or expired rollout
 		if r := (&node.ReleaseName{Version: kept.Version, Counter: kept.Counter, Digest: kept.Digest}); !kept.IsZero() && !v.isBlocked(kept.Digest) && w.breaks(ctx, v, r) {
 			return refuse(c.Name, r, fmt.Sprintf("%s--to %s/%s", first, c.Name, c.Active.Version))
 		}

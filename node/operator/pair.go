@@ -125,3 +125,15 @@ func (v *Operator) carriedSettings(ctx context.Context, w withdrawal) (settings 
 	}
 	return settings, to, nil
 }
+
+// checkRestoredSettings returns an error if the rollback w must not make the given settings active.
+func (v *Operator) checkRestoredSettings(w withdrawal, restored manifest.Ref) error {
+	if v.Trust.Withdrawn(restored.Digest) || !restored.IsZero() && v.isBlocked(restored.Digest) {
+		return problem(api.Refused, fmt.Sprintf("apply settings that suit both releases (starling config apply), then run: starling rollback --to %s/%s", w.component, w.to.Version),
+			"cannot roll back: the rollback would restore %s, which is withdrawn or blocked", fleetconfig.DescribeVersion(restored.Version))
+	}
+	if r := v.Swarm().SettingsRollout(); r != nil && v.Status.Quorum.OK {
+		return problem(api.Refused, fmt.Sprintf("starling rollback %d", r.ID), "this would also roll back settings that rollout %d builds on; roll back rollout %[1]d first", r.ID)
+	}
+	return nil
+}

@@ -97,7 +97,8 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		return nil, problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
 	}
 	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: legacy.OperatorText(q.Reason)}
-	comp, what, goal := r.Component, r.Release.Version, r.From.String()
+	target := v.defaultTarget(r)
+	comp, what, goal := r.Component, r.Release.Version, target.String()
 	if to != "" {
 		comp = cmp.Or(q.Component, r.Component)
 		l, err := v.FindRelease(comp, to)
@@ -108,21 +109,29 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	}
 	// With a target version, the rollback applies to the active release, whichever rollout
 	// installed it.
-	beyond := r.StatusValue() == order.Reverted || comp != r.Component
 	was := v.Swarm().Active(comp)
-	if beyond && in.To == was {
+	toActive := to != "" && in.To == was
+	installedActive := toActive && r.StatusValue() == order.Finished && r.Release.Digest == was.Digest
+	beyond := r.StatusValue() == order.Reverted || comp != r.Component || installedActive
+	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, target.Ref()), byName: installedActive}
+	if toActive && !beyond && in.To != r.From.Ref() { // the voters accept no other named target than From
+		in.To = manifest.Ref{}
+	}
+	if toActive && (beyond || r.Final) {
 		all, err := v.Client.Nodes(ctx)
 		if err != nil {
 			return nil, err
 		}
-		if was = aboveActive(all, comp, was); was.IsZero() || v.Status.Order.Level < rollout.ChoiceLevel {
+		switch w.newer = aboveActive(all, comp, was); {
+		case !beyond:
+		case len(w.newer) == 0 || v.Status.Order.Level < rollout.ChoiceLevel:
 			return nil, problem(api.Refused, "starling status", "%s %s is already the active release", comp, in.To.Version)
-		}
-		if v.Status.Rollout == nil {
-			return nil, rebootstrapError(all, comp, was)
+		case (v.Status.Rollout == nil || installedActive) && !v.recordsWithdrawals():
+			return nil, rebootstrapError(all, comp, w.newer[0])
+		default:
+			was = w.newer[0]
 		}
 	}
-	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, r.From.Ref())}
 	if v.Trust.Withdrawn(w.to.Digest) {
 		return nil, withdrawnError(comp, w.to.Version)
 	}
@@ -144,6 +153,12 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if w.settings, restored, err = v.carriedSettings(ctx, w); err != nil {
 		return nil, err
 	} else if len(w.settings) > 0 {
+		if restored != v.Swarm().Active(fleetconfig.Component) {
+			if err := v.checkRestoredSettings(w, restored); err != nil {
+				return nil, err
+			}
+			w.byName = w.byName || v.Status.Order.Generation > 1
+		}
 		v.notify("This also rolls back %s, which was rolled out with the release", fleetconfig.DescribeVersion(w.settings[0].Version))
 		v.warnRestoredSecrets(ctx, w.settings[0], restored)
 	}
@@ -153,6 +168,9 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 	}
 	delivery, err := v.submitRollback(ctx, in, w)
+	if err == nil && delivery == nil {
+		err = v.blockNewer(ctx, w, in.Reason)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -206,22 +224,38 @@ func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error
 		r.ID, r.Component, &r.Release, last.ID, last.Component, &last.Release)
 }
 
-// aboveActive looks for releases of a component that are newer than the active release and that
-// some robot runs. It returns the newest of them, or the zero value if there is none. Such a
-// release remains after a partial or replaced rollout.
-func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newest manifest.Ref) {
+// defaultTarget returns the release to which a rollback of r leads. That is r.From, unless another
+// operator has rolled r.From back while r was open.
+func (v *Operator) defaultTarget(r *node.RolloutView) *node.ReleaseName {
+	for _, c := range v.Status.Components {
+		if c.Name != r.Component || r.From == nil || !v.isBlocked(r.From.Digest) {
+			continue
+		}
+		if c.Active.Ref().Digest == r.Release.Digest {
+			return cmp.Or(c.Previous, r.From)
+		}
+		return c.Active
+	}
+	return r.From
+}
+
+// aboveActive returns the releases of a component that are newer than the active release and that
+// some robot runs, newest first. They remain after a partial, replaced or discarded rollout.
+func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newer []manifest.Ref) {
 	for i := range all.Nodes {
 		for _, rep := range all.Nodes[i].Reports {
-			if r := rep.Running.Ref(); rep.Component == component && r.Counter > max(active.Counter, newest.Counter) {
-				newest = r
+			if r := rep.Running.Ref(); rep.Component == component && r.Counter > active.Counter && !slices.Contains(newer, r) {
+				newer = append(newer, r)
 			}
 		}
 	}
-	return newest
+	slices.SortStableFunc(newer, func(a, b manifest.Ref) int { return cmp.Compare(b.Counter, a.Counter) })
+	return newer
 }
 
 // rebootstrapError returns the error for rolling back a release that robots installed before the
-// swarm was re-bootstrapped. The voters can block a release only if they know its rollout.
+// swarm was re-bootstrapped. Below rollout.IntermittentLevel, the voters can block a release only if
+// they know its rollout.
 func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) error {
 	var names []string
 	for i := range all.Nodes {

@@ -20,9 +20,9 @@ func TestAboveTheActiveRelease(t *testing.T) {
 	}
 	active := manifest.Ref{Counter: 5}
 	all := &node.Nodes{Nodes: []node.NodeView{runs("app", 5), runs("app", 4), runs("maps", 9), {Reports: []node.ReportView{{Component: "app"}}}}}
-	require.True(t, aboveActive(all, "app", active).IsZero())
+	require.Empty(t, aboveActive(all, "app", active))
 	all.Nodes = append(all.Nodes, runs("app", 7), runs("app", 6))
-	require.EqualValues(t, 7, aboveActive(all, "app", active).Counter)
+	require.EqualValues(t, 7, aboveActive(all, "app", active)[0].Counter)
 }
 
 // After another component's rollout, an ended rollout must be rolled back by naming the target

@@ -26,6 +26,56 @@ func (v *Operator) hasWithdrawals() bool {
 	return v.Status.Order != nil && v.Status.Order.BuildLevel >= rollout.IntermittentLevel
 }
 
+// recordsWithdrawals reports whether the voters accept a rollout.Withdrawal.
+func (v *Operator) recordsWithdrawals() bool {
+	return v.hasWithdrawals() && v.Status.Order.Level >= rollout.IntermittentLevel
+}
+
+// blockNewer blocks the releases in w.newer by name, because their rollouts may belong to a history
+// that a re-bootstrap has discarded.
+func (v *Operator) blockNewer(ctx context.Context, w withdrawal, reason string) error {
+	if len(w.newer) == 0 || !v.recordsWithdrawals() || v.Status.Order.Generation == 1 {
+		return nil
+	}
+	all, err := v.Client.Rollouts(ctx)
+	if err != nil {
+		return err
+	}
+	for _, r := range w.newer {
+		d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{r}, To: w.to, Rollouts: all.Started, Reason: reason, Settings: w.settings}
+		if err := v.proposeWithdrawal(ctx, d); err != nil && api.ProblemOf(err).Code != api.Refused { // refused if it is blocked already
+			return err
+		}
+	}
+	return nil
+}
+
+// proposeWithdrawal signs d and sends it to the voters.
+func (v *Operator) proposeWithdrawal(ctx context.Context, d *rollout.Withdrawal) error {
+	sealed, err := v.signWithdrawal(d)
+	if err == nil {
+		_, err = v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindWithdraw, Withdrawal: sealed})
+	}
+	return err
+}
+
+// proposeRollback sends the rollback w to the voters, as the signed intent unless w.byName is set.
+func (v *Operator) proposeRollback(ctx context.Context, w withdrawal, intent []byte, reason string) error {
+	if !w.byName || !v.recordsWithdrawals() {
+		_, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: intent})
+		return err
+	}
+	d, err := v.describeWithdrawal(ctx, w)
+	if err != nil {
+		return err
+	}
+	d.Reason, d.Intent = reason, intent
+	if err = v.proposeWithdrawal(ctx, d); err != nil && api.ProblemOf(err).Code == api.Refused {
+		_, err = v.sendWithdrawal(ctx, d) // voters that still wait for a rollout.Carry record it later
+	}
+	return err
+}
+
 // submitRollback sends the intent to the voters. If they cannot decide, it sends w to all members
 // instead, and returns the members that have received it.
 func (v *Operator) submitRollback(ctx context.Context, in rollout.Intent, w withdrawal) (out *node.RollbackDelivery, err error) {
@@ -43,7 +93,7 @@ func (v *Operator) submitRollback(ctx context.Context, in rollout.Intent, w with
 		if v.Status.Quorum.OK {
 			short, cancel := context.WithTimeout(ctx, rollbackProposalTimeout)
 			defer cancel()
-			_, err := v.Propose(short, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: intent})
+			err := v.proposeRollback(short, w, intent, in.Reason)
 			if err == nil || ctx.Err() != nil || short.Err() == nil && !isUndecided(err) {
 				return err
 			}
@@ -83,6 +133,11 @@ func (v *Operator) describeWithdrawal(ctx context.Context, w withdrawal) (*rollo
 			d.Releases = append(d.Releases, l.Ref)
 		}
 		seen[r.Release.Digest] = true
+	}
+	for _, r := range w.newer {
+		if !d.Lists(r.Digest) && len(d.Releases) < rollout.MaxWithdrawn {
+			d.Releases = append(d.Releases, r)
+		}
 	}
 	return d, nil
 }
@@ -140,14 +195,18 @@ func (v *Operator) checkTarget(ctx context.Context, w withdrawal) error {
 	return nil
 }
 
-// sendWithdrawal signs d and sends it to all reachable members.
-func (v *Operator) sendWithdrawal(ctx context.Context, d *rollout.Withdrawal) (*node.RollbackDelivery, error) {
+func (v *Operator) signWithdrawal(d *rollout.Withdrawal) ([]byte, error) {
 	key, err := v.signer()
 	if err != nil {
 		return nil, err
 	}
 	d.Format, d.Swarm = d.MinFormat(), v.Status.Swarm
-	sealed, err := signEnvelope(d.Seal(), key)
+	return signEnvelope(d.Seal(), key)
+}
+
+// sendWithdrawal signs d and sends it to all reachable members.
+func (v *Operator) sendWithdrawal(ctx context.Context, d *rollout.Withdrawal) (*node.RollbackDelivery, error) {
+	sealed, err := v.signWithdrawal(d)
 	if err != nil {
 		return nil, err
 	}

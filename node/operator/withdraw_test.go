@@ -71,3 +71,11 @@ func TestRollbackRecordsAStaleWithdrawal(t *testing.T) {
 	require.Len(t, intents, 2)
 	require.Equal(t, one.Ref(), intents[1].To)
 }
+
+func TestRollbackSkipsAReleaseThatWasRolledBackDuringTheRollout(t *testing.T) {
+	one, two, three := appName("1.0", 1), appName("1.1", 2), appName("1.2", 3)
+	for name, c := range map[string]node.SwarmComponent{"open": {Name: "app", Active: one}, "completed": {Name: "app", Active: three, Previous: one}} {
+		v := &Operator{Status: &node.Status{Components: []node.SwarmComponent{c}, Quarantine: []node.ReleaseName{*two}}}
+		require.Equal(t, one, v.defaultTarget(&node.RolloutView{Component: "app", Release: *three, From: two}), name)
+	}
+}
