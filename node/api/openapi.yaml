@@ -1467,7 +1467,7 @@ paths:
       description: Used by `starling key backup`. The response is secret. Only on an operator's node.
       responses:
         "200":
-          description: An encoded `node.Handover`.
+          description: An encoded `node.Handover`. With `?format=2`, it includes the state that a key rotation carries over.
           content:
             application/octet-stream:
               schema:
@@ -2859,7 +2859,7 @@ components:
           description: '`breached` lists the thresholds that are currently breached, and `failing` the sources that produce no values.'
     MirroredImage:
       type: object
-      description: A MirroredImage is an image that a base station keeps for the robots.
+      description: A MirroredImage is an image that a base station or a voting laptop keeps for the robots.
       required: [release, variant, bytes, progress_permille, needed]
       properties:
         release:
@@ -4619,7 +4619,7 @@ components:
           description: '`known_until` is set if no quorum of the previous voters is online. It is the time of the newest decision that this node could find. Any later decision is lost.'
         carried:
           type: boolean
-          description: '`carried` is true if the new voters continue from the previous voters'' state. Otherwise the open rollouts end, and robots that have missed a partial rollout do not catch up with it.'
+          description: '`carried` is true if the new voters continue from the previous voters'' state. Otherwise the open rollouts end, and robots that have missed a partial rollout may not catch up with it.'
     VotersRequest:
       type: object
       description: A VotersRequest chooses the swarm's voters.

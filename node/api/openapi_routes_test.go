@@ -184,7 +184,7 @@ var swarmRoutes = []route{
 		in: levelRequest{}, example: `{"level": 4}`, text: "Cannot be undone. Older builds cannot participate afterwards." + ofOperator},
 	{pattern: "POST /v1/power", id: "setPower", summary: "Declare whether the robots' power is cut routinely", out: Outcome{},
 		in: powerRequest{}, example: `{"intermittent": true}`, text: "Needs no quorum." + ofOperator},
-	{pattern: "POST /v1/handover", id: "handOver", summary: "Export the data that another laptop needs to take over", out: octets("An encoded `node.Handover`."),
+	{pattern: "POST /v1/handover", id: "handOver", summary: "Export the data that another laptop needs to take over", out: octets("An encoded `node.Handover`. With `?format=2`, it includes the state that a key rotation carries over."),
 		text: "Used by `starling key backup`. The response is secret." + ofOperator},
 	{pattern: "POST /v1/voters", id: "setVoters", summary: "Choose the voters", out: node.VotersChange{},
 		in: node.VotersRequest{}, example: `{"names": ["laptop"], "dry_run": true}`, text: "Needs no quorum." + ofOperator},
