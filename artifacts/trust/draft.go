@@ -39,6 +39,8 @@ type Change struct {
 	ForgetVersions bool
 	// Redate dates the change with the given time, even if the metadata has a later date.
 	Redate bool
+	// Merged lets Releases have versions and counters that were used before; see Set.Merge.
+	Merged bool
 	// unrecorded is true for the draft of an older version, which records no signers.
 	unrecorded bool
 }
@@ -116,7 +118,7 @@ func (p *parts) changeReleases(set *Set, c Change) error {
 		if err := set.checkNotWithdrawn(l); err != nil {
 			return err
 		}
-		if _, err := checkVacant(known, removed, l); err != nil {
+		if _, err := checkVacant(known, removed, l); err != nil && (!c.Merged || slices.ContainsFunc(known, l.conflictsWith)) {
 			return err
 		}
 		t, err := targetOfListed(l)
@@ -185,6 +187,10 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
 	c.Remove, c.Counters = removedBy(base, theirs.targets, v.Releases)
 	c.Releases = slices.DeleteFunc(v.Releases, base.lists)
+	c.Merged = slices.ContainsFunc(c.Releases, func(l Listed) bool {
+		_, err := checkVacant(base.releases, base.removed, l)
+		return err != nil
+	})
 	c.RenewRoot = v.Version > base.ref.Root && !c.changesRoot(base)
 	c.Withdraw = slices.DeleteFunc(withdrawnOf(theirs.targets), func(l Listed) bool { return base.Withdrawn(l.Ref.Digest) })
 	c.ForgetVersions = (len(c.Remove) > 0 || base.removed.hasVersions()) && !removalsOf(theirs.targets).hasVersions()

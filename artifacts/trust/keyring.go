@@ -54,13 +54,9 @@ func (k *Keyring) Delegated() (all []*envelope.Keys) {
 // Replace replaces the old key with the new key in every role. The new key gets the holder's name
 // of the old key.
 func (k *Keyring) Replace(old, key envelope.Key) {
-	all := [][]envelope.Key{k.Owner.Keys, k.Release, k.Operator}
-	for _, role := range k.Delegated() {
-		all = append(all, role.Keys)
-	}
-	for _, keys := range all {
-		if i := slices.Index(keys, old); i >= 0 {
-			keys[i] = key
+	for _, keys := range k.keyLists() {
+		if i := slices.Index(*keys, old); i >= 0 {
+			(*keys)[i] = key
 		}
 	}
 	if name := k.Holders[old]; name != "" {

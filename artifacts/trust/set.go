@@ -50,6 +50,8 @@ type Set struct {
 	withdrawn    []Listed
 	signers      map[string]string // see signersField
 	promoted     []envelope.Key
+	known        map[envelope.Key]bool // the keys that have or had a role
+	targetsDate  time.Time
 	files        map[string]*metadata.TargetFiles
 	rootDates    []time.Time // signing times, oldest first
 	ownerDates   []time.Time // signing times of the roots that change the owners
@@ -96,7 +98,8 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 		}
 	}
 	s.withdrawn, s.signers, s.promoted = withdrawnOf(p.targets), signersOf(p.targets), p.promotedKeys(s.owner.Keys)
-	s.signedAt = p.signedAt()
+	s.signedAt, s.known = p.signedAt(), s.knownKeys(p)
+	s.targetsDate, _ = signedAt(p.targets) // parse has validated the time
 	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
 	s.expires = earlier(s.ownerExpires, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()
 	return s, nil
