@@ -85,7 +85,7 @@ func (m *Membership) recordInstance() uint32 { return uint32(m.instance) | 1 } /
 func (m *Membership) publishRecord() record {
 	at := m.advertise.Load()
 	want := record{
-		Endpoint: endpointOf(Member{Index: m.cfg.Self, Host: at.Addr().String(), Port: at.Port(), Meta: *m.meta.Load()}),
+		Endpoint: endpointOf(Member{Index: m.self(), Host: at.Addr().String(), Port: at.Port(), Meta: *m.meta.Load()}),
 		Instance: m.recordInstance(), Relays: [MaxRelays]member.Index{noRelay, noRelay}, Metered: m.client.isMetered(),
 	}
 	if !want.Endpoint.leaving() {
@@ -94,7 +94,7 @@ func (m *Membership) publishRecord() record {
 	c := &m.client
 	c.publishing.Lock()
 	defer c.publishing.Unlock()
-	held, _ := m.records.get(m.cfg.Self)
+	held, _ := m.records.get(m.self())
 	want.Version = held.Version
 	urgent := held.Instance == want.Instance && held.Relays != want.Relays
 	if held == want || !urgent && time.Since(c.published) < m.cfg.Profile.MetaInterval(m.table.alive()) {
@@ -134,7 +134,7 @@ func (m *Membership) adoptRelayedRows() {
 func (m *Membership) dropForgottenRuns() {
 	for i, known := range m.client.records() {
 		held, _ := m.records.get(i)
-		if i != m.cfg.Self && !slices.ContainsFunc(known, func(r record) bool { return r.Instance == held.Instance }) {
+		if i != m.self() && !slices.ContainsFunc(known, func(r record) bool { return r.Instance == held.Instance }) {
 			m.records.forget(i)
 			m.acceptRecords(known...)
 		}

@@ -44,7 +44,7 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 			if cloned, advertised := m.identify(ctx, list, c); cloned {
 				m.log.Error("two machines use the same member identity; check for a cloned disk or SD card", "member", c.Index, "addr", c.HostA, "other", c.HostB)
 				enqueue(m, m.conflicts, c)
-			} else if advertised == c.HostB && c.Index != m.cfg.Self {
+			} else if advertised == c.HostB && c.Index != m.self() {
 				m.unseenMoves.Store(c.Index, c) // the conflict recurs with the next state exchange
 			}
 		case <-m.replies: // discard late replies
@@ -58,7 +58,7 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 // the address that the member advertises, or "" if no reply has included it.
 func (m *Membership) identify(ctx context.Context, list *memberlist.Memberlist, c Conflict) (cloned bool, advertised string) {
 	runs := map[string]uint64{}
-	if c.Index == m.cfg.Self {
+	if c.Index == m.self() {
 		runs[m.advertise.Load().String()] = m.instance
 	}
 	nonces := map[uint64]string{newNonce(): c.HostA, newNonce(): c.HostB}
@@ -99,7 +99,7 @@ func (m *Membership) answerQueries(ctx context.Context, list *memberlist.Memberl
 		select {
 		case a := <-m.queries:
 			for _, address := range []string{m.advertise.Load().String(), ""} { // older builds read only the second
-				body := identityReply{nonce: a.nonce, instance: m.instance, from: m.cfg.Self, address: address}.encode()
+				body := identityReply{nonce: a.nonce, instance: m.instance, from: m.self(), address: address}.encode()
 				if err := list.SendToAddress(memberlist.Address{Addr: a.reply}, body); err != nil {
 					m.log.Debug("cannot respond to an identity check", "addr", a.reply, "err", err)
 				}

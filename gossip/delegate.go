@@ -64,7 +64,7 @@ func (d *delegate) check(n *memberlist.Node) (member.Index, error) {
 	if v := memberlist.ProtocolVersion2Compatible; int(n.PMin) > v || int(n.PMax) < v || int(n.PCur) != v || n.DMin != 0 || n.DCur != 0 {
 		return 0, fmt.Errorf("incompatible protocol versions %d to %d (current %d)", n.PMin, n.PMax, n.PCur)
 	}
-	if i != d.m.cfg.Self && d.m.cfg.Admit != nil && !d.m.cfg.Admit(i, addr.Unmap().String()) {
+	if i != d.m.self() && d.m.cfg.Admit != nil && !d.m.cfg.Admit(i, addr.Unmap().String()) {
 		d.m.newcomers.add(newcomer{i, addr.Unmap().String(), n.Port, time.Now()})
 		return 0, fmt.Errorf("not in the member list")
 	}
@@ -185,7 +185,7 @@ func (d *delegate) received(b []byte, kind byte) {
 	if len(s.left) > 0 && d.m.table.markLeft(s.left, now) {
 		d.m.membersChanged()
 	}
-	if _, known := d.m.table.lookup(s.heard.From); !known || s.heard.From == d.m.cfg.Self {
+	if _, known := d.m.table.lookup(s.heard.From); !known || s.heard.From == d.m.self() {
 		return // unknown sender, or an echo of our own message
 	}
 	if kind == kindState && !d.m.records.empty() {
@@ -197,7 +197,7 @@ func (d *delegate) received(b []byte, kind byte) {
 }
 
 func (d *delegate) statement() *statement {
-	return &statement{heard: Heard{Pointer: d.m.announcements.announced(), From: d.m.cfg.Self}}
+	return &statement{heard: Heard{Pointer: d.m.announcements.announced(), From: d.m.self()}}
 }
 
 // AckPayload adds this node's pointer to its newest order to every probe response. A member that

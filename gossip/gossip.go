@@ -55,6 +55,7 @@ type Membership struct {
 	cfg           Config
 	log           *slog.Logger
 	advertise     atomic.Pointer[netip.AddrPort] // this node's advertised address; see Move
+	wanted        ownIndex                       // see Renumber
 	keyring       *memberlist.Keyring
 	instance      uint64 // random; distinguishes this instance from a clone
 	table         *table // the members of memberlist; on a relayed node, as its relays see them
@@ -143,6 +144,7 @@ func build(cfg Config) (*Membership, error) {
 		forward: make(chan struct{}, 1), exchanged: make(chan member.Index, queueDepth), records: newRecordTable(cfg.Self, cfg.Admit),
 	}
 	m.advertise.Store(&advertise)
+	m.wanted.set(cfg.Self)
 	m.meta.Store(&cfg.Meta)
 	m.queue = &memberlist.TransmitLimitedQueue{NumNodes: m.table.alive, RetransmitMult: cfg.Profile.memberlist().RetransmitMult}
 	var seed [8]byte
@@ -237,7 +239,7 @@ func (m *Membership) Conflicts() <-chan Conflict { return m.conflicts }
 // ignores it.
 func (m *Membership) Announce(p Pointer) {
 	if m.announcements.announce(p) {
-		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.cfg.Self}}).encode(kindPointer)))
+		m.queue.QueueBroadcast(broadcast((&statement{heard: Heard{p, m.self()}}).encode(kindPointer)))
 		notify(m.announced)
 		m.watchers.wake()
 		if m.cfg.Profile.forwards() {

@@ -102,7 +102,7 @@ func (m *Membership) sendMeta(ctx context.Context, list *memberlist.Memberlist) 
 func (m *Membership) update(list *memberlist.Memberlist, wait time.Duration) bool {
 	err := list.UpdateNode(wait) // the only possible error is a timeout
 	if err != nil {
-		m.log.Debug("gossip metadata is still propagating", "member", m.cfg.Self)
+		m.log.Debug("gossip metadata is still propagating", "member", m.self())
 	}
 	return err == nil
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
@@ -33,6 +34,33 @@ func (m *Membership) Move(addr string) error {
 	return nil
 }
 
+// Renumber changes this node's roster index. Like Move, it returns immediately.
+func (m *Membership) Renumber(self member.Index) {
+	if m.wanted.get() != self {
+		m.wanted.set(self)
+		notify(m.moved)
+	}
+}
+
+// An ownIndex is this node's roster index. It is safe for concurrent use.
+type ownIndex struct{ n atomic.Uint32 }
+
+func (o *ownIndex) get() member.Index  { return member.Index(o.n.Load()) }
+func (o *ownIndex) set(i member.Index) { o.n.Store(uint32(i)) }
+
+func (m *Membership) self() member.Index { return m.table.self.get() }
+
+// applyIndex switches to the index from Renumber, while no memberlist is running.
+func (m *Membership) applyIndex() {
+	if was, is := m.self(), m.wanted.get(); was != is {
+		m.table.self.set(is)
+		m.records.self.set(is)
+		m.table.drop(was)
+		m.records.forget(was)
+		m.membersChanged()
+	}
+}
+
 // runMemberlists keeps a memberlist running, and replaces it after each Move. A memberlist cannot
 // change its address, and peers accept a new address only from a member that has left or is dead.
 // While this node is relayed, its memberlist is cut off from the network and has no other members.
@@ -56,6 +84,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 			}
 		}
 		err := list.Shutdown()
+		m.applyIndex()
 		relayed = m.client.active()
 		t.muted.Store(relayed)
 		m.table.setRelayed(relayed, m.client.isMetered())
@@ -90,7 +119,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 		defer end()
 		for {
 			holdEnds := m.client.holdEnds()
-			if !m.left.Load() && (*m.advertise.Load() != at || m.client.active() != relayed) { // ignore changes after Leave
+			if !m.left.Load() && (*m.advertise.Load() != at || m.client.active() != relayed || m.wanted.get() != m.self()) { // ignore changes after Leave
 				return nil
 			}
 			select {
@@ -108,7 +137,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 func (m *Membership) create(t *transport, b *bridge) (*memberlist.Memberlist, error) {
 	at := *m.advertise.Load()
 	c := m.cfg.Profile.memberlist()
-	c.Name = strconv.Itoa(int(m.cfg.Self))
+	c.Name = strconv.Itoa(int(m.self()))
 	c.Label = m.cfg.Swarm
 	c.Keyring = m.keyring
 	c.Transport = boundTransport{t, at}

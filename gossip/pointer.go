@@ -177,11 +177,11 @@ func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Membe
 			return nil
 		case <-m.forward:
 		}
-		body := (&statement{heard: Heard{m.announcements.announced(), m.cfg.Self}}).encode(kindPointer)
+		body := (&statement{heard: Heard{m.announcements.announced(), m.self()}}).encode(kindPointer)
 		all, sent := m.table.all(), 0
 		for _, i := range rand.Perm(len(all)) {
 			to := all[i]
-			if to.State != Alive || to.Index == m.cfg.Self {
+			if to.State != Alive || to.Index == m.self() {
 				continue
 			}
 			if err := list.SendToAddress(memberlist.Address{Addr: to.Addr()}, body); err != nil {

@@ -22,7 +22,7 @@ const tombstoneLife = 10 * time.Minute
 // A recordTable holds the records of relayed members, and overlays them on the member table. It is
 // safe for concurrent use.
 type recordTable struct {
-	self  member.Index
+	self  ownIndex
 	admit func(member.Index, string) bool // may be nil
 
 	mu       sync.Mutex
@@ -42,7 +42,9 @@ type heldRecord struct {
 }
 
 func newRecordTable(self member.Index, admit func(member.Index, string) bool) *recordTable {
-	return &recordTable{self: self, admit: admit, held: map[member.Index]*heldRecord{}, sessions: map[member.Index]int{}}
+	t := &recordTable{admit: admit, held: map[member.Index]*heldRecord{}, sessions: map[member.Index]int{}}
+	t.self.set(self)
+	return t
 }
 
 func (h *heldRecord) expired(now time.Time) bool {
@@ -56,7 +58,7 @@ func (t *recordTable) merge(r record, now time.Time) (before, after record, clon
 	defer t.mu.Unlock()
 	i := r.Endpoint.Index
 	if t.sessions[i] == 0 {
-		r = r.without(t.self)
+		r = r.without(t.self.get())
 	}
 	h := t.held[i]
 	if h == nil {
@@ -130,7 +132,7 @@ func (t *recordTable) closeSession(i member.Index) {
 }
 
 func (t *recordTable) admitted(m Member) bool {
-	return m.Index == t.self || t.admit == nil || t.admit(m.Index, m.Host)
+	return m.Index == t.self.get() || t.admit == nil || t.admit(m.Index, m.Host)
 }
 
 // sweep forgets members that are not admitted, and reports whether there were any.
@@ -172,7 +174,7 @@ func (t *recordTable) overlay(table *table, now time.Time) []Member {
 			m.State = Left
 		}
 		switch at, known := findMember(rows, i); {
-		case i == t.self: // its row in the table is up to date
+		case i == t.self.get(): // its row in the table is up to date
 		case !known:
 			view = append(view, m)
 		case h.online || rows[at].State > Suspect && !rows[at].Since.After(h.since):
@@ -208,7 +210,7 @@ const sharesAtOnce = 8
 
 // Relays returns the online relays of member i. It is empty unless the member is relayed.
 func (m *Membership) Relays(i member.Index) []member.Index {
-	if i == m.cfg.Self {
+	if i == m.self() {
 		return m.client.relays()
 	}
 	r, ok := m.records.get(i)

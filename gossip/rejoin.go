@@ -87,7 +87,7 @@ func (m *Membership) sweep() {
 		m.membersChanged()
 	}
 	for _, row := range m.table.all() {
-		if row.Index != m.cfg.Self && !m.cfg.Admit(row.Index, row.Host) {
+		if row.Index != m.self() && !m.cfg.Admit(row.Index, row.Host) {
 			m.table.drop(row.Index)
 			m.announcements.drop(row.Index)
 			notify(m.announced) // deliverPointers may be offering that member's pointer

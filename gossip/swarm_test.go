@@ -59,7 +59,7 @@ func memberThree() *memberlist.Node {
 
 // Nodes that are not admitted, or that would break memberlist, are rejected individually.
 func TestWhoIsKeptOut(t *testing.T) {
-	d := &delegate{&Membership{cfg: Config{Self: 1, Admit: func(i member.Index, host string) bool { return i == 3 && host == "10.0.0.4" }}}}
+	d := &delegate{&Membership{table: newTable(1), cfg: Config{Self: 1, Admit: func(i member.Index, host string) bool { return i == 3 && host == "10.0.0.4" }}}}
 	for name, c := range map[string]struct {
 		spoil func(*memberlist.Node)
 		in    bool

@@ -67,7 +67,7 @@ func hostPort(host string, port uint16) string {
 // forgotten, so that the rejoin loop can retry them. It is safe for concurrent use and makes no
 // callbacks.
 type table struct {
-	self member.Index
+	self ownIndex
 
 	mu     sync.Mutex
 	rows   []Member // sorted by Index
@@ -81,7 +81,11 @@ type table struct {
 	departed manifest.Bitmap // members without a row that a peer reported as left
 }
 
-func newTable(self member.Index) *table { return &table{self: self} }
+func newTable(self member.Index) *table {
+	t := &table{}
+	t.self.set(self)
+	return t
+}
 
 // all returns an immutable snapshot of the rows.
 func (t *table) all() []Member {
@@ -173,7 +177,7 @@ func (t *table) joined(m Member, now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	m.State, m.Since = Alive, now
-	if m.Index == t.self {
+	if m.Index == t.self.get() {
 		m.Relayed, m.Metered = t.relayed, t.metered
 	}
 	at, known := t.find(m.Index)
@@ -212,7 +216,7 @@ func (t *table) swap(i member.Index, from, to State, now time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	at, known := t.find(i)
-	if !known || t.rows[at].State != from || i == t.self {
+	if !known || t.rows[at].State != from || i == t.self.get() {
 		return false
 	}
 	t.set(at, to, now)
@@ -268,7 +272,7 @@ func (m *Membership) LeftUnheard(i member.Index) bool {
 func (t *table) setOwnMeta(meta Meta) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if at, known := t.find(t.self); known && t.rows[at].Meta != meta {
+	if at, known := t.find(t.self.get()); known && t.rows[at].Meta != meta {
 		m := t.rows[at]
 		meta.Flags |= m.Meta.Flags & FlagLeaving
 		m.Meta = meta
@@ -281,7 +285,7 @@ func (t *table) setRelayed(relayed, metered bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.relayed, t.metered = relayed, relayed && metered
-	if at, known := t.find(t.self); known {
+	if at, known := t.find(t.self.get()); known {
 		m := t.rows[at]
 		m.Relayed, m.Metered = t.relayed, t.metered
 		t.replace(at, m)
@@ -295,7 +299,7 @@ func (t *table) adopt(rows map[member.Index]Member, now time.Time) bool {
 	defer t.mu.Unlock()
 	before := t.version
 	for at := range t.rows {
-		if m := t.rows[at]; m.Index != t.self && m.State <= Suspect && rows[m.Index] == (Member{}) {
+		if m := t.rows[at]; m.Index != t.self.get() && m.State <= Suspect && rows[m.Index] == (Member{}) {
 			t.set(at, Dead, now)
 		}
 	}
@@ -305,7 +309,7 @@ func (t *table) adopt(rows map[member.Index]Member, now time.Time) bool {
 			m.Since = t.rows[at].Since
 		}
 		switch {
-		case i == t.self:
+		case i == t.self.get():
 		case !known:
 			t.insert(at, m)
 		case t.rows[at] != m:

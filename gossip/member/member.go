@@ -1,7 +1,7 @@
 // Package member defines the members of a swarm and their health reports.
 //
 // A Roster, signed by the operator, lists every robot with its key and labels. A robot's Index
-// never changes and is never reused, so sets of robots are bitmaps. A Health report, signed by the
+// is stable within a generation, so sets of robots are bitmaps. A Health report, signed by the
 // robot, gives its update progress and health. A Table stores the newest reports.
 package member
 
@@ -33,7 +33,7 @@ var ErrInvalid = errors.New("member: invalid")
 // An ID is a robot's name, unique in its swarm: 1 to 32 of a-z 0-9 . - _
 type ID string
 
-// An Index is a member's position in the roster, starting at 0. It is never reused.
+// An Index is a member's position in the roster, starting at 0.
 type Index uint16
 
 // A Set is a set of members by Index.
