@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -20,7 +21,7 @@ const Founder member.Index = 0
 
 // SpareLabel marks a spare operator node that is kept in a backup. The swarm never waits for its
 // reports.
-const SpareLabel = "spare"
+const SpareLabel = policy.SpareLabel
 
 // SpareCI is the value of SpareLabel on the operator's node of a CI job.
 const SpareCI = "ci"
@@ -31,7 +32,7 @@ func IsJob(m *member.Member) bool {
 }
 
 // PersonLabel names the operator to whom a member belongs; see operator.PersonLabel.
-const PersonLabel = "operator"
+const PersonLabel = policy.PersonLabel
 
 // MayVote reports whether a member may be one of the initial voters.
 func MayVote(m *member.Member) bool { return m.Role != member.Operator && !m.NoVote && !m.Revoked }

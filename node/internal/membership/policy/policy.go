@@ -13,9 +13,14 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
+// The labels that Starling itself sets.
 const (
-	votersLabel, votersFixed      = "swarm.voters", "fixed"
+	VotersLabel, votersFixed      = "swarm.voters", "fixed"
 	powerLabel, powerIntermittent = "swarm.power", "intermittent"
+	// EpochsLabel records the rosters that an operator's node has signed; see package rostermerge.
+	EpochsLabel = "swarm.epochs"
+	// SpareLabel and PersonLabel are described in package cluster.
+	SpareLabel, PersonLabel = "spare", "operator"
 )
 
 // A Policy holds the operator's choices. The zero value is the default.
@@ -34,16 +39,18 @@ func Of(r *member.Roster) Policy {
 		return Policy{}
 	}
 	labels := r.Members[0].Labels
-	return Policy{FixedVoters: labels[votersLabel] == votersFixed, IntermittentPower: labels[powerLabel] == powerIntermittent}
+	return Policy{FixedVoters: labels[VotersLabel] == votersFixed, IntermittentPower: labels[powerLabel] == powerIntermittent}
 }
 
 // Store writes p into the members of a roster that is not signed yet. It does not modify the label
 // maps, which rosters share.
 func (p Policy) Store(members []member.Member) {
 	labels := map[string]string{}
-	maps.Copy(labels, OrdinaryLabels(members[0].Labels))
+	maps.Copy(labels, members[0].Labels)
+	delete(labels, VotersLabel)
+	delete(labels, powerLabel)
 	if p.FixedVoters {
-		labels[votersLabel] = votersFixed
+		labels[VotersLabel] = votersFixed
 	}
 	if p.IntermittentPower {
 		labels[powerLabel] = powerIntermittent
@@ -51,13 +58,15 @@ func (p Policy) Store(members []member.Member) {
 	members[0].Labels = labels
 }
 
-// IsLabel reports whether the label with this name stores a choice.
-func IsLabel(name string) bool { return name == votersLabel || name == powerLabel }
+// IsLabel reports whether the label with this name is reserved, and hidden from users.
+func IsLabel(name string) bool {
+	return name == VotersLabel || name == powerLabel || name == EpochsLabel
+}
 
-// OrdinaryLabels returns a member's labels without those that store a choice. The result may be the
+// OrdinaryLabels returns a member's labels without the reserved ones. The result may be the
 // argument itself.
 func OrdinaryLabels(labels map[string]string) map[string]string {
-	if labels[votersLabel] == "" && labels[powerLabel] == "" {
+	if labels[VotersLabel] == "" && labels[powerLabel] == "" && labels[EpochsLabel] == "" {
 		return labels
 	}
 	labels = maps.Clone(labels)
