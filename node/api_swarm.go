@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/admin"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -193,3 +194,10 @@ func (n *Node) Document(ctx context.Context, kind join.DocumentKind, digest stri
 	}
 	return n.documents.Get(ctx, kind, d)
 }
+
+// KnowledgeSchema is the schema of a Knowledge.
+const KnowledgeSchema = admin.KnowledgeSchema
+
+// CatchUp fetches what this node has missed from the members that it can reach. An operator's node also
+// merges the changes of other operators. Reaching no member is not an error.
+func (n *Node) CatchUp(ctx context.Context) (*Knowledge, error) { return n.admin.CatchUp(ctx) }

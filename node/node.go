@@ -76,6 +76,7 @@ type Node struct {
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
+	branches  *metadata.Branches
 	rollbacks *metadata.Withdrawals
 	programs  *programs.Set
 	settings  *robotconfig.Service
@@ -180,6 +181,9 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		k.OnSuperseded = func(as member.ID, what string) {
 			n.history.Record(Event{Kind: "not-published", Member: string(as), Text: what})
 		}
+		k.OnDiscarded = func(d verified.Discarded) {
+			n.history.Record(Event{Kind: "discarded", Text: status.DescribeDiscarded(d)})
+		}
 	}
 	k.SetPullInterval(c.Timing.Pull)
 	c.Keeper = k
@@ -230,7 +234,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
-		n.rollbacks.Spread, n.voter.RecordWithdrawals, n.admin.DeliverCarry,
+		n.rollbacks.Spread, n.branches.Spread, n.voter.RecordWithdrawals, n.admin.DeliverCarry,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)

@@ -1,11 +1,13 @@
 package node
 
 import (
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
@@ -85,6 +87,17 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	}
 	m.Relay = n.relay.State()
 	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.Clones.Recent()
+	m.Clones = slices.DeleteFunc(m.Clones, func(x gossip.Conflict) bool { // two members had one index until a merge
+		return slices.ContainsFunc(c.Gossip.Members(), func(g gossip.Member) bool {
+			return g.Index != x.Index && g.State == gossip.Alive && !g.Relayed && (g.Addr() == x.HostA || g.Addr() == x.HostB)
+		})
+	})
+	if c.OperatorNode && m.Alone {
+		m.OutdatedSince = n.admin.OutdatedSince(v)
+	}
+	if len(v.Split.Trusts) > 0 {
+		m.TrustPreference = c.Docs.Preference(v.Certified())
+	}
 	if v.Order != nil {
 		q := s.Quorum()
 		m.Leaderless, m.FeatureLevel = n.leaderless.Observe(&q, s.Now), n.voter.FeatureLevel(v)

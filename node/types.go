@@ -220,6 +220,10 @@ var AllConditions = model.AllConditions
 type (
 	// A RollbackDelivery lists the members that have received a rollback without a quorum.
 	RollbackDelivery = model.RollbackDelivery
+	// A DiscardedDecision was lost when split histories joined.
+	DiscardedDecision = model.DiscardedDecision
+	// Knowledge is the result of Node.CatchUp.
+	Knowledge = admin.Knowledge
 	// A PendingRollback is a rollback that the voters have yet to record.
 	PendingRollback = model.PendingRollback
 )

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
@@ -92,6 +93,7 @@ func (w *wiring) members() {
 	n.documents = documents.New(documents.Config{Cluster: c, RPC: n.rpc, Faults: w.faults, Log: log})
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
+	n.branches = &metadata.Branches{Syncer: n.syncer, History: n.history}
 	n.rollbacks = &metadata.Withdrawals{Cluster: c, RPC: n.rpc, History: n.history, Log: log}
 }
 
@@ -199,6 +201,10 @@ func (w *wiring) callbacks() {
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
 	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.OnCommit("") }
 	n.discovery.Contact, n.rpc.LostRelays = n.syncer.Pull, n.discovery.LastRelays.Lost
+	n.syncer.OnRenumbered = func(i member.Index) {
+		w.health.ForgetOthers(i, n.cluster.View().KeyOf(i))
+		n.reports.SendNow()
+	}
 	n.documents.OnPlan = n.transfer.ApplyLimits
 	n.documents.OnWanted = func(k join.DocumentKind, err error) {
 		if k == join.PlanDocument {
@@ -219,6 +225,6 @@ func (w *wiring) protocols() {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), w.responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), []rpc.Protocol{w.joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), n.branches.Protocols(), []rpc.Protocol{w.joinNow},
 	)...)
 }

@@ -159,6 +159,24 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A quorum is online but has elected no leader for a minute."
           next: "Let the voters connect to each other: turn off client isolation and open the control port."
+      - alert: StarlingMergeUnsigned
+        expr: max by (swarm, member, name) (starling_condition{code="merge_unsigned"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Owners have changed the trust metadata while they were apart, and neither version has all changes."
+          next: "An owner runs starling key merge."
+      - alert: StarlingMergePending
+        expr: max by (swarm, member, name) (starling_condition{code="merge_pending"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Changes that operators have made while they were apart are waiting for an operator's node, or for a quorum."
+          next: "Run starling agent on an operator's laptop."
+      - alert: StarlingDecisionsDiscarded
+        expr: max by (swarm, member, name) (starling_condition{code="decisions_discarded"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A rollout, a rollback or another decision was lost, because an operator acted without knowing of it."
+          next: "starling status names the robots, and the command that repeats the decision."
       - alert: StarlingRollbackUnrecorded
         expr: max by (swarm, member, name) (starling_condition{code="rollback_unrecorded"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -405,11 +423,17 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within the last hour, a robot requested the name of another member."
           next: "Set name in its robot.yaml, and restart its node."
+      - alert: StarlingMergeConflict
+        expr: max by (swarm, member, name) (starling_condition{code="merge_conflict"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: info}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within the last hour, a merge has chosen between two operators' values for a label or a name."
+          next: "Check starling node ls."
       - alert: StarlingNotPublished
         expr: max by (swarm, member, name) (starling_condition{code="not_published"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
         annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release or a change to the member list did not reach the voters within the last hour."
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A release or a change of keys did not reach the voters within the last hour."
           next: "Repeat the command."
       - alert: StarlingMetricsMissing
         expr: max by (swarm, member, name) (starling_condition{code="metrics_missing"} * on (job, instance) group_left (swarm) starling_node_info)

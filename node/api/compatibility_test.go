@@ -46,7 +46,7 @@ func TestKeys(t *testing.T) {
 		node.VariablesSchema: node.Variables{}, "POST /v1/variables": variablesRequest{},
 		audit.Schema: audit.Page{}, "POST /v1/audit": audit.Request{},
 		AlertsSchema: Alerts{}, AlertTestSchema: AlertTest{}, AlertMessageSchema: AlertMessage{},
-		node.VotersChangeSchema: node.VotersChange{}, "POST /v1/voters": node.VotersRequest{},
+		node.KnowledgeSchema: node.Knowledge{}, node.VotersChangeSchema: node.VotersChange{}, "POST /v1/voters": node.VotersRequest{},
 		node.ReplacementSchema: node.Replacement{}, "POST /v1/nodes/{id}/replace": node.ReplaceRequest{},
 		node.ProgramTicketSchema: node.ProgramTicket{}, node.ProgramResultSchema: node.ProgramResult{}, "POST /v1/nodes/{id}/program/ticket": ticketRequest{},
 		"event": node.Event{}, "gap": Gap{}, "invite": join.Invite{},

@@ -56,3 +56,8 @@ func (s *Server) postVoters(r *http.Request, q node.VotersRequest) (any, error) 
 func (c *Client) SetVoters(ctx context.Context, q node.VotersRequest) (*node.VotersChange, error) {
 	return post[node.VotersChange](ctx, c, "/v1/voters", q)
 }
+
+// CatchUp brings the node up to date; see [node.Node.CatchUp].
+func (c *Client) CatchUp(ctx context.Context) (*node.Knowledge, error) {
+	return post[node.Knowledge](ctx, c, "/v1/catch-up", struct{}{})
+}

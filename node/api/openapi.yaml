@@ -1475,6 +1475,21 @@ paths:
                 contentMediaType: application/octet-stream
         default:
           $ref: '#/components/responses/Problem'
+  /v1/catch-up:
+    post:
+      operationId: catchUp
+      tags: [swarm]
+      summary: Fetch missed changes from other members
+      description: ""
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/Knowledge'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/voters:
     post:
       operationId: setVoters
@@ -2190,6 +2205,25 @@ components:
           items:
             type: string
           description: '`missing` describes each thing that only this node has. It is empty if `safe` is true.'
+    DiscardedDecision:
+      type: object
+      description: A DiscardedDecision was made in a history of the swarm that has lost against another.
+      required: [kind, robots, text, next]
+      properties:
+        kind:
+          type: string
+          description: '`kind` is rollout, rollback, outdated_rollback, pause, revocation or voters.'
+        release:
+          $ref: '#/components/schemas/ReleaseName'
+        robots:
+          type: array
+          items:
+            type: string
+          description: '`robots` have followed the decision or run its release, as far as this node knows.'
+        text:
+          type: string
+        next:
+          type: string
     Event:
       type: object
       description: An Event is an entry in a node's history, for display and for the audit. Numbers increase by one, so a client can detect missed events.
@@ -2523,6 +2557,29 @@ components:
           items:
             type: string
           description: '`addresses` are the host:port addresses at which robots reach this node''s bulk listener. If it is empty, the node lists its own addresses, and those of members that can relay to it.'
+    Knowledge:
+      type: object
+      description: Knowledge describes how current a node's view of the swarm is.
+      required: [schema]
+      properties:
+        schema:
+          type: string
+          const: starling.knowledge/v1
+        outdated_since:
+          type: string
+          format: date-time
+          description: '`outdated_since` is set if the node has reached no member, and others can have changed the swarm. It is the time of the last contact or, if that is unknown, of the newest known decision.'
+        branches:
+          type: array
+          items:
+            type: string
+            contentEncoding: base64
+          description: '`branches` holds the trust metadata that an owner must merge, and `in_use` the releases that the order needs.'
+        in_use:
+          type: array
+          items:
+            type: string
+          description: '`branches` holds the trust metadata that an owner must merge, and `in_use` the releases that the order needs.'
     LabelsRequest:
       type: object
       description: A LabelsRequest changes labels of a member.
@@ -4279,6 +4336,15 @@ components:
           items:
             $ref: '#/components/schemas/PendingRollback'
           description: '`pending_rollbacks` lists the rollbacks that the voters have not recorded yet, oldest first.'
+        discarded:
+          type: array
+          items:
+            $ref: '#/components/schemas/DiscardedDecision'
+          description: '`discarded` lists the decisions that were lost when split histories joined.'
+        outdated_since:
+          type: string
+          format: date-time
+          description: '`outdated_since` is set on an operator''s node that reaches no member. Later changes are unknown to it.'
         waits:
           type: array
           items:

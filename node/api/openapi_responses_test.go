@@ -130,6 +130,7 @@ func TestOpenAPIAgainstRealAnswers(t *testing.T) {
 		Format: rollout.WithdrawalFormat, Swarm: token.Swarm, Component: "app", Releases: []manifest.Ref{{Version: "9", Counter: 9, Digest: manifest.Sum(nil)}},
 	}
 	c.must(op, "POST /v1/withdrawals", string(withdrawal.Seal().Sign(l.operator).Encode()))
+	c.must(op, "POST /v1/catch-up", "")
 	c.must(op, "POST /v1/voters", "")
 	c.must(op, "POST /v1/nodes/r02/replace", "")
 	c.must(op, "GET /v1/nodes", "")

@@ -186,6 +186,7 @@ var swarmRoutes = []route{
 		in: powerRequest{}, example: `{"intermittent": true}`, text: "Needs no quorum." + ofOperator},
 	{pattern: "POST /v1/handover", id: "handOver", summary: "Export the data that another laptop needs to take over", out: octets("An encoded `node.Handover`. With `?format=2`, it includes the state that a key rotation carries over."),
 		text: "Used by `starling key backup`. The response is secret." + ofOperator},
+	{pattern: "POST /v1/catch-up", id: "catchUp", summary: "Fetch missed changes from other members", out: node.Knowledge{}},
 	{pattern: "POST /v1/voters", id: "setVoters", summary: "Choose the voters", out: node.VotersChange{},
 		in: node.VotersRequest{}, example: `{"names": ["laptop"], "dry_run": true}`, text: "Needs no quorum." + ofOperator},
 	{pattern: "POST /v1/operator-key", id: "setOperatorKey", summary: "Replace the signing key", out: Outcome{},

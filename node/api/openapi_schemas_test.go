@@ -45,7 +45,7 @@ var documents = map[string]string{
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1", "RollbackDelivery": "starling.rollback-delivery/v1",
 	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema, "MemberPackages": "starling.member-packages/v1", "PackagesResponse": "starling.packages/v1",
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,
-	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "VotersChange": node.VotersChangeSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
+	"RetryStatus": node.RetrySchema, "Revocation": "starling.revocation/v1", "Replacement": node.ReplacementSchema, "Knowledge": node.KnowledgeSchema, "VotersChange": node.VotersChangeSchema, "Outcome": DoneSchema, "Problem": ProblemSchema,
 }
 
 func nameOf(t reflect.Type) string {

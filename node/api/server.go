@@ -18,7 +18,7 @@
 //	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
 //	POST /v1/room                                              (an encoded release)
 //	POST /v1/decisions /v1/trust /v1/halt /v1/withdrawals /v1/publish /v1/succession (signed, binary)
-//	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/voters /v1/gate /v1/conditions /v1/rollback /v1/program
+//	POST /v1/import /v1/packs /v1/invites /v1/begin /v1/voters /v1/catch-up /v1/gate /v1/conditions /v1/rollback /v1/program
 //	POST /v1/power /v1/alerts/test /v1/store/verify /v1/store/gc /v1/releases/{component}/{version}/rm
 //	POST /v1/nodes/{id}/labels /v1/nodes/{id}/revoke /v1/nodes/{id}/replace /v1/reach /v1/handover /v1/level /v1/operator-key
 //	POST /v1/nodes/{id}/program/ticket; POST /v1/nodes/{id}/program (signed, binary)
@@ -206,6 +206,7 @@ func (s *Server) routes() {
 	post("/v1/nodes/{id}/program", withBytes(int64(envelope.MaxBytes(envelope.Command)), s.postProgramCommand))
 	post("/v1/begin", withJSON(s.postBegin))
 	post("/v1/voters", withJSON(s.postVoters))
+	post("/v1/catch-up", func(r *http.Request) (any, error) { return s.n.CatchUp(r.Context()) })
 	post("/v1/gate", withJSON(s.postGate))
 	post("/v1/reach", withJSON(s.postReach))
 	post("/v1/conditions", withJSON(s.postConditions))

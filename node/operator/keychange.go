@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -46,11 +47,15 @@ func (c *KeyChange) Check() (*KeyChangeEffects, error) {
 		return effects, nil
 	}
 	err := c.checkWithdrawals()
-	if err == nil && effects.Rebootstrap && c.Operator.Status.Order != nil {
+	if err == nil && effects.Rebootstrap && c.Operator.Status.Order != nil && !c.merges() {
 		err = c.Operator.Swarm().CheckCanRotate()
 	}
 	return effects, err
 }
+
+// merges reports whether the trust metadata is split. The voters may then reject this operator, and a
+// rollout may be waiting for the merge, so the change waits for neither.
+func (c *KeyChange) merges() bool { return c.Operator.Status.Warns("merge_unsigned") }
 
 // checkWithdrawals refuses to withdraw a release that is active or being rolled out.
 func (c *KeyChange) checkWithdrawals() error {
@@ -99,14 +104,15 @@ func (c *KeyChange) Apply(ctx context.Context, draft *trust.Bundle, keys []ed255
 	if err != nil {
 		return nil, err
 	}
-	if !c.Stolen {
+	needsQuorum := !c.Stolen && !c.merges()
+	if needsQuorum {
 		if err := v.AwaitQuorum(ctx); err != nil {
 			return nil, err
 		}
 	}
 	effects, current := c.effects(), among(v.Trust.Operator().Keys)
 	if effects.Rebootstrap = effects.Rebootstrap || current < 0; effects.Rebootstrap {
-		err = v.Rebootstrap(ctx, node.Successors{Trust: set, Members: c.updateMembers, Reason: "keys have changed", Keys: keys, Stolen: c.Stolen}, !c.Stolen)
+		err = v.Rebootstrap(ctx, node.Successors{Trust: set, Members: c.updateMembers, Reason: "keys have changed", Keys: keys, Stolen: c.Stolen}, needsQuorum)
 	} else {
 		err = c.publish(ctx, b, keys[current])
 	}
@@ -122,6 +128,10 @@ func (c *KeyChange) publish(ctx context.Context, b *trust.Bundle, key ed25519.Pr
 	next := *v.Roster
 	next.Members, next.Epoch, next.Previous = slices.Clone(next.Members), next.Epoch+1, v.RosterRef.Digest
 	c.updateMembers(next.Members)
+	if c.merges() && v.Status.Self.Operator && reflect.DeepEqual(next.Members, v.Roster.Members) {
+		_, err := v.Publish(ctx, b) // the node continues when there is a quorum
+		return err
+	}
 	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), &next).Sign(key)
 	return v.PublishChange(ctx, key, b, e, next.Epoch)
 }

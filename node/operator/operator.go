@@ -112,6 +112,10 @@ func (v *Operator) FetchTrust(ctx context.Context) (*trust.Set, error) {
 	if err != nil {
 		return nil, err
 	}
+	return v.openTrust(data)
+}
+
+func (v *Operator) openTrust(data []byte) (*trust.Set, error) {
 	b, err := trust.DecodeBundle(data)
 	if err != nil {
 		return nil, err

@@ -49,6 +49,10 @@ type Status struct {
 	Beside []RolloutView `json:"beside,omitempty"`
 	// PendingRollbacks lists the rollbacks that the voters have not recorded yet, oldest first.
 	PendingRollbacks []PendingRollback `json:"pending_rollbacks,omitempty"`
+	// Discarded lists the decisions that were lost when split histories joined.
+	Discarded []DiscardedDecision `json:"discarded,omitempty"`
+	// OutdatedSince is set on an operator's node that reaches no member. Later changes are unknown to it.
+	OutdatedSince *time.Time `json:"outdated_since,omitempty"`
 	// Waits lists what rollouts, rollbacks and robots that catch up are waiting for.
 	Waits []Wait `json:"waits,omitempty"`
 	// Others lists the releases that robots run although they are not active, according to the

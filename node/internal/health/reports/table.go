@@ -63,6 +63,17 @@ func (h *Table) mergeAt(r *member.Health, sealed []byte, now time.Time) bool {
 	return true
 }
 
+// ForgetOthers drops the reports with index i, unless the given key has signed them.
+func (h *Table) ForgetOthers(i member.Index, key envelope.Key) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if was, known := h.robots[i]; known && signerOf(was.latest.Sealed) != key {
+		h.t.Forget(i)
+		delete(h.robots, i)
+		h.all = nil
+	}
+}
+
 // signerOf returns the key that has signed a verified report.
 func signerOf(sealed []byte) (key envelope.Key) {
 	if e, err := envelope.Decode(sealed, envelope.Health); err == nil {

@@ -193,6 +193,23 @@ var Conditions = []Condition{
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },
 	},
 	{
+		Code: "merge_unsigned", Rule: "trust", Severity: Warning, For: settle, scope: wholeSwarm,
+		Cause:  "Owners have changed the trust metadata while they were apart, and neither version has all changes.",
+		Remedy: "An owner runs `starling key merge`.",
+		warn:   warnUnmerged,
+	},
+	{
+		Code: "merge_pending", Rule: "trust", Severity: Warning, For: linger, scope: wholeSwarm,
+		Cause:  "Changes that operators have made while they were apart are waiting for an operator's node, or for a quorum.",
+		Remedy: "Run `starling agent` on an operator's laptop.",
+	},
+	{
+		Code: "decisions_discarded", Rule: "trust", Severity: Warning, For: settle, scope: wholeSwarm,
+		Cause:  "A rollout, a rollback or another decision was lost, because an operator acted without knowing of it.",
+		Remedy: "`starling status` names the robots, and the command that repeats the decision.",
+		warn:   warnDiscarded,
+	},
+	{
 		Code: "rollback_unrecorded", Rule: "quorum", Severity: Warning, For: linger, scope: wholeSwarm,
 		Cause:  "A rollback was signed without a quorum. Robots follow it, but the voters have not recorded it yet.",
 		Remedy: "Switch on a voter. If the warning stays although there is a quorum, run `starling rollback` again.",
@@ -541,8 +558,13 @@ var Conditions = []Condition{
 		Remedy: "Set `name` in its `robot.yaml`, and restart its node.",
 	},
 	{
+		Code: "merge_conflict", Rule: "node", Severity: Info,
+		Cause:  "Within the last hour, a merge has chosen between two operators' values for a label or a name.",
+		Remedy: "Check `starling node ls`.",
+	},
+	{
 		Code: "not_published", Rule: "node", Severity: Warning, For: linger,
-		Cause:  "A release or a change to the member list did not reach the voters within the last hour.",
+		Cause:  "A release or a change of keys did not reach the voters within the last hour.",
 		Remedy: "Repeat the command.",
 	},
 	{

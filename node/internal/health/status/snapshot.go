@@ -70,6 +70,9 @@ type Snapshot struct {
 
 // A Machine is the local state that Status reports in addition to a Snapshot.
 type Machine struct {
+	OutdatedSince   *time.Time
+	TrustPreference trust.Preference // set only if the trust metadata has branches
+
 	Key        envelope.Key
 	Dir        string
 	Warnings   []model.Warning // about the configuration

@@ -64,6 +64,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		for _, w := range v.Withdrawals.Pending {
 			s.PendingRollbacks = append(s.PendingRollbacks, model.PendingRollback{Release: *model.ReleaseByRef(w.Component, w.Releases[0]), To: model.ReleaseByRef(w.Component, w.To), Reason: w.Reason})
 		}
+		s.Discarded, s.OutdatedSince = sn.discarded(v), m.OutdatedSince
 		if s.Rollout = sn.rolloutOf(v); s.Rollout != nil {
 			s.Beside = sn.concurrent(v)
 		}

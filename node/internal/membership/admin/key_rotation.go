@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
@@ -145,6 +146,7 @@ func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*memb
 		return nil, err
 	}
 	next.Epoch, next.Previous = epoch, v.RosterRef.Digest
+	rostermerge.Clamp(next)
 	if to.Members != nil {
 		to.Members(next.Members)
 	}

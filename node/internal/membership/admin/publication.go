@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -85,7 +84,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 func (ad *Service) storePublished(v *verified.View, p *Publication) error {
 	roles := v.Roles()
 	if len(p.Trust) > 0 {
-		set, err := openTrust(v, p.Trust)
+		set, err := v.OpenTrust(p.Trust)
 		if err := errors.Join(err, v.CheckTrustFormat(p.Trust)); err != nil {
 			return err
 		}
@@ -119,7 +118,7 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 		return false, model.ErrNotReady
 	}
 	before := ad.Cluster.View()
-	ours, err := openTrust(before, bundle)
+	ours, err := before.OpenTrust(bundle)
 	if err != nil {
 		return false, err
 	}
@@ -147,16 +146,6 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 			return false, nil
 		}
 	}
-}
-
-// openTrust verifies a bundle against the swarm's root, without comparing it with the stored
-// versions.
-func openTrust(v *verified.View, bundle []byte) (*trust.Set, error) {
-	b, err := trust.DecodeBundle(bundle)
-	if err != nil {
-		return nil, err
-	}
-	return trust.Open(v.Root, b, nil, v.TimeFloor())
 }
 
 // maxBackoffCalls limits the backoff after the voters refuse a proposal, in multiples of
@@ -241,7 +230,7 @@ func (pb *publisher) hasUnpublished(v *verified.View) bool {
 	}
 	// If this check fails, the documents that the order names will arrive and supersede the local
 	// ones.
-	return v.MayPropose() && !pb.Cluster.Docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)
+	return v.MayPropose() && !v.Split.RosterUnchecked && !pb.Cluster.Docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)
 }
 
 // dependsOnUnpublished reports whether a request to start a rollout is based on documents that this

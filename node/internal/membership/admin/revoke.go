@@ -37,7 +37,7 @@ func (ad *Service) Revoke(ctx context.Context, id member.ID) (out *Revocation, e
 		return err
 	}, func(r *member.Roster) bool { return r.ByID(id) == nil })
 	if err == nil && mayBeSuperseded(ad.Cluster.View()) {
-		out.Text += ". The voters have not confirmed the revocation yet, so a change from another laptop can still undo it. In that case, starling status on this laptop shows a warning"
+		out.Text += ". The voters have not confirmed the revocation yet, so keep this laptop on until it has reached another member"
 	}
 	return out, err
 }
@@ -93,10 +93,6 @@ func (ad *Service) inviteWarning(key envelope.Key) string {
 // revoke signs a roster in which member i is revoked and the gossip key is replaced. The previous
 // gossip key stays valid for members that have not received the new one.
 func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index) error {
-	key := make([]byte, gossip.KeyBytes)
-	if _, err := rand.Read(key); err != nil {
-		return fmt.Errorf("generate the gossip key: %w", err)
-	}
 	next := nextRoster(v.Roster)
 	next.Members[i].Revoked = true
 	// Remove this node's spare label in the same roster. A laptop that was lost between two
@@ -106,17 +102,27 @@ func (ad *Service) revoke(ctx context.Context, v *verified.View, i member.Index)
 		me.Labels = maps.Clone(me.Labels)
 		delete(me.Labels, cluster.SpareLabel)
 	}
-	next.GossipKey, next.GossipProof = max(v.GossipKey, v.Roster.GossipKey)+1, manifest.Sum(key) // the roster's key may have been lost with its creator
-	if next.GossipKey == 0 {
-		return errCounterExhausted
+	docs := &join.MetaReply{Format: join.MetaFormat}
+	if err := replaceGossipKey(v, next, max(v.GossipKey, v.Roster.GossipKey)+1, docs); err != nil { // the roster's key may have been lost with its creator
+		return err
 	}
 	e, err := ad.sealRoster(v, next)
 	if err != nil {
 		return err
 	}
-	keys := append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...)
-	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Roster: e.Encode(), GossipKeys: keys, GossipKey: next.GossipKey}); err != nil {
-		return err
+	return ad.storeRoster(ctx, e, docs)
+}
+
+// replaceGossipKey generates the gossip key with the given number, names it in next, and adds it to docs.
+func replaceGossipKey(v *verified.View, next *member.Roster, number uint32, docs *join.MetaReply) error {
+	if number == 0 {
+		return errCounterExhausted
 	}
-	return ad.checkNotSuperseded(e)
+	key := make([]byte, gossip.KeyBytes)
+	if _, err := rand.Read(key); err != nil {
+		return fmt.Errorf("generate the gossip key: %w", err)
+	}
+	next.GossipKey, next.GossipProof = number, manifest.Sum(key)
+	docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), number
+	return nil
 }

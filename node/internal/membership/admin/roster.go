@@ -8,7 +8,6 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -17,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -32,7 +32,7 @@ const maxRosterAttempts = 6
 // whether a roster contains the change.
 //
 // If the voters decide nothing within Timing.Call, changeRoster returns nil. If another roster
-// supersedes this node's roster later, the node shows a warning.
+// supersedes this node's roster later, the two are merged.
 func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
 	for range maxRosterAttempts {
 		if err := sign(); errors.Is(err, verified.ErrOvertaken) {
@@ -54,7 +54,7 @@ func (ad *Service) awaitRoster(ctx context.Context) *verified.View {
 	defer timeout.Stop()
 	for {
 		v := ad.Cluster.View()
-		if !mayBeSuperseded(v) {
+		if !mayBeSuperseded(v) && len(v.Split.Rosters) == 0 {
 			return v
 		}
 		select {
@@ -86,18 +86,7 @@ func freeName(r *member.Roster, requested string) member.ID {
 	if !manifest.ValidName(requested) {
 		requested = "robot"
 	}
-	taken := func(id member.ID) bool {
-		return slices.ContainsFunc(r.Members, func(m member.Member) bool { return m.ID == id })
-	}
-	if !taken(member.ID(requested)) {
-		return member.ID(requested)
-	}
-	requested = human.Clip(requested, 27)
-	for i := 2; ; i++ {
-		if id := member.ID(requested + "-" + strconv.Itoa(i)); !taken(id) {
-			return id
-		}
-	}
+	return rostermerge.FreeName(r, member.ID(requested))
 }
 
 // SignRoster signs the roster given as next and stores it as the successor of the roster in v.
@@ -106,26 +95,32 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 	if err != nil {
 		return err
 	}
-	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Roster: e.Encode()}); err != nil {
-		return err
-	}
-	return ad.checkNotSuperseded(e)
+	return ad.storeRoster(ctx, e, &join.MetaReply{})
 }
 
 // sealRoster makes the roster given as next the successor of the roster in v, and signs it.
 func (ad *Service) sealRoster(v *verified.View, next *member.Roster) (*envelope.Envelope, error) {
-	if next.Epoch, next.Previous = v.RosterRef.Epoch+1, v.RosterRef.Digest; next.Epoch == 0 {
+	return ad.sealRosterAt(v, next, v.RosterRef.Epoch+1, false)
+}
+
+func (ad *Service) sealRosterAt(v *verified.View, next *member.Roster, epoch uint64, isMerge bool) (*envelope.Envelope, error) {
+	if next.Epoch, next.Previous = epoch, v.RosterRef.Digest; epoch == 0 {
 		return nil, errCounterExhausted
 	}
+	rostermerge.Stamp(next, v.Roster, v.Self, isMerge)
 	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
 		return nil, err
 	}
 	return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer()), nil
 }
 
-// checkNotSuperseded returns an error if another roster has superseded e, the roster that this node
-// has just signed.
-func (ad *Service) checkNotSuperseded(e *envelope.Envelope) error {
+// storeRoster stores the roster e, which this node has just signed, with the gossip keys in docs. It
+// returns an error if another roster has superseded e.
+func (ad *Service) storeRoster(ctx context.Context, e *envelope.Envelope, docs *join.MetaReply) error {
+	docs.Roster = e.Encode()
+	if err := ad.Cluster.Keeper.OfferLocal(ctx, docs); err != nil {
+		return err
+	}
 	if ad.Cluster.View().RosterRef.Digest != e.Digest() {
 		return fmt.Errorf("%w: the member list was changed at the same time; run the command again", verified.ErrOvertaken)
 	}
@@ -203,9 +198,8 @@ func nextRoster(r *member.Roster) *member.Roster {
 // a revoked member keeps its slot until the next generation starts. Its JoinedAt is then set to 0,
 // and the slot can be reused.
 
-// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member. The
-// first slot is never reused, because its labels hold the choices of package policy.
-func isFreeSlot(m *member.Member) bool { return m.Revoked && m.JoinedAt == 0 && m.Index != 0 }
+// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member.
+func isFreeSlot(m *member.Member) bool { return rostermerge.IsFree(*m) }
 
 // allocateSlot finds a free position (slot) in a draft roster, clears that position and returns its
 // index. It returns false if the roster is full.

@@ -63,6 +63,7 @@ type Service struct {
 	key       atomic.Pointer[ed25519.PrivateKey]
 	publisher *publisher
 	founding  *founding
+	merger    merger
 	joins     chan joinJob  // from handleJoin to serve
 	jobs      chan job      // from Do to serve
 	responses chan struct{} // a candidate for the first voters has responded; capacity 1
@@ -81,6 +82,7 @@ func New(cfg Config) *Service {
 		Config: cfg, founding: newFounding(cfg.Cluster.Timing.FounderUp),
 		joins: make(chan joinJob), jobs: make(chan job), responses: make(chan struct{}, 1),
 	}
+	ad.merger.ad = ad
 	ad.Proposer = &voter.Proposer{Cluster: cfg.Cluster, RPC: cfg.RPC, Voter: cfg.Voter}
 	ad.publisher = &publisher{Cluster: cfg.Cluster, Proposer: ad.Proposer, Log: cfg.Log, key: ad.Signer}
 	ad.Proposer.DeliverCarry = ad.carrier().propose
@@ -129,10 +131,12 @@ func (ad *Service) serve(ctx context.Context) error {
 	defer probes.Wait()
 	for {
 		v, tick := ad.Cluster.View(), false
+		ad.merger.run(ctx)
 		select {
 		case <-ctx.Done():
 			return nil
 		case j := <-ad.joins:
+			ad.merger.run(ctx)
 			r, err := ad.admit(ctx, ad.Cluster.View(), j) // v may be outdated by now
 			if err != nil {
 				ad.Log.Error("cannot admit a robot", "err", err)
@@ -143,6 +147,7 @@ func (ad *Service) serve(ctx context.Context) error {
 			}
 			j.done <- r
 		case a := <-ad.jobs:
+			ad.merger.run(ctx)
 			a.done <- a.do(ctx, ad.Cluster.View())
 		case <-v.Superseded:
 		case <-ad.responses:

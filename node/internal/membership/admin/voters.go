@@ -7,9 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -26,8 +23,6 @@ const (
 	VotersChangeSchema = "starling.voters-change/v1"
 	// Laptop names the node that handles a VotersRequest, unless a member has this name.
 	Laptop member.ID = "laptop"
-	// maxFinalPulls limits the members that are asked for a newer order when there is no quorum.
-	maxFinalPulls = 16
 )
 
 // A VotersRequest chooses the swarm's voters.
@@ -124,19 +119,11 @@ func (ad *Service) newestView(ctx context.Context, v *verified.View, quorum, dry
 			quorum = false // gossip had not noticed yet
 		}
 	}
-	if !quorum {
-		var pulls errgroup.Group
-		from := ad.Cluster.Reachable(v)
-		slices.SortStableFunc(from, func(a, b envelope.Key) int { return cmp.Compare(v.Electorate.Seat(b), v.Electorate.Seat(a)) }) // voters first
-		for _, k := range from[:min(len(from), maxFinalPulls)] {
-			pulls.Go(func() error { return ad.Syncer.Pull(ctx, k, "") })
-		}
-		if err := pulls.Wait(); err != nil {
-			ad.Log.Debug("a member did not send its swarm state", "err", err)
-		}
+	if !quorum && len(ad.Cluster.Reachable(v)) > 0 {
+		ad.Syncer.CatchUp(ctx)
 	}
 	now := ad.Cluster.View()
-	if now.Generation() != v.Generation() || now.RosterRef != v.RosterRef || !now.MayPropose() || now.RosterRef.Epoch < now.Order.Roster.Epoch {
+	if now.GenesisRef != v.GenesisRef || now.RosterRef != v.RosterRef || !isCurrent(now) {
 		return nil, false, fmt.Errorf("%w: nothing was changed, because this node is still receiving another operator's changes; run the command again", verified.ErrOvertaken)
 	}
 	return now, quorum, ctx.Err()

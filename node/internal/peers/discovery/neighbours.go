@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
+	"sync"
 
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
@@ -59,10 +60,22 @@ func sampleNeighbours(near []network.Neighbour) []network.Neighbour {
 
 // AdvertiseNearby advertises this node on the local network.
 func (ds *Service) AdvertiseNearby(ctx context.Context) error {
-	if l := ds.localNetwork(); l != nil {
+	for l := ds.localNetwork(); l != nil && ctx.Err() == nil; {
 		v := ds.Cluster.View()
 		self, _ := ds.Self(v)
-		l.Show(ctx, string(v.ID)+"."+v.Swarm, network.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
+		showing, stop := context.WithCancel(ctx)
+		var show sync.WaitGroup
+		show.Go(func() {
+			l.Show(showing, string(v.ID)+"."+v.Swarm, network.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
+		})
+		for now := v; now.Self == v.Self && ctx.Err() == nil; now = ds.Cluster.View() { // a merge can change the index
+			select {
+			case <-now.Superseded:
+			case <-ctx.Done():
+			}
+		}
+		stop()
+		show.Wait()
 	}
 	return nil
 }

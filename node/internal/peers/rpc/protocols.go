@@ -32,6 +32,8 @@ type Protocol struct {
 	Urgent bool
 	// Joining admits any peer until this node is ready, and none afterwards. The handler must check the peer.
 	Joining bool
+	// Public admits peers that are not in the roster. The handler must check the peer.
+	Public bool
 	// VotersOnly refuses peers that are not voters.
 	VotersOnly bool
 }
@@ -61,7 +63,7 @@ func (rc *Client) CallAny(ctx context.Context, to envelope.Key, protocol string,
 }
 
 // Admit decides whether a peer may open a protocol. A peer that is not in the roster may only
-// request to join, on an operator node or through a circuit to one; RelayConfig.Allow checks the
+// prove its admission, or request to join, on an operator node or through a circuit to one; RelayConfig.Allow checks the
 // circuit's destination. Handlers of voter-only protocols check the peer's role again.
 func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	switch ready, joining := rc.Cluster.IsReady(), rc.protocol(protocol).Joining; {
@@ -80,7 +82,7 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	}
 	v := rc.Cluster.View()
 	m := v.Member(peer)
-	if m == nil && protocol == p2p.CircuitProtocol {
+	if m == nil && (protocol == p2p.CircuitProtocol || rc.protocol(protocol).Public) {
 		return nil
 	}
 	if m == nil {

@@ -14,17 +14,23 @@ import (
 type wantedDocument struct {
 	kind   join.DocumentKind
 	digest manifest.Digest
+	from   envelope.Key // the only member to ask, or zero
 }
 
 // Want queues a background fetch of a document, so that a check that needs the document can pass on
 // its next attempt. Repeated requests for the same document cause only one fetch. Want returns
 // false if the request was not queued, for example because the queue is full.
 func (df *Fetcher) Want(k join.DocumentKind, d manifest.Digest) bool {
+	return df.WantFrom(envelope.Key{}, k, d)
+}
+
+// WantFrom is like Want, for a document that only one member may have.
+func (df *Fetcher) WantFrom(from envelope.Key, k join.DocumentKind, d manifest.Digest) bool {
 	if onlooker.Looks() {
 		return false
 	}
 	select {
-	case df.wants <- wantedDocument{k, d}:
+	case df.wants <- wantedDocument{k, d, from}:
 		return true
 	default: // the next check requests it again
 		return false
@@ -38,7 +44,7 @@ func (df *Fetcher) FetchWanted(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		case w := <-df.wants:
-			data, err := df.Get(ctx, w.kind, w.digest)
+			data, err := df.getWanted(ctx, w)
 			switch {
 			case err == nil && w.kind == join.TrustDocument:
 				err = df.Cluster.Keeper.Offer(ctx, &join.MetaReply{Trust: data})
@@ -51,6 +57,16 @@ func (df *Fetcher) FetchWanted(ctx context.Context) error {
 			df.OnWanted(w.kind, err)
 		}
 	}
+}
+
+func (df *Fetcher) getWanted(ctx context.Context, w wantedDocument) ([]byte, error) {
+	if w.from.IsZero() {
+		return df.Get(ctx, w.kind, w.digest)
+	}
+	if data, err := df.Cluster.Docs.Get(w.kind, w.digest); err == nil {
+		return data, nil
+	}
+	return df.Request(ctx, w.from, w.kind, w.digest, canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: w.kind, Digest: w.digest}))
 }
 
 // A manifestHint names an image that an operator's node is about to roll out.

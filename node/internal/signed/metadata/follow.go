@@ -24,18 +24,27 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 	var announced order.Pointer
 	var genesis manifest.Digest // the genesis of the announced order
 	var ring [][]byte
+	roster := sy.Cluster.View().Roster
 	again := time.NewTicker(sy.Cluster.Timing.Pull) // a named document may not have been found
 	defer again.Stop()
 	for {
 		v := sy.Cluster.View()
 		if at := v.Pointer(); v.Order != nil && (announced.Before(at) || genesis != v.GenesisRef) {
-			if !announced.Before(at) { // abandon a generation that was bootstrapped with a revoked key
+			if !announced.Before(at) { // abandon a generation that has lost
 				sy.Cluster.Gossip.Retract()
 			}
 			sy.Cluster.Gossip.Announce(gossip.Pointer{Pointer: at, Digest: v.Certified().Digest()})
 			announced, genesis = at, v.GenesisRef
 		}
 		sy.requestNamedDocuments(v)
+		if sy.Cluster.Gossip.Renumber(v.Self); roster != v.Roster {
+			for i, m := range roster.Members {
+				if i >= len(v.Roster.Members) || v.Roster.Members[i].Key != m.Key {
+					sy.OnRenumbered(m.Index)
+				}
+			}
+			roster = v.Roster
+		}
 		if !slices.EqualFunc(ring, v.KeysInUse, bytes.Equal) {
 			if err := sy.Cluster.Gossip.SetKeys(v.KeysInUse); err != nil {
 				sy.Log.Warn("cannot apply the gossip keys", "err", err)
@@ -113,6 +122,7 @@ func (sy *Syncer) PullPeriodically(ctx context.Context) error {
 		case from := <-sy.ahead:
 			if err := sy.Pull(ctx, from, ""); err != nil && ctx.Err() == nil {
 				sy.Log.Debug("cannot pull the swarm state", "peer", from.Short(), "err", err)
+				async.Sleep(ctx, sy.Cluster.Timing.Retry) // a pull can make the member request one in turn
 			}
 		case <-newcomer:
 			newcomer = nil

@@ -3,6 +3,7 @@ package metadata
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -14,10 +15,14 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
+
+// errRejected means that a member has responded, but some of its documents were not accepted.
+var errRejected = errors.New("invalid metadata")
 
 // Pull requests missing metadata from one member and stores the parts that verify. If addr is
 // empty, the member's address is looked up.
@@ -32,6 +37,9 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 	for {
 		v := sy.Cluster.View()
 		err := sy.pullOnce(ctx, v, from, addr, since)
+		if errors.Is(err, p2p.ErrRefused) && sy.introduce(ctx, from, addr) && async.Sleep(ctx, sy.Cluster.Timing.HedgeDelay()) { // time for a merge
+			continue
+		}
 		// A reply holds at most order.MaxChain voter changes, so a full reply means that more may follow.
 		now, had := sy.Cluster.View(), len(v.Chain)
 		if now.GenesisRef != v.GenesisRef {
@@ -65,7 +73,14 @@ func (sy *Syncer) pullOnce(ctx context.Context, v *verified.View, from envelope.
 	if err != nil {
 		return err
 	}
-	err = sy.Cluster.Keeper.Offer(ctx, r)
+	offer := sy.Cluster.Keeper.Offer
+	if m := v.Member(from); m != nil && m.Role != member.Operator { // only operators' nodes hold undecided trust metadata
+		offer = sy.Cluster.Keeper.OfferDecided
+	}
+	if err = offer(ctx, r); err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("%w: %w", errRejected, err)
+	}
+	sy.noteContact()
 	for _, a := range r.Addresses {
 		if a.Member != v.Self {
 			// A member is the authority on its own address. Its addresses of other members only
@@ -83,10 +98,11 @@ func (sy *Syncer) requestNamedDocuments(v *verified.View) {
 	if v.Order == nil {
 		return
 	}
-	if v.Trust == nil || v.Trust.Ref().Digest != v.Order.Trust.Digest {
+	if v.Trust == nil || v.Trust.Ref().Digest != v.Order.Trust.Digest && v.Split.Ordered == nil {
 		sy.Documents.Want(join.TrustDocument, v.Order.Trust.Digest)
 	}
-	if v.RosterRef.Epoch < v.Order.Roster.Epoch || (v.RosterRef != v.Order.Roster && sy.Cluster.Docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)) {
+	if v.RosterRef.Epoch < v.Order.Roster.Epoch || v.Split.RosterUnchecked && (sy.Cluster.OperatorNode || !sy.Cluster.IsLarge(v)) ||
+		(v.RosterRef != v.Order.Roster && sy.Cluster.Docs.Forked(v.Roster, v.RosterRef, v.Order.Roster)) {
 		sy.Documents.Want(join.RosterDocument, v.Order.Roster.Digest)
 	}
 }

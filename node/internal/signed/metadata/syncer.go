@@ -6,6 +6,7 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -29,20 +30,26 @@ type Config struct {
 	Documents *documents.Fetcher
 	// IsLeader reports whether this node is the Raft leader.
 	IsLeader func() bool
-	Log      *slog.Logger
+	// OnRenumbered is called when an index has passed to another member.
+	OnRenumbered func(member.Index)
+	Log          *slog.Logger
 }
 
 // A Syncer exchanges metadata with other members.
 type Syncer struct {
 	Config
 	Refusals Refusals
-	newcomer chan struct{}     // signals that gossip has seen a member that is not in the roster; capacity 1
-	ahead    chan envelope.Key // an operator's node with a newer generation; capacity 1, further ones are dropped
+
+	introductions introductions
+	contact       lastContact
+	newcomer      chan struct{}     // signals that gossip has seen a member that is not in the roster; capacity 1
+	ahead         chan envelope.Key // a member that may have other documents; capacity 1, further ones are dropped
 }
 
 // NewSyncer returns a Syncer. The node starts the Syncer's loops once the node is ready.
 func NewSyncer(cfg Config) *Syncer {
-	return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1), ahead: make(chan envelope.Key, 1)}
+	return &Syncer{Config: cfg, newcomer: make(chan struct{}, 1), ahead: make(chan envelope.Key, 1),
+		introductions: introductions{last: map[member.Index]time.Time{}}}
 }
 
 // Protocols lists the protocols that the Syncer serves.
@@ -50,6 +57,7 @@ func (sy *Syncer) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: join.MetaProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: sy.handlePull},
 		{Name: PushProtocol, Idempotent: true, MaxRequest: maxOrderPushBytes, Handler: sy.handlePush},
+		{Name: introduceProtocol, Bulk: true, Public: true, MaxRequest: envelope.MaxBytes(envelope.Roster), Handler: sy.handleIntroduction},
 	}
 }
 
@@ -76,6 +84,7 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 	}
 	v := sy.Cluster.View()
 	sy.noteGeneration(peer, q.Order.Generation)
+	sy.noteOtherHistory(peer, q)
 	r := join.MetaReply{Format: join.MetaFormat}
 	if v.Trust != nil && v.Trust.Ref().Digest != q.Trust {
 		r.Trust = v.Trust.Bundle().Encode()
@@ -104,10 +113,31 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 // rotation, the laptop may have no gossip key in common with this node, and cannot announce it.
 func (sy *Syncer) noteGeneration(peer envelope.Key, generation uint32) {
 	if generation > sy.Cluster.View().Generation() && sy.Cluster.IsPerson(peer) {
-		select {
-		case sy.ahead <- peer:
-		default:
-		}
+		sy.schedulePull(peer)
+	}
+}
+
+// noteOtherHistory makes an operator's node fetch the documents of a member that may come from another
+// history. An older build does not offer them, and replaces its roster as soon as it has the response.
+func (sy *Syncer) noteOtherHistory(peer envelope.Key, q *join.MetaRequest) {
+	v := sy.Cluster.View()
+	if !sy.Cluster.OperatorNode || v.Order == nil || q.Genesis.IsZero() {
+		return
+	}
+	otherGenesis := q.Genesis != v.GenesisRef
+	if otherGenesis && q.Roster != v.RosterRef.Digest {
+		sy.Documents.WantFrom(peer, join.RosterDocument, q.Roster)
+	}
+	if !sy.Cluster.IsOperator(peer) && (otherGenesis && (q.Order.Generation >= v.Generation() || q.Trust != v.Trust.Ref().Digest) ||
+		q.Order == v.Pointer() && q.Trust != v.Order.Trust.Digest && q.Trust != v.Trust.Ref().Digest) {
+		sy.schedulePull(peer)
+	}
+}
+
+func (sy *Syncer) schedulePull(peer envelope.Key) {
+	select {
+	case sy.ahead <- peer:
+	default:
 	}
 }
 

@@ -27,6 +27,8 @@ const (
 	// limit. A thousand robots that join within a minute produce several hundred rosters.
 	evictionGrace = time.Minute
 	graceOverflow = 8
+	// rosterHistoryBytes is the space in which small rosters may exceed their limit.
+	rosterHistoryBytes = 512 << 10
 	// touchInterval is the minimum time between updates of a document's last-use time.
 	touchInterval = 24 * time.Hour
 )
@@ -94,7 +96,7 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 	if k == join.ReleaseDocument {
 		defer d.shared.releasesStored.Add(1)
 	}
-	return g, errors.Join(touch(path), d.trim(k))
+	return g, errors.Join(touch(path), d.trim(k, len(data)))
 }
 
 // touch sets a document's last-use time from this node's clock.
@@ -164,10 +166,14 @@ func (d Documents) All(k join.DocumentKind) ([]manifest.Digest, error) {
 	return out, nil
 }
 
-// trim evicts the documents of a kind that exceed its limit.
-func (d Documents) trim(k join.DocumentKind) error {
+// trim evicts the documents of a kind that exceed its limit. size is that of the newest document.
+func (d Documents) trim(k join.DocumentKind, size int) error {
+	limit := maxDocs(k)
+	if k == join.RosterDocument { // a merge needs the roster that both sides started from
+		limit = min(max(limit, rosterHistoryBytes/size), graceOverflow*limit)
+	}
 	entries, err := os.ReadDir(filepath.Join(d.dir, string(k)))
-	if err != nil || len(entries) <= maxDocs(k) {
+	if err != nil || len(entries) <= limit {
 		return err
 	}
 	type aged struct {
@@ -195,7 +201,7 @@ func (d Documents) trim(k join.DocumentKind) error {
 	}
 	slices.SortStableFunc(all, func(a, b aged) int { return a.at.Compare(b.at) })
 	var errs []error
-	for left := len(all); left > maxDocs(k); left-- {
+	for left := len(all); left > limit; left-- {
 		oldest := all[len(all)-left]
 		if time.Since(oldest.at) <= evictionGrace && left <= graceOverflow*maxDocs(k) {
 			break

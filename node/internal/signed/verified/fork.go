@@ -1,10 +1,8 @@
 package verified
 
 import (
-	"fmt"
-	"maps"
+	"cmp"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -56,9 +54,8 @@ func (d Documents) readPrevious(ref order.RosterRef) (previous manifest.Digest, 
 		return previous, false
 	}
 	// The signature need not be checked, because a verified roster refers to this one by digest.
-	var r member.Roster
-	e, err := envelope.Decode(data, envelope.Roster)
-	if err != nil || e.Open(member.RosterFormat, &r) != nil || r.Epoch != ref.Epoch {
+	r, err := decodeRoster(data)
+	if err != nil || r.Epoch != ref.Epoch {
 		return previous, false
 	}
 	d.lineage.add(ref, r.Previous)
@@ -93,23 +90,29 @@ func (l *lineage) of(ref order.RosterRef) (previous manifest.Digest, ok bool) {
 	return previous, ok
 }
 
-// lostRoster describes the changes in a locally signed roster that the swarm's roster lacks.
-func lostRoster(ours, swarms *member.Roster) string {
-	var names []string
-	for _, m := range ours.Members {
-		if !slices.ContainsFunc(swarms.Members, func(o member.Member) bool {
-			return o.ID == m.ID && o.Key == m.Key && maps.Equal(o.Labels, m.Labels) && o.Revoked == m.Revoked
-		}) {
-			names = append(names, string(m.ID))
+// decodeRoster parses a roster without verifying its signature.
+func decodeRoster(sealed []byte) (SignedRoster, error) {
+	var r member.Roster
+	e, err := envelope.Decode(sealed, envelope.Roster)
+	if err == nil {
+		err = e.Open(member.RosterFormat, &r)
+	}
+	if err != nil {
+		return SignedRoster{}, err
+	}
+	return SignedRoster{&r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, sealed}, nil
+}
+
+// Rosters returns the readable rosters in the store, newest first. Their signatures are not verified.
+func (d Documents) Rosters() (all []SignedRoster, err error) {
+	digests, err := d.All(join.RosterDocument)
+	for _, g := range digests {
+		if data, err := d.read(join.RosterDocument, g); err == nil {
+			if r, err := decodeRoster(data); err == nil {
+				all = append(all, r)
+			}
 		}
 	}
-	what := "a member list that was signed on this laptop"
-	if len(names) > 0 {
-		const more = 4 // keep the message to one line
-		if n := len(names); n > more {
-			names = append(names[:more], fmt.Sprintf("%d more", n-more))
-		}
-		what = "this laptop's change to " + strings.Join(names, ", ")
-	}
-	return what + " was not published, because another laptop changed the member list first; run the command again (joining robots retry automatically)"
+	slices.SortStableFunc(all, func(a, b SignedRoster) int { return cmp.Compare(b.Epoch, a.Epoch) })
+	return all, err
 }

@@ -36,23 +36,27 @@ type Keeper struct {
 	// OnSuperseded is called when a locally signed change is superseded and will not take effect. It is nil
 	// on robots, and must be set before Run.
 	OnSuperseded func(as member.ID, what string)
-	offers       chan offer // unbuffered; from any goroutine to Run
-	view         atomic.Pointer[View]
+	// OnDiscarded is like OnSuperseded, for the decisions of a history that has lost.
+	OnDiscarded func(Discarded)
+	offers      chan offer // unbuffered; from any goroutine to Run
+	view        atomic.Pointer[View]
 
 	// The fields below are owned by Run, and by Open before that.
-	state       View
-	bundle      *trust.Bundle
-	ledger      *order.Ledger
-	halt        *halt.File
-	withdrawals withdrawalTable
-	own         bool // the offer being processed was created locally
+	state         View
+	bundle        *trust.Bundle
+	ledger        *order.Ledger
+	halt          *halt.File
+	withdrawals   withdrawalTable
+	split         splitTable
+	checkedRoster order.RosterRef // the last roster of an order that was compared with the current roster
+	decided       bool            // the offer being processed came through OfferDecided
+	own           bool            // the offer being processed was created locally
 	// haltKeys is the trust metadata against which halt was last checked.
 	haltKeys *trust.Set
 	// undecided is true if no order refers to bundle yet. base is then the newest bundle that an
 	// order has referred to, or nil.
 	undecided bool
 	base      *trust.Bundle
-	ownRoster bool // this process created the current roster
 	rotation  keyRotation
 	saved     order.Pointer // the newest order on disk
 	pages     chainPages
@@ -64,6 +68,8 @@ type offer struct {
 	done  chan error // capacity 1
 	// withdrawals are signed documents, which a MetaReply cannot carry.
 	withdrawals [][]byte
+	decided     bool // see OfferDecided
+	discarded   []Discarded
 }
 
 // alarm is the content of the file "alarm": why this robot has suspended updates, and in which
@@ -109,6 +115,10 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	}
 	k.state.Alarm = a.Text
 	k.loadBase(reply.Trust)
+	k.split.path = d.Path(branchesFile)
+	if err := k.split.load(&k.state); err != nil {
+		log.Error("cannot read the changes that are waiting for a merge; waiting for other members to send them", "err", err)
+	}
 	if err := k.Apply(reply, false); err != nil {
 		log.Error("the stored documents are invalid; requesting them from other members", "err", err)
 	}
@@ -130,6 +140,9 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	if err := k.loadWithdrawals(); err != nil {
 		log.Error("the stored rollbacks are invalid; waiting for other members to send them", "err", err)
 	}
+	if err := errors.Join(k.recoverBranches(), k.settleSplit()); err != nil {
+		log.Error("cannot check the stored member lists for lost changes", "err", err)
+	}
 	k.publish()
 	return k, nil
 }
@@ -149,12 +162,18 @@ func (k *Keeper) Run(ctx context.Context) error {
 			k.rotateKeys()
 			k.publish()
 		case o := <-k.offers:
-			k.own = o.own
-			err := errors.Join(k.Apply(o.reply, true), k.acceptWithdrawals(o.withdrawals))
-			k.publish()
-			o.done <- err
+			o.done <- k.process(o)
 		}
 	}
+}
+
+func (k *Keeper) process(o offer) error {
+	defer k.publish()
+	k.own, k.decided = o.own, o.decided
+	k.split.discard(&k.state, o.discarded...)
+	err := errors.Join(k.Apply(o.reply, true), k.acceptWithdrawals(o.withdrawals))
+	k.own = false
+	return errors.Join(err, k.settleSplit())
 }
 
 // Offer verifies and stores the new documents in r. The error describes the rejected documents.
@@ -193,11 +212,7 @@ func (k *Keeper) View() *View { return k.view.Load() }
 // publish stores a new view if the state has changed.
 func (k *Keeper) publish() {
 	v := k.state
-	if v.Roster != nil { // an operator may have renamed this member since it joined
-		if m := v.Roster.At(v.Self); m != nil && m.Key == v.Key {
-			v.ID = m.ID
-		}
-	}
+	v.ID = v.name()
 	v.Halted, v.HaltReason = k.halt.Halted()
 	v.SealedHalt, v.HaltCounter = k.halt.Sealed(), k.halt.Counter()
 	if v.undecided = k.undecided; k.base != nil {
@@ -208,8 +223,8 @@ func (k *Keeper) publish() {
 		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
 		v.Withdrawals, v.Order = k.withdrawals.amend(v.Order, k.docs)
-		v.Order = blockWithdrawn(v.Order, v.Trust)
 	}
+	k.split.enforce(&v)
 	v.KeysInUse = k.rotation.ring(v.GossipKeys)
 	old := k.view.Load()
 	if old != nil && old.same(&v) {
@@ -237,6 +252,8 @@ func (k *Keeper) SetView(v View) {
 // same reports whether two views are equal in all fields that subscribers react to.
 func (v *View) same(w *View) bool {
 	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
+		v.Split.Digest == w.Split.Digest && v.Split.Ordered == w.Split.Ordered && v.Split.RivalVersion == w.Split.RivalVersion &&
+		v.Split.RosterUnchecked == w.Split.RosterUnchecked && v.Split.Tied == w.Split.Tied &&
 		v.Withdrawals.Digest == w.Withdrawals.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
@@ -259,7 +276,7 @@ func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
 func (k *Keeper) acceptParts(r *join.MetaReply, keep bool) error {
 	var errs []error
 	for _, part := range []func(*join.MetaReply, bool) error{
-		k.acceptTrust, k.acceptGenesis, k.acceptOrders, k.settleTrust, k.acceptTrust, k.acceptRoster, k.acceptRosterKey, k.clampHalt, k.acceptHalt,
+		k.acceptTrust, k.acceptGenesis, k.acceptOrders, k.settleTrust, k.acceptTrust, k.acceptRivalTrust, k.acceptRoster, k.acceptRosterKey, k.clampHalt, k.acceptHalt,
 	} {
 		errs = append(errs, part(r, keep))
 	}

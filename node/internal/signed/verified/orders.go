@@ -2,14 +2,15 @@ package verified
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -23,7 +24,8 @@ type storedOrders struct {
 	Order  []join.Proof `cbor:"2,keyasint"`
 }
 
-// acceptGenesis accepts the genesis of a newer generation, which also clears an alarm.
+// acceptGenesis accepts a genesis that wins over the current one, which also clears an alarm. The higher
+// generation wins, then the later time, then the higher digest.
 func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	if len(r.Genesis) == 0 || k.state.Trust == nil {
 		return nil
@@ -33,19 +35,18 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 		return fmt.Errorf("bootstrap document rejected: %w", err)
 	}
 	if k.ledger != nil {
-		switch known := k.ledger.Genesis().Order.Generation; {
-		case g.Order.Generation <= known && k.overrules(g):
-			k.log.Warn("discarding a bootstrap signed by a key that is no longer valid", "generation", known)
-			if err := statedir.Remove(k.dir.Path("orders")); err != nil { // they could be mistaken for orders of g
-				return err
+		known, ours, theirs := &k.ledger.Genesis().Order, k.ledger.GenesisDigest(), e.Digest()
+		if g.Order.Generation == known.Generation && ours != theirs && k.genesisValid() {
+			k.split.Tied = known.Generation
+		}
+		if cmp.Or(cmp.Compare(g.Order.Generation, known.Generation), cmp.Compare(g.Order.Time, known.Time), bytes.Compare(theirs[:], ours[:])) <= 0 {
+			if !k.overrules(g) {
+				return nil
 			}
-			k.saved = order.Pointer{}
-		case g.Order.Generation < known:
-			return nil
-		case g.Order.Generation == known && e.Digest() == k.ledger.GenesisDigest():
-			return nil
-		case g.Order.Generation == known && !planted.Is("second-genesis"):
-			return fmt.Errorf("%w: generation %d of the swarm was bootstrapped twice", order.ErrFork, known)
+			k.log.Warn("discarding a bootstrap signed by a key that is no longer valid", "generation", known.Generation)
+		}
+		if err := k.leaveGeneration(g); err != nil {
+			return err
 		}
 	}
 	if keep {
@@ -67,6 +68,20 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
+// leaveGeneration prepares the switch to g. It records the decisions that g lacks.
+func (k *Keeper) leaveGeneration(g *order.Genesis) error {
+	was := k.newestOrder()
+	lost := discardedBy(g, &k.state, was, k.state.Alarm == "" && k.genesisValid())
+	next := k.state
+	next.Order = &g.Order
+	k.split.discard(&k.state, slices.DeleteFunc(lost, func(d Discarded) bool { return d.isRepeated(&next) })...)
+	if err := k.split.save(); err != nil || g.Order.Generation > was.Generation {
+		return err
+	}
+	k.saved = order.Pointer{}
+	return statedir.Remove(k.dir.Path("orders")) // they could be mistaken for orders of g
+}
+
 // loadPages advances a new ledger over the stored pages of voter changes.
 func (k *Keeper) loadPages() {
 	chain, unreadable := k.pages.load(k.ledger)
@@ -84,7 +99,7 @@ func (k *Keeper) loadPages() {
 // acceptOrders accepts the chain of voter changes and the newest order. If an order is rejected,
 // the valid orders before it still take effect and are persisted.
 func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
-	if k.ledger == nil || k.overruled(r) {
+	if k.ledger == nil || k.hasOtherGenesis(r) {
 		return nil
 	}
 	refused := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...))
@@ -117,6 +132,9 @@ func (k *Keeper) acceptProofs(list []join.Proof) error {
 		}
 		if proven.Order.Generation != k.ledger.Genesis().Order.Generation {
 			continue // orders of another generation need that generation's genesis
+		}
+		if o := proven.Order; o.Electorate.Version == 1 && o.Parent != k.ledger.GenesisDigest() {
+			continue // a push carries no genesis, and two geneses can have the same generation and voters
 		}
 		if err := k.ledger.Accept(proven); err != nil && !errors.Is(err, order.ErrOld) {
 			return fmt.Errorf("swarm state rejected: %w", err)

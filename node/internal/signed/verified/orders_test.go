@@ -56,9 +56,6 @@ func TestANewerGenerationEndsTheAlarm(t *testing.T) {
 		{"two orders", func(_ *Keeper, _ ed25519.PrivateKey, h *ordertest.Voters) *join.MetaReply {
 			return &join.MetaReply{Order: EncodeProofs(h.Certify(5, 3, other))}
 		}},
-		{"two genesis", func(k *Keeper, operator ed25519.PrivateKey, _ *ordertest.Voters) *join.MetaReply {
-			return &join.MetaReply{Genesis: begin(k.View(), operator, 1, "another start").Sealed.Encode()}
-		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			k, operator, reopen := openTestKeeper(t)

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -174,21 +173,7 @@ func (r *Releases) Intermediates(v *View, active manifest.Ref, want func(join.Do
 	}
 }
 
-// blockWithdrawn returns o with the withdrawn releases blocked, so that robots roll them back. It omits
-// releases that are older than the active release. Robots leave those in an ordinary update, which
-// respects upgrade paths, windows and pins.
-func blockWithdrawn(o *order.Order, set *trust.Set) *order.Order {
-	var blocked []manifest.Digest
-	for _, l := range set.WithdrawnReleases() {
-		if c := o.Component(l.Component); c == nil || l.Ref.Counter >= c.Active.Counter {
-			blocked = append(blocked, l.Ref.Digest)
-		}
-	}
-	if len(blocked) == 0 {
-		return o
-	}
-	return o.WithBlocked(blocked)
+// Withdrawn reports whether the owners have withdrawn the release with digest d, in any history.
+func (v *View) Withdrawn(d manifest.Digest) bool {
+	return v.Trust != nil && v.Trust.Withdrawn(d) || slices.ContainsFunc(v.Split.Trusts, func(s *trust.Set) bool { return s.Withdrawn(d) })
 }
-
-// Withdrawn reports whether the owners have withdrawn the release with digest d.
-func (v *View) Withdrawn(d manifest.Digest) bool { return v.Trust != nil && v.Trust.Withdrawn(d) }

@@ -1,71 +1,142 @@
 package verified
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// acceptRoster accepts a newer roster and the gossip key that it authenticates.
+// OpenRoster verifies a signed roster against the current keys.
+func (v *View) OpenRoster(sealed []byte) (SignedRoster, error) {
+	r, e, err := member.OpenRoster(sealed, v.Swarm, v.Roles().Roster)
+	if err != nil {
+		return SignedRoster{}, fmt.Errorf("member list rejected: %w", err)
+	}
+	return SignedRoster{r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, sealed}, nil
+}
+
+// SignedRoster returns the current roster as it was signed, without the revocations of branches.
+func (v *View) SignedRoster() SignedRoster {
+	return SignedRoster{cmp.Or(v.signedRoster, v.Roster), v.RosterRef, v.SealedRoster}
+}
+
+// acceptRoster accepts a roster that wins over the current one, and the gossip key that it authenticates.
+// The losing roster may become a branch.
 func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	if len(r.Roster) == 0 || k.state.Trust == nil {
 		return nil
 	}
-	roster, e, err := member.OpenRoster(r.Roster, k.state.Swarm, k.state.Trust.Roles().Roster)
-	if err != nil {
-		return fmt.Errorf("member list rejected: %w", err)
-	}
-	ref := order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
-	if !k.wantsRoster(roster, ref) {
-		return nil
+	next, err := k.state.OpenRoster(r.Roster)
+	was := k.state.SignedRoster()
+	switch {
+	case err != nil || next.Ref == was.Ref:
+		return err
+	case k.wantsRoster(next, was):
+	case k.own:
+		return nil // the signer repeats its change
+	default:
+		return k.split.keepRoster(next, was.Roster)
 	}
 	if keep {
-		// Store the key before the roster that refers to it, because this node may have the only
-		// copy.
-		if err := k.acceptKeys(r, roster, keep); err != nil {
-			return err
-		}
-		if _, err := k.docs.Put(join.RosterDocument, r.Roster); err != nil {
-			return err
-		}
-		if err := durable.WriteFile(k.dir.Path("roster"), r.Roster, 0o600); err != nil {
+		if err := k.saveRoster(r, next, was); err != nil {
 			return err
 		}
 	}
-	was, own := k.state, k.ownRoster
-	forked := was.Roster != nil && (ref.Epoch < was.RosterRef.Epoch || k.docs.Forked(roster, ref, was.RosterRef))
-	k.state.Roster, k.state.RosterRef, k.state.SealedRoster, k.ownRoster = roster, ref, r.Roster, k.own
-	if forked && roster.GossipKey == k.state.GossipKey || roster.GossipKey < k.state.GossipKey {
+	k.state.Roster, k.state.RosterRef, k.state.SealedRoster = next.Roster, next.Ref, next.Sealed
+	if was.Roster != nil && was.GossipProof != next.GossipProof || next.GossipKey < k.state.GossipKey {
 		k.dropUnprovenKey() // only the superseded roster may have authenticated the newest key
 	}
-	if forked && own && k.OnSuperseded != nil {
-		k.OnSuperseded(k.state.ID, lostRoster(was.Roster, roster))
-	}
-	return nil
+	return k.followIndex()
 }
 
-// wantsRoster reports whether the given roster should replace the current roster.
-//
-// The history of rosters branches when two laptops sign at the same time. The roster that the order
-// refers to wins, even over a higher epoch on another branch. A roster that is not on the branch of
-// the order's roster is rejected. If the branch cannot be determined because rosters in between are
-// missing, the higher epoch wins, and the next order resolves the conflict.
-func (k *Keeper) wantsRoster(roster *member.Roster, ref order.RosterRef) bool {
-	known := k.state.RosterRef
+func (k *Keeper) saveRoster(r *join.MetaReply, next, was SignedRoster) error {
 	switch {
-	case k.state.Roster == nil:
+	case was.Roster == nil || next.Previous == was.Ref.Digest:
+	case !k.rosterValid():
+		k.split.discard(&k.state, discardedRevocations(was.Roster, next.Roster)...)
+	default:
+		if err := k.split.keepRoster(was, next.Roster); err != nil {
+			return err
+		}
+	}
+	// Store the key before the roster that refers to it, because this node may have the only copy.
+	if err := k.acceptKeys(r, next.Roster, true); err != nil {
+		return err
+	}
+	if _, err := k.docs.Put(join.RosterDocument, next.Sealed); err != nil {
+		return err
+	}
+	return durable.WriteFile(k.dir.Path("roster"), next.Sealed, 0o600)
+}
+
+// followIndex updates this node's index. A merge moves a member if both sides have assigned its slot.
+func (k *Keeper) followIndex() error {
+	me := k.state.Roster.ByKey(k.state.Key)
+	if me == nil || me.Index == k.state.Self {
+		return nil
+	}
+	k.state.Self = me.Index
+	m, err := k.dir.Membership()
+	if err != nil {
+		return err
+	}
+	m.Index = me.Index
+	return k.dir.SaveMembership(m)
+}
+
+// wantsRoster reports whether next should replace the current roster was.
+//
+// The roster that the order names wins, even over a higher epoch on another branch. Otherwise a higher
+// epoch wins, unless it is known not to descend from the order's roster and the current one. A node that
+// only the losing roster lists keeps that roster until the merge.
+func (k *Keeper) wantsRoster(next, was SignedRoster) bool {
+	if was.Roster == nil {
 		return true
-	case ref == known:
+	}
+	listsMe := func(r SignedRoster) bool { return rostermerge.Entry(r.Roster, k.state.Key) != nil }
+	switch o := k.newestOrder(); {
+	case listsMe(next) && !listsMe(was) && rostermerge.Lacks(was.Roster, next.Roster):
+		return true
+	case listsMe(was) && !listsMe(next) && k.rosterValid():
 		return false
-	case k.ledger == nil:
-		return ref.Epoch > known.Epoch
+	case o == nil:
+		return next.Epoch > was.Epoch
+	case next.Ref == o.Roster:
+		return next.Epoch >= was.Epoch || k.docs.Forked(was.Roster, was.Ref, next.Ref) || !k.rosterValid() ||
+			rostermerge.Diverges(was.Roster, next.Roster) || rostermerge.Renumbers(was.Roster, next.Roster)
+	case !k.rosterValid(): // the order may name it nevertheless
+		return next.Epoch > was.Epoch || !rostermerge.Lacks(next.Roster, was.Roster)
+	case next.Epoch <= was.Epoch || k.docs.Forked(next.Roster, next.Ref, o.Roster) && k.split.Ordered == nil:
+		return false
+	default:
+		return next.Previous == was.Ref.Digest ||
+			!rostermerge.Diverges(next.Roster, was.Roster) && (was.Ref != o.Roster || !rostermerge.Renumbers(next.Roster, was.Roster))
 	}
-	named := k.ledger.Newest().Order.Roster
-	if ref == named {
-		return ref.Epoch >= known.Epoch || k.docs.Forked(k.state.Roster, known, named) || !k.rosterValid()
+}
+
+// checkOrderedRoster compares the current roster with the one that the order names, once that is stored.
+func (k *Keeper) checkOrderedRoster() error {
+	o := k.newestOrder()
+	if k.split.RosterUnchecked = false; o == nil || o.Roster == k.checkedRoster {
+		return nil
 	}
-	return ref.Epoch > known.Epoch && !k.docs.Forked(roster, ref, named)
+	if o.Roster != k.state.RosterRef && !k.docs.DescendsFrom(k.state.Roster, k.state.RosterRef, o.Roster) {
+		sealed, err := k.docs.Get(join.RosterDocument, o.Roster.Digest)
+		if err == nil {
+			_, err = k.state.OpenRoster(sealed)
+		}
+		if k.split.RosterUnchecked = err != nil; err != nil {
+			return nil // it is requested, or its key is not valid under this node's trust metadata
+		}
+		if err := k.acceptRoster(&join.MetaReply{Roster: sealed}, true); err != nil {
+			return err
+		}
+	}
+	k.checkedRoster = o.Roster
+	return nil
 }

@@ -1,6 +1,7 @@
 package verified
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -19,7 +20,7 @@ import (
 // These are needed because the keys that signed the current documents are revoked, or the keys that
 // signed the new ones were not valid before.
 //
-// It is the only way to accept trust metadata that no known order refers to. A node that was
+// No known order has to refer to its trust metadata. A node that was
 // offline could not verify such an order, and the thief of an operator's key must not be able to
 // block the rotation.
 //
@@ -35,11 +36,14 @@ func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 		return nil
 	}
 	b, err := trust.DecodeBundle(r.Trust)
-	if err != nil || len(b.Roots) <= len(k.bundle.Roots) {
+	if err != nil || len(b.Roots) <= len(k.bundle.Roots) && bytes.Equal(b.Roots[len(b.Roots)-1], k.bundle.Roots[len(b.Roots)-1]) {
 		return nil // acceptTrust reports any error
 	}
 	s, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor())
 	if err != nil {
+		return nil
+	}
+	if _, err := k.openSuccessor(b); err != nil && !k.own {
 		return nil
 	}
 	now, then := k.state.Trust.Roles(), s.Roles()
@@ -49,6 +53,9 @@ func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 	starts := func(genesis []byte, by order.Roles) bool {
 		_, _, err := order.OpenGenesis(genesis, k.state.Swarm, by.Genesis)
 		return err == nil
+	}
+	if k.decided && starts(k.state.SealedGenesis, then) { // an operator who had missed the rotation has signed it
+		return b
 	}
 	if k.ledger != nil && (!starts(r.Genesis, then) || starts(r.Genesis, now) && starts(k.state.SealedGenesis, then)) {
 		return nil
@@ -86,6 +93,7 @@ func (k *Keeper) resumeSuccession() error {
 	}
 	r, err := join.DecodeMetaReply(data)
 	if err == nil {
+		k.decided = true // the documents were accepted before
 		err = k.Apply(r, true)
 	}
 	if err != nil {
@@ -123,15 +131,14 @@ func (k *Keeper) overrules(g *order.Genesis) bool {
 	return g.Order.Trust.Root >= root
 }
 
-// overruled reports whether r contains a genesis without a valid signature, for example because its
-// key was revoked. Such a genesis may have the current generation number. Without this check, the
-// orders that follow that genesis in r could be mistaken for a fork.
-func (k *Keeper) overruled(r *join.MetaReply) bool {
+// hasOtherGenesis reports whether r contains a genesis that has lost, or is invalid. It may have the
+// current generation number, so its orders could be mistaken for a fork.
+func (k *Keeper) hasOtherGenesis(r *join.MetaReply) bool {
 	if len(r.Genesis) == 0 {
 		return false
 	}
-	_, _, err := order.OpenGenesis(r.Genesis, k.state.Swarm, k.state.Roles().Genesis)
-	return err != nil
+	e, err := envelope.Decode(r.Genesis, envelope.Genesis)
+	return err != nil || e.Digest() != k.ledger.GenesisDigest()
 }
 
 // clampHalt lowers the counter of the freeze token if new trust metadata has revoked the keys that

@@ -2,6 +2,7 @@ package verified
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,7 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -105,20 +108,27 @@ func (k *Keeper) acceptTrust(r *join.MetaReply, keep bool) error {
 	return nil
 }
 
-// acceptDecidedTrust accepts b, the trust metadata that the newest order refers to. b must extend
-// the last metadata that the swarm decided on. It need not extend local metadata that is still
+// acceptDecidedTrust accepts b, the trust metadata that the newest order refers to. b must extend or
+// supersede the last metadata that the swarm decided on. It need not extend local metadata that is still
 // undecided. Such local metadata is kept if it extends b, and is discarded otherwise.
 func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	if k.undecided && k.base != nil && k.base.Digest() == b.Digest() {
 		return nil // the local metadata is based on b and awaits a decision
 	}
-	before := k.bundle
-	if k.undecided {
-		before = k.base
+	if o := k.split.Ordered; o != nil && o.Ref().Digest == b.Digest() && !k.supersedes(o) {
+		return nil
 	}
-	s, err := trust.CatchUp(k.state.Root, b, before, k.state.TimeFloor())
+	s, err := k.openSuccessor(b)
 	if err != nil {
+		if s != nil {
+			err = errors.Join(err, k.split.keepTrust(s, k.decidedTrust(), k.docs.Preference(k.newestOrder())))
+		}
 		return fmt.Errorf("trust metadata rejected: %w", err)
+	}
+	if !k.undecided || k.base != nil {
+		if err := k.split.keepTrust(k.decidedTrust(), s, k.docs.Preference(k.newestOrder())); err != nil {
+			return err
+		}
 	}
 	ours, base := k.state.Trust, k.baseSet()
 	if k.undecided && Extends(s, ours, base) {
@@ -145,6 +155,65 @@ func (k *Keeper) acceptDecidedTrust(b *trust.Bundle, keep bool) error {
 	}
 	return k.markDecided()
 }
+
+// openSuccessor verifies that b may replace the last decided metadata. If b is valid but may not, it
+// returns both the set and an error.
+func (k *Keeper) openSuccessor(b *trust.Bundle) (*trust.Set, error) {
+	before := k.bundle
+	if k.undecided {
+		before = k.base
+	}
+	s, refusal := trust.CatchUp(k.state.Root, b, before, k.state.TimeFloor())
+	if refusal == nil {
+		return s, nil
+	}
+	s, err := trust.Open(k.state.Root, b, nil, k.state.TimeFloor())
+	if err != nil || k.supersedes(s) {
+		return s, err
+	}
+	return s, refusal
+}
+
+func (k *Keeper) supersedes(s *trust.Set) bool {
+	return s.Supersedes(k.decidedTrust(), k.docs.Preference(k.newestOrder()))
+}
+
+// decidedTrust returns the last metadata that voters have decided on, or else the current metadata.
+func (k *Keeper) decidedTrust() *trust.Set { return cmp.Or(k.baseSet(), k.state.Trust) }
+
+// acceptRivalTrust examines metadata that other voters may have decided on. If it wins, but invalidates
+// this node's genesis or roster, it must arrive as a succession.
+func (k *Keeper) acceptRivalTrust(r *join.MetaReply, keep bool) error {
+	if !k.decided || len(r.Trust) == 0 || k.ledger == nil || len(r.Chain) == order.MaxChain { // further orders may name it
+		return nil
+	}
+	if d := manifest.Sum(r.Trust); d == k.state.Trust.Ref().Digest || d == k.newestOrder().Trust.Digest || k.base != nil && d == k.base.Digest() {
+		return nil
+	}
+	s, err := k.state.OpenTrust(r.Trust)
+	if err != nil {
+		return nil // acceptTrust has reported it
+	}
+	_, _, badGenesis := order.OpenGenesis(k.state.SealedGenesis, k.state.Swarm, s.Roles().Genesis)
+	_, _, badRoster := member.OpenRoster(k.state.SealedRoster, k.state.Swarm, s.Roles().Roster)
+	if badGenesis == nil && badRoster == nil && k.supersedes(s) {
+		return k.acceptDecidedTrust(s.Bundle(), keep)
+	}
+	return k.split.keepTrust(s, k.decidedTrust(), k.docs.Preference(k.newestOrder()))
+}
+
+// OpenTrust verifies an encoded bundle against the swarm's root, without comparing it with the stored
+// versions.
+func (v *View) OpenTrust(bundle []byte) (*trust.Set, error) {
+	b, err := trust.DecodeBundle(bundle)
+	if err != nil {
+		return nil, err
+	}
+	return trust.Open(v.Root, b, nil, v.TimeFloor())
+}
+
+// TrustIsDecided reports whether voters of any history have decided on the current trust metadata.
+func (v *View) TrustIsDecided() bool { return !v.undecided }
 
 // settleTrust marks the current metadata as decided once an order refers to it.
 func (k *Keeper) settleTrust(*join.MetaReply, bool) error {
@@ -250,8 +319,8 @@ func unlisted(in, from, base *trust.Set) []trust.Listed {
 // lists. base, which may be nil, reveals the removals that the first set has forgotten.
 func stillListed(removedBy, in, base *trust.Set) []trust.Listed {
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
-		gone := removedBy.Removed(l.Component, l.Ref.Version) || removedBy.Withdrawn(l.Ref.Digest) || lists(base, l) && !lists(removedBy, l)
-		return !gone
+		gone := removedBy.Removed(l.Component, l.Ref.Version) || removedBy.Withdrawn(l.Ref.Digest) || lists(base, l)
+		return !gone || lists(removedBy, l)
 	})
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order/ordertest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -180,12 +181,12 @@ func TestTrustThatGoesOnIsNotLost(t *testing.T) {
 // Decided metadata is never replaced by an older version, even if an order refers to one.
 func TestDecidedTrustDoesNotGoBack(t *testing.T) {
 	l := newLaptop(t)
-	first, other := l.lists(l.start, "1.1", 1), l.lists(l.start, "6.6", 1)
+	first, other := l.lists(l.lists(l.start, "1.1", 1), "1.2", 2), l.lists(l.start, "6.6", 1)
 	l.signs(metadata(first))
 	l.hears(l.decides(first))
 	l.hears(l.decides(other))
 	l.own = false
-	require.ErrorIs(t, l.Apply(metadata(other), true), trust.ErrFork)
+	require.ErrorIs(t, l.Apply(metadata(other), true), trust.ErrRollback)
 	require.ErrorIs(t, l.Apply(metadata(l.start), true), nil, "not named: kept to be looked at")
 	l.publish()
 	l.has(first)
@@ -197,6 +198,7 @@ func (l *laptop) relabelled(r *member.Roster, previous manifest.Digest, label st
 	next.Members = slices.Clone(r.Members)
 	next.Epoch, next.Previous = r.Epoch+1, previous
 	next.Members[0].Labels = map[string]string{"site": label}
+	rostermerge.Stamp(&next, r, 0, false)
 	return &next, envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(r.Swarm), &next).Sign(l.key)
 }
 
@@ -216,8 +218,7 @@ func TestUnpublishedRosterGivesWayToWhatTheOrderNames(t *testing.T) {
 	l.hears(l.ordered(func(o *order.Order) { o.Roster = ref }))
 	l.hears(&join.MetaReply{Roster: sealed.Encode()})
 	require.Equal(t, ref, l.View().RosterRef)
-	require.Len(t, l.lostHere, 1)
-	require.Contains(t, l.lostHere[0], "this laptop's change to op was not published")
+	require.Equal(t, e2.Digest(), l.View().Split.Rosters[0].Ref.Digest, "it waits for a merge")
 	l.hears(&join.MetaReply{Roster: e2.Encode()})
 	require.Equal(t, ref, l.View().RosterRef)
 
@@ -226,5 +227,4 @@ func TestUnpublishedRosterGivesWayToWhatTheOrderNames(t *testing.T) {
 	require.Equal(t, e3.Digest(), l.View().RosterRef.Digest)
 	l.hears(&join.MetaReply{Roster: sealed.Encode()})
 	require.Equal(t, e3.Digest(), l.View().RosterRef.Digest, "ours was made from the one that the order names")
-	require.Len(t, l.lostHere, 1)
 }

@@ -21,7 +21,8 @@ type View struct {
 	Root  manifest.Digest // digest of the initial TUF root
 	Self  member.Index
 	ID    member.ID
-	// Trust and Roster are nil until the first of each has been verified.
+	// Trust and Roster are nil until the first of each has been verified. Roster includes the
+	// revocations of the branches; see SignedRoster.
 	Trust     *trust.Set
 	Roster    *member.Roster
 	RosterRef order.RosterRef
@@ -39,6 +40,7 @@ type View struct {
 	Alarm      string
 	// Withdrawals holds the rollbacks that were signed without a quorum.
 	Withdrawals Withdrawals
+	Split       Split
 
 	Key           envelope.Key // this node's public key
 	Proven        order.Proven
@@ -48,9 +50,10 @@ type View struct {
 	SealedHalt    []byte // the signed encoding; nil before the first token
 	// undecided is true if no order refers to Trust yet. base is then the digest of the metadata
 	// that Trust would replace, or zero if none was decided.
-	undecided bool
-	base      manifest.Digest
-	byKey     keyIndex
+	undecided    bool
+	base         manifest.Digest
+	byKey        keyIndex
+	signedRoster *member.Roster
 
 	HaltCounter uint64
 	GossipKeys  [][]byte // newest first
@@ -85,6 +88,14 @@ func (v *View) Me() *member.Member {
 		return m
 	}
 	return nil
+}
+
+// name returns this node's name. An operator may have changed it since the node joined.
+func (v *View) name() member.ID {
+	if me := v.Me(); me != nil {
+		return me.ID
+	}
+	return v.ID
 }
 
 // Member returns the member with key k, or nil.

@@ -126,6 +126,7 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 			_, err := rollout.OpenWithdrawal(w.Sealed, k.state.Swarm, keys)
 			if err != nil && !w.Reinstate {
 				k.log.Warn("a rollback that the voters have not recorded is cancelled, because its key was removed", "release", w.Releases[0].Version, "err", err)
+				k.split.discard(&k.state, w.discarded(RollbackDecision, &k.state))
 			}
 			return err != nil
 		})
@@ -152,6 +153,11 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 		all = slices.Delete(all, i, i+1)
 	}
 	all = k.prune(all)
+	for _, w := range t.Pending {
+		if o := k.newestOrder(); o != nil && w.Settled(o) && !o.Quarantined(w.Releases[0].Digest) {
+			k.split.discard(&k.state, w.discarded(OutdatedRollback, &k.state))
+		}
+	}
 	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool { return w.Reinstate })}
 	data := t.Encode()
 	if len(all) > 0 {

@@ -129,7 +129,7 @@ func (vt *Voter) loadTrust(v *verified.View, d manifest.Digest, stored *trust.Bu
 // one of the given sets of trust metadata.
 func (vt *Voter) loadRoster(v *verified.View, ref order.RosterRef, sets ...*trust.Set) (*member.Roster, error) {
 	if v.RosterRef == ref && v.Roster != nil {
-		return v.Roster, nil
+		return v.SignedRoster().Roster, nil
 	}
 	doc, err := vt.Cluster.Docs.Get(join.RosterDocument, ref.Digest)
 	if err != nil {

@@ -40,7 +40,10 @@ func (vt *Voter) entersGeneration(v *verified.View) bool {
 		_, err := os.Lstat(path)
 		return errors.Is(err, fs.ErrNotExist)
 	}
-	return vt.swept > 0 && vt.swept < uint64(v.Generation()) && absent(vt.LogDir(v)) && absent(vt.LogDir(v)+damagedSuffix)
+	if vt.swept >= uint64(v.Generation()) { // RemoveOldLogs removes the log of a genesis that has lost
+		return vt.sweptFor != v.GenesisRef
+	}
+	return vt.swept > 0 && absent(vt.LogDir(v)) && absent(vt.LogDir(v)+damagedSuffix)
 }
 
 // moveDamagedLog renames a damaged Raft directory, so that the log counts as lost. If the disk is
@@ -64,7 +67,7 @@ func (vt *Voter) moveDamagedLog(v *verified.View) error {
 // RemoveOldLogs removes the Raft directories of past generations, because no more voting happens in
 // them. It keeps the directory of the previous generation. It does the work once per generation.
 //
-// After a signing key is revoked, a new generation can replace a generation with the same or a
+// After a tie or the removal of a key, a new generation can replace a generation with the same or a
 // higher number. If v's generation did that, RemoveOldLogs also removes every directory whose
 // number is equal to or higher than v's generation.
 func (vt *Voter) RemoveOldLogs(v *verified.View) {

@@ -1,0 +1,198 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"crypto/ed25519"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
+	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// A merger signs the documents that join split histories; see ../../signed/DESIGN.md. It runs in the
+// goroutine of Service.serve, before every other change.
+type merger struct {
+	ad *Service
+	// restartAt is when this node may start the generation that the swarm needs, or zero if it needs none.
+	restartAt time.Time
+	// failedAt delays the next attempt after an error.
+	failedAt time.Time
+}
+
+// run performs the steps that are due.
+func (mg *merger) run(ctx context.Context) {
+	c := mg.ad.Cluster
+	if v := c.View(); v.Me() == nil || !mg.ad.KeyIsValid(v) || time.Since(mg.failedAt) < c.Timing.Call {
+		return
+	}
+	for _, step := range []func(context.Context, *verified.View) error{mg.mergeRosters, mg.leaveWithdrawn, mg.outdateRivals, mg.restart} {
+		if err := step(ctx, c.View()); err != nil && ctx.Err() == nil && !errors.Is(err, verified.ErrOvertaken) {
+			mg.failedAt = time.Now()
+			mg.ad.Log.Warn("cannot merge the changes of another operator yet; retrying", "err", err)
+		}
+	}
+}
+
+// mergeRosters signs a roster with the facts of all branches. Its epoch is above theirs, so that their
+// holders accept it.
+func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
+	if len(v.Split.Rosters) == 0 || v.Split.RosterUnchecked && v.Split.Ordered == nil {
+		return nil
+	}
+	all, err := mg.ad.Cluster.Docs.Rosters()
+	if err != nil {
+		return err
+	}
+	stored := map[manifest.Digest]*member.Roster{}
+	for _, r := range all {
+		if _, err := v.OpenRoster(r.Sealed); err == nil { // any member can make this node store a roster
+			stored[r.Ref.Digest] = r.Roster
+		}
+	}
+	current := v.SignedRoster().Roster
+	next, epoch, gossipKey, rekey := current, current.Epoch, max(v.GossipKey, current.GossipKey), false
+	var events []model.Event
+	for _, b := range v.Split.Rosters {
+		out := rostermerge.Merge(next, b.Roster, rostermerge.Base(next, b.Roster, stored))
+		next, epoch, gossipKey = out.Roster, max(epoch, b.Epoch), max(gossipKey, b.GossipKey)
+		rekey = rekey || len(out.Revoked) > 0 || b.GossipKey >= current.GossipKey && b.GossipProof != current.GossipProof
+		events = append(events, mergeEvents(out)...)
+	}
+	docs := &join.MetaReply{Format: join.MetaFormat}
+	if rekey {
+		if err := replaceGossipKey(v, next, gossipKey+1, docs); err != nil {
+			return err
+		}
+	}
+	e, err := mg.ad.sealRosterAt(v, next, epoch+1, true)
+	if err != nil {
+		return err
+	}
+	if err := mg.ad.storeRoster(ctx, e, docs); err != nil {
+		return err
+	}
+	for _, e := range events {
+		mg.ad.History.Record(e)
+	}
+	return nil
+}
+
+func mergeEvents(r *rostermerge.Result) []model.Event {
+	text := "merged another operator's changes to the member list"
+	for i, names := range [][]member.ID{r.Revoked, r.Admitted} {
+		if len(names) > 0 {
+			text += fmt.Sprintf("; %s: %s", []string{"revoked", "admitted"}[i], model.JoinIDs(names))
+		}
+	}
+	events := []model.Event{{Kind: "merged", Text: text}}
+	if len(r.Conflicts) > 0 {
+		events = append(events, model.Event{Kind: "merge-conflict", Text: "two operators have made conflicting changes to the member list; discarded: " + human.JoinFirst(r.Conflicts, model.MaxNamed, ", ")})
+	}
+	return events
+}
+
+// leaveWithdrawn rolls back a release that the order uses although the owners have withdrawn it in
+// another history.
+func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
+	o := v.Order
+	if o == nil || o.Level < rollout.IntermittentLevel {
+		return nil
+	}
+	for _, c := range o.Components {
+		from, to := c.Active, c.Previous
+		if r := o.Rollout; r != nil && r.Component == c.Name && r.Status < order.RollingOff && v.Withdrawn(r.Release.Digest) {
+			from, to = r.Release, c.Active
+		} else if to.IsZero() || v.Withdrawn(to.Digest) {
+			continue // only a new release helps
+		}
+		if v.Withdrawn(from.Digest) && !slices.Contains(o.Quarantine, from.Digest) {
+			w := rollout.Withdrawal{
+				Format: rollout.WithdrawalFormat, Swarm: v.Swarm, Component: c.Name, Releases: []manifest.Ref{from}, To: to, Rollouts: o.Rollouts,
+				Reason: "the owners have withdrawn the release",
+			}
+			return mg.ad.Cluster.Keeper.OfferWithdrawal(ctx, w.Seal().Sign(mg.ad.Signer()).Encode())
+		}
+	}
+	return nil
+}
+
+// outdateRivals renews the trust metadata above the versions that have lost, if an older build is online.
+// Such a build accepts only higher versions.
+func (mg *merger) outdateRivals(ctx context.Context, v *verified.View) error {
+	if v.Split.RivalVersion < v.Trust.Ref().Timestamp || !slices.ContainsFunc(mg.ad.Cluster.Gossip.Members(), func(m gossip.Member) bool {
+		return m.State <= gossip.Suspect && m.Meta.Level <= rollout.IntermittentLevel
+	}) {
+		return nil
+	}
+	b, err := trust.RenewAbove(v.Trust.Bundle(), v.Split.RivalVersion, trust.Signers{Operator: []ed25519.PrivateKey{mg.ad.Signer()}}, time.Now())
+	if err := errors.Join(err, v.CheckClock()); err != nil {
+		return err
+	}
+	return mg.ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Trust: b.Encode()})
+}
+
+// needsRestart reports whether the swarm needs a further generation. The voters cannot publish trust
+// metadata that does not descend from theirs. After a tie, older builds suspend updates.
+func (mg *merger) needsRestart(v *verified.View) bool {
+	if v.Order == nil {
+		return false
+	}
+	if ordered := v.Split.Ordered; ordered != nil {
+		p := mg.ad.Cluster.Docs.Preference(v.Order)
+		p.Named = v.Trust.Ref().Digest
+		return v.Trust.Supersedes(ordered, p) && (v.Alarm == "" || v.Split.Tied == v.Generation())
+	}
+	return v.Split.Tied == v.Generation()
+}
+
+// restart starts a generation with the same voters and state. A quorum must confirm the state, so that
+// the history does not split again. Operators' nodes take turns, because a voter confirms only to one.
+func (mg *merger) restart(ctx context.Context, v *verified.View) error {
+	ad, c := mg.ad, mg.ad.Cluster
+	if !mg.needsRestart(v) || !ad.hasQuorum(v, c.Members()) {
+		mg.restartAt = time.Time{}
+		return nil
+	}
+	if mg.restartAt.IsZero() {
+		mg.restartAt = time.Now()
+		for _, k := range c.OnlineOperators(v) {
+			if c.IsPerson(k) && v.Member(k).Index < v.Self {
+				mg.restartAt = mg.restartAt.Add(2 * c.Timing.Call)
+			}
+		}
+	}
+	if time.Now().Before(mg.restartAt) || !isCurrent(v) || ad.awaitsCarry(ctx, v) {
+		return nil
+	}
+	v, err := ad.Voter.ConfirmNewest(ctx, v, true)
+	if err != nil || !mg.needsRestart(v) {
+		return err
+	}
+	var seats []order.Voter
+	for _, seat := range v.Electorate.Voters {
+		if m := v.Member(seat.Key); m != nil {
+			seats = append(seats, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
+		}
+	}
+	slices.SortFunc(seats, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
+	return ad.startGeneration(ctx, v, seats, policy.Of(v.Roster).FixedVoters, ad.stateToCarry(ctx, v))
+}
+
+// isCurrent reports whether v has the documents that its order names, or documents that win over them.
+func isCurrent(v *verified.View) bool {
+	return v.Split.Ordered != nil || v.MayPropose() && v.RosterRef.Epoch >= v.Order.Roster.Epoch
+}

@@ -1,0 +1,134 @@
+package metadata
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const branchFormat = 1
+
+// branchProtocol passes on branches and discarded decisions. The first request names the documents, and
+// one further request follows for each document that the member lacks.
+var branchProtocol = rpc.Method[branchOffer, branchResponse]{
+	Name: "/starling/branches/1", Format: branchFormat, Bulk: true, MaxRequest: trust.MaxBundleBytes + 1<<10, MaxResponse: 1 << 10,
+}
+
+type branchOffer struct {
+	Format    uint                 `cbor:"0,keyasint"`
+	Digests   []manifest.Digest    `cbor:"1,keyasint"`
+	Discarded []verified.Discarded `cbor:"2,keyasint"`
+	Roster    []byte               `cbor:"3,keyasint"`
+	Trust     []byte               `cbor:"4,keyasint"`
+}
+
+type branchResponse struct {
+	Format uint              `cbor:"0,keyasint"`
+	Wanted []manifest.Digest `cbor:"1,keyasint"`
+}
+
+// Branches spreads what remains of other histories; see ../DESIGN.md. Only a member that holds some
+// sends requests.
+type Branches struct {
+	Syncer  *Syncer
+	History *history.Log
+}
+
+// Protocols lists the protocols that Branches serves.
+func (bs *Branches) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{branchProtocol.Serve(bs.handle)}
+}
+
+// Spread passes the branches on until ctx ends.
+func (bs *Branches) Spread(ctx context.Context) error {
+	s := spreader{Cluster: bs.Syncer.Cluster, History: bs.History, Log: bs.Syncer.Log, exchange: bs.offer, toOperators: true, holds: func(v *verified.View) (manifest.Digest, bool) {
+		d := v.Split.Digest
+		if v.Split.Ordered != nil {
+			own := v.Trust.Ref().Digest
+			d = manifest.Sum(append(d[:], own[:]...))
+		}
+		return d, len(branchDigests(v)) > 0
+	}}
+	return s.run(ctx)
+}
+
+// offeredTrust returns the branches of the trust metadata, and the current metadata if the order does not
+// lead other members to it.
+func offeredTrust(v *verified.View) []*trust.Set {
+	if v.Split.Ordered != nil && v.TrustIsDecided() {
+		return append([]*trust.Set{v.Trust}, v.Split.Trusts...)
+	}
+	return v.Split.Trusts
+}
+
+func branchDigests(v *verified.View) (all []manifest.Digest) {
+	for _, s := range offeredTrust(v) {
+		all = append(all, s.Ref().Digest)
+	}
+	for _, r := range v.Split.Rosters {
+		all = append(all, r.Ref.Digest)
+	}
+	return all
+}
+
+func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
+	c := bs.Syncer.Cluster
+	v := c.View()
+	q := branchOffer{Format: branchFormat, Digests: branchDigests(v)}
+	for _, d := range v.Split.Discarded {
+		if c.IsPerson(to) && d.IsReported() && len(q.Discarded) < verified.MaxDiscarded && (!c.OperatorNode || d.Kind == verified.RollbackDecision) {
+			q.Discarded = append(q.Discarded, d)
+		}
+	}
+	if len(q.Digests)+len(q.Discarded) == 0 {
+		return nil
+	}
+	a, err := branchProtocol.Call(ctx, bs.Syncer.RPC, to, q)
+	if err != nil {
+		return err
+	}
+	send := func(d manifest.Digest, q branchOffer) {
+		if q.Format = branchFormat; slices.Contains(a.Wanted, d) {
+			_, failed := branchProtocol.Call(ctx, bs.Syncer.RPC, to, q)
+			err = errors.Join(err, failed)
+		}
+	}
+	for _, s := range offeredTrust(v) {
+		send(s.Ref().Digest, branchOffer{Trust: s.Bundle().Encode()})
+	}
+	for _, r := range v.Split.Rosters {
+		send(r.Ref.Digest, branchOffer{Roster: r.Sealed})
+	}
+	return err
+}
+
+func (bs *Branches) handle(ctx context.Context, peer envelope.Key, q *branchOffer) (*branchResponse, error) {
+	c := bs.Syncer.Cluster
+	switch {
+	case cluster.IsJob(c.View().Member(peer)):
+		return nil, errors.New("node: a CI job must publish through the voters")
+	case len(q.Digests) > 2*verified.MaxBranches+1 || len(q.Discarded) > verified.MaxDiscarded:
+		return nil, fmt.Errorf("branches: %w: too many entries", canonical.ErrMalformed)
+	}
+	err := c.Keeper.OfferDecided(ctx, &join.MetaReply{Trust: q.Trust, Roster: q.Roster})
+	if len(q.Trust) > 0 { // a key rotation also needs the member's genesis and roster
+		bs.Syncer.schedulePull(peer)
+	}
+	if c.OperatorNode && len(q.Discarded) > 0 {
+		err = errors.Join(err, c.Keeper.OfferDiscarded(ctx, q.Discarded))
+	}
+	v := c.View()
+	held := append(branchDigests(v), v.Trust.Ref().Digest, v.RosterRef.Digest)
+	return &branchResponse{branchFormat, slices.DeleteFunc(q.Digests, func(d manifest.Digest) bool { return slices.Contains(held, d) })}, err
+}

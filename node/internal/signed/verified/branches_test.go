@@ -1,0 +1,153 @@
+package verified
+
+import (
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+// pulls processes the response of a robot, as Run does.
+func (l *laptop) pulls(r *join.MetaReply) error {
+	return l.process(offer{reply: r, decided: true})
+}
+
+// successor signs a changed copy of the roster r.
+func (l *laptop) successor(r SignedRoster, change func(*member.Roster)) SignedRoster {
+	next := *r.Roster
+	next.Members, next.Epoch, next.Previous = slices.Clone(r.Members), r.Epoch+1, r.Ref.Digest
+	change(&next)
+	out, err := decodeRoster(envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(r.Swarm), &next).Sign(l.key).Encode())
+	require.NoError(l.t, err)
+	return out
+}
+
+// rebootstrap returns a genesis that an operator signs with the knowledge v.
+func (l *laptop) rebootstrap(v *View, change func(*order.Order)) []byte {
+	g := v.NextGenesis(v.Electorate.Voters, "voters set")
+	change(&g.Order)
+	return g.Seal().Sign(l.key).Encode()
+}
+
+// forkRoster lets l follow the revocation of r1, and then a generation whose roster lacks it.
+func (l *laptop) forkRoster() (winner SignedRoster) {
+	base := l.successor(l.View().SignedRoster(), func(r *member.Roster) {
+		r.Members = append(r.Members, member.Member{Index: 1, ID: "r1", Key: envelope.Key{1}, JoinedAt: r.Epoch})
+	})
+	revoked := l.successor(l.successor(base, func(*member.Roster) {}), func(r *member.Roster) { r.Members[1].Revoked = true })
+	require.NoError(l.t, l.pulls(&join.MetaReply{Roster: revoked.Sealed}))
+	winner = l.successor(base, func(r *member.Roster) { rostermerge.Stamp(r, base.Roster, 0, false) })
+	require.NoError(l.t, l.pulls(&join.MetaReply{Roster: winner.Sealed, Genesis: l.rebootstrap(l.View(), func(o *order.Order) { o.Roster = winner.Ref })}))
+	return winner
+}
+
+func TestARevocationOutlastsItsRoster(t *testing.T) {
+	l := newLaptop(t)
+	winner := l.forkRoster()
+	require.NoError(t, os.RemoveAll(l.dir.Path("docs")))
+	for range 2 {
+		require.Equal(t, winner.Ref, l.View().RosterRef)
+		require.Nil(t, l.View().Member(envelope.Key{1}))
+		require.NotNil(t, l.View().SignedRoster().ByID("r1"), "voters check the signed roster")
+		l.open(l.dir)
+	}
+	require.NoError(t, l.pulls(&join.MetaReply{Roster: l.successor(winner, func(r *member.Roster) { r.Members[1].Revoked = true }).Sealed}))
+	require.Empty(t, l.View().Split.Rosters)
+	require.NoFileExists(t, l.dir.Path(branchesFile))
+}
+
+func TestARevocationThatAnOlderBuildDroppedIsRecovered(t *testing.T) {
+	l := newLaptop(t)
+	l.forkRoster()
+	require.NoError(t, os.Remove(l.dir.Path(branchesFile)))
+	l.open(l.dir)
+	require.Nil(t, l.View().Member(envelope.Key{1}))
+}
+
+func TestARevocationByARemovedKeyIsReportedButNotEnforced(t *testing.T) {
+	l := newLaptop(t)
+	winner := l.forkRoster()
+	unaware := *l.View()
+	unaware.Roster = winner.Roster
+	l.SetView(unaware)
+	require.NoError(t, l.pulls(l.succession(1)))
+	require.NotNil(t, l.View().Member(envelope.Key{1}))
+	require.Len(t, l.View().Split.Discarded, 1)
+	require.Equal(t, []member.ID{"r1"}, l.View().Split.Discarded[0].Members)
+}
+
+func TestTheLaterOfTwoGenesesWinsInEitherOrder(t *testing.T) {
+	for _, sequence := range [][2]int{{0, 1}, {1, 0}} {
+		l := newLaptop(t)
+		geneses := [][]byte{l.rebootstrap(l.View(), func(*order.Order) {}), l.rebootstrap(l.View(), func(o *order.Order) { o.Time += 60 })}
+		for _, i := range sequence {
+			require.NoError(t, l.pulls(&join.MetaReply{Genesis: geneses[i]}))
+		}
+		require.EqualValues(t, 2, l.View().Split.Tied)
+		l.open(l.dir)
+		require.Equal(t, geneses[1], l.View().SealedGenesis)
+		require.Empty(t, l.View().Alarm)
+	}
+}
+
+func TestAWithdrawalOutlastsItsTrustMetadata(t *testing.T) {
+	l := newLaptop(t)
+	base := l.lists(l.start, "1.0", 1)
+	l.adopts(base)
+	bad := l.View().Trust.Releases()
+	l.adopts(l.changes(l.View().Trust.Withdrawal(bad, false)))
+	unaware := l.lists(l.lists(base, "1.1", 2), "1.2", 3)
+	require.NoError(t, l.pulls(metadata(unaware)))
+	for range 2 {
+		l.has(unaware)
+		require.True(t, l.View().Withdrawn(bad[0].Ref.Digest))
+		require.True(t, l.View().Order.Quarantined(bad[0].Ref.Digest))
+		l.open(l.dir)
+	}
+}
+
+func TestARolledBackReleaseStaysRefusedUnderAnOutdatedGenesis(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	outdated, bad := l.View(), appRelease(2)
+	require.NoError(t, l.pulls(l.ordered(func(o *order.Order) {
+		o.Components, o.Quarantine, o.Rollouts = []order.Component{{Name: "app", Active: appRelease(1)}}, []manifest.Digest{bad.Digest}, 2
+	})))
+	require.NoError(t, l.pulls(&join.MetaReply{Genesis: l.rebootstrap(outdated, func(*order.Order) {})}))
+	l.open(l.dir)
+	require.Equal(t, rollout.Stay, rollout.TargetFor(l.View().Order, 0, "app", appRelease(1)).Cause)
+	require.Len(t, l.View().Split.Discarded, 1)
+
+	require.NoError(t, l.receives(rollout.Withdrawal{Releases: []manifest.Ref{bad}, Rollouts: 4, Reinstate: true}, l.key))
+	require.NoError(t, l.pulls(&join.MetaReply{}))
+	require.False(t, l.View().Order.Quarantined(bad.Digest), "the operator has overridden the block")
+}
+
+func TestAReportOfADiscardedRollbackBlocksNothing(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	go l.Run(t.Context()) //nolint:errcheck // it returns nil
+	d := Discarded{Kind: RollbackDecision, Component: "app", Release: appRelease(2), Enforced: true}
+	require.NoError(t, l.OfferDiscarded(t.Context(), []Discarded{d}))
+	require.Len(t, l.View().Split.Discarded, 1)
+	require.False(t, l.View().Order.Quarantined(d.Release.Digest))
+	d.Component = "app; reboot"
+	require.ErrorIs(t, l.OfferDiscarded(t.Context(), []Discarded{d}), canonical.ErrMalformed)
+}
+
+func TestAnUpToDateGenesisDiscardsNothing(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	require.NoError(t, l.pulls(&join.MetaReply{Genesis: l.rebootstrap(l.View(), func(*order.Order) {})}))
+	require.Zero(t, l.View().Split.Digest)
+}

@@ -1,0 +1,200 @@
+package verified
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
+	"github.com/starling-swarm/starling/node/join"
+)
+
+const (
+	// MaxDiscarded bounds the discarded decisions, and the members of each. Further ones are not reported.
+	MaxDiscarded = 32
+	// DiscardedShownFor is how long a discarded decision is reported if it affects no robot.
+	DiscardedShownFor = 24 * time.Hour
+)
+
+// A DecisionKind is the kind of a discarded decision.
+type DecisionKind string
+
+// The kinds of discarded decisions.
+const (
+	RolloutDecision    DecisionKind = "rollout"
+	RollbackDecision   DecisionKind = "rollback"
+	PauseDecision      DecisionKind = "pause"
+	RevocationDecision DecisionKind = "revocation" // its key was removed
+	VotersDecision     DecisionKind = "voters"
+	// OutdatedRollback is a rollback without a quorum of a release that had been replaced by then.
+	OutdatedRollback DecisionKind = "outdated_rollback"
+)
+
+// A Discarded is a decision that a member has followed, but that the swarm's current history lacks.
+type Discarded struct {
+	Kind      DecisionKind `cbor:"0,keyasint"`
+	Component string       `cbor:"1,keyasint"`
+	Release   manifest.Ref `cbor:"2,keyasint"`
+	// Members are the revoked members or the voters. For other kinds, they have followed the decision.
+	Members []member.ID `cbor:"3,keyasint"`
+	// Rollouts is the highest rollout ID of the discarded history.
+	Rollouts uint64 `cbor:"4,keyasint"`
+	// Enforced is true if this node has verified the rollback itself, and keeps refusing the release.
+	Enforced bool `cbor:"5,keyasint"`
+	// Noticed is when this node learnt of the loss, in Unix seconds.
+	Noticed int64 `cbor:"6,keyasint"`
+
+	fresh bool // not reported to OnDiscarded yet
+}
+
+// IsReported reports whether members send d to the operators' nodes. The other kinds concern only the
+// laptops that have seen the decision.
+func (d Discarded) IsReported() bool {
+	return slices.Contains([]DecisionKind{RolloutDecision, RollbackDecision, PauseDecision, RevocationDecision}, d.Kind)
+}
+
+// OfferDiscarded stores another member's report of discarded decisions. It has no proof, so it is only
+// displayed.
+func (k *Keeper) OfferDiscarded(ctx context.Context, all []Discarded) error {
+	for i, d := range all {
+		if !d.IsReported() || d.Kind != RevocationDecision && !(manifest.ValidName(d.Component) && manifest.ValidVersion(d.Release.Version)) ||
+			slices.ContainsFunc(d.Members, func(id member.ID) bool { return !manifest.ValidName(string(id)) }) {
+			return fmt.Errorf("discarded decision: %w", canonical.ErrMalformed)
+		}
+		all[i].Enforced = false
+	}
+	return k.put(ctx, offer{reply: &join.MetaReply{}, discarded: all})
+}
+
+// discardedBy returns the decisions that v shows and that the genesis g lacks. It compares their contents,
+// because the node may have missed generations in between.
+func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all []Discarded) {
+	now, unaware := &g.Order, g.After.Before(was.Pointer())
+	add := func(kind DecisionKind, component string, release manifest.Ref) {
+		all = append(all, Discarded{Kind: kind, Component: component, Release: release, Members: []member.ID{v.name()}, Rollouts: was.Rollouts, Enforced: enforce && kind == RollbackDecision})
+	}
+	for _, c := range was.Components {
+		is := cmp.Or(now.Component(c.Name), &order.Component{})
+		// Within one history, only a block or a later rollout replaces the active release.
+		lost := c.Active.Counter == is.Active.Counter || c.Active.Counter > is.Active.Counter && (unaware || now.Rollouts <= was.Rollouts)
+		if lost && !c.Active.IsZero() && c.Active != is.Previous {
+			add(RolloutDecision, c.Name, c.Active)
+		}
+		if !is.Active.IsZero() && was.Quarantined(is.Active.Digest) {
+			add(RollbackDecision, c.Name, is.Active)
+		}
+	}
+	shown := cmp.Or(now.Rollout, &order.Rollout{})
+	if shown.ID > 0 && was.Quarantined(shown.Release.Digest) {
+		add(RollbackDecision, shown.Component, shown.Release)
+	}
+	switch r := was.Rollout; {
+	case r == nil || r.Status == order.RollingOff || r.Status > order.Finished:
+	case r.Plan == shown.Plan:
+		if unaware && r.Status == order.Held {
+			add(PauseDecision, r.Component, r.Release)
+		}
+	case now.Rollouts < r.ID || shown.ID == r.ID || unaware && now.Rollout == nil && now.Rollouts == r.ID:
+		add(RolloutDecision, r.Component, r.Release)
+	}
+	if now.Generation <= was.Generation && enforce && !slices.Equal(now.Electorate.Voters, was.Electorate.Voters) {
+		d := Discarded{Kind: VotersDecision, Rollouts: was.Rollouts}
+		for _, seat := range was.Electorate.Voters {
+			d.Members = append(d.Members, member.ID(v.NameOf(seat.Member)))
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+// discardedRevocations returns the revocations of a roster whose key was removed.
+func discardedRevocations(lost, current *member.Roster) []Discarded {
+	if names := rostermerge.Merge(current, lost, nil).Revoked; len(names) > 0 {
+		return []Discarded{{Kind: RevocationDecision, Members: names}}
+	}
+	return nil
+}
+
+// discard adds decisions to the table.
+func (t *splitTable) discard(v *View, all ...Discarded) {
+	for _, d := range all {
+		list := slices.Clone(t.Discarded)
+		i := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == d.Kind && x.Release == d.Release })
+		if i < 0 {
+			if len(list) >= MaxDiscarded && !d.Enforced { // the components bound the enforced ones
+				continue
+			}
+			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Rollouts: d.Rollouts, Noticed: v.Now().Unix(), fresh: true})
+		}
+		have := &list[i]
+		members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Members, d.Members))))
+		if members = members[:min(len(members), MaxDiscarded)]; have.fresh || len(members) > len(have.Members) || d.Enforced {
+			if have.Members = members; d.Enforced {
+				have.Enforced, have.Rollouts = true, d.Rollouts
+			}
+			t.Discarded, t.unsaved = list, true
+		}
+	}
+}
+
+// reviewDiscarded drops the decisions that need no attention any more, and returns the new ones.
+func (t *splitTable) reviewDiscarded(v *View) (fresh []Discarded) {
+	drop(t, &t.Discarded, func(d Discarded) bool { return d.isRepeated(v) })
+	t.Discarded = slices.Clone(t.Discarded)
+	for i, d := range t.Discarded {
+		if d.fresh {
+			fresh, t.Discarded[i].fresh = append(fresh, d), false
+		}
+	}
+	drop(t, &t.Discarded, func(d Discarded) bool { return d.isObsolete(v) })
+	return fresh
+}
+
+// isRepeated reports whether the current history has the same decision, or has overruled it knowingly.
+func (d Discarded) isRepeated(v *View) bool {
+	o := v.Order
+	c, r := cmp.Or(o.Component(d.Component), &order.Component{}), o.Rollout
+	shown, blocked := r != nil && r.Release == d.Release, o.Quarantined(d.Release.Digest)
+	switch d.Kind {
+	case RolloutDecision:
+		return blocked || shown || c.Active == d.Release || v.Trust.Withdrawn(d.Release.Digest)
+	case RollbackDecision:
+		return blocked || shown && r.ID > d.Rollouts || slices.ContainsFunc(v.Withdrawals.all, func(w Withdrawal) bool {
+			return w.Reinstate && w.Lists(d.Release.Digest) && w.Rollouts > d.Rollouts
+		})
+	case PauseDecision:
+		return shown && r.Status == order.Held || blocked
+	case RevocationDecision:
+		return !slices.ContainsFunc(d.Members, func(id member.ID) bool { return v.Roster.ByID(id) != nil })
+	case VotersDecision:
+		return !slices.ContainsFunc(o.Electorate.Voters, func(s order.Voter) bool { return !slices.Contains(d.Members, member.ID(v.NameOf(s.Member))) })
+	}
+	return blocked || c.Previous != d.Release
+}
+
+// isObsolete reports whether a newer release has made the decision irrelevant, or it was shown long enough.
+func (d Discarded) isObsolete(v *View) bool {
+	c := v.Order.Component(d.Component)
+	switch {
+	case d.Kind != OutdatedRollback && c != nil && c.Active.Counter > d.Release.Counter:
+		return true
+	case d.Kind == VotersDecision && v.Order.Rollouts > d.Rollouts+1:
+		return true
+	}
+	return d.Kind != RolloutDecision && d.Kind != RollbackDecision && !d.IsRecent(v.Now())
+}
+
+// IsRecent reports whether d was noticed within DiscardedShownFor.
+func (d Discarded) IsRecent(now time.Time) bool {
+	return now.Sub(time.Unix(d.Noticed, 0)) < DiscardedShownFor
+}
+
+func (w Withdrawal) discarded(kind DecisionKind, v *View) Discarded {
+	return Discarded{Kind: kind, Component: w.Component, Release: w.Releases[0], Members: []member.ID{v.name()}, Rollouts: w.Rollouts}
+}
