@@ -48,6 +48,20 @@ func (c *Env) Connect(ctx context.Context) (*operator.Operator, error) {
 	return v, nil
 }
 
+// CatchUp is like Connect, for a command that changes the swarm. The first call brings the node up to date.
+func CatchUp(ctx context.Context, c *Env) (*operator.Operator, error) {
+	cl, err := c.Client()
+	if err != nil || c.caughtUp == cl {
+		return c.Connect(ctx)
+	}
+	v := c.NewOperator(cl)
+	if err := v.CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	c.caughtUp = cl
+	return v, nil
+}
+
 // NewOperator returns an Operator that signs with the keys in the swarm directory. The Operator has
 // no snapshot of the swarm yet.
 func (c *Env) NewOperator(cl *api.Client) *operator.Operator {

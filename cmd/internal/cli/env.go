@@ -56,6 +56,7 @@ type Env struct {
 	FlagWarnings []string // warnings about repeated flags
 
 	client      *api.Client      // the connection to the agent; nil if there is none
+	caughtUp    *api.Client      // the client whose node CatchUp has brought up to date
 	socket      string           // the path that client connects to
 	began       bool             // the arguments are valid, and the command has started
 	time        *pausableTimeout // nil if the command has no time limit

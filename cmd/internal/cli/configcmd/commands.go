@@ -29,7 +29,7 @@ func withSession(c *cli.Env, cmd *cobra.Command, run func(ctx context.Context, s
 		if _, err := c.Home(); err != nil {
 			return err
 		}
-		v, err := c.Connect(cmd.Context())
+		v, err := cli.CatchUp(cmd.Context(), c)
 		if err != nil {
 			return err
 		}

@@ -100,11 +100,14 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		voters = "none yet"
 	}
 	remedy := ""
-	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && !s.Quorum.Fixed && !s.Warns("no_quorum") {
+	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && (!s.Quorum.Fixed || s.Self.Operator) && !s.Warns("no_quorum") {
 		remedy = "to ship without these voters, run: starling voters set laptop"
 	}
 	rows := slices.Concat(labelled("Robots", a.DescribePresence()), labelled("Health", health), labelled("Relayed", nameList(relayed)), labelled("Metered", nameList(metered)),
 		labelled("Voters", voters, remedy), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
+	if at := s.OutdatedSince; at != nil {
+		rows = append(rows, labelled("Contact", fmt.Sprintf("none since %s; this laptop knows of no later changes", at.Local().Format("2006-01-02 15:04")))...)
+	}
 	if more := len(stopped) - maxNamed; more > 0 {
 		stopped = append(stopped[:maxNamed:maxNamed], fmt.Sprintf("and %d more; see: starling node ls", more))
 	}

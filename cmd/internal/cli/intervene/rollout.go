@@ -32,7 +32,7 @@ func Resume(ctx context.Context, c *cli.Env, id uint64, o operator.ResumeOptions
 
 // steerRollout connects, runs an operation on a rollout, and prints the rollout's state.
 func steerRollout(ctx context.Context, c *cli.Env, operation func(*operator.Operator) (*node.RolloutView, error)) error {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.Rollout
 // SkipRevoked removes a revoked member from the rollouts that wait for it. A failure is only a
 // warning, because the revocation has succeeded.
 func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
 		return
@@ -86,7 +86,7 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 
 // Rollback rolls a release back everywhere. Unless detach is set, it waits for the robots.
 func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detach bool) error {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package keychange
 
 import (
+	"bytes"
 	"context"
 	"crypto/ed25519"
 	"errors"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -69,7 +71,7 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 	if a.Home, err = c.Home(); err != nil {
 		return nil, err
 	}
-	if a.Operator, err = c.Connect(ctx); err != nil {
+	if a.Operator, err = cli.CatchUp(ctx, c); err != nil {
 		return nil, err
 	}
 	if kept, err := a.Home.Trust(); err == nil && kept.Root() != a.Operator.Trust.Root() { // the directory may hold only keys
@@ -116,6 +118,8 @@ func (a *Change) propose(ctx context.Context) error {
 	}
 	change := a.releases
 	change.Keyring, change.RenewRoot, change.Redate = a.people.Keyring, a.renewRoot, a.redate
+	// Only a new root lets a change of roles win over releases that another owner signs meanwhile.
+	change.RenewRoot = change.RenewRoot || !bytes.Equal(canonical.Encode(change.Roles), canonical.Encode(a.Operator.Trust.Roles()))
 	change.Remove = slices.Concat(change.Remove, a.spareRollbackTargets(remove))
 	b, err := trust.Draft(a.Operator.Trust.Bundle(), change, a.now)
 	if err != nil {

@@ -32,7 +32,10 @@ func LoadCurrent(ctx context.Context, c *cli.Env) (t *Current, err error) {
 	if t.Client, err = c.Client(); err != nil {
 		return nil, err
 	}
-	data, err := t.Client.Trust(ctx)
+	var data []byte
+	if _, err = cli.CatchUp(ctx, c); err == nil {
+		data, err = t.Client.Trust(ctx)
+	}
 	if problem.HasCode(err, api.Unreachable) {
 		t.Client = nil
 		t.Bundle, err = t.Home.TrustBundle()

@@ -126,7 +126,7 @@ func runBackup(ctx context.Context, c *cli.Env, file, secret string) error {
 // documents in b. The spare node is the identity that a new laptop takes on when it restores the
 // backup.
 func enrollSpare(ctx context.Context, c *cli.Env, b *keystore.Backup, operator, spare ed25519.PrivateKey) (*member.Member, error) {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return nil, err
 	}

@@ -268,8 +268,8 @@ func nodeLabel(c *cli.Env) *cobra.Command {
 			}
 			hasSettings := false
 			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
-				if s, err := cl.Status(ctx); err == nil { // otherwise SetLabels reports the problem
-					hasSettings = enroll.HasSettings(s)
+				if v, err := cli.CatchUp(ctx, c); err == nil { // otherwise SetLabels reports the problem
+					hasSettings = enroll.HasSettings(v.Status)
 				}
 				return cl.SetLabels(ctx, member.ID(args[0]), labels)
 			}, func(out *api.Outcome) {
@@ -295,6 +295,9 @@ a new invite: starling join INVITE --service --rejoin`,
   starling node revoke r07 --yes --json`,
 		Args: cobra.ExactArgs(1),
 		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
+			if _, err := cli.CatchUp(ctx, c); err != nil {
+				return err
+			}
 			if _, err := cl.Node(ctx, member.ID(args[0])); err != nil {
 				return err
 			}

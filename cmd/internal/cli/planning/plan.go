@@ -41,7 +41,7 @@ func (p *Plan) risks(v *operator.Operator) []string {
 // Show prints the plan for a release. If the function save is not nil, Show also signs the
 // plan and calls that function with the result.
 func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, save func(signed []byte) error) error {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}
@@ -127,7 +127,7 @@ func NoteFrozen(c *cli.Env, v *operator.Operator) {
 // ConfirmAndStart calls the function draft to get a plan. It shows the plan, asks for confirmation,
 // and starts the rollout.
 func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context, *operator.Operator) (*Plan, error)) error {
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}

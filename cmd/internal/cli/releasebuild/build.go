@@ -266,7 +266,7 @@ func (o *Flags) parseVariant(text string) (bundle.VariantSpec, error) {
 // the fallback releases and the dependencies on other components. It connects to the agent only if
 // a value must be looked up there.
 func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec) error {
-	connect := sync.OnceValues(func() (*operator.Operator, error) { return c.Connect(ctx) })
+	connect := sync.OnceValues(func() (*operator.Operator, error) { return cli.CatchUp(ctx, c) })
 	find := func(component, version string) (trust.Listed, error) {
 		v, err := connect()
 		if err != nil {

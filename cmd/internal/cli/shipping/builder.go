@@ -32,7 +32,7 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}

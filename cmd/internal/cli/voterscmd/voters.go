@@ -139,7 +139,7 @@ func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
 	case names[0] == auto:
 		names = nil
 	}
-	v, err := c.Connect(ctx)
+	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}

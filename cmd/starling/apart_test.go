@@ -1,0 +1,145 @@
+package main_test
+
+import (
+	"os"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/slowtest"
+	"github.com/starling-swarm/starling/node"
+)
+
+func newTeamToday(t *testing.T) *team {
+	slowtest.Skip(t)
+	t.Parallel()
+	return newTeam(t, buildToday(t))
+}
+
+func TestApartMemberListsMerge(t *testing.T) {
+	s := newTeamToday(t)
+	stolen := s.admit(s.lee, "stolen")
+	s.off(stolen)
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	var a, b *machine
+	s.apart(func() {
+		a = s.admit(s.ana, "a")
+		s.run(s.ana, "node label r1 site=north")
+		s.off(a)
+	}, func() {
+		b = s.admit(s.lee, "b") // it gets the same index as a
+		s.run(s.lee, "node label r1 team=red")
+		s.run(s.lee, "node revoke stolen")
+		s.agree(s.lee, s.r2, b)
+		s.off(s.lee) // the robots carry its changes
+	})
+	s.on(a)
+	s.agree(s.ana, s.r1, s.r2, a, b)
+	v := s.view(s.ana)
+	require.Nil(t, v.Roster.ByID("stolen"))
+	require.Subset(t, v.Roster.ByID("r1").Labels, map[string]string{"site": "north", "team": "red"})
+	s.ship(s.ana, "1.1", b, a, s.r1, s.r2)
+	require.Equal(t, []string{"1.0", "1.1"}, b.started(), "a new index does not restart the program")
+	require.Empty(t, s.view(s.ana).Status.Warnings)
+}
+
+func TestApartANewRobotIntroducesItself(t *testing.T) {
+	s := newTeamToday(t)
+	s.off(s.ana)
+	newcomer := s.admit(s.lee, "new")
+	s.off(newcomer, s.r1, s.r2, s.lee)
+	s.on(s.ana)
+	require.Contains(t, s.run(s.ana, "voters set laptop"), "knows of no changes after")
+	require.NotNil(t, s.view(s.ana).Status.OutdatedSince)
+	s.on(newcomer)
+	s.agree(s.ana, newcomer)
+	s.ship(s.ana, "1.1", newcomer)
+}
+
+func TestApartReleasesNeedOneSignature(t *testing.T) {
+	s := newTeamToday(t)
+	s.apart(func() { s.ship(s.ana, "2.0", s.r1) }, func() {
+		s.ship(s.lee, "1.1", s.r2)
+		s.ship(s.lee, "1.2", s.r2)
+	})
+	s.lee.until("is told", discarded("rollout", "1.2", "r2"))
+	s.lee.until("needs a signature", warnsOf("merge_unsigned"))
+	s.run(s.lee, "status")
+	s.run(s.lee, "key merge")
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	s.run(s.lee, "rollback --to app/2.0")
+	s.r2.until("follows", runs("app", "2.0"))
+	s.lee.until("has no warning", func(s *node.Status) bool { return len(s.Warnings) == 0 })
+}
+
+func TestApartAWithdrawalSurvives(t *testing.T) {
+	s := newTeamToday(t)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+	s.apart(func() {}, func() {
+		s.run(s.lee, "rollback")
+		s.run(s.lee, "release withdraw 1.1")
+	})
+	s.r1.until("leaves the release", runs("app", "1.0"))
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
+}
+
+func TestApartBothRotateTheirKeys(t *testing.T) {
+	s := newTeamToday(t)
+	old := s.view(s.lee).Trust.Operator().Keys
+	s.apart(func() { s.run(s.ana, "key rotate operator") }, func() {
+		s.run(s.lee, "key rotate operator")
+		s.agree(s.lee, s.r2)
+	})
+	s.lee.until("needs a signature", warnsOf("merge_unsigned"))
+	s.run(s.lee, "key merge")
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	for _, k := range old {
+		require.NotContains(t, s.view(s.r1).Trust.Operator().Keys, k)
+	}
+	s.ship(s.ana, "1.1", s.r1, s.r2)
+}
+
+func TestApartAKeyRotationSurvivesLaterGenerations(t *testing.T) {
+	s := newTeamToday(t)
+	s.apart(func() {
+		s.run(s.ana, "voters set r1")
+		s.run(s.ana, "voters set laptop")
+	}, func() { s.run(s.lee, "key rotate operator --stolen") })
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+}
+
+// The released build splits the trust metadata and the member list. Updating the laptop makes the robots
+// accept releases again, and updating a robot recovers the revocation that it has dropped.
+func TestReleasedSwarmHealsASplit(t *testing.T) {
+	released := build(os.Getenv(releasedEnv))
+	if released == "" {
+		t.Skipf("%s is not set: bash .ci/promise/check runs this", releasedEnv)
+	}
+	t.Parallel()
+	s := newTeam(t, released)
+	s.run(s.lee, "voters set r1")
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	s.off(s.lee, s.r2)
+	s.run(s.ana, "node revoke r2")
+	s.ship(s.ana, "1.1", s.r1)
+	s.off(s.ana, s.r1)
+	s.on(s.lee)
+	s.run(s.lee, "voters set laptop")
+	s.run(s.lee, "node label r1 site=north")
+	s.source("1.2")
+	s.run(s.lee, "ship 1.2 --version 1.2 --detach --canary r1 --soak 1s --exposure 0s --waves 100% --wave-soak 0s --final-soak 0s --min-healthy 1s")
+	s.on(s.r1)
+	s.r1.until("follows the laptop", func(*node.Status) bool { return s.view(s.r1).Roster.ByID("r2") != nil })
+	require.NotEqual(t, s.view(s.lee).Trust.Ref(), s.view(s.r1).Trust.Ref())
+
+	s.build = buildToday(t)
+	s.off(s.lee)
+	s.on(s.lee)
+	s.r1.until("gets the release", runs("app", "1.2"))
+	s.off(s.r1)
+	s.on(s.r1)
+	s.agree(s.lee, s.r1)
+	require.Nil(t, s.view(s.lee).Roster.ByID("r2"))
+}
