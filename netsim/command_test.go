@@ -56,3 +56,27 @@ faults: [{when: done 1.1, timeout: 1m, pick: cart-1, out_of_memory: {}}]
 	require.Equal(t, []string{"out_of_memory"}, s.report.Reached["fault"], "the fault starts at its timeout")
 	require.Less(t, s.report.Virtual, 200.0, "the run ends early only if converges-after-heal is satisfied")
 }
+
+func TestOperatorsShipWithdrawRestoreAndRemove(t *testing.T) {
+	s := runScenario(t, twoCarts+`
+operators: [{name: laptop}, {name: second}, {name: job, ci: true}]
+story:
+  - {after: joined, backup: laptop}
+  - {by: job, ship: {version: "1.2", soak: 2s}}
+  - {after: done 1.2 + 2s, by: second, withdraw: "1.2", timeout: 1m}
+  - {by: second, withdraw: "1.0"}
+  - {restore: laptop}
+  - {after: leader + 20s, remove_operator: second}
+  - {ship: {version: "1.1", soak: 2s}}
+expect: {active: "1.1"}
+`, nil)
+	require.Empty(t, s.report.Unmet)
+	require.Empty(t, s.report.Violations)
+	require.Len(t, s.report.Untold, 1)
+	s.first("second", "step-failed", "1.2 is the active release")
+	v := s.observer.seen[s.machineNamed("cart-2")].view
+	require.Nil(t, v.Roster.ByID("laptop"), "the restored laptop revokes the lost one")
+	require.Nil(t, v.Roster.ByID("second"))
+	require.Len(t, v.Trust.WithdrawnReleases(), 1)
+	require.EqualValues(t, 3, v.Order.Component("app").Active.Counter, "counters follow the order of publication")
+}

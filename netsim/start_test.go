@@ -99,9 +99,9 @@ func TestRolloutStartsInFewRoundTrips(t *testing.T) {
 		name, scenario string
 		limit          time.Duration
 	}{
-		{"all robots prefetch", distantSwarm("r-2", "all", ""), 14 * startRoundTrip},
-		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 16 * startRoundTrip},
-		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 16*startRoundTrip + time.Second},
+		{"all robots prefetch", distantSwarm("r-2", "all", ""), 13 * startRoundTrip},
+		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 15 * startRoundTrip},
+		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 14*startRoundTrip + time.Second},
 	} {
 		t.Run(c.name, func(t *testing.T) { require.Less(t, untilFirstBytes(t, c.scenario), c.limit) })
 	}

@@ -9,8 +9,9 @@ import (
 const Apart = "apart"
 
 const (
-	actSeconds     = 20 // between two commands of operators who are apart
-	reunionSeconds = 60 // for members to find each other again
+	actSeconds     = 20  // between two commands of operators who are apart
+	reunionSeconds = 60  // for members to find each other again
+	finalSeconds   = 480 // for the last rollout and the deadlines of the invariants
 )
 
 // apartSteps lists the steps that only an apartStory has. Each is a feature of the same name.
@@ -192,7 +193,7 @@ func (a *apartStory) reunite() {
 
 // declare writes the machines, releases and faults that the story uses.
 func (a *apartStory) declare() {
-	a.line(fmt.Sprintf("duration: %ds", a.now+15*60))
+	a.line(fmt.Sprintf("duration: %ds", a.now+finalSeconds))
 	a.line("until_stable: true")
 	a.line("fleet:\n  - {name: cart, count: 5}")
 	for i := range a.newcomers {
