@@ -44,9 +44,15 @@ func (s *Source) absolutePath() string {
 
 // storedBase returns the copy of a version, or nil if it is missing or damaged.
 func (s *Source) storedBase(version manifest.Ref) *base {
+	if b := s.readBase(version.Counter); b != nil && b.Release == version.Digest {
+		return b
+	}
+	return nil
+}
+
+func (s *Source) readBase(counter uint64) *base {
 	var b base
-	data, err := os.ReadFile(s.basePath(version.Counter))
-	if err != nil || json.Unmarshal(data, &b) != nil || b.Release != version.Digest {
+	if data, err := os.ReadFile(s.basePath(counter)); err != nil || json.Unmarshal(data, &b) != nil {
 		return nil
 	}
 	return &b

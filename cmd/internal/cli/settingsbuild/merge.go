@@ -46,7 +46,9 @@ func (m *merge) taken() []fleetconfig.Change {
 func (s *Source) merge(ctx context.Context, f *configfile.File, takeTheirs bool) (*merge, error) {
 	m := &merge{before: f, after: f, latest: s.latest()}
 	listed, known := s.v.Trust.Release(fleetconfig.Component, strconv.FormatUint(f.BasedOn, 10))
-	if f.BasedOn == m.latest.Counter || !known && m.latest.IsZero() { // the latter is a file from another swarm
+	stored := s.readBase(f.BasedOn)
+	replaced := known && stored != nil && stored.Release != listed.Ref.Digest      // two operators have used the number while apart
+	if f.BasedOn == m.latest.Counter && !replaced || !known && m.latest.IsZero() { // the latter is a file from another swarm
 		return m, nil
 	}
 	doc, err := s.Fetch(ctx, m.latest)
@@ -55,7 +57,9 @@ func (s *Source) merge(ctx context.Context, f *configfile.File, takeTheirs bool)
 	}
 	m.theirs = EntriesOf(doc)
 	var base []fleetconfig.Entry
-	if known {
+	if replaced {
+		m.unknownBase = fmt.Sprintf("another operator has applied a different version %d", f.BasedOn)
+	} else if known {
 		if base, err = s.chooseBase(ctx, m, listed.Ref); err != nil {
 			return nil, err
 		}
