@@ -19,6 +19,8 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
+const briefPlan = " --soak 1s --exposure 0s --waves 100% --wave-soak 0s --final-soak 0s --min-healthy 1s"
+
 // A team is two owners who share the robots r1 and r2. Lee's laptop is the only voter.
 type team struct {
 	*mixed
@@ -45,14 +47,20 @@ func newTeam(t *testing.T, b build) *team {
 // run runs a command on a laptop, and returns its output. Robots may be pending afterwards.
 func (s *team) run(laptop *machine, command string) string {
 	s.t.Helper()
+	out, code := s.try(laptop, command)
+	require.Contains(s.t, []int{0, 13}, code)
+	return out
+}
+
+// try runs a command on a laptop, and returns its output and exit code.
+func (s *team) try(laptop *machine, command string) (string, int) {
+	s.t.Helper()
 	cmd := exec.CommandContext(s.t.Context(), filepath.Join(string(s.build), "starling"), append(strings.Fields(command), "--yes", "--timeout", patience.String())...)
 	cmd.Dir, cmd.Env = s.dir, append(os.Environ(), laptop.env...)
 	out, err := cmd.CombinedOutput()
 	s.t.Logf("%s$ starling %s\n%s", laptop.name, command, out)
-	if cmd.ProcessState.ExitCode() != 13 {
-		require.NoError(s.t, err)
-	}
-	return string(out)
+	require.NotNil(s.t, cmd.ProcessState, "%v", err)
+	return string(out), cmd.ProcessState.ExitCode()
 }
 
 func (s *team) admit(laptop *machine, name string) *machine {
@@ -69,7 +77,7 @@ func (s *team) admit(laptop *machine, name string) *machine {
 func (s *team) ship(laptop *machine, version string, robots ...*machine) {
 	s.t.Helper()
 	s.source(version)
-	s.run(laptop, fmt.Sprintf("ship %s --version %[1]s --canary %s --soak 1s --exposure 0s --waves 100%% --wave-soak 0s --final-soak 0s --min-healthy 1s", version, robots[0].name))
+	s.run(laptop, fmt.Sprintf("ship %s --version %[1]s --canary %s", version, robots[0].name)+briefPlan)
 	for _, r := range robots {
 		r.until("runs "+version, func(s *node.Status) bool { return runs("app", version)(s) && s.Components[0].Active.Version == version })
 	}

@@ -41,6 +41,9 @@ func TestApartMemberListsMerge(t *testing.T) {
 	s.ship(s.ana, "1.1", b, a, s.r1, s.r2)
 	require.Equal(t, []string{"1.0", "1.1"}, b.started(), "a new index does not restart the program")
 	require.Empty(t, s.view(s.ana).Status.Warnings)
+	s.on(s.lee)
+	s.agree(s.lee, s.ana, s.r1, s.r2, a, b)
+	s.run(s.lee, "audit b")
 }
 
 func TestApartANewRobotIntroducesItself(t *testing.T) {
@@ -70,6 +73,45 @@ func TestApartReleasesNeedOneSignature(t *testing.T) {
 	s.run(s.lee, "rollback --to app/2.0")
 	s.r2.until("follows", runs("app", "2.0"))
 	s.lee.until("has no warning", func(s *node.Status) bool { return len(s.Warnings) == 0 })
+	require.NotContains(t, s.run(s.lee, "rollout ls"), "1.2")
+}
+
+// Both operators start generation 2, and both apply version 1 of the settings.
+func TestApartBothChooseVotersAndSettings(t *testing.T) {
+	s := newTeamToday(t)
+	s.apart(func() {
+		s.run(s.ana, "config set SPEED=1")
+		s.run(s.ana, "config apply --canary r1"+briefPlan)
+	}, func() {
+		s.run(s.lee, "swarm power intermittent")
+		s.run(s.lee, "voters set r2")
+		s.run(s.lee, "config set MODE=fast")
+		s.run(s.lee, "config apply --canary r2"+briefPlan)
+	})
+	s.ana.until("is told", discarded("rollout", "1", "r1"))
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	require.EqualValues(t, "r2", s.view(s.r1).Status.Quorum.Leader)
+	out, code := s.try(s.ana, "config apply"+briefPlan)
+	require.Equal(t, 9, code, "it would silently remove the other operator's setting")
+	require.Contains(t, out, "MODE")
+	s.run(s.ana, "config pull --theirs")
+	s.run(s.ana, "config set SPEED=1")
+	s.run(s.ana, "config apply"+briefPlan)
+	s.run(s.ana, "audit r1")
+}
+
+func TestApartADiscardedRollbackIsRepeated(t *testing.T) {
+	s := newTeamToday(t)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+	s.apart(func() {}, func() {
+		s.run(s.lee, "rollback")
+		s.off(s.lee)
+	})
+	s.ana.until("is told", discarded("rollback", "1.1", "r2"))
+	s.run(s.ana, "rollback --to app/1.0")
+	s.r1.until("rolls back", runs("app", "1.0"))
+	s.ana.until("has no warning", func(s *node.Status) bool { return len(s.Warnings) == 0 })
+	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
 }
 
 func TestApartAWithdrawalSurvives(t *testing.T) {
@@ -129,7 +171,7 @@ func TestReleasedSwarmHealsASplit(t *testing.T) {
 	s.run(s.lee, "voters set laptop")
 	s.run(s.lee, "node label r1 site=north")
 	s.source("1.2")
-	s.run(s.lee, "ship 1.2 --version 1.2 --detach --canary r1 --soak 1s --exposure 0s --waves 100% --wave-soak 0s --final-soak 0s --min-healthy 1s")
+	s.run(s.lee, "ship 1.2 --version 1.2 --detach --canary r1"+briefPlan)
 	s.on(s.r1)
 	s.r1.until("follows the laptop", func(*node.Status) bool { return s.view(s.r1).Roster.ByID("r2") != nil })
 	require.NotEqual(t, s.view(s.lee).Trust.Ref(), s.view(s.r1).Trust.Ref())

@@ -46,7 +46,7 @@ var subcommandOrder = map[string]string{
 	"lock":      "show hold permit release",
 	"condition": "show set",
 	"store":     "ls verify gc",
-	"key":       "ls backup renew cache forget passwd rotate new add rm threshold cosign publish",
+	"key":       "ls backup renew cache forget passwd rotate new add rm threshold cosign publish merge",
 	"operator":  "ls invite join accept credential rm",
 	"report":    "sign submit",
 	"drill":     "rollback freeze lose-leader lose-operator ls",

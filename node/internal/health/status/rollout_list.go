@@ -37,12 +37,13 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 			out.Rollouts = append(append(out.Rollouts, *r), sn.concurrent(v)...)
 		}
 	}
-	seen := func(id uint64) bool {
-		return slices.ContainsFunc(out.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
+	skip := func(id uint64) bool {
+		discarded := v.Order != nil && id > out.Started
+		return discarded || slices.ContainsFunc(out.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
 	}
 	events := sn.Events
 	for i := len(events) - 1; i >= 0; i-- {
-		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !seen(e.Rollout) {
+		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !skip(e.Rollout) {
 			r := pastRollout(e)
 			if e.Settings != "" && v.Trust != nil {
 				l, _ := v.Trust.Release(fleetconfig.Component, e.Settings)
@@ -66,7 +67,7 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	}
 	out := &model.RolloutDetail{Schema: model.RolloutDetailSchema, RolloutView: all.Rollouts[i], Details: []string{}, Events: []model.Event{}}
 	for _, e := range sn.Events {
-		if e.Rollout == id {
+		if e.Rollout == id && (e.Kind != model.OrderEvent || e.Digest == "" || e.Digest == out.Release.Digest.String()) { // a discarded history may have used the ID
 			if e.Kind == model.OrderEvent {
 				e.Text, e.Reason = sn.withFullQuote(sn.View, e.Component, e.Cause, e.Text), sn.withFullQuote(sn.View, e.Component, e.Cause, e.Reason)
 			}

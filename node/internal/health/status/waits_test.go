@@ -207,6 +207,7 @@ func TestShortenedCauseInTheHistoryIsMarked(t *testing.T) {
 	why := "canary failed: r01: " + quote
 	f := newFleet(order.Finished, order.Done)
 	f.View.Order.Components = append(f.View.Order.Components, order.Component{Name: "arm"})
+	f.View.Order.Rollouts = 3
 	f.Events = []model.Event{{
 		Time: f.Now, Kind: model.OrderEvent, Rollout: 3, Component: "arm", Release: "2.0", Status: order.Reverted.String(), Reason: why + rest, Text: why + rest,
 		Cause: &cause.Cause{Code: cause.RolloutGateFailed, Robots: []string{"r01"}, Detail: quote},

@@ -43,6 +43,9 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	if r.seen = v; was == v {
 		return
 	}
+	if was != nil && was.GenesisRef != v.GenesisRef && was.Generation() == v.Generation() {
+		r.decided = order.Pointer{} // the other history has used the same indexes
+	}
 	r.documentsChecked = false
 	r.recordIfChanged(audit.Genesis, at, "", v.SealedGenesis)
 	r.recordIfChanged(audit.Halt, at, "", v.SealedHalt)

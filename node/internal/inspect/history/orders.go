@@ -91,7 +91,7 @@ func Changes(was, v *verified.View) []model.Event {
 	if old == nil {
 		old = &order.Order{}
 	}
-	if v.Order.Generation != old.Generation {
+	if v.Order.Generation != old.Generation || v.GenesisRef != was.GenesisRef {
 		say(model.OrderEvent, "%s: %s", model.DescribeBootstrap(v.Order.Generation), v.Genesis.Reason)
 	}
 	out = append(out, decisionEvents(old, v)...)

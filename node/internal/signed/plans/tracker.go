@@ -82,7 +82,10 @@ func (pt *Tracker) track(v *verified.View) {
 		}
 	}
 	over := func(component string, r *order.Rollout) bool {
-		return r != o.Rollout && (!rollout.GoesOn(o, component, r.Release) || rollout.EndedBy(v.Genesis, r.ID))
+		discarded := r.ID > o.Rollouts || slices.ContainsFunc(v.Split.Discarded, func(d verified.Discarded) bool {
+			return d.Kind == verified.RolloutDecision && d.Release == r.Release
+		})
+		return r != o.Rollout && (discarded || !rollout.GoesOn(o, component, r.Release) || rollout.EndedBy(v.Genesis, r.ID))
 	}
 	maps.DeleteFunc(pt.open, over)
 	maps.DeleteFunc(pt.reported, over)

@@ -158,7 +158,11 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 			k.split.discard(&k.state, w.discarded(OutdatedRollback, &k.state))
 		}
 	}
-	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool { return w.Reinstate })}
+	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool {
+		// A withdrawal from a history with more rollouts is recorded long before it counts as settled.
+		o := k.newestOrder()
+		return w.Reinstate || o != nil && o.Rollouts < w.Rollouts && o.Quarantined(w.Releases[0].Digest)
+	})}
 	data := t.Encode()
 	if len(all) > 0 {
 		t.Digest = manifest.Sum(data)
