@@ -29,19 +29,30 @@ type team struct {
 }
 
 func newTeam(t *testing.T, b build) *team {
+	s := newTeamOfOne(t, b)
+	s.addAna(s.r1, s.r2)
+	return s
+}
+
+// newTeamOfOne returns a team that Ana has not joined yet.
+func newTeamOfOne(t *testing.T, b build) *team {
 	s := &team{mixed: found(t, b), build: b}
 	s.lee, s.ana = s.operator, s.machine("ana", "ana", "home/node", "starling", "agent")
 	s.ana.env = append(s.env(), "STARLING_HOME="+s.path("ana", "home"))
 	s.run(s.lee, "voters set laptop")
 	s.r1, s.r2 = s.admit(s.lee, "r1"), s.admit(s.lee, "r2")
+	return s
+}
+
+// addAna makes Ana an operator and an owner, while the given robots are on.
+func (s *team) addAna(robots ...*machine) {
 	key := regexp.MustCompile(`[0-9a-f]{64,}`).FindString
 	s.run(s.lee, "operator invite ana -o ana.invite")
 	s.run(s.lee, "operator accept ana "+key(s.run(s.ana, "operator join ana.invite")))
 	s.on(s.ana)
-	s.agree(s.lee, s.ana, s.r1, s.r2)
+	s.agree(append(robots, s.lee, s.ana)...)
 	s.run(s.lee, "key add owner ana "+key(s.run(s.ana, "key new owner")))
-	s.agree(s.lee, s.ana, s.r1, s.r2)
-	return s
+	s.agree(append(robots, s.lee, s.ana)...)
 }
 
 // run runs a command on a laptop, and returns its output. Robots may be pending afterwards.

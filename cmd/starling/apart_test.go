@@ -59,6 +59,20 @@ func TestApartANewRobotIntroducesItself(t *testing.T) {
 	s.ship(s.ana, "1.1", newcomer)
 }
 
+func TestApartANewOperatorIntroducesHerself(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	s := newTeamOfOne(t, buildToday(t))
+	s.off(s.r1, s.r2)
+	s.addAna()
+	s.off(s.lee)
+	s.run(s.ana, "voters set laptop")
+	s.run(s.ana, "operator rm operator")
+	s.on(s.r1)
+	s.agree(s.ana, s.r1)
+	s.ship(s.ana, "1.1", s.r1)
+}
+
 func TestApartReleasesNeedOneSignature(t *testing.T) {
 	s := newTeamToday(t)
 	s.apart(func() { s.ship(s.ana, "2.0", s.r1) }, func() {

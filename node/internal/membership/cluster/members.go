@@ -24,7 +24,7 @@ const Founder member.Index = 0
 const SpareLabel = policy.SpareLabel
 
 // SpareCI is the value of SpareLabel on the operator's node of a CI job.
-const SpareCI = "ci"
+const SpareCI = policy.SpareCI
 
 // IsJob reports whether m is the node of a CI job, which runs only for minutes and keeps no state.
 func IsJob(m *member.Member) bool {

@@ -19,8 +19,8 @@ const (
 	powerLabel, powerIntermittent = "swarm.power", "intermittent"
 	// EpochsLabel records the rosters that an operator's node has signed; see package rostermerge.
 	EpochsLabel = "swarm.epochs"
-	// SpareLabel and PersonLabel are described in package cluster.
-	SpareLabel, PersonLabel = "spare", "operator"
+	// SpareLabel, SpareCI and PersonLabel are described in package cluster.
+	SpareLabel, SpareCI, PersonLabel = "spare", "ci", "operator"
 )
 
 // A Policy holds the operator's choices. The zero value is the default.

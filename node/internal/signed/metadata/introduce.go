@@ -5,15 +5,15 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/join"
 )
 
 // introduceProtocol lets a member prove its admission to a member that does not know it. The request is a
-// signed roster. The response is empty.
+// join.MetaReply without orders and gossip keys. The response is empty.
 const introduceProtocol = "/starling/introduce/1"
 
 // introducePulls is the interval between two introductions to one member, in multiples of Timing.Pull.
@@ -36,9 +36,9 @@ func (in *introductions) due(to member.Index, interval time.Duration) bool {
 	return true
 }
 
-// introduce sends this node's roster to a member that has refused a pull, and reports whether the member
-// has accepted it. In a large swarm, new robots are refused often and the roster is large, so a robot gets
-// it only after a lasting refusal.
+// introduce sends this node's documents to a member that has refused a pull, and reports whether the
+// member has accepted them. In a large swarm, new robots are refused often and the roster is large, so a
+// robot gets them only after a lasting refusal.
 func (sy *Syncer) introduce(ctx context.Context, to envelope.Key, addr string) bool {
 	v, t := sy.Cluster.View(), sy.Cluster.Timing
 	m := v.Member(to)
@@ -48,20 +48,26 @@ func (sy *Syncer) introduce(ctx context.Context, to envelope.Key, addr string) b
 	}
 	ctx, cancel := context.WithTimeout(ctx, t.Call)
 	defer cancel()
-	_, err := sy.RPC.QueryBulk(ctx, to, addr, introduceProtocol, v.SealedRoster, 0)
+	docs := join.MetaReply{Format: join.MetaFormat, Trust: v.DecidedBundle(), Roster: v.SealedRoster, Genesis: v.SealedGenesis, Addresses: sy.addresses(v, 1)}
+	_, err := sy.RPC.QueryBulk(ctx, to, addr, introduceProtocol, canonical.Encode(docs), 0)
 	if err != nil {
 		sy.Log.Debug("member has not accepted this node's member list", "peer", m.ID, "err", err)
 	}
 	return err == nil
 }
 
-// handleIntroduction accepts a roster that admits the peer. It refuses a roster that a revoked laptop has
-// changed, because that laptop's invites must stop working.
-func (sy *Syncer) handleIntroduction(ctx context.Context, peer envelope.Key, sealed []byte) ([]byte, error) {
-	v := sy.Cluster.View()
-	r, err := v.OpenRoster(sealed)
-	if err != nil || rostermerge.ChangedByRevoked(v.Roster, r.Roster) || rostermerge.Merge(v.Roster, r.Roster, nil).Roster.ByKey(peer) == nil {
+// handleIntroduction accepts documents that admit the peer, and then pulls the rest from it.
+func (sy *Syncer) handleIntroduction(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	r, err := join.DecodeMetaReply(request)
+	if err != nil || !sy.Cluster.View().IsAdmittedBy(peer, r) {
 		return nil, model.ErrStranger
 	}
-	return nil, sy.Cluster.Keeper.Offer(ctx, &join.MetaReply{Roster: sealed})
+	if err := sy.Cluster.Keeper.OfferDecided(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: r.Trust, Roster: r.Roster, Genesis: r.Genesis}); err != nil {
+		sy.Log.Debug("some documents of a new member were rejected", "peer", peer.Short(), "err", err)
+	}
+	if m := sy.Cluster.View().Member(peer); m != nil && len(r.Addresses) > 0 && r.Addresses[0].Member == m.Index {
+		sy.Discovery.Book.Learn(r.Addresses[0], false)
+		sy.schedulePull(peer)
+	}
+	return nil, nil
 }

@@ -57,7 +57,7 @@ func (sy *Syncer) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: join.MetaProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: sy.handlePull},
 		{Name: PushProtocol, Idempotent: true, MaxRequest: maxOrderPushBytes, Handler: sy.handlePush},
-		{Name: introduceProtocol, Bulk: true, Public: true, MaxRequest: envelope.MaxBytes(envelope.Roster), Handler: sy.handleIntroduction},
+		{Name: introduceProtocol, Bulk: true, Public: true, MaxRequest: join.MaxMetaReplyBytes, Handler: sy.handleIntroduction},
 	}
 }
 

@@ -151,3 +151,28 @@ func TestAnUpToDateGenesisDiscardsNothing(t *testing.T) {
 	require.NoError(t, l.pulls(&join.MetaReply{Genesis: l.rebootstrap(l.View(), func(*order.Order) {})}))
 	require.Zero(t, l.View().Split.Digest)
 }
+
+func TestOnlyAValidRosterIntroducesAStranger(t *testing.T) {
+	l := newLaptop(t)
+	stranger, stolen := envelope.Key{7}, envelope.Key{8}
+	admit := func(base SignedRoster, by member.Index, m member.Member) SignedRoster {
+		return l.successor(base, func(r *member.Roster) {
+			m.Index, m.ID, m.JoinedAt = member.Index(len(r.Members)), member.ID(m.Key.Short()), r.Epoch
+			r.Members = append(r.Members, m)
+			rostermerge.Stamp(r, base.Roster, by, false)
+		})
+	}
+	base := admit(l.View().SignedRoster(), 0, member.Member{Key: stolen, Role: member.Operator})
+	require.NoError(t, l.pulls(&join.MetaReply{Roster: l.successor(base, func(r *member.Roster) { r.Members[1].Revoked = true }).Sealed}))
+	admits := func(key envelope.Key, r SignedRoster) bool {
+		return l.View().IsAdmittedBy(key, &join.MetaReply{Trust: l.start.Encode(), Roster: r.Sealed})
+	}
+	valid := admit(base, 0, member.Member{Key: stranger})
+	require.True(t, admits(stranger, valid))
+	require.False(t, admits(envelope.Key{9}, valid), "it is not listed")
+	require.False(t, admits(stolen, valid), "it is revoked")
+	require.False(t, admits(stranger, admit(base, 1, member.Member{Key: stranger})), "a revoked laptop has admitted it")
+	require.False(t, admits(stranger, admit(base, 0, member.Member{Key: stranger, Labels: map[string]string{"spare": "ci"}})), "a job would bypass the leader")
+	require.NoError(t, l.pulls(l.succession(1)))
+	require.False(t, admits(stranger, valid), "only older trust metadata lists the signer")
+}

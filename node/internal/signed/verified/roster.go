@@ -5,8 +5,11 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -23,6 +26,25 @@ func (v *View) OpenRoster(sealed []byte) (SignedRoster, error) {
 // SignedRoster returns the current roster as it was signed, without the revocations of branches.
 func (v *View) SignedRoster() SignedRoster {
 	return SignedRoster{cmp.Or(v.signedRoster, v.Roster), v.RosterRef, v.SealedRoster}
+}
+
+// IsAdmittedBy reports whether the documents in r prove that a key belongs to a member, other than a CI job.
+// The roster may be signed by an operator whom only newer trust metadata lists. It may have no changes from
+// a revoked laptop, because that laptop's invites must stop working.
+func (v *View) IsAdmittedBy(key envelope.Key, r *join.MetaReply) bool {
+	roster, err := v.OpenRoster(r.Roster)
+	if err != nil {
+		newer := *v
+		if newer.Trust, err = v.OpenTrust(r.Trust); err != nil || !newer.Trust.Supersedes(v.Trust, trust.Preference{}) {
+			return false
+		}
+		roster, err = newer.OpenRoster(r.Roster)
+	}
+	if err != nil || rostermerge.ChangedByRevoked(v.Roster, roster.Roster) {
+		return false
+	}
+	m := rostermerge.Merge(v.Roster, roster.Roster, nil).Roster.ByKey(key)
+	return m != nil && m.Labels[policy.SpareLabel] != policy.SpareCI
 }
 
 // acceptRoster accepts a roster that wins over the current one, and the gossip key that it authenticates.

@@ -215,6 +215,14 @@ func (v *View) OpenTrust(bundle []byte) (*trust.Set, error) {
 // TrustIsDecided reports whether voters of any history have decided on the current trust metadata.
 func (v *View) TrustIsDecided() bool { return !v.undecided }
 
+// DecidedBundle returns the encoded trust metadata if it is decided, and otherwise nil.
+func (v *View) DecidedBundle() []byte {
+	if v.undecided {
+		return nil
+	}
+	return v.Trust.Bundle().Encode()
+}
+
 // settleTrust marks the current metadata as decided once an order refers to it.
 func (k *Keeper) settleTrust(*join.MetaReply, bool) error {
 	if !k.undecided || k.ledger == nil || k.ledger.Newest().Order.Trust.Digest != k.bundle.Digest() {
