@@ -193,10 +193,10 @@ func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time
 	return sleepUntil(ctx, time.Now().Add(c.Delay))
 }
 
-// actor returns the operator who runs a step. Operators switch, back up and restore their own laptops.
+// actor returns the operator who runs a step. A step that names a laptop runs on that laptop.
 func (w *World) actor(s *scenario.Step) *operator {
 	by := s.By
-	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore); by == "" && who != nil {
+	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore, s.Merge); by == "" && who != nil {
 		by = who.String()
 	}
 	for _, o := range clone(w, &w.operators) {

@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -16,7 +17,7 @@ import (
 // This file has the steps that an owner signs. Every laptop holds the owner's key.
 
 // changeKeys signs a change and applies it. newKeys are the operator keys that it gives to this laptop.
-func (c *command) changeKeys(ctx context.Context, change trust.Change, stolen bool, newKeys ...ed25519.PrivateKey) (*planning.KeyChangeEffects, error) {
+func (c *command) changeKeys(ctx context.Context, change trust.Change, now time.Time, stolen bool, newKeys ...ed25519.PrivateKey) (*planning.KeyChangeEffects, error) {
 	k := &planning.KeyChange{Operator: c.Operator, Keyring: change.Keyring, Withdraw: change.Withdraw, Stolen: stolen}
 	if me := c.node.View().Me(); me != nil {
 		k.OwnNode = me.Key
@@ -24,7 +25,6 @@ func (c *command) changeKeys(ctx context.Context, change trust.Change, stolen bo
 	if _, err := k.Check(); err != nil {
 		return nil, err
 	}
-	now := c.o.clock()
 	draft, err := trust.Draft(c.Trust.Bundle(), change, now)
 	if err == nil {
 		draft, err = trust.CoSign(draft, trust.Signers{Owner: c.o.signers().Owner}, now)
@@ -65,7 +65,7 @@ func (c *command) accept(ctx context.Context, o *operator) error {
 		role.Keys = append(role.Keys, key)
 	}
 	k.Operator, k.Holders[key] = append(k.Operator, key), o.name
-	return errorOf(c.changeKeys(ctx, trust.Change{Keyring: k}, false))
+	return errorOf(c.changeKeys(ctx, trust.Change{Keyring: k}, c.o.clock(), false))
 }
 
 // rotate replaces the operator's key, like "starling key rotate operator".
@@ -74,7 +74,7 @@ func (c *command) rotate(ctx context.Context, stolen bool) error {
 	key := o.w.random("rotated", envelope.KeyOf(o.key)).key()
 	if !slices.Contains(k.Operator, envelope.KeyOf(key)) { // otherwise an earlier try has taken effect
 		k.Replace(envelope.KeyOf(o.key), envelope.KeyOf(key))
-		if _, err := c.changeKeys(ctx, trust.Change{Keyring: k}, stolen, key); err != nil {
+		if _, err := c.changeKeys(ctx, trust.Change{Keyring: k}, c.o.clock(), stolen, key); err != nil {
 			return err
 		}
 	}
@@ -90,7 +90,7 @@ func (c *command) removeOperator(ctx context.Context, name string, stolen bool) 
 		role.Keys = slices.DeleteFunc(role.Keys, held)
 	}
 	k.Operator = slices.DeleteFunc(k.Operator, held)
-	effects, err := c.changeKeys(ctx, trust.Change{Keyring: k}, stolen)
+	effects, err := c.changeKeys(ctx, trust.Change{Keyring: k}, c.o.clock(), stolen)
 	if err != nil {
 		return err
 	}
@@ -112,5 +112,17 @@ func (c *command) withdraw(ctx context.Context, name scenario.Ref) error {
 	}
 	change := c.Trust.Withdrawal([]trust.Listed{l}, false)
 	change.Keyring = c.keyring()
-	return errorOf(c.changeKeys(ctx, change, false))
+	return errorOf(c.changeKeys(ctx, change, c.o.clock(), false))
+}
+
+// merge runs "starling key merge" if the status requests it.
+func (c *command) merge(ctx context.Context) error {
+	if !c.Status.Warns("merge_unsigned") {
+		return nil
+	}
+	change, at, err := c.DraftMerge(ctx, c.o.clock())
+	if err != nil || change == nil {
+		return err
+	}
+	return errorOf(c.changeKeys(ctx, *change, at, false))
 }

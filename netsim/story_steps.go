@@ -59,6 +59,11 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 	each := func(p *scenario.Pick, do func(name string) error) error {
 		return c.step.each(w.pick(p, w.random(key).number()), do)
 	}
+	if s.Halt == nil && s.Clear == nil && s.Retry == nil {
+		if err := c.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
 	switch {
 	case s.Ship != nil:
 		return c.ship(ctx, s.Ship)
@@ -91,6 +96,8 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 		return c.withdraw(ctx, *s.Withdraw)
 	case s.RemoveOperator != nil:
 		return c.removeOperator(ctx, s.RemoveOperator.String(), s.Stolen)
+	case s.Merge != nil:
+		return c.merge(ctx)
 	case s.Backup != nil:
 		return c.backUp(ctx)
 	}

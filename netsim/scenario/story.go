@@ -49,6 +49,7 @@ type Step struct {
 	Backup         *Pick `yaml:"backup"`          // back up one operator's laptop
 	Restore        *Pick `yaml:"restore"`         // lose that laptop, and restore its last backup on a new one
 	RemoveOperator *Pick `yaml:"remove_operator"` // remove one operator's key, and revoke the laptop
+	Merge          *Pick `yaml:"merge"`           // merge trust metadata on one laptop, if its status requests that
 }
 
 // Rollback rolls back to the previous release, or to one of the fallback releases.

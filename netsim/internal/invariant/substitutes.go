@@ -14,7 +14,7 @@ import (
 // earlier stage. This file checks such exchanges against what really happened to the robots.
 
 // noteAway records the robots that a leader may consider offline. A weak link or a compromised member
-// can make any robot appear offline.
+// can make any robot appear offline. So can a partition whose smaller side has a leader.
 func (c *Checker) noteAway() {
 	var away member.Set
 	everyone := len(c.live.core) == 0
@@ -22,6 +22,12 @@ func (c *Checker) noteAway() {
 		_, _, loss := c.cfg.Network.Weakest(c.live.core[0].Host)
 		everyone = loss >= weakLoss
 	}
+	everyone = everyone || slices.ContainsFunc(c.machines(), func(m *Machine) (leads bool) {
+		if n := m.Node(); n != nil && n.View() != nil && !slices.Contains(c.live.core, m) {
+			_, leads = n.Leads()
+		}
+		return leads
+	})
 	for _, r := range c.robots() {
 		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || !slices.Contains(c.live.core, r)) {
 			away = away.With(int(v.Self))

@@ -110,6 +110,7 @@ story:
   - {backup: south}
   - {restore: south}
   - {remove_operator: job}
+  - {merge: north}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
   - {from: 0s, for: 1m, partition: {groups: [leader, cart-1 cart-2]}}

@@ -185,10 +185,19 @@ func (a *apartStory) reunite() {
 	}
 	a.now += reunionSeconds
 	by := a.laptops[0]
+	a.merge()
 	if a.lost != "" || a.used["revoke"] > 1 { // the quorum may be lost for good
 		a.do(by, "voters: {<|pick: "+by+">}", actSeconds)
+		a.merge()
 	}
 	a.line(fmt.Sprintf("  - {at: %ds, by: %s, %s}", a.now, by, a.nextShip(", replace: true")))
+}
+
+// merge lets each operator sign the merge that the status may request.
+func (a *apartStory) merge() {
+	for _, name := range a.laptops {
+		a.do(name, "merge: "+name, actSeconds/2)
+	}
 }
 
 // declare writes the machines, releases and faults that the story uses.

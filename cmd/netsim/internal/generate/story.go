@@ -39,6 +39,8 @@ func stepFeature(key string) string {
 		return "halt"
 	case "return":
 		return "leave"
+	case "merge":
+		return Apart
 	case "backup":
 		key = "restore"
 	}
