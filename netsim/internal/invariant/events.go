@@ -43,6 +43,7 @@ func highWatermarkOf(v *node.View) highWatermark {
 	h := highWatermark{Position: PositionOf(v), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
 	if v.Order != nil {
 		h.rosterDecided = v.Order.Roster == v.RosterRef
+		h.trustDecided = v.Trust != nil && v.Order.Trust == v.Trust.Ref()
 	}
 	if v.Trust != nil {
 		t := v.Trust.Ref()

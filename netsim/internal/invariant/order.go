@@ -285,6 +285,7 @@ func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set 
 type highWatermark struct {
 	Position
 	rosterDecided       bool // the order names the roster
+	trustDecided        bool // the order names the trust metadata
 	roster, halt        uint64
 	root, targets       uint64
 	snapshot, timestamp uint64
@@ -295,7 +296,7 @@ func (h highWatermark) afterMerge(now highWatermark) highWatermark {
 	if h.genesis != now.genesis || !h.rosterDecided {
 		h.roster = 0
 	}
-	if now.root > h.root {
+	if now.root > h.root || !h.trustDecided {
 		h.targets = 0
 	}
 	h.snapshot, h.timestamp = 0, 0
