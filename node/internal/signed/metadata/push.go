@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -45,9 +46,16 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 	var pushes errgroup.Group
 	pushes.SetLimit(cluster.LargeSwarm) // members beyond the limit rely on gossip
 	for v := sy.Cluster.View(); ; {
+		var again <-chan time.Time
+		if v.Order != nil && v.Order.Roster != v.RosterRef && sy.Cluster.IsPerson(sy.Cluster.Key()) {
+			again = time.After(sy.Cluster.Timing.Call) // the voters may have been unreachable
+		}
 		select {
 		case <-ctx.Done():
 			return pushes.Wait()
+		case <-again:
+			sy.pushRevocation(ctx, nil, v, &pushes)
+			continue
 		case <-v.Superseded:
 		}
 		before := v
@@ -89,13 +97,14 @@ func (sy *Syncer) push(ctx context.Context, calls *errgroup.Group, members []env
 }
 
 // pushRevocation sends a roster that revokes a voter to the other voters. A revoked leader cannot
-// publish that roster, and would lead until they have pulled it.
+// publish that roster, and would lead until they have pulled it. Unless before is nil, only a revocation
+// since that view counts.
 func (sy *Syncer) pushRevocation(ctx context.Context, before, v *verified.View, calls *errgroup.Group) {
 	var others []envelope.Key
 	revoked := false
 	for _, voter := range v.Order.Electorate.Voters {
 		if v.Member(voter.Key) == nil {
-			revoked = revoked || before.Member(voter.Key) != nil
+			revoked = revoked || before == nil || before.Member(voter.Key) != nil
 		} else if voter.Key != sy.Cluster.Key() {
 			others = append(others, voter.Key)
 		}
