@@ -18,6 +18,7 @@ the changes, and needs the owner key but no quorum.
 A key that either side has removed stays removed. If two releases have the same
 version or release counter, the release that the swarm uses stays.`,
 		Example: `  starling key merge
+  starling key merge --yes
   starling key merge --yes --json`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return keychange.Merge(cmd.Context(), c) },
