@@ -89,7 +89,8 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.Clones.Recent()
 	m.Clones = slices.DeleteFunc(m.Clones, func(x gossip.Conflict) bool { // two members had one index until a merge
 		return slices.ContainsFunc(c.Gossip.Members(), func(g gossip.Member) bool {
-			return g.Index != x.Index && g.State == gossip.Alive && !g.Relayed && (g.Addr() == x.HostA || g.Addr() == x.HostB)
+			return g.Index != x.Index && (g.State == gossip.Alive || time.Since(g.Since) < c.Timing.VoterDead) && !g.Relayed &&
+				(g.Addr() == x.HostA || g.Addr() == x.HostB)
 		})
 	})
 	if c.OperatorNode && m.Alone {

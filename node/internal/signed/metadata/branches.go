@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -109,6 +110,9 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	}
 	for _, r := range v.Split.Rosters {
 		send(r.Ref.Digest, branchOffer{Roster: r.Sealed})
+	}
+	if len(v.Split.Rosters) > 0 && c.IsPerson(to) && async.Sleep(ctx, c.Timing.HedgeDelay()) {
+		bs.Syncer.schedulePull(to) // the merge may have a gossip key that this node lacks
 	}
 	return err
 }

@@ -45,7 +45,9 @@ func (sy *Syncer) pullSince(ctx context.Context, from envelope.Key, addr string,
 		if now.GenesisRef != v.GenesisRef {
 			had = 0
 		}
-		if len(now.Chain) < had+order.MaxChain {
+		// The request named the number of a gossip key from the roster that has lost.
+		lostKey := now.GossipKey < v.GossipKey && now.Roster.GossipKey > now.GossipKey
+		if len(now.Chain) < had+order.MaxChain && !lostKey {
 			return err
 		}
 	}

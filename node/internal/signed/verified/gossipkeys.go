@@ -2,6 +2,7 @@ package verified
 
 import (
 	"bytes"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -124,22 +125,28 @@ func (k *Keeper) acceptRosterKey(r *join.MetaReply, keep bool) error {
 }
 
 // acceptKeys adds the gossip key that roster authenticates to the keys in use. A node without any
-// key also accepts the older keys in r, because the swarm may still encrypt with them.
+// key also accepts the older keys in r, because the swarm may still encrypt with them. So does a node
+// that has none of them, as after a split. Nobody can read its messages, so it switches at once.
 func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool) error {
 	if len(r.GossipKeys) == 0 || roster == nil || r.GossipKey <= k.state.GossipKey || r.GossipKey != roster.GossipKey ||
 		len(r.GossipKeys[0]) != gossip.KeyBytes || manifest.Sum(r.GossipKeys[0]) != roster.GossipProof {
 		return nil
 	}
 	before := k.state.GossipKeys
-	if len(before) == 0 {
-		before = r.GossipKeys[1:]
+	older := slices.DeleteFunc(slices.Clone(r.GossipKeys[1:]), func(key []byte) bool { return len(key) != gossip.KeyBytes })
+	apart := !slices.ContainsFunc(older, func(key []byte) bool {
+		return slices.ContainsFunc(before, func(own []byte) bool { return bytes.Equal(own, key) })
+	})
+	if apart && len(older) > 0 {
+		before = append(older, before...)
+		before = before[:min(len(before), gossip.MaxKeys-1)]
 	}
 	if len(before) == gossip.MaxKeys {
 		before = k.rotation.dropOne(time.Now(), before)
 	}
 	keys := [][]byte{r.GossipKeys[0]}
 	for _, old := range before {
-		if len(old) == gossip.KeyBytes {
+		if !bytes.Equal(old, keys[0]) {
 			keys = append(keys, old)
 		}
 	}
@@ -149,7 +156,7 @@ func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool)
 		}
 	}
 	k.state.GossipKeys, k.state.GossipKey = keys, r.GossipKey
-	k.rotation.learn(time.Now(), keys, len(r.GossipKeys) == 1)
+	k.rotation.learn(time.Now(), keys, apart)
 	return nil
 }
 

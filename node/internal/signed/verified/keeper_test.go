@@ -96,3 +96,12 @@ func TestAlarmOutlivesARestart(t *testing.T) {
 	require.NoError(t, writeNew(k.dir.Path("alarm"), []byte("{")))
 	require.NotEmpty(t, reopen().View().Alarm)
 }
+
+func TestANodeFromAnotherHistoryAdoptsTheKeysInUse(t *testing.T) {
+	k, operator, _ := openTestKeeper(t)
+	own := k.View().GossipKeys[0]
+	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
+	merged, theirs := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
+	require.NoError(t, k.process(offer{reply: &join.MetaReply{Roster: rotated(k, operator, merged), GossipKeys: [][]byte{merged, theirs}, GossipKey: 2}}))
+	require.Equal(t, [][]byte{merged, theirs, own}, k.View().KeysInUse)
+}
