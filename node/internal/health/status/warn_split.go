@@ -64,6 +64,9 @@ func DescribeDiscarded(d verified.Discarded) string {
 func (sn *Snapshot) discarded(v *verified.View) (all []model.DiscardedDecision) {
 	for _, d := range v.Split.Discarded {
 		out := model.DiscardedDecision{Kind: string(d.Kind), Release: model.ReleaseByRef(d.Component, d.Release), Robots: []member.ID{}, Text: DescribeDiscarded(d)}
+		if l, ok := v.Trust.Release(d.Component, d.Release.Version); ok && l.Ref != d.Release {
+			out.Text += fmt.Sprintf("; that was build %s, and version %s now means build %s", d.Release.Digest.Short(), l.Ref.Version, l.Ref.Digest.Short())
+		}
 		running := sn.robotsOn(v, d)
 		for _, id := range slices.Concat(d.Members, running) {
 			if m := v.Roster.ByID(id); m != nil && m.Role == member.Robot && d.Kind != verified.VotersDecision && !slices.Contains(out.Robots, id) {

@@ -37,7 +37,7 @@ func (ad *Service) CatchUp(ctx context.Context) (*Knowledge, error) {
 	}
 	// Gossip announces each decision of other voters.
 	follows := !v.IsVoter() && ad.hasQuorum(v, c.Members()) && time.Since(ad.Syncer.LastContact()) < min(2*c.Timing.Pull, time.Since(c.Started)+time.Second)
-	if !follows && ad.OutdatedSince(v) != nil && ad.Syncer.CatchUp(ctx) == 0 {
+	if !follows && ad.OutdatedSince(v) != nil && !ad.Syncer.CatchUp(ctx) {
 		out.OutdatedSince = ad.OutdatedSince(v)
 	}
 	if err := ad.awaitMerge(ctx); err != nil {

@@ -3,11 +3,15 @@ package metadata
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
 const (
@@ -16,6 +20,8 @@ const (
 	contactSaveInterval = time.Minute
 	// maxCatchUpPulls limits the members that CatchUp requests metadata from.
 	maxCatchUpPulls = 16
+	// CatchUp retries for startRetries times Timing.Retry after the node's start, but at most for maxStartWait.
+	startRetries, maxStartWait = 5, 15 * time.Second
 )
 
 // lastContact is when an operator's node has last pulled from another member, in Unix seconds.
@@ -46,28 +52,50 @@ func (sy *Syncer) LastContact() time.Time {
 	return time.Unix(at, 0).UTC()
 }
 
-// CatchUp pulls from several members at once, and returns how many have responded. It includes members
-// that gossip has not found yet. After the first response, it waits only briefly for the others.
-func (sy *Syncer) CatchUp(ctx context.Context) int {
-	v, t := sy.Cluster.View(), sy.Cluster.Timing
-	from, timeout := sy.Cluster.Candidates(), t.Call
-	if len(from) == 0 {
-		timeout = t.Dial
+// CatchUp pulls from several members at once, and reports whether one has responded. A node that has just
+// started retries briefly, because robots are often switched on together with it.
+func (sy *Syncer) CatchUp(ctx context.Context) bool {
+	t := sy.Cluster.Timing
+	for began := time.Now().Unix(); !sy.pullFromSeveral(ctx) && sy.contact.at.Load() <= began; {
+		if time.Since(sy.Cluster.Started) >= min(startRetries*t.Retry, maxStartWait) || !async.Sleep(ctx, t.Retry/4) {
+			return false
+		}
 	}
-	from = append(from, sy.offline(v, sy.Discovery.Book.All())...)
+	return true
+}
+
+// pullFromSeveral includes members that gossip has not found yet. After the first response, it waits only
+// briefly for the others.
+func (sy *Syncer) pullFromSeveral(ctx context.Context) bool {
+	v, t := sy.Cluster.View(), sy.Cluster.Timing
+	online, timeout := sy.Cluster.Candidates(), t.Call
+	if len(online) == 0 {
+		timeout = t.Dial + t.HedgeDelay()
+	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var reached atomic.Int32
+	var reached atomic.Bool
+	pull := func(key envelope.Key, addr string) {
+		if err := sy.Pull(ctx, key, addr); err != nil && !errors.Is(err, errRejected) {
+			sy.Log.Debug("cannot pull the swarm state", "peer", key.Short(), "err", err)
+		} else if !reached.Swap(true) {
+			time.AfterFunc(t.HedgeDelay(), cancel)
+		}
+	}
 	var pulls sync.WaitGroup
+	from := slices.Concat(online, sy.offline(v, sy.Discovery.Book.All()))
 	for _, key := range from[:min(len(from), maxCatchUpPulls)] {
-		pulls.Go(func() {
-			if err := sy.Pull(ctx, key, ""); err != nil && !errors.Is(err, errRejected) {
-				sy.Log.Debug("cannot pull the swarm state", "peer", key.Short(), "err", err)
-			} else if reached.Add(1) == 1 {
-				time.AfterFunc(t.HedgeDelay(), cancel)
-			}
-		})
+		pulls.Go(func() { pull(key, "") })
+	}
+	if len(online) == 0 { // a neighbour may have joined, or have a new address
+		for _, near := range sy.Discovery.Neighbours(ctx, v.Swarm) {
+			pulls.Go(func() {
+				if key, err := sy.RPC.Bulk.Identify(ctx, network.BulkAddr(near)); err == nil {
+					pull(key, network.BulkAddr(near))
+				}
+			})
+		}
 	}
 	pulls.Wait()
-	return int(reached.Load())
+	return reached.Load()
 }

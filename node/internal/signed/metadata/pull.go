@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -74,6 +75,9 @@ func (sy *Syncer) pullOnce(ctx context.Context, v *verified.View, from envelope.
 	r, err := join.DecodeMetaReply(data)
 	if err != nil {
 		return err
+	}
+	if v.Me() != nil && v.Member(from) == nil && !v.IsAdmittedBy(from, r) {
+		return model.ErrStranger
 	}
 	offer := sy.Cluster.Keeper.Offer
 	if m := v.Member(from); m != nil && m.Role != member.Operator { // only operators' nodes hold undecided trust metadata

@@ -77,7 +77,15 @@ func (k *Keeper) OfferDiscarded(ctx context.Context, all []Discarded) error {
 func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all []Discarded) {
 	now, unaware := &g.Order, g.After.Before(was.Pointer())
 	add := func(kind DecisionKind, component string, release manifest.Ref) {
-		all = append(all, Discarded{Kind: kind, Component: component, Release: release, Members: []member.ID{v.name()}, Rollouts: was.Rollouts, Enforced: enforce && kind == RollbackDecision})
+		members := []member.ID{v.name()}
+		if r := was.Rollout; kind == RolloutDecision && r != nil && r.Release == release && !r.Status.Final() && v.Roster != nil { // a later order also lists offline robots
+			for _, i := range r.Opened.All() {
+				if m := v.Roster.At(member.Index(i)); m != nil {
+					members = append(members, m.ID)
+				}
+			}
+		}
+		all = append(all, Discarded{Kind: kind, Component: component, Release: release, Members: members, Rollouts: was.Rollouts, Enforced: enforce && kind == RollbackDecision})
 	}
 	for _, c := range was.Components {
 		is := cmp.Or(now.Component(c.Name), &order.Component{})
