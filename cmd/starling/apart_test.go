@@ -68,9 +68,33 @@ func TestApartANewOperatorIntroducesHerself(t *testing.T) {
 	s.off(s.lee)
 	s.run(s.ana, "voters set laptop")
 	s.run(s.ana, "operator rm operator")
+	s.on(s.r1, s.r2)
+	s.agree(s.ana, s.r1, s.r2)
+	s.ship(s.ana, "1.1", s.r1, s.r2)
+}
+
+func TestApartARestoredLaptopActsBeforeItMeetsARobot(t *testing.T) {
+	slowtest.Skip(t)
+	t.Parallel()
+	s := newTeamOfOne(t, buildToday(t))
+	restored := s.ana
+	for _, m := range []*machine{s.lee, restored} {
+		m.env = append(m.env, "STARLING_BACKUP_PASSPHRASE=correct horse")
+	}
+	s.run(s.lee, "key backup lee.backup")
+	s.off(s.r2)
+	s.run(s.lee, "node revoke r2")
+	s.ship(s.lee, "1.1", s.r1)
+	s.off(s.r1, s.lee)
+	s.run(restored, "restore lee.backup")
+	s.on(restored)
+	s.run(restored, "voters set laptop")
 	s.on(s.r1)
-	s.agree(s.ana, s.r1)
-	s.ship(s.ana, "1.1", s.r1)
+	restored.until("is told", discarded("rollout", "1.1", "r1"))
+	s.r1.until("refuses the lost laptop", func(*node.Status) bool { return s.view(s.r1).Roster.ByID("operator") == nil })
+	s.agree(restored, s.r1)
+	require.Nil(t, s.view(restored).Roster.ByID("r2"))
+	s.ship(restored, "1.2", s.r1)
 }
 
 func TestApartReleasesNeedOneSignature(t *testing.T) {

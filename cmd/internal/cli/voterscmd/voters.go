@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -164,7 +165,7 @@ func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
 	return c.Result(out, func() {
 		c.Print("%s", describeVoters(out, v.Status.Self.ID))
 		for _, r := range v.Status.Open() {
-			if out.Carried {
+			if out.Carried && r.StatusValue() != order.RollingOff {
 				c.Print("Rollout %d (%s %s) continues under the new voters.", r.ID, r.Component, &r.Release)
 			}
 		}
@@ -203,6 +204,9 @@ func describeRisks(out *node.VotersChange, s *node.Status) (risks []string) {
 	quorum := len(out.Voters)-len(out.Offline) >= out.Need
 	if !quorum {
 		risks = append(risks, fmt.Sprintf("the new voters have no quorum (offline: %s); keep this laptop on until they have one", cli.JoinIDs(out.Offline)))
+	}
+	if !out.Carried && s.Rollout != nil && s.Order.Level >= rollout.IntermittentLevel {
+		risks = append(risks, "no online member has the voters' whole state; partial rollouts and fallback releases that this laptop has missed are dropped")
 	}
 	if len(out.Outdated) > 0 {
 		risks = append(risks, fmt.Sprintf("voters with an older Starling may replace offline voters despite this choice; update Starling on %s", cli.JoinIDs(out.Outdated)))

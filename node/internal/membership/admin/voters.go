@@ -207,7 +207,7 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 		case slices.ContainsFunc(seats, func(s order.Voter) bool { return s.Member == m.Index }):
 			why = "it is named twice"
 		default:
-			why = whyNoVoter(m, members)
+			why = whyNoVoter(v, m, members)
 		}
 		if why != "" {
 			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", model.ErrRequest, m.ID, why)
@@ -223,12 +223,12 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 
 // whyNoVoter returns the reason why an operator cannot make m a voter, or "". Further operators' laptops
 // join with NoVote, which only keeps the voters from choosing them.
-func whyNoVoter(m *member.Member, members map[member.Index]gossip.Member) string {
+func whyNoVoter(v *verified.View, m *member.Member, members map[member.Index]gossip.Member) string {
 	switch {
 	case m == nil || cluster.IsJob(m) || m.NoVote && m.Role != member.Operator:
 		return "it has joined without the right to vote; name another member"
-	case cluster.IsSpare(m):
-		return "it is a spare; a restored laptop can vote after it has reached another member"
+	case cluster.IsSpare(m) && m.Index != v.Self: // a restored laptop is a spare until it reaches a member
+		return "it is the spare node of a backup; name another member"
 	case members[m.Index].Relayed:
 		return "it is behind NAT or on a metered link; name a member that accepts connections, such as a base station"
 	}
@@ -239,12 +239,12 @@ func whyNoVoter(m *member.Member, members map[member.Index]gossip.Member) string
 // are online, in that order. Two voters would tolerate no failure, so this node joins them. It also
 // votes if no other member can.
 func automaticVoters(v *verified.View, members map[member.Index]gossip.Member) (names []member.ID) {
-	seats := slices.DeleteFunc(founders(v, members, member.MaxMembers), func(s order.Voter) bool { return whyNoVoter(v.Roster.At(s.Member), members) != "" })
+	seats := slices.DeleteFunc(founders(v, members, member.MaxMembers), func(s order.Voter) bool { return whyNoVoter(v, v.Roster.At(s.Member), members) != "" })
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return cmp.Compare(v.Roster.At(b.Member).Role, v.Roster.At(a.Member).Role) })
 	for _, s := range seats[:min(len(seats), electorate.InitialVoters)] {
 		names = append(names, v.Roster.At(s.Member).ID)
 	}
-	if (len(names) == 0 || len(names) == 2) && whyNoVoter(v.Me(), members) == "" {
+	if (len(names) == 0 || len(names) == 2) && whyNoVoter(v, v.Me(), members) == "" {
 		names = append(names, v.ID)
 	}
 	return names
