@@ -126,11 +126,24 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 			return nil, false // its first report may still arrive
 		case rel.For(m.Labels) == nil:
 		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose
-		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && h.Running == r.Release.Digest:
+		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && (h.Running == r.Release.Digest || sn.mayHaveMissedUpdate(v, r, &h)):
 			out = out.With(int(m.Index))
 		}
 	}
 	return out, true
+}
+
+// mayHaveMissedUpdate reports whether an offline robot may have installed the release of r since its report
+// h, while this node was off.
+func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *member.Report) bool {
+	p := sn.Plans[r.Plan]
+	if p == nil || sn.Started.Unix() <= p.Created || !r.Opened.Has(int(h.Robot)) || sn.isOnline(v, h.Robot) {
+		return false
+	}
+	if s := sn.State; s != nil && s.Rollout != nil && s.Rollout.ID == r.ID && len(s.Rollout.Records) > 0 {
+		return slices.ContainsFunc(s.Rollout.Records, func(x rollout.Record) bool { return x.Robot == h.Robot && x.Running && x.Sequence > h.Sequence })
+	}
+	return order.Pointer{Generation: h.Generation, Index: h.Order}.Before(order.Pointer{Generation: cmp.Or(p.Choice.Generation, v.Generation()), Index: r.Start})
 }
 
 // participants returns the robots that take part in a rollout; an empty set means all robots. known
@@ -198,7 +211,7 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 		return ""
 	}
 	var names []string
-	state := "running"
+	is, state := "is still", "running"
 	for _, i := range pending.All() {
 		robot := member.Index(i)
 		name := v.NameOf(robot)
@@ -208,9 +221,11 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 		} else if h.Program().NotRunning() {
 			state = "installed"
 		}
-		names = append(names, name)
+		if names = append(names, name); h.Running != r.Release.Digest {
+			is = "may still be"
+		}
 	}
-	return fmt.Sprintf("; %s is still %s on %s (%s)", model.ReleaseByRef(r.Component, r.Release).Describe(r.Component), state, human.Count(len(names), "robot"), nameList(names))
+	return fmt.Sprintf("; %s %s %s on %s (%s)", model.ReleaseByRef(r.Component, r.Release).Describe(r.Component), is, state, human.Count(len(names), "robot"), nameList(names))
 }
 
 func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {

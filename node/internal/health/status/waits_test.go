@@ -256,3 +256,19 @@ func shorten(text string) string {
 	short, _ := legacy.ShortReportText(cause.Text(text))
 	return short
 }
+
+func TestAReportFromBeforeARolloutDoesNotProveItsRollback(t *testing.T) {
+	f := newFleet(order.Reverted, order.Done)
+	r := f.View.Order.Rollout
+	r.Start, f.Started = 5, f.Now.Add(-time.Hour)
+	f.Release = func(manifest.Digest) *manifest.Release { return &manifest.Release{Variants: []manifest.Variant{{}}} }
+	f.Plans = map[manifest.Digest]*rollout.Plan{r.Plan: {Created: f.Started.Unix() - 60}}
+	f.report(1, member.ProgramRunning, committedOn(release10))
+	f.report(2, member.ProgramRunning, committedOn(release10))
+	delete(f.Members, 2)
+	require.Equal(t, []string{"r02"}, f.rolloutOf(f.View).Missing)
+	require.Contains(t, f.rolloutOf(f.View).Text, "may still be")
+
+	f.Plans[r.Plan].Created = f.Now.Unix()
+	require.Empty(t, f.rolloutOf(f.View).Missing, "this node would have received a report")
+}
