@@ -11,7 +11,7 @@ import (
 )
 
 func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
-	for spare, allowed := range map[string]bool{"": true, "yes": false, cluster.SpareCI: false} {
+	for spare, allowed := range map[string]bool{"": true, "yes": true, cluster.SpareCI: false} {
 		laptop := member.Member{ID: "ana", Role: member.Operator, NoVote: true, Labels: map[string]string{cluster.SpareLabel: spare}}
 		v := &verified.View{ID: laptop.ID, Roster: &member.Roster{Members: []member.Member{laptop}}}
 		_, err := requestedVoters(v, nil, []member.ID{Laptop})
