@@ -225,7 +225,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.records.Recorder.Run, c.Gossip.Run, n.joiner.MeetFounder,
 		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby, n.discovery.SeekVoters,
 		n.joiner.KeepName, n.relay.CheckReachability, n.relay.KeepSessions, n.link.Run,
-		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PushOrders,
+		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PullWhileAlone, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
 		n.voter.Run, n.stateCopy.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
@@ -62,6 +63,18 @@ func (sy *Syncer) CatchUp(ctx context.Context) bool {
 		}
 	}
 	return true
+}
+
+// PullWhileAlone searches for members while gossip finds none, in a small swarm that is mostly off. A robot
+// there has often missed a gossip key or a new laptop, and is on for only a few minutes.
+func (sy *Syncer) PullWhileAlone(ctx context.Context) error {
+	c := sy.Cluster
+	for pause := c.Timing.Retry; async.Sleep(ctx, async.Jitter(pause)); pause = min(2*pause, 2*c.Timing.Pull) {
+		if v := c.View(); c.IsEager(v) && !c.Metered.Load() && policy.ExpectsPowerCuts(v.Roster, v.Electorate) && c.MissesMembers(v, false) {
+			sy.pullFromSeveral(ctx)
+		}
+	}
+	return nil
 }
 
 // pullFromSeveral includes members that gossip has not found yet. After the first response, it waits only
