@@ -34,7 +34,7 @@ func (n *Node) snapshot() *status.Snapshot {
 }
 
 // rolloutSnapshot is like snapshot, but also fills in the details of rollouts. It starts to fetch
-// any plans that are missing.
+// any plans and releases that are missing.
 func (n *Node) rolloutSnapshot() *status.Snapshot {
 	s := n.snapshot()
 	v := s.View
@@ -61,6 +61,9 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 		r := v.Order.Rollout
 		if s.Plans[r.Plan] = n.transfer.Plans.Plan(v, r); s.Plans[r.Plan] == nil && v.Order.Level >= rollout.ChoiceLevel {
 			n.documents.Want(join.PlanDocument, r.Plan) // it lists the robots that take part
+		}
+		if n.cluster.OperatorNode && s.Release(r.Release.Digest) == nil {
+			n.documents.Want(join.ReleaseDocument, r.Release.Digest) // another operator has shipped it
 		}
 	}
 	return s
