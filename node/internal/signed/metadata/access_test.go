@@ -6,10 +6,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
 )
 
 func TestOnlyVotersAndOperatorsMayPush(t *testing.T) {
@@ -24,13 +27,14 @@ func TestOnlyVotersAndOperatorsMayPush(t *testing.T) {
 
 func TestOnlyALaptopWithANewerGenerationCausesAPull(t *testing.T) {
 	c := clustertest.Mixed(t)
-	pullsAfter := func(generation uint32) func(envelope.Key) bool {
+	pullsAfter := func(generation uint32, genesis manifest.Digest) func(envelope.Key) bool {
 		return func(peer envelope.Key) bool {
 			sy := NewSyncer(Config{Cluster: c})
-			sy.noteGeneration(peer, generation)
+			sy.noteGeneration(peer, &join.MetaRequest{Order: order.Pointer{Generation: generation}, Genesis: genesis})
 			return len(sy.ahead) == 1 && <-sy.ahead == peer
 		}
 	}
-	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()))
-	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()+1), clustertest.Person)
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation(), c.View().GenesisRef))
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation(), manifest.Digest{1}), clustertest.Person)
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()+1, manifest.Digest{1}), clustertest.Person)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -63,7 +64,10 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 		if before.Order != nil && v.Order != nil && sy.Cluster.IsPerson(sy.Cluster.Key()) {
 			sy.pushRevocation(ctx, before, v, &pushes)
 			if v.Generation() > before.Generation() {
-				sy.announceGeneration(ctx, v, &pushes)
+				sy.announceGeneration(ctx, sy.offline(v, sy.Discovery.Book.All()), &pushes)
+			}
+			if v.Split.Tied != before.Split.Tied { // the winning voters may not know that they are voters
+				sy.announceGeneration(ctx, sy.otherVoters(v), &pushes)
 			}
 		}
 		if !sy.Cluster.IsEager(v) {
@@ -100,27 +104,31 @@ func (sy *Syncer) push(ctx context.Context, calls *errgroup.Group, members []env
 // publish that roster, and would lead until they have pulled it. Unless before is nil, only a revocation
 // since that view counts.
 func (sy *Syncer) pushRevocation(ctx context.Context, before, v *verified.View, calls *errgroup.Group) {
-	var others []envelope.Key
-	revoked := false
-	for _, voter := range v.Order.Electorate.Voters {
-		if v.Member(voter.Key) == nil {
-			revoked = revoked || before == nil || before.Member(voter.Key) != nil
-		} else if voter.Key != sy.Cluster.Key() {
-			others = append(others, voter.Key)
-		}
-	}
+	revoked := slices.ContainsFunc(v.Order.Electorate.Voters, func(voter order.Voter) bool {
+		return v.Member(voter.Key) == nil && (before == nil || before.Member(voter.Key) != nil)
+	})
 	if !revoked {
 		return
 	}
 	if request := canonical.Encode(OrderPush{Format: PushFormat, Roster: v.SealedRoster}); len(request) <= maxOrderPushBytes {
-		sy.push(ctx, calls, others, request)
+		sy.push(ctx, calls, sy.otherVoters(v), request)
 	}
 }
 
-// announceGeneration pulls from the members that gossip does not reach. The request names the new
+// otherVoters returns the voters that are not revoked, except for this node.
+func (sy *Syncer) otherVoters(v *verified.View) (keys []envelope.Key) {
+	for _, voter := range v.Order.Electorate.Voters {
+		if v.Member(voter.Key) != nil && voter.Key != sy.Cluster.Key() {
+			keys = append(keys, voter.Key)
+		}
+	}
+	return keys
+}
+
+// announceGeneration pulls from members that gossip does not inform. The request names the new
 // generation, so they pull it in turn (see noteGeneration).
-func (sy *Syncer) announceGeneration(ctx context.Context, v *verified.View, calls *errgroup.Group) {
-	for _, key := range sy.offline(v, sy.Discovery.Book.All()) {
+func (sy *Syncer) announceGeneration(ctx context.Context, members []envelope.Key, calls *errgroup.Group) {
+	for _, key := range members {
 		calls.TryGo(func() error {
 			if err := sy.Pull(ctx, key, ""); err != nil && ctx.Err() == nil {
 				sy.Log.Debug("cannot pull the swarm state", "peer", key.Short(), "err", err)

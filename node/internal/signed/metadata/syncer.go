@@ -83,7 +83,7 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 		return nil, err
 	}
 	v := sy.Cluster.View()
-	sy.noteGeneration(peer, q.Order.Generation)
+	sy.noteGeneration(peer, q)
 	sy.noteOtherHistory(peer, q)
 	r := join.MetaReply{Format: join.MetaFormat}
 	if v.Trust != nil && v.Trust.Ref().Digest != q.Trust {
@@ -109,10 +109,10 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 	return canonical.Encode(r), nil
 }
 
-// noteGeneration schedules a pull from an operator's laptop that has a newer generation. After a key
-// rotation, the laptop may have no gossip key in common with this node, and cannot announce it.
-func (sy *Syncer) noteGeneration(peer envelope.Key, generation uint32) {
-	if generation > sy.Cluster.View().Generation() && sy.Cluster.IsPerson(peer) {
+// noteGeneration schedules a pull from an operator's laptop that has a newer generation, or another genesis
+// of the same one. Gossip announces neither a lower index, nor anything without a common gossip key.
+func (sy *Syncer) noteGeneration(peer envelope.Key, q *join.MetaRequest) {
+	if v := sy.Cluster.View(); q.Order.Generation >= v.Generation() && q.Genesis != v.GenesisRef && sy.Cluster.IsPerson(peer) {
 		sy.schedulePull(peer)
 	}
 }
