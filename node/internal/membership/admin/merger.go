@@ -189,7 +189,7 @@ func (mg *merger) restart(ctx context.Context, v *verified.View) error {
 		}
 	}
 	slices.SortFunc(seats, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
-	return ad.startGeneration(ctx, v, seats, policy.Of(v.Roster).FixedVoters, ad.stateToCarry(ctx, v))
+	return ad.startGeneration(ctx, v, seats, policy.Of(v.Roster).FixedVoters, ad.stateToCarry(ctx, v), "two histories were merged")
 }
 
 // isCurrent reports whether v has the documents that its order names, or documents that win over them.

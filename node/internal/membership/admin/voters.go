@@ -85,7 +85,7 @@ func (ad *Service) SetVoters(ctx context.Context, q VotersRequest) (out *VotersC
 		if q.DryRun {
 			return nil
 		}
-		return ad.startGeneration(ctx, v, seats, fixed, carried)
+		return ad.startGeneration(ctx, v, seats, fixed, carried, "the operator has chosen the voters")
 	})
 	return out, err
 }
@@ -152,8 +152,7 @@ func (ad *Service) awaitsCarry(ctx context.Context, v *verified.View) bool {
 
 // startGeneration writes the genesis with the given voters, together with a roster that records
 // whether they are fixed. The state carried may be nil.
-func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats []order.Voter, fixed bool, carried *rollout.State) error {
-	const reason = "the operator has chosen the voters"
+func (ad *Service) startGeneration(ctx context.Context, v *verified.View, seats []order.Voter, fixed bool, carried *rollout.State, reason string) error {
 	var g *order.Genesis
 	if v.Order == nil {
 		g = ad.firstGenesis(v, seats, reason)
