@@ -142,7 +142,7 @@ expect: {active: "1.1", left_behind: 1}
 	require.Empty(t, s.report.Unmet)
 }
 
-// A revocation that has not reached the voters can be superseded by another laptop's member list.
+// A revocation that has not reached the voters says so, and is merged when the laptops meet.
 func TestRevokeReportsMissingConfirmation(t *testing.T) {
 	texts := map[string]string{}
 	runScenario(t, strings.Replace(small, "3m", "70s", 1)+`
@@ -162,7 +162,7 @@ faults: [{at: 30s, for: 30s, partition: {groups: [second]}}]
 				}
 			}
 		}()
-	}).first("second", "not-published", "cart-4")
+	}).first("laptop", "merged", "revoked: cart-4")
 	require.Contains(t, texts["second"], "The voters have not confirmed the revocation yet")
 	require.Contains(t, texts["laptop"], "cart-5 is revoked")
 	require.NotContains(t, texts["laptop"], "not confirmed")

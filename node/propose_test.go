@@ -95,11 +95,11 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 			require.Equal(t, index, s.op.voter.Replica().State().Index, "it went to the log")
 		})
 	}
-	// A correctly signed start is stored and appended to the log, where this one is rejected.
+	// A correctly signed start is stored. The leader then checks its claims, and rejects this one.
 	a := propose(rollout.Decision{Kind: rollout.KindStart, Start: &rollout.Start{Intent: intent(s.operator), Plan: p(s.operator), Release: rel}})
 	require.Equal(t, voter.Refused, a.Code)
 	require.NotEqual(t, before, files(t, s.op.cluster.Dir.Path("docs")))
-	require.Greater(t, s.op.voter.Replica().State().Index, index)
+	require.Equal(t, index, s.op.voter.Replica().State().Index)
 }
 
 // An intent whose response was lost is applied once, and the retry succeeds. Submitting an already
