@@ -17,5 +17,10 @@ func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
 		_, err := requestedVoters(v, nil, []member.ID{Laptop})
 		require.Equal(t, allowed, err == nil, "spare=%s: %v", spare, err)
 		require.Equal(t, allowed, len(automaticVoters(v, nil)) == 1, "spare=%s", spare)
+
+		other := member.Member{ID: "lee", Index: 1, Role: member.Operator}
+		v = &verified.View{ID: other.ID, Self: other.Index, Roster: &member.Roster{Members: []member.Member{laptop, other}}}
+		_, err = requestedVoters(v, nil, []member.ID{laptop.ID})
+		require.Equal(t, spare == "", err == nil, "chosen by another laptop, spare=%s: %v", spare, err)
 	}
 }
