@@ -99,6 +99,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	if c.OperatorNode && m.Alone {
 		m.OutdatedSince = n.admin.OutdatedSince(v)
 	}
+	m.Holdouts = n.syncer.Holdouts.Since(s.Now.Add(-4 * c.Timing.Pull))
 	if len(v.Split.Trusts) > 0 {
 		m.TrustPreference = c.Docs.Preference(v.Certified())
 	}

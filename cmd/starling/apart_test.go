@@ -16,6 +16,15 @@ func newTeamToday(t *testing.T) *team {
 	return newTeam(t, buildToday(t))
 }
 
+func newReleasedTeam(t *testing.T) *team {
+	released := build(os.Getenv(releasedEnv))
+	if released == "" {
+		t.Skipf("%s is not set: bash .ci/promise/check runs this", releasedEnv)
+	}
+	t.Parallel()
+	return newTeam(t, released)
+}
+
 func TestApartMemberListsMerge(t *testing.T) {
 	s := newTeamToday(t)
 	stolen := s.admit(s.lee, "stolen")
@@ -193,12 +202,7 @@ func TestApartAKeyRotationSurvivesLaterGenerations(t *testing.T) {
 // The released build splits the trust metadata and the member list. Updating the laptop makes the robots
 // accept releases again, and updating a robot recovers the revocation that it has dropped.
 func TestReleasedSwarmHealsASplit(t *testing.T) {
-	released := build(os.Getenv(releasedEnv))
-	if released == "" {
-		t.Skipf("%s is not set: bash .ci/promise/check runs this", releasedEnv)
-	}
-	t.Parallel()
-	s := newTeam(t, released)
+	s := newReleasedTeam(t)
 	s.run(s.lee, "voters set r1")
 	s.agree(s.lee, s.ana, s.r1, s.r2)
 	s.off(s.lee, s.r2)
@@ -222,4 +226,28 @@ func TestReleasedSwarmHealsASplit(t *testing.T) {
 	s.on(s.r1)
 	s.agree(s.lee, s.r1)
 	require.Nil(t, s.view(s.lee).Roster.ByID("r2"))
+}
+
+// An older robot cannot leave a fork of the root chain.
+func TestReleasedSwarmHealsASplitOfKeys(t *testing.T) {
+	s := newReleasedTeam(t)
+	s.off(s.r2, s.lee)
+	s.run(s.ana, "voters set r1")
+	s.run(s.ana, "key rotate operator")
+	s.agree(s.ana, s.r1)
+	s.off(s.r1, s.ana)
+	s.on(s.lee)
+	s.run(s.lee, "key rotate operator")
+	s.on(s.r1)
+
+	s.build = buildToday(t)
+	s.off(s.lee)
+	s.on(s.lee)
+	s.lee.until("needs a signature", warnsOf("merge_unsigned"))
+	s.run(s.lee, "key merge")
+	s.lee.until("names the robot", warnsOf("trust_rejected"))
+	s.off(s.r1)
+	s.on(s.r1)
+	s.agree(s.lee, s.r1)
+	s.lee.until("has no warning about it", func(s *node.Status) bool { return !s.Warns("trust_rejected") })
 }

@@ -171,6 +171,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}Changes that operators have made while they were apart are waiting for an operator's node, or for a quorum."
           next: "Run starling agent on an operator's laptop."
+      - alert: StarlingTrustRejected
+        expr: max by (swarm, member, name) (starling_condition{code="trust_rejected"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A member keeps other trust metadata than the swarm, usually because it runs an older version."
+          next: "Install the current Starling package on that member."
       - alert: StarlingDecisionsDiscarded
         expr: max by (swarm, member, name) (starling_condition{code="decisions_discarded"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

@@ -204,6 +204,11 @@ var Conditions = []Condition{
 		Remedy: "Run `starling agent` on an operator's laptop.",
 	},
 	{
+		Code: "trust_rejected", Rule: "trust", Severity: Warning, For: linger, scope: wholeSwarm,
+		Cause:  "A member keeps other trust metadata than the swarm, usually because it runs an older version.",
+		Remedy: "Install the current Starling package on that member.",
+	},
+	{
 		Code: "decisions_discarded", Rule: "trust", Severity: Warning, For: settle, scope: wholeSwarm,
 		Cause:  "A rollout, a rollback or another decision was lost, because an operator acted without knowing of it.",
 		Remedy: "`starling status` names the robots, and the command that repeats the decision.",

@@ -70,6 +70,7 @@ type Snapshot struct {
 
 // A Machine is the local state that Status reports in addition to a Snapshot.
 type Machine struct {
+	Holdouts        []member.Index // the members that reject the swarm's trust metadata
 	OutdatedSince   *time.Time
 	TrustPreference trust.Preference // set only if the trust metadata has branches
 

@@ -39,6 +39,7 @@ type Config struct {
 type Syncer struct {
 	Config
 	Refusals Refusals
+	Holdouts Holdouts
 
 	introductions introductions
 	contact       lastContact
@@ -123,6 +124,9 @@ func (sy *Syncer) noteOtherHistory(peer envelope.Key, q *join.MetaRequest) {
 	v := sy.Cluster.View()
 	if !sy.Cluster.OperatorNode || v.Order == nil || q.Genesis.IsZero() {
 		return
+	}
+	if m := v.Member(peer); m != nil && m.Role != member.Operator && v.Trust.Ref() == v.Order.Trust {
+		sy.Holdouts.record(time.Now(), m.Index, q.Trust, v.Order.Trust.Digest, sy.Cluster.Timing.Pull/2)
 	}
 	otherGenesis := q.Genesis != v.GenesisRef
 	if otherGenesis && q.Roster != v.RosterRef.Digest {
