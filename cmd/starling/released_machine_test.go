@@ -156,6 +156,8 @@ func (m *machine) remembers() memory {
 	nodes, err := m.client.Nodes(ctx)
 	require.NoError(m.t, err)
 	for _, n := range nodes.Nodes {
+		// Released programs list this internal label, which the current ones add and hide.
+		delete(n.Labels, "swarm.epochs")
 		out.Members[string(n.ID)] = fmt.Sprint(n.Index, n.Labels)
 	}
 	releases, err := m.client.Releases(ctx)
