@@ -176,3 +176,32 @@ func TestOnlyAValidRosterIntroducesAStranger(t *testing.T) {
 	require.NoError(t, l.pulls(l.succession(1)))
 	require.False(t, admits(stranger, valid), "only older trust metadata lists the signer")
 }
+
+func TestFalseReportsOfDiscardedDecisionsHaveNoLastingEffect(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	report := func(kind DecisionKind, component string, counter uint64) {
+		require.NoError(t, l.process(offer{reply: &join.MetaReply{}, discarded: []Discarded{{Kind: kind, Component: component, Release: appRelease(counter)}}}))
+	}
+	passADay := func() {
+		for i := range l.split.Discarded {
+			l.split.Discarded[i].Noticed -= int64(DiscardedShownFor.Seconds())
+		}
+		require.NoError(t, l.pulls(&join.MetaReply{}))
+	}
+	report(RollbackDecision, "invented", 2)
+	report(RollbackDecision, "app", 1000)
+	report(RollbackDecision, "app", 2)
+	passADay()
+	require.Len(t, l.split.Discarded, 1, "only the rollback of the active release still matters")
+	require.Equal(t, "app", l.split.Discarded[0].Component)
+
+	for i := range uint64(MaxDiscarded) {
+		report(RolloutDecision, "invented", 100+i)
+	}
+	passADay()
+	report(RolloutDecision, "app", 3)
+	require.Len(t, l.split.Discarded, MaxDiscarded)
+	require.Equal(t, appRelease(2), l.split.Discarded[0].Release)
+	require.Equal(t, appRelease(3), l.split.Discarded[MaxDiscarded-1].Release, "old reports make room")
+}

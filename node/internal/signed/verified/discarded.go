@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// MaxDiscarded bounds the discarded decisions, and the members of each. Further ones are not reported.
+	// MaxDiscarded bounds the discarded decisions, and the members of each. Old rollouts make room for new entries.
 	MaxDiscarded = 32
 	// DiscardedShownFor is how long a discarded decision is reported if it affects no robot.
 	DiscardedShownFor = 24 * time.Hour
@@ -133,10 +133,14 @@ func discardedRevocations(lost, current *member.Roster) []Discarded {
 func (t *splitTable) discard(v *View, all ...Discarded) {
 	for _, d := range all {
 		list := slices.Clone(t.Discarded)
-		i := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == d.Kind && x.Release == d.Release })
+		i := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == d.Kind && x.Component == d.Component && x.Release == d.Release })
 		if i < 0 {
 			if len(list) >= MaxDiscarded && !d.Enforced { // the components bound the enforced ones
-				continue
+				old := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == RolloutDecision && !x.IsRecent(v.Now()) })
+				if old < 0 {
+					continue
+				}
+				list = slices.Delete(list, old, old+1)
 			}
 			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Rollouts: d.Rollouts, Noticed: v.Now().Unix(), fresh: true})
 		}
@@ -194,8 +198,12 @@ func (d Discarded) isObsolete(v *View) bool {
 		return true
 	case d.Kind == VotersDecision && v.Order.Rollouts > d.Rollouts+1:
 		return true
+	case d.Kind == RollbackDecision && c != nil: // an unproven report may name any release
+		if l, _ := v.Trust.Release(d.Component, d.Release.Version); l.Ref == d.Release || c.Active == d.Release {
+			return false
+		}
 	}
-	return d.Kind != RolloutDecision && d.Kind != RollbackDecision && !d.IsRecent(v.Now())
+	return d.Kind != RolloutDecision && !d.Enforced && !d.IsRecent(v.Now())
 }
 
 // IsRecent reports whether d was noticed within DiscardedShownFor.
