@@ -205,3 +205,21 @@ func TestFalseReportsOfDiscardedDecisionsHaveNoLastingEffect(t *testing.T) {
 	require.Equal(t, appRelease(2), l.split.Discarded[0].Release)
 	require.Equal(t, appRelease(3), l.split.Discarded[MaxDiscarded-1].Release, "old reports make room")
 }
+
+func TestTheSwitchToARivalGenesisSurvivesAPowerCut(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	rival := *l.View().Genesis
+	rival.Order.Time += 60
+	sealed, path := rival.Seal().Sign(l.key).Encode(), l.dir.Path("genesis")
+
+	require.NoError(t, os.Rename(path, path+".saved"))
+	require.NoError(t, os.Mkdir(path, 0o700))
+	require.Error(t, l.pulls(&join.MetaReply{Format: join.MetaFormat, Genesis: sealed}), "the orders are removed, but the genesis is not written")
+	require.NoError(t, os.Remove(path))
+	require.NoError(t, os.Rename(path+".saved", path))
+
+	l.open(l.dir)
+	require.Equal(t, rival.Order.Time, l.View().Genesis.Order.Time, "the node is back at the start of the losing history")
+	require.NoFileExists(t, l.dir.Path(successionFile))
+}

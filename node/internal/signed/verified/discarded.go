@@ -133,7 +133,9 @@ func discardedRevocations(lost, current *member.Roster) []Discarded {
 func (t *splitTable) discard(v *View, all ...Discarded) {
 	for _, d := range all {
 		list := slices.Clone(t.Discarded)
-		i := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == d.Kind && x.Component == d.Component && x.Release == d.Release })
+		i := slices.IndexFunc(list, func(x Discarded) bool {
+			return x.Kind == d.Kind && x.Component == d.Component && x.Release == d.Release
+		})
 		if i < 0 {
 			if len(list) >= MaxDiscarded && !d.Enforced { // the components bound the enforced ones
 				old := slices.IndexFunc(list, func(x Discarded) bool { return x.Kind == RolloutDecision && !x.IsRecent(v.Now()) })

@@ -267,7 +267,7 @@ func (k *Keeper) Apply(r *join.MetaReply, keep bool) error {
 	if err := k.checkBootstrapOwners(r); err != nil {
 		return err
 	}
-	if b := k.successionTrust(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 {
+	if b := k.successionTrust(r); b != nil || k.own && len(r.Genesis) > 0 && len(r.Roster) > 0 || k.replacesOrders(r) {
 		return k.acceptAtomically(r, b)
 	}
 	return k.acceptParts(r, true)

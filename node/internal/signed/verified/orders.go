@@ -24,8 +24,7 @@ type storedOrders struct {
 	Order  []join.Proof `cbor:"2,keyasint"`
 }
 
-// acceptGenesis accepts a genesis that wins over the current one, which also clears an alarm. The higher
-// generation wins, then the later time, then the higher digest.
+// acceptGenesis accepts a genesis that wins over the current one, which also clears an alarm.
 func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	if len(r.Genesis) == 0 || k.state.Trust == nil {
 		return nil
@@ -39,7 +38,7 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 		if g.Order.Generation == known.Generation && ours != theirs && k.genesisValid() {
 			k.split.Tied = known.Generation
 		}
-		if cmp.Or(cmp.Compare(g.Order.Generation, known.Generation), cmp.Compare(g.Order.Time, known.Time), bytes.Compare(theirs[:], ours[:])) <= 0 {
+		if !k.outranks(g, theirs) {
 			if !k.overrules(g) {
 				return nil
 			}
@@ -66,6 +65,22 @@ func (k *Keeper) acceptGenesis(r *join.MetaReply, keep bool) error {
 	}
 	k.log.Info("generation started", "generation", g.Order.Generation, "voters", len(g.Order.Electorate.Voters))
 	return nil
+}
+
+// outranks compares g with the current genesis. The higher generation wins, then the later time, then the
+// higher digest.
+func (k *Keeper) outranks(g *order.Genesis, digest manifest.Digest) bool {
+	known, ours := &k.ledger.Genesis().Order, k.ledger.GenesisDigest()
+	return cmp.Or(cmp.Compare(g.Order.Generation, known.Generation), cmp.Compare(g.Order.Time, known.Time), bytes.Compare(digest[:], ours[:])) > 0
+}
+
+// replacesOrders reports whether r has a winning genesis for which leaveGeneration removes the stored orders.
+func (k *Keeper) replacesOrders(r *join.MetaReply) bool {
+	if k.ledger == nil || !k.hasOtherGenesis(r) {
+		return false
+	}
+	g, e, err := order.OpenGenesis(r.Genesis, k.state.Swarm, k.state.Roles().Genesis)
+	return err == nil && g.Order.Generation <= k.ledger.Genesis().Order.Generation && (k.outranks(g, e.Digest()) || k.overrules(g))
 }
 
 // leaveGeneration prepares the switch to g. It records the decisions that g lacks.

@@ -26,7 +26,8 @@ import (
 //
 // The three documents are only useful together. They are therefore written to successionFile before
 // any is applied, and are applied again at startup after a power cut. The same holds for a locally
-// created genesis and roster under unchanged keys, which no other member has yet.
+// created genesis and roster under unchanged keys, which no other member has yet, and for a genesis
+// that replaces the stored orders.
 const successionFile = "succession"
 
 // successionTrust returns the trust metadata in r if r is a key rotation, which is a newer TUF root
@@ -66,19 +67,22 @@ func (k *Keeper) successionTrust(r *join.MetaReply) *trust.Bundle {
 // acceptAtomically applies documents that are only valid together. If the documents are a key
 // rotation, b is their trust metadata. Otherwise b is nil.
 func (k *Keeper) acceptAtomically(r *join.MetaReply, b *trust.Bundle) error {
-	path := k.dir.Path(successionFile)
-	if err := durable.WriteFile(path, canonical.Encode(r), 0o600); err != nil {
+	path, journal := k.dir.Path(successionFile), *r
+	if b == nil && !k.own {
+		journal.Trust = nil // resumeSuccession would treat it as decided
+	}
+	if err := durable.WriteVital(path, canonical.Encode(&journal), 0o600); err != nil {
 		return err
 	}
 	var err error
-	bundle, ledger := k.bundle, k.ledger
+	bundle, ledger, saved := k.bundle, k.ledger, k.saved
 	if b != nil && k.ledger != nil { // without a ledger, any newer metadata is accepted anyway
 		err = k.acceptDecidedTrust(b, true)
 	}
 	if err == nil {
 		err = k.acceptParts(r, true)
 	}
-	if err != nil && (k.bundle != bundle || k.ledger != ledger) {
+	if err != nil && (k.bundle != bundle || k.ledger != ledger || k.saved != saved) {
 		return err // partly applied: keep the file, so that the next start applies the rest
 	}
 	return errors.Join(err, statedir.Remove(path))
