@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 )
 
 // EnrollJob adds the member of a CI job to the roster, unless it is listed. Builds of all versions
@@ -23,10 +23,7 @@ func (v *Operator) EnrollJob(ctx context.Context, name string, key envelope.Key)
 	}
 	m := next.ByKey(key)
 	m.NoVote, m.Labels = true, map[string]string{node.SpareLabel: node.SpareCI, PersonLabel: name}
-	m.ID = member.ID(name)
-	for n := 2; slices.ContainsFunc(v.Roster.Members, func(other member.Member) bool { return other.ID == m.ID }); n++ {
-		m.ID = member.ID(fmt.Sprintf("%.27s-%d", name, n))
-	}
+	m.ID = rostermerge.FreeName(v.Roster, member.ID(name))
 	if err := cmp.Or(next.Check(), envelope.Fits(envelope.Roster, next), v.AwaitQuorum(ctx)); err != nil {
 		return err
 	}
