@@ -78,7 +78,7 @@ func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) && 
 //
 // First, a quorum of voters must confirm that this node knows all their decisions. They give this
 // confirmation to only one operator at a time. Otherwise two operators could each start the same
-// generation, which would make every robot suspend updates.
+// generation, and the decisions in one of them would be discarded.
 //
 // From rollout.IntermittentLevel on, the new generation continues from the replicated state.
 func (ad *Service) Renew(ctx context.Context) error {
