@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -63,13 +64,18 @@ func (s *terminal) choosesVoters(old *machine) {
 	s.types(0, "starling ship ./2.3 --version 2.3 --plan quick.yaml --canary %s --soak 1h --detach --yes", old.name)
 	old.until("runs 2.3", runs("app", "2.3"))
 	starts := old.starts()
-	require.Regexp(s.t, `rollout \d+ continues as rollout \d+`, s.types(0, "starling voters set laptop --yes"))
+	outdated, continues := old.buildLevel() < rollout.IntermittentLevel, `Rollout \d+ \(app 2\.3\) continues under the new voters`
+	if outdated {
+		continues = `rollout \d+ continues as rollout \d+`
+	}
+	require.Regexp(s.t, continues, s.types(0, "starling voters set laptop --yes"))
 	old.until("follows the laptop", func(st *node.Status) bool {
 		return len(st.Quorum.Voters) == 1 && st.Rollout != nil && slices.Equal(st.Rollout.Opened, []string{old.name})
 	})
 	require.Equal(s.t, starts, old.starts(), "the canary keeps running")
 
-	require.Contains(s.t, s.types(0, "starling voters set laptop %s --yes", old.name), "update Starling on "+old.name)
+	out := s.types(0, "starling voters set laptop %s --yes", old.name)
+	require.Equal(s.t, outdated, strings.Contains(out, "update Starling on "+old.name), out)
 	s.source("2.4")
 	s.types(0, "starling ship ./2.4 --version 2.4 --plan quick.yaml --replace --yes")
 	s.types(0, "starling voters set auto --yes")

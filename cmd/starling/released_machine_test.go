@@ -156,8 +156,9 @@ func (m *machine) remembers() memory {
 	nodes, err := m.client.Nodes(ctx)
 	require.NoError(m.t, err)
 	for _, n := range nodes.Nodes {
-		// Released programs list this internal label, which the current ones add and hide.
-		delete(n.Labels, "swarm.epochs")
+		if m.runs == build(os.Getenv(releasedEnv)) { // the current programs must hide this internal label
+			delete(n.Labels, "swarm.epochs")
+		}
 		out.Members[string(n.ID)] = fmt.Sprint(n.Index, n.Labels)
 	}
 	releases, err := m.client.Releases(ctx)
