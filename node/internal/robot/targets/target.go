@@ -43,15 +43,11 @@ func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string
 		return update.Unwanted{Reason: fmt.Sprintf("the swarm is at feature level %d, this robot supports %d: update Starling", v.Order.Level, ho.Cluster.Level())}, nil
 	}
 	t := ho.Selections().Target(v.Order, v.Self, component, running)
+	if turn, ok := rollout.Turn(v.Order, v.Self, component); ok && !v.Halted && turn.Release != running && ho.needsNewRelease(v, component, running, t) {
+		t = turn
+	}
 	if t.Cause == rollout.Stay {
 		return update.Unwanted{Reason: t.Reason}, nil
-	}
-	// If the rollback target has failed here, only another release can help. After a withdrawal, no
-	// member may have the target's image any more.
-	if t.Cause == rollout.GoingBack && !v.Halted && (ho.Programs.FailedWith(component, t.Release.Digest) || v.Withdrawn(running.Digest)) {
-		if turn, ok := rollout.Turn(v.Order, v.Self, component); ok {
-			t = turn
-		}
 	}
 	if p, ok := plans.Pinned(v, v.Me(), component, running.Digest); ok && t.Cause != rollout.GoingBack {
 		return update.Unwanted{Reason: p.String()}, nil
@@ -63,6 +59,15 @@ func (ho *Host) Assigned(ctx context.Context, v *verified.View, component string
 		return update.Back{Reason: t.Reason, OrEmpty: component == fleetconfig.Component}, nil
 	}
 	return ho.Towards(ctx, v, component, running, t, settings)
+}
+
+// needsNewRelease reports whether the robot runs a blocked release, and may be unable to roll back to t.
+func (ho *Host) needsNewRelease(v *verified.View, component string, running manifest.Ref, t rollout.Target) bool {
+	if t.Cause != rollout.GoingBack {
+		return t.Cause == rollout.Stay && !running.IsZero() && v.Order.Quarantined(running.Digest)
+	}
+	// After a withdrawal of the running release, no member may have the target's image any more.
+	return ho.Programs.FailedWith(component, t.Release.Digest) || v.Withdrawn(t.Release.Digest) || v.Withdrawn(running.Digest)
 }
 
 // Carried returns the settings that the rollout in the order carries with a release, or zero.
