@@ -3,7 +3,6 @@ package admin
 import (
 	"context"
 	"crypto/ed25519"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"math"
@@ -16,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -161,12 +159,9 @@ func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*memb
 		return nil, err
 	}
 	if number < last || !slices.EqualFunc(next.Members, v.Roster.Members, func(a, b member.Member) bool { return a.Revoked == b.Revoked }) {
-		key := make([]byte, gossip.KeyBytes)
-		if _, err := rand.Read(key); err != nil {
-			return nil, fmt.Errorf("generate the gossip key: %w", err)
+		if err := replaceGossipKey(v, next, uint32(number), docs); err != nil {
+			return nil, err
 		}
-		next.GossipKey, next.GossipProof = uint32(number), manifest.Sum(key)
-		docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), next.GossipKey
 	}
 	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
 }

@@ -123,6 +123,9 @@ func replaceGossipKey(v *verified.View, next *member.Roster, number uint32, docs
 		return fmt.Errorf("generate the gossip key: %w", err)
 	}
 	next.GossipKey, next.GossipProof = number, manifest.Sum(key)
-	docs.GossipKeys, docs.GossipKey = append([][]byte{key}, v.GossipKeys[:min(len(v.GossipKeys), 1)]...), number
+	docs.GossipKeys, docs.GossipKey = [][]byte{key}, number
+	if v.GossipKey >= v.Roster.GossipKey { // otherwise this node cannot decrypt gossip, so all members switch at once
+		docs.GossipKeys = append(docs.GossipKeys, v.KeysInUse[:min(len(v.KeysInUse), 1)]...)
+	}
 	return nil
 }

@@ -124,9 +124,9 @@ func (k *Keeper) acceptRosterKey(r *join.MetaReply, keep bool) error {
 	return k.acceptKeys(r, k.state.Roster, keep)
 }
 
-// acceptKeys adds the gossip key that roster authenticates to the keys in use. A node without any
-// key also accepts the older keys in r, because the swarm may still encrypt with them. So does a node
-// that has none of them, as after a split. Nobody can read its messages, so it switches at once.
+// acceptKeys adds the gossip key that roster authenticates to the keys in use. It also adds the older keys
+// in r that this node has missed, because the swarm may still encrypt with them. They have no proof, but
+// come from a member, which could as well disclose the current key.
 func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool) error {
 	if len(r.GossipKeys) == 0 || roster == nil || r.GossipKey <= k.state.GossipKey || r.GossipKey != roster.GossipKey ||
 		len(r.GossipKeys[0]) != gossip.KeyBytes || manifest.Sum(r.GossipKeys[0]) != roster.GossipProof {
@@ -134,19 +134,20 @@ func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool)
 	}
 	before := k.state.GossipKeys
 	older := slices.DeleteFunc(slices.Clone(r.GossipKeys[1:]), func(key []byte) bool { return len(key) != gossip.KeyBytes })
-	apart := !slices.ContainsFunc(older, func(key []byte) bool {
-		return slices.ContainsFunc(before, func(own []byte) bool { return bytes.Equal(own, key) })
-	})
-	if apart && len(older) > 0 {
-		before = append(older, before...)
+	// After a split, the sender's side cannot decrypt this node's messages.
+	apart := len(older) > 0 && !hasKey(older, k.rotation.primary) && (len(before) == 0 || !hasKey(older, before[0]))
+	if apart {
+		before = slices.Concat(older, before)
 		before = before[:min(len(before), gossip.MaxKeys-1)]
+	} else if missed := slices.IndexFunc(older, func(key []byte) bool { return hasKey(before, key) }); missed > 0 && len(before) < gossip.MaxKeys {
+		before = slices.Concat(older[:min(missed, gossip.MaxKeys-1-len(before))], before)
 	}
 	if len(before) == gossip.MaxKeys {
 		before = k.rotation.dropOne(time.Now(), before)
 	}
 	keys := [][]byte{r.GossipKeys[0]}
 	for _, old := range before {
-		if !bytes.Equal(old, keys[0]) {
+		if !hasKey(keys, old) {
 			keys = append(keys, old)
 		}
 	}
@@ -156,8 +157,15 @@ func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool)
 		}
 	}
 	k.state.GossipKeys, k.state.GossipKey = keys, r.GossipKey
-	k.rotation.learn(time.Now(), keys, apart)
+	if apart && k.rotation.primary != nil {
+		k.rotation.primary = older[0]
+	}
+	k.rotation.learn(time.Now(), keys, len(older) == 0)
 	return nil
+}
+
+func hasKey(keys [][]byte, key []byte) bool {
+	return slices.ContainsFunc(keys, func(x []byte) bool { return bytes.Equal(x, key) })
 }
 
 // SetPullInterval sets the interval at which members pull updates. It determines the propagation time of
@@ -195,13 +203,12 @@ func (k *Keeper) dropUnprovenKey() {
 	if r == nil || r.GossipKey > k.state.GossipKey || len(k.state.GossipKeys) == 0 || manifest.Sum(k.state.GossipKeys[0]) == r.GossipProof {
 		return
 	}
-	if k.state.GossipKey--; len(k.state.GossipKeys) > 1 { // keep a sole key until the right one arrives
-		k.state.GossipKeys = k.state.GossipKeys[1:]
-	}
-	if k.state.GossipKey >= r.GossipKey { // the superseded roster may have been several keys ahead
-		if k.state.GossipKey = r.GossipKey; r.GossipKey > 0 && manifest.Sum(k.state.GossipKeys[0]) != r.GossipProof {
-			k.state.GossipKey--
-		}
+	// The superseded roster may have been several keys ahead.
+	keys := k.state.GossipKeys
+	if i := slices.IndexFunc(keys, func(key []byte) bool { return manifest.Sum(key) == r.GossipProof }); i > 0 {
+		k.state.GossipKeys, k.state.GossipKey = keys[i:], r.GossipKey
+	} else { // keep a sole key until the right one arrives
+		k.state.GossipKeys, k.state.GossipKey = keys[min(1, len(keys)-1):], max(r.GossipKey, 1)-1
 	}
 	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
 }

@@ -108,6 +108,24 @@ func TestKeysForALateMember(t *testing.T) {
 	require.Equal(t, third, k.View().KeysInUse[0])
 }
 
+func TestGossipKeysAfterASplit(t *testing.T) {
+	key := func(b byte) []byte { return bytes.Repeat([]byte{b}, gossip.KeyBytes) }
+	common, ours, theirs, merged := key(1), key(2), key(3), key(4)
+	for name, c := range map[string]struct{ held, want [][]byte }{
+		"it decrypts with a key that it has missed":    {[][]byte{common}, [][]byte{common, merged, theirs}},
+		"it encrypts with a key that the sender knows": {[][]byte{ours, common}, [][]byte{theirs, merged, common, ours}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			k, operator, _ := openTestKeeper(t)
+			k.state.GossipKeys, k.rotation.propagation = c.held, time.Hour
+			k.rotation.useNewest(time.Now(), c.held)
+			require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, merged), GossipKeys: [][]byte{merged, theirs, common}, GossipKey: 2}, true))
+			k.publish()
+			require.Equal(t, c.want, k.View().KeysInUse)
+		})
+	}
+}
+
 // A node does not fall back to an older key just because the roster's key has not arrived yet.
 func TestRestartBeforeTheNewKeyIsHere(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)

@@ -315,7 +315,7 @@ func (k *Keeper) acceptHalt(r *join.MetaReply, _ bool) error {
 // returned view has trust metadata and a roster. If r has a genesis, the view also has orders. The
 // freeze token and the gossip keys are not verified.
 func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) {
-	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, GossipKey: r.GossipKey}
+	v := &View{Swarm: swarm, Root: root, SealedRoster: r.Roster, SealedHalt: r.Halt, GossipKeys: r.GossipKeys, KeysInUse: r.GossipKeys, GossipKey: r.GossipKey}
 	b, err := trust.DecodeBundle(r.Trust)
 	if err != nil {
 		return nil, err

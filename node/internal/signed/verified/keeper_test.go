@@ -103,5 +103,5 @@ func TestANodeFromAnotherHistoryAdoptsTheKeysInUse(t *testing.T) {
 	k.rotation.useNewest(time.Now(), k.state.GossipKeys)
 	merged, theirs := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
 	require.NoError(t, k.process(offer{reply: &join.MetaReply{Roster: rotated(k, operator, merged), GossipKeys: [][]byte{merged, theirs}, GossipKey: 2}}))
-	require.Equal(t, [][]byte{merged, theirs, own}, k.View().KeysInUse)
+	require.Equal(t, [][]byte{theirs, merged, own}, k.View().KeysInUse)
 }
