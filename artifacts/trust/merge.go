@@ -79,9 +79,14 @@ func (s *Set) hasReleaseKey(label string) bool {
 	return slices.ContainsFunc(s.releaseKeys, func(k envelope.Key) bool { return labelOf(k) == label })
 }
 
-// parts parses the bundle again, which cannot fail.
+// parts returns the parsed bundle, which must not be modified. It is large, so a set keeps it only once
+// it has been compared with a rival.
 func (s *Set) parts() *parts {
-	p, _ := parseBundle(s.bundle, false)
+	p := s.parsed.Load()
+	if p == nil {
+		p, _ = parseBundle(s.bundle, false) // it has been parsed before
+		s.parsed.Store(p)
+	}
 	return p
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
@@ -35,6 +36,7 @@ type releaseName struct{ component, version string }
 // A Set is a verified bundle. It is immutable and safe for concurrent use.
 type Set struct {
 	bundle       *Bundle
+	parsed       *atomic.Pointer[parts] // see parts
 	ref          order.TrustRef
 	pin          manifest.Digest
 	roles        order.Roles
@@ -63,7 +65,7 @@ type Set struct {
 
 // newSet builds the Set for a verified bundle.
 func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, error) {
-	s := &Set{bundle: b.clone(), pin: pin, floor: floor, files: p.targets.Signed.Targets, removed: removalsOf(p.targets)}
+	s := &Set{bundle: b.clone(), parsed: new(atomic.Pointer[parts]), pin: pin, floor: floor, files: p.targets.Signed.Targets, removed: removalsOf(p.targets)}
 	s.ref = order.TrustRef{
 		Root: uint64(p.root().Signed.Version), Timestamp: uint64(p.timestamp.Signed.Version),
 		Snapshot: uint64(p.snapshot.Signed.Version), Targets: uint64(p.targets.Signed.Version), Digest: b.Digest(),

@@ -173,6 +173,9 @@ func (t *splitTable) keepTrust(s, winner *trust.Set, p trust.Preference) error {
 		}
 		return canonical.Encode([]any{c.Owner, c.Release, c.Operator, c.Roles, c.Releases, c.Withdraw})
 	}
+	if slices.ContainsFunc(t.Trusts, func(have *trust.Set) bool { return have.Ref() == s.Ref() }) { // every pull offers it again
+		return t.save()
+	}
 	if merged(s) == nil {
 		return nil
 	}
