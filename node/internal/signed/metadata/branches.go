@@ -32,11 +32,13 @@ type branchOffer struct {
 	Discarded []verified.Discarded `cbor:"2,keyasint"`
 	Roster    []byte               `cbor:"3,keyasint"`
 	Trust     []byte               `cbor:"4,keyasint"`
+	Genesis   manifest.Digest      `cbor:"5,keyasint"` // of the history that lacks the discarded decisions
 }
 
 type branchResponse struct {
 	Format uint              `cbor:"0,keyasint"`
 	Wanted []manifest.Digest `cbor:"1,keyasint"`
+	Repeat bool              `cbor:"2,keyasint"` // the discarded decisions came too early
 }
 
 // Branches spreads what remains of other histories; see ../DESIGN.md. Only a member that holds some
@@ -86,7 +88,7 @@ func branchDigests(v *verified.View) (all []manifest.Digest) {
 func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	c := bs.Syncer.Cluster
 	v := c.View()
-	q := branchOffer{Format: branchFormat, Digests: branchDigests(v)}
+	q := branchOffer{Format: branchFormat, Digests: branchDigests(v), Genesis: v.GenesisRef}
 	for _, d := range v.Split.Discarded {
 		if c.IsPerson(to) && d.IsReported() && len(q.Discarded) < verified.MaxDiscarded && (!c.OperatorNode || d.Kind == verified.RollbackDecision) {
 			q.Discarded = append(q.Discarded, d)
@@ -98,6 +100,9 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	a, err := branchProtocol.Call(ctx, bs.Syncer.RPC, to, q)
 	if err != nil {
 		return err
+	}
+	if a.Repeat {
+		err = verified.ErrOtherGenesis
 	}
 	send := func(d manifest.Digest, q branchOffer) {
 		if q.Format = branchFormat; slices.Contains(a.Wanted, d) {
@@ -126,13 +131,17 @@ func (bs *Branches) handle(ctx context.Context, peer envelope.Key, q *branchOffe
 		return nil, fmt.Errorf("branches: %w: too many entries", canonical.ErrMalformed)
 	}
 	err := c.Keeper.OfferDecided(ctx, &join.MetaReply{Trust: q.Trust, Roster: q.Roster})
-	if len(q.Trust) > 0 { // a key rotation also needs the member's genesis and roster
+	if err == nil && c.OperatorNode && len(q.Discarded) > 0 {
+		err = c.Keeper.OfferDiscarded(ctx, q.Genesis, q.Discarded)
+	}
+	repeat := errors.Is(err, verified.ErrOtherGenesis)
+	if repeat || len(q.Trust) > 0 { // a key rotation also needs the member's genesis and roster
 		bs.Syncer.schedulePull(peer)
 	}
-	if c.OperatorNode && len(q.Discarded) > 0 {
-		err = errors.Join(err, c.Keeper.OfferDiscarded(ctx, q.Discarded))
+	if err != nil && !repeat {
+		return nil, err
 	}
 	v := c.View()
 	held := append(branchDigests(v), v.Trust.Ref().Digest, v.RosterRef.Digest)
-	return &branchResponse{branchFormat, slices.DeleteFunc(q.Digests, func(d manifest.Digest) bool { return slices.Contains(held, d) })}, err
+	return &branchResponse{branchFormat, slices.DeleteFunc(q.Digests, func(d manifest.Digest) bool { return slices.Contains(held, d) }), repeat}, nil
 }

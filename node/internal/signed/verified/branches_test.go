@@ -138,11 +138,19 @@ func TestAReportOfADiscardedRollbackBlocksNothing(t *testing.T) {
 	require.NoError(t, l.pulls(l.activates(2)))
 	go l.Run(t.Context()) //nolint:errcheck // it returns nil
 	d := Discarded{Kind: RollbackDecision, Component: "app", Release: appRelease(2), Enforced: true}
-	require.NoError(t, l.OfferDiscarded(t.Context(), []Discarded{d}))
+	require.NoError(t, l.OfferDiscarded(t.Context(), l.View().GenesisRef, []Discarded{d}))
 	require.Len(t, l.View().Split.Discarded, 1)
 	require.False(t, l.View().Order.Quarantined(d.Release.Digest))
 	d.Component = "app; reboot"
-	require.ErrorIs(t, l.OfferDiscarded(t.Context(), []Discarded{d}), canonical.ErrMalformed)
+	require.ErrorIs(t, l.OfferDiscarded(t.Context(), l.View().GenesisRef, []Discarded{d}), canonical.ErrMalformed)
+}
+
+func TestAReportOfDiscardedDecisionsWaitsForItsGenesis(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	go l.Run(t.Context()) //nolint:errcheck // it returns nil
+	d := Discarded{Kind: RolloutDecision, Component: "app", Release: appRelease(2)}
+	require.ErrorIs(t, l.OfferDiscarded(t.Context(), manifest.Digest{1}, []Discarded{d}), ErrOtherGenesis)
 }
 
 func TestAnUpToDateGenesisDiscardsNothing(t *testing.T) {

@@ -3,6 +3,7 @@ package verified
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -59,9 +60,16 @@ func (d Discarded) IsReported() bool {
 	return slices.Contains([]DecisionKind{RolloutDecision, RollbackDecision, PauseDecision, RevocationDecision}, d.Kind)
 }
 
-// OfferDiscarded stores another member's report of discarded decisions. It has no proof, so it is only
-// displayed.
-func (k *Keeper) OfferDiscarded(ctx context.Context, all []Discarded) error {
+// ErrOtherGenesis means that a report of discarded decisions must be repeated later. The receiver may still
+// follow the losing history, in which the decisions hold.
+var ErrOtherGenesis = errors.New("the members follow different generations")
+
+// OfferDiscarded stores another member's report of the decisions that the history of a genesis lacks. It
+// has no proof, so it is only displayed.
+func (k *Keeper) OfferDiscarded(ctx context.Context, genesis manifest.Digest, all []Discarded) error {
+	if k.View().GenesisRef != genesis {
+		return ErrOtherGenesis
+	}
 	for i, d := range all {
 		if !d.IsReported() || d.Kind != RevocationDecision && !(manifest.ValidName(d.Component) && manifest.ValidVersion(d.Release.Version)) ||
 			slices.ContainsFunc(d.Members, func(id member.ID) bool { return !manifest.ValidName(string(id)) }) {
