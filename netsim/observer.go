@@ -19,7 +19,7 @@ import (
 // An observer holds what is known from polling every node once a second.
 type observer struct {
 	seen         map[*machine]lastSeen // owned by the observer's goroutine
-	position     invariant.Position    // of newest; owned by the same goroutine
+	position     invariant.Newest      // of newest; owned by the same goroutine
 	pollRequests chan chan struct{}    // requests an immediate poll; the observer then closes the received channel
 
 	mu           sync.Mutex
@@ -229,11 +229,10 @@ func (w *World) refOf(component, version string) scenario.Ref {
 
 // onOrder processes an order that a node has verified.
 func (w *World) onOrder(v *node.View) {
-	o, was, at := v.Order, w.observer.order(), invariant.PositionOf(v)
-	if !w.observer.position.Before(at) {
+	o, was := v.Order, w.observer.order()
+	if !w.observer.position.Advance(v) {
 		return
 	}
-	w.observer.position = at
 	if was != nil && was.Electorate.Version != o.Electorate.Version {
 		w.observer.markReached(scenario.Condition{Event: "voters-changed"})
 	}

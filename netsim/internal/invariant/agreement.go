@@ -1,7 +1,9 @@
 package invariant
 
 import (
+	"bytes"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -26,6 +28,26 @@ func disagreement(a, b *node.View, quorum bool) string {
 		return "member lists"
 	}
 	return ""
+}
+
+// awaitsOwner reports whether the root chain has forked within the core, and an operator's status requests
+// the owner's signature that joins it. The deadlines start with that signature.
+func (c *Checker) awaitsOwner() bool {
+	var longest [][]byte
+	forked := false
+	for _, m := range c.live.core {
+		if v := m.View(); v != nil && v.Trust != nil && c.cfg.MaySplit {
+			roots := v.Trust.Bundle().Roots
+			if len(roots) > len(longest) {
+				roots, longest = longest, roots
+			}
+			forked = forked || !slices.EqualFunc(roots, longest[:len(roots)], bytes.Equal)
+		}
+	}
+	return forked && slices.ContainsFunc(c.live.core, func(m *Machine) bool {
+		n, v := m.Node(), m.View()
+		return n != nil && v != nil && v.Me() != nil && v.Me().Role == member.Operator && n.Status().Warns("merge_unsigned")
+	})
 }
 
 // checkAgreement checks that the members of the core have the same documents. checkOrderSpread covers the

@@ -40,7 +40,7 @@ func proofOf(v *node.View) *proof {
 
 // highWatermarkOf returns the monotonic counters of a view.
 func highWatermarkOf(v *node.View) highWatermark {
-	h := highWatermark{Position: PositionOf(v), roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
+	h := highWatermark{Position: PositionOf(v), view: v, roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
 	if v.Order != nil {
 		h.rosterDecided = v.Order.Roster == v.RosterRef
 		h.trustDecided = v.Trust != nil && v.Order.Trust == v.Trust.Ref()
@@ -75,7 +75,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	for _, fall := range floor.regressions(now) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
 	}
-	if was := c.highWatermarks[m].pointer.Generation; now.pointer.Generation < was {
+	if was := floor.pointer.Generation; now.pointer.Generation < was {
 		list = append(list, newFinding("one-generation", "%s has seen generation %d, but follows generation %d", m.Name, was, now.pointer.Generation))
 	}
 	c.reachIf(m.Starts() > 1 && c.highWatermarks[m].pointer.Index > 0, "never-backwards")
@@ -280,7 +280,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
 	}
 	if o := v.Order; o != nil && o.Rollout != nil && o.Rollout.Release == to {
-		if text := c.tooManyCanaries(o, v.Self); text != "" {
+		if text := c.tooManyCanaries(o, PositionOf(v), v.Self); text != "" {
 			list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
 		}
 	}

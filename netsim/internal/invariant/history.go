@@ -38,6 +38,32 @@ func (p Position) Before(q Position) bool {
 		bytes.Compare(p.genesis[:], q.genesis[:]), cmp.Compare(p.pointer.Index, q.pointer.Index)) < 0
 }
 
+// A Newest tracks the order that all members must adopt. The zero value is ready to use.
+type Newest struct{ view *node.View }
+
+// Advance reports whether the order in v replaces the tracked one, and then tracks it.
+func (n *Newest) Advance(v *node.View) bool {
+	overrules := func(a, b *node.View) bool {
+		return voidsGenesis(a, b) && a.Genesis.Order.Trust.Root > b.Genesis.Order.Trust.Root
+	}
+	newer := overrules(v, n.view) || PositionOf(n.view).Before(PositionOf(v)) && !overrules(n.view, v)
+	if newer {
+		n.view = v
+	}
+	return newer
+}
+
+// voidsGenesis reports whether the view old has another genesis than v, signed by a key that v does not
+// trust. The position of such a genesis does not count, because a thief may have chosen it.
+func voidsGenesis(v, old *node.View) bool {
+	if PositionOf(v) == (Position{}) || PositionOf(old) == (Position{}) || v.GenesisRef == old.GenesisRef {
+		return false
+	}
+	sealed, _, _ := old.Proof()
+	_, _, err := order.OpenGenesis(sealed, v.Swarm, v.Trust.Roles().Genesis)
+	return err != nil
+}
+
 // A rolloutKey identifies a rollout in all histories.
 type rolloutKey struct {
 	id   uint64

@@ -206,6 +206,9 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 		if scene := runs.String(); scene != x.topology {
 			x.topology, x.since = scene, now
 		}
+		if c.awaitsOwner() {
+			x.since = now
+		}
 	}
 	if c.cfg.World.FaultsPending() {
 		x.since = now
@@ -237,10 +240,10 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 
 // orderOf returns the newest order that any of the machines has verified, or nil.
 func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
-	var at Position
+	var at Newest
 	for _, m := range core {
-		if v := m.View(); at.Before(PositionOf(v)) {
-			newest, at = v.Order, PositionOf(v)
+		if v := m.View(); at.Advance(v) {
+			newest = v.Order
 		}
 	}
 	return newest

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 )
 
 // orders is the union of all orders that any node has verified.
@@ -284,6 +285,7 @@ func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set 
 // A highWatermark holds the counters that must never decrease on a machine, even across restarts.
 type highWatermark struct {
 	Position
+	view                *node.View
 	rosterDecided       bool // the order names the roster
 	trustDecided        bool // the order names the trust metadata
 	roster, halt        uint64
@@ -293,6 +295,9 @@ type highWatermark struct {
 
 // afterMerge returns h without the counters that may be lower in the winner of two histories.
 func (h highWatermark) afterMerge(now highWatermark) highWatermark {
+	if voidsGenesis(now.view, h.view) {
+		h.Position = Position{}
+	}
 	if h.genesis != now.genesis || !h.rosterDecided {
 		h.roster = 0
 	}

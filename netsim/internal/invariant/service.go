@@ -21,7 +21,7 @@ type signedPlan struct {
 	present     member.Set       // online robots that could have been canaries
 	off         map[*Machine]int // start counts of the robots that were offline
 	shipped     time.Time        // when the operator proposed it
-	tested      member.Set       // robots that activated the release in the canary stage
+	tested      []activation     // in the canary stage
 }
 
 // includes reports whether the plan's robot selection includes a robot.

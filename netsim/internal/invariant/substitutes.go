@@ -71,17 +71,29 @@ func (p *signedPlan) withoutSubstitutes(stage order.Stage, extra, vacant member.
 	return extra
 }
 
+// An activation records the order under which a robot has activated a release.
+type activation struct {
+	robot member.Index
+	at    Position
+}
+
 // tooManyCanaries records that a robot activates the release of the order's rollout. It describes the
 // violation if more robots have done so in the canary stage than the plan has canaries. The caller
 // holds mu.
-func (c *Checker) tooManyCanaries(o *order.Order, robot member.Index) string {
+func (c *Checker) tooManyCanaries(o *order.Order, at Position, robot member.Index) string {
 	r := o.Rollout
 	p := c.plans[r.Plan]
 	if p == nil || o.Level < rollout.IntermittentLevel || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[keyOf(r)].voters != p.voters {
 		return ""
 	}
-	p.tested = p.tested.With(int(robot))
-	if n, limit := p.tested.Minus(c.skipped[keyOf(r)]).Count(), p.cohorts[0].Count(); n > limit {
+	p.tested = append(p.tested, activation{robot, at})
+	var tested member.Set
+	for _, a := range p.tested { // voters cannot know the canaries of another history
+		if a.at.genesis == at.genesis || !c.orders.discarded(a.at) && !c.orders.discarded(at) {
+			tested = tested.With(int(a.robot))
+		}
+	}
+	if n, limit := tested.Minus(c.skipped[keyOf(r)]).Count(), p.cohorts[0].Count(); n > limit {
 		return fmt.Sprintf("%d robots have activated the release in the canary stage of rollout %d, but the plan has %d canaries", n, r.ID, limit)
 	}
 	return ""
