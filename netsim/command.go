@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/exact"
@@ -117,8 +118,8 @@ func (c *command) once(ctx context.Context, onSigned func(), submit func() error
 	a := c.step
 	if a.onSigned = onSigned; a.unconfirmed == nil {
 		err = submit()
-	} else if _, err = c.Propose(ctx, a.unconfirmed); errors.Is(err, rollout.ErrSeen) {
-		err = nil
+	} else if _, err = c.Propose(ctx, a.unconfirmed); errors.Is(err, rollout.ErrReplay) && cause.Of(err).Counter == 0 {
+		err = nil // the key's latest intent is this one
 	}
 	if err == nil || isRefusal(err) {
 		a.unconfirmed = nil

@@ -43,7 +43,7 @@ func (v *Operator) blockNewer(ctx context.Context, w withdrawal, reason string) 
 	}
 	for _, r := range w.newer {
 		d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{r}, To: w.to, Rollouts: all.Started, Reason: reason, Settings: w.settings}
-		if err := v.proposeWithdrawal(ctx, d); err != nil && api.ProblemOf(err).Code != api.Refused { // refused if it is blocked already
+		if err := v.proposeWithdrawal(ctx, d); err != nil && !errors.Is(err, rollout.ErrReplay) { // it may be blocked already
 			return err
 		}
 	}
