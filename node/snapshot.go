@@ -1,13 +1,11 @@
 package node
 
 import (
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
@@ -89,13 +87,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 		}
 	}
 	m.Relay = n.relay.State()
-	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.Clones.Recent()
-	m.Clones = slices.DeleteFunc(m.Clones, func(x gossip.Conflict) bool { // two members had one index until a merge
-		return slices.ContainsFunc(c.Gossip.Members(), func(g gossip.Member) bool {
-			return g.Index != x.Index && (g.State == gossip.Alive || time.Since(g.Since) < c.Timing.VoterDead) && !g.Relayed &&
-				(g.Addr() == x.HostA || g.Addr() == x.HostB)
-		})
-	})
+	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.RecentClones()
 	if c.OperatorNode && m.Alone {
 		m.OutdatedSince = n.admin.OutdatedSince(v)
 	}

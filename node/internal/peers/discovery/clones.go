@@ -55,6 +55,16 @@ func (c *Clones) Recent() []gossip.Conflict {
 	return out
 }
 
+// RecentClones is like Clones.Recent, but omits two members that had one index until a merge.
+func (ds *Service) RecentClones() []gossip.Conflict {
+	return slices.DeleteFunc(ds.Clones.Recent(), func(x gossip.Conflict) bool {
+		return slices.ContainsFunc(ds.Cluster.Gossip.Members(), func(g gossip.Member) bool {
+			recent := g.State == gossip.Alive || time.Since(g.Since) < ds.Cluster.Timing.VoterDead
+			return g.Index != x.Index && recent && !g.Relayed && (g.Addr() == x.HostA || g.Addr() == x.HostB)
+		})
+	})
+}
+
 // WatchClones records and logs the identity conflicts that gossip detects.
 func (ds *Service) WatchClones(ctx context.Context) error {
 	for {
