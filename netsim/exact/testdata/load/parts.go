@@ -95,15 +95,15 @@ func timers(t *exact.Writer) {
 }
 
 // mutexes holds a lock for about as long as the starvation threshold of sync.Mutex, and locks it
-// again immediately after unlocking.
+// again immediately after unlocking. The time grows, so that it crosses the threshold on any processor.
 func mutexes(t *exact.Writer) {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for i := range 6 {
 		wg.Go(func() {
-			for j := range 12 {
+			for j := range 60 {
 				mu.Lock()
-				burn(100_000 + 40_000*i)
+				burn(10_000 + 4_000*i + 2_000*j)
 				runtime.Gosched()
 				t.Event("locked %d %d", i, j)
 				mu.Unlock()
