@@ -89,6 +89,7 @@ type Node struct {
 	voter     *voter.Voter
 	reports   *reports.Service
 	archive   *reports.Archive
+	sharer    *reports.Sharer
 	admin     *admin.Service
 	packer    *maintenance.Packer
 	reserve   *maintenance.Reserve
@@ -234,7 +235,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
-		n.rollbacks.Spread, n.branches.Spread, n.voter.RecordWithdrawals, n.admin.DeliverCarry,
+		n.rollbacks.Spread, n.branches.Spread, n.sharer.Run, n.voter.RecordWithdrawals, n.admin.DeliverCarry,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)

@@ -122,6 +122,7 @@ func (w *wiring) programsAndImages() {
 func (w *wiring) decisions() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.archive = &reports.Archive{Cluster: c, Health: w.health, Log: log}
+	n.sharer = &reports.Sharer{Archive: n.archive, RPC: n.rpc}
 	n.stateCopy = &statecopy.Copy{Cluster: c, RPC: n.rpc, Log: log}
 	n.voter = voter.New(voter.Config{
 		Cluster: c, RPC: n.rpc, Absences: &n.discovery.Absences, Archive: n.archive, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Health: w.health, History: n.history, Log: log,
@@ -225,6 +226,6 @@ func (w *wiring) protocols() {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), w.responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), n.branches.Protocols(), []rpc.Protocol{w.joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), n.branches.Protocols(), n.sharer.Protocols(), []rpc.Protocol{w.joinNow},
 	)...)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -88,9 +89,19 @@ func (s *team) admit(laptop *machine, name string) *machine {
 func (s *team) ship(laptop *machine, version string, robots ...*machine) {
 	s.t.Helper()
 	s.source(version)
-	s.run(laptop, fmt.Sprintf("ship %s --version %[1]s --canary %s", version, robots[0].name)+briefPlan)
+	s.run(laptop, fmt.Sprintf("ship %s --version %[1]s --detach --canary %s", version, robots[0].name)+briefPlan)
 	for _, r := range robots {
 		r.until("runs "+version, func(s *node.Status) bool { return runs("app", version)(s) && s.Components[0].Active.Version == version })
+	}
+	laptop.until("sees the rollout complete", completed("app", version))
+}
+
+// completed returns a condition that holds when a rollout has passed all stages. A command that follows
+// the rollout would also wait a minute for the reports of offline robots.
+func completed(component, version string) func(*node.Status) bool {
+	return func(s *node.Status) bool {
+		r := s.Rollout
+		return r != nil && r.Component == component && r.Release.Version == version && r.StatusValue() == order.Finished
 	}
 }
 

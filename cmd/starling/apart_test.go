@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"os"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -128,12 +129,14 @@ func TestApartBothChooseVotersAndSettings(t *testing.T) {
 	s := newTeamToday(t)
 	s.apart(func() {
 		s.run(s.ana, "config set SPEED=1")
-		s.run(s.ana, "config apply --canary r1"+briefPlan)
+		s.run(s.ana, "config apply --detach --canary r1"+briefPlan)
+		s.ana.until("sees the rollout complete", completed("fleet-config", "1"))
 	}, func() {
 		s.run(s.lee, "swarm power intermittent")
 		s.run(s.lee, "voters set r2")
 		s.run(s.lee, "config set MODE=fast")
-		s.run(s.lee, "config apply --canary r2"+briefPlan)
+		s.run(s.lee, "config apply --detach --canary r2"+briefPlan)
+		s.lee.until("sees the rollout complete", completed("fleet-config", "1"))
 	})
 	s.ana.until("is told", discarded("rollout", "1", "r1"))
 	s.agree(s.lee, s.ana, s.r1, s.r2)
@@ -159,6 +162,20 @@ func TestApartADiscardedRollbackIsRepeated(t *testing.T) {
 	s.r1.until("rolls back", runs("app", "1.0"))
 	s.ana.until("has no warning", func(s *node.Status) bool { return len(s.Warnings) == 0 })
 	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
+}
+
+func TestApartLaptopsExchangeTheLastReportsOfOfflineRobots(t *testing.T) {
+	s := newTeamToday(t)
+	s.off(s.ana)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+	s.off(s.r1, s.r2)
+	s.on(s.ana)
+	s.ana.until("knows what the robots run", func(*node.Status) bool {
+		all, err := s.ana.client.Nodes(t.Context())
+		return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+			return n.ID == "r2" && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool { return r.Running.Ref().Version == "1.1" })
+		})
+	})
 }
 
 func TestApartAWithdrawalSurvives(t *testing.T) {

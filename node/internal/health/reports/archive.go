@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -17,7 +18,11 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-const archiveFile = "reports"
+const (
+	archiveFile = "reports"
+	// maxArchivedComponents allows for the reports on the settings and the feature level.
+	maxArchivedComponents = member.MaxComponents + 2
+)
 
 // An Archive keeps the last reports of other members across restarts, because a fleet that is mostly
 // off never reports to one run of a node. It serves two purposes:
@@ -31,8 +36,10 @@ type Archive struct {
 	Health  *Table
 	Log     *slog.Logger
 
-	loaded []archived // read-only after Load
-	saved  string     // the result of summarize for the file
+	saved string // the result of summarize for the file
+
+	mu     sync.Mutex // guards loaded after Load
+	loaded []archived // from earlier runs, or from a Sharer
 }
 
 // An archived is a report, and the time at which it arrived.
@@ -59,18 +66,64 @@ func (a *Archive) Load(v *verified.View) {
 	a.saved = summarize(v, a.loaded)
 }
 
-// earlier returns the loaded reports of the members that have not reported since this node started.
+func (r archived) key() reportKey { return reportKey{r.health.Robot, r.health.Component} }
+
+// add archives a report, unless there is a newer one of that component, or one of a later boot. It
+// ignores the components of a robot beyond maxArchivedComponents.
+func (a *Archive) add(r archived) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	rival := func(x archived) bool {
+		return x.key() == r.key() || x.health.Robot == r.health.Robot && x.health.Boot != r.health.Boot
+	}
+	others := 0
+	for _, x := range a.loaded {
+		switch {
+		case x.signer != r.signer:
+		case !rival(x):
+			others++
+		case x.health.Sequence >= r.health.Sequence:
+			return
+		}
+	}
+	if others < maxArchivedComponents {
+		a.loaded = append(slices.DeleteFunc(a.loaded, rival), r)
+	}
+}
+
+// earlier returns the archived reports of the members that have sent no later report to this node.
 func (a *Archive) earlier(v *verified.View) []archived {
-	return slices.DeleteFunc(slices.Clone(a.loaded), func(r archived) bool {
-		_, reported := a.Health.latest(r.health.Robot)
-		return reported || v.KeyOf(r.health.Robot) != r.signer
+	a.mu.Lock()
+	all := slices.Clone(a.loaded)
+	a.mu.Unlock()
+	return slices.DeleteFunc(all, func(r archived) bool {
+		live, reported := a.Health.latest(r.health.Robot)
+		_, at := a.Health.LastHeard(r.health.Robot)
+		return reported && (live.Sequence >= r.health.Sequence || at.After(r.At)) || v.KeyOf(r.health.Robot) != r.signer
 	})
+}
+
+// all returns the last reports of all other members, sorted by member.
+func (a *Archive) all(v *verified.View) []archived {
+	all, outdated := a.earlier(v), map[reportKey]bool{}
+	for _, r := range all {
+		outdated[r.key()] = true
+	}
+	for _, r := range a.Health.All() {
+		if _, at, _ := a.Health.Newest(r.Robot, r.Component); r.Robot != v.Self && !outdated[reportKey{r.Robot, r.Component}] {
+			all = append(all, archived{Sealed: r.Sealed, At: at, health: &r.Health})
+		}
+	}
+	slices.SortStableFunc(all, func(x, y archived) int { return int(x.health.Robot) - int(y.health.Robot) })
+	return all
 }
 
 // Earlier returns the last reports of the members that have not reported since this node started.
 func (a *Archive) Earlier(v *verified.View) (out []member.Report) {
 	for _, r := range a.earlier(v) {
-		out = append(out, member.Report{Health: *r.health, Sealed: r.Sealed})
+		if _, reported := a.Health.latest(r.health.Robot); !reported {
+			out = append(out, member.Report{Health: *r.health, Sealed: r.Sealed})
+		}
 	}
 	return out
 }
@@ -115,13 +168,7 @@ func (a *Archive) Run(ctx context.Context) error {
 func (a *Archive) save(v *verified.View, final bool) (err error) {
 	var all []archived
 	if keepsStates(v) || v.Order != nil && v.Order.Level < a.Cluster.Level() {
-		all = a.earlier(v)
-		for _, r := range a.Health.All() {
-			if _, at, _ := a.Health.Newest(r.Robot, r.Component); r.Robot != v.Self {
-				all = append(all, archived{Sealed: r.Sealed, At: at, health: &r.Health})
-			}
-		}
-		slices.SortStableFunc(all, func(x, y archived) int { return int(x.health.Robot) - int(y.health.Robot) })
+		all = a.all(v)
 	}
 	summary, path := summarize(v, all), a.Cluster.Dir.Path(archiveFile)
 	switch {
