@@ -77,8 +77,14 @@ func chmodAt(dir int, base string, mode uint32) error {
 	return unix.Fchmodat(dir, base, mode, 0)
 }
 
-// remove removes p recursively, whatever its type.
+// remove removes p recursively, whatever its type. It leaves mount points and their parents.
 func (t *tree) remove(p string) error {
+	if t.mountOver(p) != "" {
+		return nil
+	}
+	if t.hasMountBelow(p) {
+		return t.empty(p)
+	}
 	dev, err := t.device()
 	if err != nil {
 		return err
@@ -89,15 +95,23 @@ func (t *tree) remove(p string) error {
 
 // wipe removes the contents of the tree's root directory.
 func (t *tree) wipe() error {
-	if err := t.chmod(".", 0o755); err != nil {
+	if err := t.scanMounts(); err != nil {
 		return err
 	}
-	names, err := t.names(".")
+	return t.empty(".")
+}
+
+// empty removes the contents of the directory dir.
+func (t *tree) empty(dir string) error {
+	if err := t.chmod(dir, 0o755); err != nil {
+		return err
+	}
+	names, err := t.names(dir)
 	if err != nil {
 		return err
 	}
 	for _, n := range names {
-		if err := t.remove(n); err != nil {
+		if err := t.remove(path.Join(dir, n)); err != nil {
 			return err
 		}
 	}
@@ -125,7 +139,7 @@ type remover struct {
 }
 
 // remove removes base in dir recursively. It returns an error for a directory on another file
-// system, which is a mount point, and leaves it untouched.
+// system, which scanMounts has missed, and leaves it untouched.
 func (r *remover) remove(dir int, base string) error {
 	var st unix.Stat_t
 	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {

@@ -170,17 +170,16 @@ func (i *Image) Added(ctx context.Context) ([]string, error) {
 	defer done()
 	var out []string
 	look := func(dir string) error {
-		names, err := t.names(dir)
-		for _, name := range names {
-			if p := path.Join(dir, name); i.find(p) < 0 && name != bytecodeFolder && len(out) < maxAdded {
+		return i.straysIn(t, dir, func(p string) error {
+			if path.Base(p) != bytecodeFolder && len(out) < maxAdded {
 				out = append(out, p)
 			}
-		}
-		return err
+			return nil
+		})
 	}
-	err := look(".")
+	err := errors.Join(t.scanMounts(), look("."))
 	for e := range i.m.Entries {
-		if entry := &i.m.Entries[e]; err == nil && ctx.Err() == nil && entry.Kind == manifest.Dir && path.Base(entry.Path) != bytecodeFolder {
+		if entry := &i.m.Entries[e]; err == nil && ctx.Err() == nil && entry.Kind == manifest.Dir && !t.isPlaceholder(entry) && path.Base(entry.Path) != bytecodeFolder {
 			err = look(entry.Path)
 		}
 	}

@@ -26,7 +26,7 @@ type openedDir struct {
 // the cache is short-lived, and Seal checks all names again at its end.
 func (t *tree) withDirCache() (p *tree, done func()) {
 	w := &dirCache{}
-	return &tree{dir: t.dir, fd: t.fd, faultHook: t.faultHook, dirs: w}, func() { w.keepAncestors("") }
+	return &tree{dir: t.dir, fd: t.fd, faultHook: t.faultHook, dirs: w, mounts: t.mounts}, func() { w.keepAncestors("") }
 }
 
 // open returns the descriptor of the directory dir below root. The cache keeps ownership of it.

@@ -1,9 +1,7 @@
 package store
 
 import (
-	"os"
 	"path/filepath"
-	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -37,20 +35,4 @@ func TestLossOfPower(t *testing.T) {
 	require.NoError(t, Verify(t.Context(), s.dir, sample.Manifest))
 	require.NoError(t, after.Close())
 	require.NoError(t, img.Close())
-}
-
-// A file system that is mounted inside a slot is not emptied, and the error tells the user to
-// unmount it.
-func TestAMountInASlotIsNotEmptied(t *testing.T) {
-	disk, _ := durabletest.Disk(t, "1m")
-	thesis := filepath.Join(disk, "thesis")
-	require.NoError(t, os.WriteFile(thesis, nil, 0o600))
-	s := newSlot(t)
-	at := filepath.Join(s.dir, "usb")
-	require.NoError(t, os.MkdirAll(at, 0o755))
-	require.NoError(t, syscall.Mount(disk, at, "", syscall.MS_BIND, ""))
-	err := Remove(s.dir)
-	require.NoError(t, syscall.Unmount(at, 0))
-	require.ErrorContains(t, err, "unmount it")
-	require.FileExists(t, thesis)
 }

@@ -35,7 +35,7 @@ func (i *Image) prepare() error {
 	defer func() { <-i.shaping }()
 	t, done := i.t.withDirCache()
 	defer done()
-	if err := t.chmod(".", ownerDir); err != nil { // the image may have private files
+	if err := errors.Join(t.scanMounts(), t.chmod(".", ownerDir)); err != nil { // the image may have private files
 		return err
 	}
 	for e := range i.m.Entries {
@@ -78,7 +78,7 @@ func (i *Image) intact(t *tree, e int) bool {
 func (i *Image) repairEntry(e int) error {
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
-	if err := i.t.chmod(".", 0o755); err != nil {
+	if err := errors.Join(i.t.scanMounts(), i.t.chmod(".", 0o755)); err != nil {
 		return err
 	}
 	p := i.m.Entries[e].Path
@@ -117,6 +117,9 @@ func (i *Image) dropEntry(e int) (any bool) {
 // caller holds the semaphore i.shaping.
 func (i *Image) ensure(t *tree, e int) error {
 	entry := &i.m.Entries[e]
+	if t.isPlaceholder(entry) {
+		return nil
+	}
 	s, err := t.stat(entry.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -186,7 +189,7 @@ func adjust(t *tree, entry *manifest.Entry, s status) error {
 func (i *Image) complete() error {
 	t, done := i.t.withDirCache()
 	defer done()
-	if err := t.chmod(".", 0o755); err != nil {
+	if err := errors.Join(t.scanMounts(), t.chmod(".", 0o755)); err != nil {
 		return err
 	}
 	for e := range i.m.Entries {
@@ -202,7 +205,7 @@ func (i *Image) complete() error {
 		return err
 	}
 	for e := len(i.m.Entries) - 1; e >= 0; e-- { // children before their parent
-		if entry := &i.m.Entries[e]; entry.Kind == manifest.Dir {
+		if entry := &i.m.Entries[e]; entry.Kind == manifest.Dir && !t.isPlaceholder(entry) {
 			if err := t.chmod(entry.Path, sealedMode(entry)); err != nil {
 				return err
 			}
@@ -215,7 +218,7 @@ func (i *Image) complete() error {
 // mode.
 func (i *Image) finalizeEntry(t *tree, e int) error {
 	entry := &i.m.Entries[e]
-	if entry.Kind != manifest.File {
+	if entry.Kind != manifest.File || t.isPlaceholder(entry) {
 		return i.ensure(t, e)
 	}
 	s, err := t.stat(entry.Path)
@@ -231,30 +234,33 @@ func (i *Image) finalizeEntry(t *tree, e int) error {
 	return t.chmod(entry.Path, sealedMode(entry))
 }
 
-// strays calls f for each entry in the tree's directories that the manifest does not list.
+// strays calls f for each entry in the tree's directories that the manifest does not list. It omits mount
+// points, their parents and their contents.
 func (b *contents) strays(t *tree, f func(p string) error) error {
-	check := func(dir string) error {
-		names, err := t.names(dir)
-		if err != nil {
-			return err
-		}
-		for _, name := range names {
-			if p := path.Join(dir, name); b.find(p) < 0 {
-				if err := f(p); err != nil {
-					return err
-				}
-			}
-		}
-		return nil
-	}
 	for e := range b.m.Entries {
-		if b.m.Entries[e].Kind == manifest.Dir {
-			if err := check(b.m.Entries[e].Path); err != nil {
+		if entry := &b.m.Entries[e]; entry.Kind == manifest.Dir && !t.isPlaceholder(entry) {
+			if err := b.straysIn(t, entry.Path, f); err != nil {
 				return err
 			}
 		}
 	}
-	return check(".")
+	return b.straysIn(t, ".", f)
+}
+
+func (b *contents) straysIn(t *tree, dir string, f func(p string) error) error {
+	names, err := t.names(dir)
+	for _, name := range names {
+		switch p := path.Join(dir, name); {
+		case err != nil:
+			return err
+		case b.find(p) >= 0 || t.mountOver(p) != "":
+		case t.hasMountBelow(p):
+			err = b.straysIn(t, p, f)
+		default:
+			err = f(p)
+		}
+	}
+	return err
 }
 
 // compareShape returns an error for the first difference between the tree and the manifest. It
@@ -262,6 +268,9 @@ func (b *contents) strays(t *tree, f func(p string) error) error {
 func (b *contents) compareShape() error {
 	t, done := b.t.withDirCache()
 	defer done()
+	if err := t.scanMounts(); err != nil {
+		return err
+	}
 	for e := range b.m.Entries {
 		if err := b.compareEntry(t, &b.m.Entries[e]); err != nil {
 			return err
@@ -271,6 +280,9 @@ func (b *contents) compareShape() error {
 }
 
 func (b *contents) compareEntry(t *tree, e *manifest.Entry) error {
+	if t.isPlaceholder(e) {
+		return nil
+	}
 	s, err := t.stat(e.Path)
 	if err != nil {
 		if transient(err) {

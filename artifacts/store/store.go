@@ -194,7 +194,7 @@ func (i *Image) Close() error {
 }
 
 // Remove removes dir and its contents, including read-only directories. It does not follow symbolic
-// links. It returns nil if dir does not exist.
+// links, and leaves the mount points inside dir with their parents. It returns nil if dir does not exist.
 func Remove(dir string) error {
 	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -206,7 +206,7 @@ func Remove(dir string) error {
 	if err := errors.Join(t.wipe(), t.close()); err != nil {
 		return fmt.Errorf("remove image %s: %w", dir, err)
 	}
-	if err := os.Remove(dir); err != nil {
+	if err := os.Remove(dir); err != nil && !t.hasMountBelow(".") {
 		return fmt.Errorf("remove image: %w", err)
 	}
 	return nil

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -44,7 +45,8 @@ type tree struct {
 	dir       string // for error messages
 	fd        int
 	faultHook faultHook
-	dirs      *dirCache // set by withDirCache; nil otherwise
+	dirs      *dirCache                    // set by withDirCache; nil otherwise
+	mounts    *atomic.Pointer[mountPoints] // as of the last scanMounts
 }
 
 // openTree opens dir. If write is set, dir is created if necessary and must not be a symbolic link.
@@ -58,7 +60,9 @@ func openTree(dir string, write bool, s faultHook) (*tree, error) {
 	}
 	fd, err := openat(unix.AT_FDCWD, dir, flags, 0)
 	if err == nil {
-		return &tree{dir: dir, fd: fd, faultHook: s}, nil
+		t := &tree{dir: dir, fd: fd, faultHook: s, mounts: new(atomic.Pointer[mountPoints])}
+		t.mounts.Store(new(mountPoints))
+		return t, nil
 	}
 	if fi, e := os.Lstat(dir); write && e == nil && fi.Mode()&os.ModeSymlink != 0 {
 		return nil, fmt.Errorf("%s is a symbolic link, whose target Starling will not modify: specify the directory itself", dir)
@@ -133,6 +137,9 @@ func (t *tree) change(op, p string, f func(dir int, base string) error) error {
 	if err := t.faultHook.step(op, p); err != nil {
 		return &os.PathError{Op: op, Path: path.Join(t.dir, p), Err: err}
 	}
+	if err := t.checkOwn(p); err != nil {
+		return err
+	}
 	return t.at(op, p, f)
 }
 
@@ -176,6 +183,9 @@ func (t *tree) stat(p string) (s status, err error) {
 // file opened for writing must have a single hard link, because another link could be outside the
 // tree.
 func (t *tree) open(p string, flags int) (fd int, s status, err error) {
+	if err := t.checkOwn(p); err != nil && flags&unix.O_ACCMODE != unix.O_RDONLY {
+		return -1, s, err
+	}
 	fd = -1
 	err = t.at("open", p, func(dir int, base string) (err error) {
 		fd, err = openat(dir, base, flags|unix.O_NOFOLLOW|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
