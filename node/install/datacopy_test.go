@@ -2,6 +2,7 @@ package install
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"testing"
@@ -69,8 +70,8 @@ func TestDataIsRestored(t *testing.T) {
 func TestDataAfterACut(t *testing.T) {
 	for cut, steps := range []func(d *DirSlot) error{
 		func(*DirSlot) error { return nil },
-		func(d *DirSlot) error { return os.Rename(d.cfg.Data, d.dataOf(update.B)) },
-		func(d *DirSlot) error { return d.restoreData(update.A) },
+		func(d *DirSlot) error { return os.Rename(d.cfg.Data, d.cfg.Data+".of-b") },
+		func(d *DirSlot) error { return d.restoreData(t.Context(), update.A) },
 	} {
 		for _, first := range []update.Slot{update.A, update.B} {
 			d := robot{t: t, root: t.TempDir()}.driver()
@@ -79,11 +80,11 @@ func TestDataAfterACut(t *testing.T) {
 				require.NoError(t, os.WriteFile(filepath.Join(dir, "db"), []byte(text), 0o644))
 			}
 			write(d.cfg.Data, "b")
-			write(d.dataOf(update.A), "a")
+			write(d.cfg.Data+".of-a", "a")
 			require.NoError(t, steps(d))
 			d = robot{t: t, root: filepath.Dir(d.dir)}.driver()
 			for _, s := range []update.Slot{first, first.Other(), first} {
-				require.NoError(t, d.restoreData(s))
+				require.NoError(t, d.restoreData(t.Context(), s))
 				data, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
 				require.NoError(t, err)
 				require.Equal(t, s.String(), string(data), "cut %d, then slot %s first", cut, first)
@@ -122,16 +123,16 @@ func TestDataThatShares(t *testing.T) {
 	d := r.driver()
 	large := filepath.Join(d.cfg.Data, "map")
 	require.NoError(t, os.WriteFile(large, make([]byte, 1<<20), 0o644))
-	if d.copyTree(t.Context(), large, large+".copy", reflinkOption) != nil {
+	if exec.CommandContext(t.Context(), "cp", "--reflink=always", large, large+".copy").Run() != nil {
 		t.Skip("files do not share blocks on this disk (TMPDIR)")
 	}
 	require.NoError(t, os.Remove(large+".copy"))
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(d.cfg.Data, &disk))
 	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a sparse file, which takes no space
-	require.NoError(t, d.checkCopySpace(t.Context(), d.cfg.Data))
-	require.NoError(t, d.copyData(t.Context(), update.A))
-	info, err := os.Stat(filepath.Join(d.cfg.Data+dataOf+"a", "map"))
+	require.NoError(t, d.backups().CheckSpace(t.Context()))
+	require.NoError(t, d.backups().Save(t.Context(), update.A))
+	info, err := os.Stat(filepath.Join(d.cfg.Data+".of-a", "map"))
 	require.NoError(t, err)
 	require.Equal(t, 2*int64(disk.Bavail)*int64(disk.Bsize), info.Size())
 }

@@ -125,7 +125,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 		Describe: d.slotSpec, CurrentSlot: func() update.Slot { return d.links(d.log).Link }, Stopping: d.Stopping,
 	}
 	folders := []string{cfg.Cache, cfg.Data}
-	if fsutil.Missing(cfg.Data) && !(fsutil.Missing(d.dataOf(update.A)) && fsutil.Missing(d.dataOf(update.B))) {
+	if fsutil.Missing(cfg.Data) && (d.backups().Has(update.A) || d.backups().Has(update.B)) {
 		folders = folders[:1] // Start restores the data from a backup
 	}
 	for _, dir := range folders {

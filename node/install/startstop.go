@@ -76,7 +76,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if d.Stopping(ctx) { // stopped since prepare; the link has moved, so the update cannot be deferred
 		return outcome.Refuse(d.stopReason(), ErrUnable)
 	}
-	if err := d.restoreData(l.Slot); err != nil {
+	if err := d.restoreData(ctx, l.Slot); err != nil {
 		return fmt.Errorf("restore the data of %s: %w", l.name(), err)
 	}
 	if err := d.publishConfig(ctx, l); err != nil {

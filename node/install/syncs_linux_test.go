@@ -30,8 +30,8 @@ func TestTheBackupOfTheDataIsSynced(t *testing.T) {
 	d := robot{t: t, root: t.TempDir()}.driver()
 	require.NoError(t, os.MkdirAll(d.cfg.Data, 0o755))
 	dir := filepath.Dir(d.cfg.Data)
-	synced := durabletest.Syncs(t, dir, func() error { return d.copyData(t.Context(), update.A) })
+	synced := durabletest.Syncs(t, dir, func() error { return d.backups().Save(t.Context(), update.A) })
 	require.Len(t, synced, 2, "the copy, and then its final name")
 	require.Equal(t, ".", synced[1])
-	require.Equal(t, []string{"."}, durabletest.Syncs(t, dir, func() error { return d.restoreData(update.A) }))
+	require.Equal(t, []string{".", "data.out", ".", "data", "."}, durabletest.Syncs(t, dir, func() error { return d.restoreData(t.Context(), update.A) }))
 }
