@@ -1,6 +1,7 @@
 package netsim
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -37,8 +38,11 @@ func runExactly() error {
 	}
 	// go test removes the directory of the running binary.
 	program := filepath.Join(filepath.Dir(os.Args[0]), "exact.test")
-	build := exec.Command("go", "test", "-c", "-buildvcs=false", "-overlay", overlay, "-o", program)
-	build.Env, build.Stderr = append(os.Environ(), "CGO_ENABLED=0"), os.Stderr
+	build, err := exact.GoCommand(context.Background(), "", "test", "-c", "-buildvcs=false", "-overlay", overlay, "-o", program)
+	if err != nil {
+		return err
+	}
+	build.Stderr = os.Stderr
 	if err := build.Run(); err != nil {
 		return fmt.Errorf("build the tests with the deterministic runtime: %w", err)
 	}

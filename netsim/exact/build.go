@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 )
@@ -102,8 +101,7 @@ func cacheDir() (string, error) {
 	return filepath.Join(cache, "starling", "netsim"), nil
 }
 
-// compile runs go build. It disables cgo, because the runtime does not control C threads and the C
-// resolver would bypass the simulation.
+// compile runs go build.
 func compile(ctx context.Context, src Source, out string, flags ...string) error {
 	if err := os.MkdirAll(filepath.Dir(out), 0o755); err != nil {
 		return err
@@ -111,9 +109,10 @@ func compile(ctx context.Context, src Source, out string, flags ...string) error
 	// Releases record the build that made them, so the build must not depend on the VCS state.
 	args := append([]string{"build", "-buildvcs=false", "-o", out, "-ldflags", "-X testing.testBinary=1"}, flags...)
 	args = append(append(args, src.Flags...), src.Package)
-	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir = src.Dir
-	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	cmd, err := GoCommand(ctx, src.Dir, args...)
+	if err != nil {
+		return err
+	}
 	var said bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &said, &said
 	if err := cmd.Run(); err != nil {

@@ -19,19 +19,50 @@ import (
 type toolchain struct {
 	root    string // GOROOT
 	version string // such as go1.26.8
+	linked  bool   // root is a symlink to the toolchain that the go command has selected
 }
 
 // findToolchain returns the Go toolchain that the go command uses in dir. A go.mod file may select
 // a toolchain other than the first one in PATH.
 func findToolchain(ctx context.Context, dir string) (toolchain, error) {
-	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOVERSION")
+	cmd := exec.CommandContext(ctx, "go", "env", "GOROOT", "GOVERSION", "GOMODCACHE")
 	cmd.Dir = dir
 	out, err := cmd.Output()
 	if err != nil {
 		return toolchain{}, fmt.Errorf("determine GOROOT: %w", err)
 	}
-	root, version, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	return toolchain{root: root, version: version}, nil
+	root, rest, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
+	version, modules, _ := strings.Cut(rest, "\n")
+	t := toolchain{root: root, version: version}
+	if modules == "" || !strings.HasPrefix(root, filepath.Clean(modules)+string(filepath.Separator)) {
+		return t, nil
+	}
+	// The go command refuses an overlay for paths in its module cache, where it keeps downloaded toolchains.
+	cache, err := cacheDir()
+	if err != nil {
+		return toolchain{}, err
+	}
+	t.root, t.linked = filepath.Join(cache, fmt.Sprintf("goroot-%x", hash64(root))), true
+	if err := errors.Join(os.MkdirAll(cache, 0o755), os.Symlink(root, t.root)); err != nil && !errors.Is(err, os.ErrExist) {
+		return toolchain{}, fmt.Errorf("link the downloaded toolchain: %w", err)
+	}
+	return t, nil
+}
+
+// GoCommand returns a go command for dir, whose toolchain has the paths that Overlay replaces. It disables
+// cgo, because the runtime does not control C threads and the C resolver would bypass the simulation.
+func GoCommand(ctx context.Context, dir string, args ...string) (*exec.Cmd, error) {
+	t, err := findToolchain(ctx, dir)
+	if err != nil {
+		return nil, err
+	}
+	program, env := "go", []string{"CGO_ENABLED=0"}
+	if t.linked {
+		program, env = filepath.Join(t.root, "bin", "go"), append(env, "GOROOT="+t.root, "GOTOOLCHAIN=local")
+	}
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
+	return cmd, nil
 }
 
 // key returns the directory name of an overlay. It is a hash of the Go version, GOROOT and all
