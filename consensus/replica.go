@@ -59,7 +59,7 @@ type Replica struct {
 	restored atomic.Uint64
 
 	// Wake-up channels of capacity 1. Signals coalesce, and the channels are never closed.
-	changed, fresh                                           chan struct{}
+	changed, fresh, wakeReconfigure                          chan struct{}
 	wakeSign, wakeSave, wakeDeliver, wakeCompact, wakeNotice chan struct{}
 	ran                                                      chan struct{} // closed when Run has ended, or by Close if it never ran
 
@@ -98,7 +98,7 @@ func New(cfg Config) (*Replica, error) {
 	signal := func() chan struct{} { return make(chan struct{}, 1) }
 	r := &Replica{
 		cfg: cfg, log: cfg.Log, self: order.Voter{Member: cfg.Self, Key: envelope.KeyOf(cfg.Key), Server: cfg.Server},
-		changed: signal(), fresh: signal(), wakeSign: signal(), wakeSave: signal(), wakeDeliver: signal(), wakeCompact: signal(), wakeNotice: signal(),
+		changed: signal(), fresh: signal(), wakeReconfigure: signal(), wakeSign: signal(), wakeSave: signal(), wakeDeliver: signal(), wakeCompact: signal(), wakeNotice: signal(),
 		ran: make(chan struct{}), lackCertificate: map[envelope.Key]uint64{}, prepared: map[string]time.Time{}, objections: map[envelope.Key]uint64{},
 	}
 	start := rollout.NewState(cfg.Genesis, cfg.GenesisDigest, cfg.TrustRoot)

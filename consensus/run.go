@@ -167,7 +167,11 @@ func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
 			r.log.Warn("cannot save the certificate; retrying", "index", newest.Order.Index, "err", err)
 			continue
 		}
+		voters := r.Certified().Order.Electorate.Version
 		r.proven.Store(&provenance{newest: newest, chain: chain})
+		if newest.Order.Electorate.Version != voters { // a removed voter may be about to shut down
+			notify(r.wakeReconfigure)
+		}
 		r.log.Info("order certified", "index", newest.Order.Index, "order", newest.Order.Digest().Short())
 		e.layer.prune()
 		notify(r.fresh)

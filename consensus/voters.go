@@ -193,6 +193,7 @@ func (r *Replica) reconfigure(ctx context.Context, e *engine) error {
 		case <-ctx.Done():
 			return nil
 		case <-ticker.C:
+		case <-r.wakeReconfigure:
 		}
 		if !r.IsLeader() {
 			continue

@@ -118,6 +118,7 @@ func (m *machine) shutDown(ctx context.Context) error {
 		return nil
 	}
 	l.leaving.Store(true)
+	l.node.Resign(ctx) // with its own deadline, as in the daemon
 	leaving, cancel := context.WithTimeout(ctx, shutdownTimeout)
 	defer cancel()
 	err := l.node.Leave(leaving)

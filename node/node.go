@@ -281,7 +281,8 @@ func (n *Node) Ping(ctx context.Context) error {
 }
 
 // Resign is the first step of Leave. If the node is a voter, an online member takes its seat, so
-// that the swarm keeps its quorum. Resign waits at most five seconds for that, and logs a failure.
+// that the swarm keeps its quorum. Resign waits for at most 10 s on the profile "lan", 30 s on "mesh"
+// and 60 s on "narrow", and logs a failure.
 // Call it before Leave only to give the two steps separate deadlines. Further calls do nothing.
 func (n *Node) Resign(ctx context.Context) {
 	if n.cluster.Leaving.Swap(true) {

@@ -20,12 +20,9 @@ import (
 )
 
 const (
-	// HandOverTimeout limits how long a voter delays its shutdown to hand over its seat. It is the
-	// same for all profiles, because it depends on how long a person waits.
-	HandOverTimeout = 5 * time.Second
-	// briefTimeout replaces the timeout of probes during a hand-over. Many members shut down at the
-	// end of a shift, and gossip may not have reported that yet.
-	briefTimeout = time.Second
+	// resignAttempts is the number of changes for which a voter delays its shutdown. At the end of a
+	// shift, the other voters' changes come first.
+	resignAttempts = 2
 	// resignInterval is how often a voter repeats its resignation.
 	resignInterval = 250 * time.Millisecond
 	// maxShortlist limits the candidates that the leader probes at once.
@@ -35,12 +32,24 @@ const (
 var errNoTaker = errors.New("no member can take over the seat")
 
 // handOver holds what a voter has learnt about the members during a hand-over. Every entry expires
-// after HandOverTimeout, and there is at most one per member.
+// after changeTimeout, and there is at most one per member.
 type handOver struct {
+	// probeTimeout replaces the usual timeout of probes. Many members shut down at the end of a shift,
+	// and gossip may not have reported that yet.
+	probeTimeout time.Duration
+
 	mu       sync.Mutex // guards the fields below; never held across I/O
 	resigned map[envelope.Key]resignation
 	unready  map[envelope.Key]time.Time // members that failed a brief probe
 }
+
+// newHandOver scales the timeouts with the profile. They stay within systemd's 90 s for a stop.
+func newHandOver(t cluster.Timing) handOver {
+	return handOver{probeTimeout: min(max(t.Call/10, time.Second), 6*time.Second), resigned: map[envelope.Key]resignation{}, unready: map[envelope.Key]time.Time{}}
+}
+
+// changeTimeout limits one change of voters.
+func (h *handOver) changeTimeout() time.Duration { return 5 * h.probeTimeout }
 
 type resignation struct {
 	at       time.Time
@@ -96,22 +105,22 @@ func (h *handOver) addTo(s *electorate.Snapshot) {
 
 // expire removes old entries. The caller must hold mu.
 func (h *handOver) expire() {
-	maps.DeleteFunc(h.resigned, func(_ envelope.Key, r resignation) bool { return time.Since(r.at) > HandOverTimeout })
-	maps.DeleteFunc(h.unready, func(_ envelope.Key, at time.Time) bool { return time.Since(at) > HandOverTimeout })
+	maps.DeleteFunc(h.resigned, func(_ envelope.Key, r resignation) bool { return time.Since(r.at) > h.changeTimeout() })
+	maps.DeleteFunc(h.unready, func(_ envelope.Key, at time.Time) bool { return time.Since(at) > h.changeTimeout() })
 }
 
 // Resign asks the other voters to give this node's seat to another member, and waits until they have
 // done so. It returns nil at once if the node has no seat or is meant to keep it. After an error the
 // node is still a voter. Cluster.Leaving must be set, so that the node accepts no new seat.
 func (vt *Voter) Resign(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, HandOverTimeout)
+	ctx, cancel := context.WithTimeout(ctx, resignAttempts*vt.handOver.changeTimeout())
 	defer cancel()
 	r, v := vt.Replica(), vt.Cluster.View()
 	if r == nil || v.Order.Level < rollout.IntermittentLevel || policy.Of(v.Roster).FixedVoters {
 		return nil
 	}
 	if !v.IsVoter() { // the node was invited, and the change may be about to complete
-		awaitView(ctx, v, briefTimeout)
+		awaitView(ctx, v, vt.handOver.probeTimeout)
 		v = vt.Cluster.View()
 	}
 	if !v.IsVoter() || len(v.Electorate.Voters) == 1 {
@@ -142,7 +151,7 @@ func awaitView(ctx context.Context, v *verified.View, limit time.Duration) {
 // announceResignation sends the resignation to every voter, because each one checks it before it
 // endorses a change. It returns an error if waiting is useless.
 func (vt *Voter) announceResignation(ctx context.Context, v *verified.View) error {
-	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	ctx, cancel := context.WithTimeout(ctx, vt.handOver.probeTimeout)
 	defer cancel()
 	responses := make(chan *electorate.Response, len(v.Electorate.Voters))
 	for _, seat := range v.Electorate.Voters {
@@ -213,10 +222,10 @@ func (vt *Voter) survey(ctx context.Context, s *electorate.Snapshot) (outdated b
 	return len(vt.probeBriefly(ctx, s, members)) < len(members) || outdated
 }
 
-// probeBriefly probes members with briefTimeout. It returns the responses of the voters whose replica
+// probeBriefly probes members with probeTimeout. It returns the responses of the voters whose replica
 // runs and of the other members that are ready. The rest are not probed again in this hand-over.
 func (vt *Voter) probeBriefly(ctx context.Context, s *electorate.Snapshot, members []*member.Member) map[member.Index]electorate.Response {
-	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	ctx, cancel := context.WithTimeout(ctx, vt.handOver.probeTimeout)
 	defer cancel()
 	responses := vt.probeAll(ctx, members)
 	if errors.Is(ctx.Err(), context.Canceled) {

@@ -126,7 +126,7 @@ func New(cfg Config) *Voter {
 		Config: cfg, Liveness: electorate.NewLiveness(cfg.Cluster.Timing.VoterDead / electorate.ProbesPerTimeout),
 		accusations: &accusations{Cluster: cfg.Cluster, History: cfg.History, Log: cfg.Log},
 		reports:     make(chan rollout.Reported, 256), seatChanged: async.NewBroadcast(), endorsing: make(chan struct{}, 1),
-		handOver: handOver{resigned: map[envelope.Key]resignation{}, unready: map[envelope.Key]time.Time{}}, wakeLeader: make(chan struct{}, 1),
+		handOver: newHandOver(cfg.Cluster.Timing), wakeLeader: make(chan struct{}, 1),
 	}
 	vt.arbiter = newArbiter(vt)
 	return vt

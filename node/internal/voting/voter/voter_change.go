@@ -151,7 +151,7 @@ func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, m
 	}
 	timeout := voterChangeHeartbeats * vt.Cluster.Timing.Heartbeat
 	if s.HandingOver() {
-		timeout = HandOverTimeout
+		timeout = vt.handOver.changeTimeout()
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
