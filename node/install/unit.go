@@ -97,6 +97,9 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 		return Found{}, err
 	}
 	d.configure(ctx, nil)
+	if err := d.supervisor.CheckCommand(ctx); err != nil {
+		d.log.Warn("the unit may not run the installed release", "err", err)
+	}
 	s, err := d.supervisor.State(ctx)
 	if err != nil {
 		return Found{}, err
@@ -136,7 +139,7 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 }
 
 // Activate stops the unit, moves the link and starts the unit. Except in a rollback, it first
-// checks that systemd can load the unit.
+// checks that systemd can load the unit, and that the unit would start the release.
 func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 	s, err := d.supervisor.CheckStart(ctx)
 	if err != nil {
@@ -145,7 +148,7 @@ func (d *Unit) Activate(ctx context.Context, p Payload, back bool) error {
 	if text := s.LoadError(); text != "" && !back {
 		return outcome.Refuse(text, ErrUnable, ErrLater)
 	}
-	if err := d.checkSwitch(p.Slot); err != nil && !back {
+	if err := cmp.Or(d.checkSwitch(p.Slot), d.supervisor.CheckCommand(ctx)); err != nil && !back {
 		return err
 	}
 	if err := d.Stop(ctx); err != nil {
@@ -166,7 +169,7 @@ func (d *Unit) Start(ctx context.Context, p Payload) error {
 }
 
 func (d *Unit) start(ctx context.Context, p Payload) error {
-	return d.supervisor.Start(ctx, func() error {
+	err := d.supervisor.Start(ctx, func() error {
 		if at, ok := d.read(linkCurrent); !ok || at != p.Slot {
 			return fmt.Errorf("cannot start slot %s with unit %s: the link \"current\" does not point to it", p.Slot, d.cfg.Unit)
 		}
@@ -179,6 +182,16 @@ func (d *Unit) start(ctx context.Context, p Payload) error {
 		d.began.mark()
 		return nil
 	}, "slot", p.Slot, "release", p.Release.Version)
+	if at, ok := d.read(linkCommitted); err == nil && ok && at == p.Slot {
+		d.supervisor.Dependents().Forget()
+	}
+	return err
+}
+
+// Commit records that p has passed its trial.
+func (d *Unit) Commit(ctx context.Context, p Payload) error {
+	d.supervisor.Dependents().Forget()
+	return d.slots.Commit(ctx, p)
 }
 
 // Move switches a stopped unit to p.Slot, so that a manual start runs that slot.

@@ -53,6 +53,9 @@ func (m Machine) Adopt(ctx context.Context, unit, component string) (string, err
 	if err != nil {
 		return "", err
 	}
+	if err := p.checkVisible(cmp.Or(cfg.Components[component].Dir, filepath.Join(cfg.Dir, "slots", component))); err != nil {
+		return "", err
+	}
 	return component, m.WithNodeStopped(ctx, func() error {
 		if err := errors.Join(suspendInstalls(file), stopOwnProcess(ctx, cfg, component)); err != nil {
 			return err
@@ -274,7 +277,7 @@ func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) e
 	if err := m.readExecStart(ctx, now); err != nil {
 		return err
 	}
-	if now.path != filepath.Join(current, "run") {
+	if !slices.Equal(now.argv, p.command(current)) {
 		return problem.New(api.Refused, "remove ExecStart from the other drop-in, which is listed by: systemctl cat "+human.ShellQuote(p.unit), "another drop-in of %s sets ExecStart and overrides %s", p.unit, file)
 	}
 	return nil

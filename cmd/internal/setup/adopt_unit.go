@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -21,6 +22,8 @@ type adoptedUnit struct {
 	prefix string // the prefix of ExecStart, such as "-", which adoption preserves
 	path   string
 	argv   []string // the words of ExecStart, with variables unexpanded
+
+	properties map[string]string // see adoptionProperties
 }
 
 // UnitName returns the full name of a service, such as "nav.service" for "nav".
@@ -42,14 +45,14 @@ func (m Machine) Adoptable(ctx context.Context, unit string) (*adoptedUnit, erro
 	case unit == NodeUnit || unit == freezeUnit:
 		return nil, problem.New(api.Usage, "systemctl list-units --type=service", "%s is part of Starling: expected the service that runs the robot's program", unit)
 	}
-	p, err := m.Properties(ctx, unit, "LoadState", "LoadError", "ActiveState", "Type", "FragmentPath", "RootDirectory", "RootImage", "User", "WorkingDirectory")
+	p, err := m.Properties(ctx, unit, adoptionProperties()...)
 	if err != nil {
 		return nil, err
 	}
 	if err := checkAdoptable(unit, p); err != nil {
 		return nil, err
 	}
-	prog := &adoptedUnit{unit: unit, user: p["User"], dir: p["WorkingDirectory"]}
+	prog := &adoptedUnit{unit: unit, user: p["User"], dir: p["WorkingDirectory"], properties: p}
 	return prog, m.readExecStart(ctx, prog)
 }
 
@@ -65,7 +68,7 @@ func checkAdoptable(unit string, p map[string]string) error {
 		_, text, _ := strings.Cut(p["LoadError"], " ") // skip the D-Bus error name
 		return problem.New(api.Refused, "systemd-analyze verify "+unit, "systemd cannot read %s: %s", unit, strings.Trim(text, `"`))
 	case p["Type"] == "oneshot":
-		return problem.New(api.Refused, "choose a long-running service: systemctl list-units --type=service", "cannot adopt %s: it runs once and exits (Type=oneshot)", unit)
+		return problem.New(api.Refused, "choose a long-running service; if this one starts a program in the background, "+inForeground, "cannot adopt %s: it runs once and exits (Type=oneshot)", unit)
 	case strings.HasPrefix(path, "/run/systemd/"):
 		return problem.New(api.Refused, "create a permanent unit for the program in "+unitDir, "cannot adopt %s: it is a transient or generated unit (%s), so the adoption would not survive a reboot", unit, path)
 	case p["RootDirectory"] != "" || p["RootImage"] != "":
@@ -73,7 +76,7 @@ func checkAdoptable(unit string, p map[string]string) error {
 	case p["ActiveState"] != "active":
 		return problem.New(api.Refused, "start the unit and check that it is healthy: sudo systemctl start "+human.ShellQuote(unit), "cannot adopt %s: it is %s, and only a running program can be the rollback target", unit, p["ActiveState"])
 	}
-	return nil
+	return checkObstacles(unit, p)
 }
 
 // readExecStart fills in prog's command. It queries systemd over D-Bus to get the words of
@@ -128,9 +131,28 @@ func busName(unit string) string {
 // dropIn returns a systemd drop-in that makes the unit run the release that a symlink points to.
 // The parameter current is the symlink's path.
 func (p *adoptedUnit) dropIn(current string) string {
-	return "# Written by starling adopt. To undo it: starling adopt " + p.unit + " --undo\n[Service]\n" +
-		"WorkingDirectory=" + strings.ReplaceAll(current, "%", "%%") + "\n" +
-		"ExecStart=\nExecStart=" + p.prefix + unitWord(filepath.Join(current, "run")) + "\n"
+	text := "# Written by starling adopt. To undo it: starling adopt " + p.unit + " --undo\n[Service]\n"
+	argv := p.command(current)
+	if len(argv) == 1 {
+		text += "WorkingDirectory=" + strings.ReplaceAll(current, "%", "%%") + "\n"
+	}
+	if p.properties["RemainAfterExit"] == "yes" { // it would hide an exit of the release
+		text += "RemainAfterExit=no\n"
+	}
+	if dir := filepath.Dir(current); p.properties["ProtectSystem"] == "strict" {
+		text += "ReadWritePaths=" + unitCommand([]string{"-" + dir + "/data", "-" + dir + "/cache"}) + "\n"
+	}
+	return text + "ExecStart=\nExecStart=" + p.prefix + unitCommand(argv) + "\n"
+}
+
+// command returns the words of ExecStart after the adoption. If the unit has other commands, they keep
+// its working directory, and a shell changes to the release's.
+func (p *adoptedUnit) command(current string) []string {
+	run := filepath.Join(current, "run")
+	if !slices.ContainsFunc(otherCommands, func(name string) bool { return p.properties[name] != "" }) {
+		return []string{run}
+	}
+	return []string{"/bin/sh", "-c", "cd " + human.ShellQuote(current) + " && exec " + human.ShellQuote(run)}
 }
 
 // script returns the "run" file of the release that represents the adopted program. The file runs

@@ -18,7 +18,7 @@ import (
 // unitProperties lists the properties that are queried from systemd.
 var unitProperties = []string{
 	"Id", "LoadState", "LoadError", "ActiveState", "SubState", "Result", "MainPID", "ExecMainCode", "ExecMainStatus", "NRestarts", "InvocationID",
-	"User", "Job", sinceBoot,
+	"User", "Type", "Job", sinceBoot,
 }
 
 // sinceBoot is the property with the unit's last start time on the monotonic clock; 0 means never.
@@ -92,6 +92,19 @@ func (s State) Number(key string) int64 {
 		return 0 // unset or not numeric
 	}
 	return n
+}
+
+// units returns the names in properties that list units. systemctl quotes a name that has a backslash.
+func (s State) units(properties ...string) (names []string) {
+	for _, p := range properties {
+		for name := range strings.FieldsSeq(s[p]) {
+			if unquoted, err := strconv.Unquote(name); err == nil {
+				name = unquoted
+			}
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // restarts reports whether the unit has exited and systemd is about to restart it.

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -101,12 +102,15 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	if s, err := u.State(ctx); err == nil && s.manuallyStopped() {
 		return u.stoppedDuringStart()
 	}
+	u.Dependents().start(ctx, true)
 	if _, err := u.Systemctl(ctx, "restart", u.Name); err != nil {
 		switch s, e := u.State(ctx); {
 		case e != nil || s.LoadError() != "":
 			return outcome.Refuse(err.Error(), outcome.ErrUnable)
 		case s.manuallyStopped():
 			return u.stoppedDuringStart()
+		case s["Result"] == "timeout" && awaitedByType[s["Type"]] != "":
+			return fmt.Errorf("start timed out: with Type=%s, the program must %s", s["Type"], awaitedByType[s["Type"]])
 		}
 		return err
 	}
@@ -118,6 +122,7 @@ func (u *Supervisor) Start(ctx context.Context, prepare func() error, logAttrs .
 	if err != nil {
 		u.Log.Warn("cannot record the start; after a restart, starlingd will treat it as a manual start", "err", err)
 	}
+	u.Dependents().start(ctx, false)
 	u.Log.Info("payload started", logAttrs...)
 	return nil
 }
@@ -182,10 +187,14 @@ func (u *Supervisor) stop(ctx context.Context) error {
 	if err != nil || s.down() {
 		return err
 	}
+	sockets, err := u.Dependents().record(ctx)
+	if err != nil { // a rollback must still be able to stop the program
+		u.Log.Error("cannot record the units that stop with the program; start them with systemctl", "err", err)
+	}
 	if err := u.recordInvocation(runEnded, s); err != nil {
 		u.Log.Warn("cannot record the stop; after a restart, starlingd may treat it as a manual stop", "err", err)
 	}
-	if _, err := u.Systemctl(ctx, "stop", "--no-block", u.Name); err != nil {
+	if _, err := u.Systemctl(ctx, slices.Concat([]string{"stop", "--no-block"}, sockets, []string{u.Name})...); err != nil {
 		return err
 	}
 	u.armStopDetection(ctx)

@@ -1,0 +1,51 @@
+package unit
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/starling-swarm/starling/node/install/internal/outcome"
+)
+
+const (
+	// adoptionDropIn is the drop-in with which "starling adopt" replaces a unit's command.
+	adoptionDropIn = "90-starling.conf"
+	// directFile holds the name of a unit whose ExecStart has named the component's directory.
+	directFile = "runs-directly"
+)
+
+// CheckCommand returns an error if the unit no longer starts the current release, as after "systemctl edit"
+// or "systemctl revert". It cannot judge a unit that has always used a wrapper script.
+func (u *Supervisor) CheckCommand(ctx context.Context) error {
+	show := func() (State, error) {
+		out, err := u.Systemctl(ctx, "show", "--property=ExecStart,DropInPaths,NeedDaemonReload", "--", u.Name)
+		return ParseState(string(out)), err
+	}
+	s, err := show()
+	if err == nil && s["NeedDaemonReload"] == "yes" { // the edit would take effect at the next reload or boot
+		if _, err = u.Systemctl(ctx, "daemon-reload"); err == nil {
+			s, err = show()
+		}
+	}
+	if err != nil {
+		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
+	}
+	current := filepath.Join(u.Dir, "current")
+	if strings.Contains(s["ExecStart"], current) || strings.Contains(s["ExecStart"], "STARLING_SLOT") {
+		if _, err := writeAll(u.Dir, [][2]string{{directFile, u.Name}}, 0o644); err != nil {
+			u.Log.Warn("cannot record the unit's command; a later change of it may go unnoticed", "err", err)
+		}
+		return nil
+	}
+	if name, err := os.ReadFile(filepath.Join(u.Dir, directFile)); err == nil && string(name) == u.Name || strings.Contains(s["DropInPaths"], adoptionDropIn) {
+		return outcome.Refuse("ExecStart of "+u.Name+" was changed, and must start "+current+"/run; check its drop-ins: systemctl cat "+u.Name, outcome.ErrUnable, outcome.ErrLater)
+	}
+	return nil
+}
+
+// awaitedByType describes what systemd waits for when it starts a service.
+var awaitedByType = map[string]string{
+	"forking": "move to the background", "notify": "send READY=1", "notify-reload": "send READY=1", "dbus": "acquire its bus name",
+}
