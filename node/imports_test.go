@@ -67,6 +67,7 @@ var owners = map[string]string{
 	"github.com/prometheus/":          "node/internal/metrics/exposition",
 	"github.com/compose-spec/":        "cmd/internal/compose node/install/internal/composefile",
 	"pault.ag/go/debian/":             "artifacts/syspkg",
+	"github.com/moby/sys/":            "artifacts/store node/install/internal/databackup node/internal/machine/localfs",
 	"rsc.io/qr":                       "cmd/internal/ui",
 	"github.com/miekg/dns":            "node/internal/peers/dnssd",
 }

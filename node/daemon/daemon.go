@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -74,7 +75,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		}
 		cfg.Invite = opts.Invite
 	}
-	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, warnings, true
+	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, slices.Concat(warnings, volatileWarnings(c)), true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
 		cfg.AnyPort = underSystemd(opts.Env)
 	}
@@ -119,6 +120,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	})
 	g.Go(func() error { return opts.monitoring.run(inner, n) })
 	g.Go(func() error { return systemd.run(inner, n, log) })
+	g.Go(func() error { orderShutdown(inner, opts.Env, log); return nil })
 	g.Go(func() error {
 		defer stop()
 		select {
@@ -175,6 +177,9 @@ func Check(c *config.Config) (notes []string, err error) {
 	}
 	for _, o := range configWarnings(c) {
 		notes = append(notes, "warning: "+o)
+	}
+	for _, w := range volatileWarnings(c) {
+		notes = append(notes, "warning: "+w.Text+"; "+w.Next)
 	}
 	return append(notes, missingProbes(c)...), nil
 }

@@ -122,8 +122,9 @@ const runDir = "/run"
 
 // enter mounts the file systems that the new namespaces need.
 func enter() error {
-	for _, m := range []struct{ kind, at string }{{"proc", "/proc"}, {"tmpfs", runDir}} {
-		if err := syscall.Mount(m.kind, m.at, m.kind, 0, ""); err != nil {
+	// The disks survive a machine's reboot. With the default number of inodes, nodes would take them for volatile.
+	for _, m := range []struct{ kind, at, options string }{{"proc", "/proc", ""}, {"tmpfs", runDir, "nr_inodes=5000000"}} {
+		if err := syscall.Mount(m.kind, m.at, m.kind, 0, m.options); err != nil {
 			return fmt.Errorf("mount %s: %w", m.at, err)
 		}
 	}

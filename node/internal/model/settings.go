@@ -2,6 +2,7 @@ package model
 
 import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -57,8 +58,16 @@ type ProgramVariables struct {
 
 // A ConfigReview compares the active fleet configuration with the swarm's current robots.
 type ConfigReview struct {
-	Version  string
-	Err      error // why the version cannot be read; the other fields are empty then
-	Stale    []fleetconfig.StaleSecret
-	Outdated []string // see fleetconfig.Document.Outdated
+	Version   string
+	Err       error // why the version cannot be read; the other fields are empty then
+	Stale     []fleetconfig.StaleSecret
+	Outdated  []string // see fleetconfig.Document.Outdated
+	Namesakes []Namesake
+}
+
+// A Namesake is a robot without settings of its own, whose name suggests that it has joined with the name of
+// a robot that has some. A reflashed r4 joins as r4-2.
+type Namesake struct {
+	Earlier *member.Member
+	Later   member.ID
 }

@@ -328,6 +328,23 @@ var Conditions = []Condition{
 		find:   findAbandonedRelease,
 	},
 	{
+		Code: "state_volatile", Rule: "node", Severity: Warning,
+		Cause:  "A robot keeps its releases in memory, so a reboot undoes every update.",
+		Remedy: "Move the node's directory to a persistent partition.",
+	},
+	{
+		Code: "settings_left_behind", Rule: "node", Severity: Warning, For: settle, scope: wholeSwarm,
+		Cause:  "A robot has joined again under a new name, and lacks the settings of its earlier name.",
+		Remedy: "Revoke the new name, run `starling node replace` with the earlier name, and join with that invite.",
+		warn:   warnRejoined,
+	},
+	{
+		Code: "packages_missing", Rule: "node", Severity: Warning, For: linger, scope: robotReports,
+		Cause:  "A robot defers a release, because it lacks a system package or has an older library.",
+		Remedy: "Run the `apt` command of the warning on the robot, or build the release on the robot's distribution.",
+		warn:   warnMissingPackages,
+	},
+	{
 		Code: "secrets_exposed", Rule: "trust", Severity: Warning, scope: wholeSwarm,
 		Cause:  "A robot that was revoked or replaced has received secrets that are still in use.",
 		Remedy: "Change each secret at the service that accepts it. Then run `starling secret set NAME` and `starling config apply`.",

@@ -2,9 +2,12 @@ package status
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -192,4 +195,25 @@ func expectedWait(r *order.Rollout, p *rollout.Plan) time.Duration {
 		return 0
 	}
 	return time.Duration(max(uint64(g.SoakSeconds), g.ExposureSeconds/uint64(max(r.Opened.Count(), 1)))) * time.Second
+}
+
+// warnMissingPackages warns about the robots that wait for system packages. Robots that lack the same ones
+// share a warning.
+func warnMissingPackages(c *localCheck) {
+	if !c.anyUnusualReport() {
+		return
+	}
+	robots := map[string][]string{}
+	for _, w := range c.nodes().Nodes {
+		for i := range w.Reports {
+			if r := &w.Reports[i]; w.Online() && r.Cause().Code == cause.MissingPackages {
+				text := fmt.Sprintf("%s %s: %s", r.Component, r.Release, r.Why())
+				robots[text] = append(robots[text], string(w.ID))
+			}
+		}
+	}
+	for _, text := range slices.Sorted(maps.Keys(robots)) {
+		c.warn(true, "packages_missing", "install the packages there, or build the release on that distribution; for details, run: starling node show "+robots[text][0],
+			"%s cannot update to %s", robotList(robots[text]), text).about(robots[text]...)
+	}
 }

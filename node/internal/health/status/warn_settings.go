@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -77,6 +78,17 @@ func warnOutdatedSettings(c *localCheck) {
 	robots := slices.DeleteFunc(slices.Clone(c.Config.Outdated), func(name string) bool { return slices.Contains(named, name) })
 	c.warn(len(robots) > 0, "settings_outdated", c.applyHint("run: starling config apply"),
 		"the settings on %s are those for an earlier name or earlier labels", robotList(robots)).about(robots...)
+}
+
+func warnRejoined(c *localCheck) {
+	for i := 0; c.Config != nil && i < len(c.Config.Namesakes); i++ {
+		n := c.Config.Namesakes[i]
+		g, seen := c.Members[n.Earlier.Index]
+		next := fmt.Sprintf("if it was reflashed, run: starling node revoke %s && starling node replace %s, and join with that invite; "+
+			"otherwise give it a setting of its own: starling config set NAME=VALUE --only %[1]s", n.Later, n.Earlier.ID)
+		c.warn(!seen || g.State > gossip.Suspect, "settings_left_behind", next,
+			"%s seems to be %s with a new identity, and lacks the settings of %[2]s", n.Later, n.Earlier.ID).about(string(n.Later))
+	}
 }
 
 func warnUnreadSettings(c *localCheck) {

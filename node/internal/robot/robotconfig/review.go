@@ -2,11 +2,13 @@ package robotconfig
 
 import (
 	"context"
+	"regexp"
 	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -82,6 +84,24 @@ func (rv *Reviewer) review(ctx context.Context, v *verified.View) bool {
 	}
 	robots := v.Roster.Robots()
 	rv.release, rv.roster = active, v.RosterRef.Digest
-	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.Review(v.Roster), Outdated: rv.doc.Outdated(robots)})
+	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.Review(v.Roster), Outdated: rv.doc.Outdated(robots), Namesakes: namesakes(rv.doc, v.Roster)})
 	return true
+}
+
+// numberedName matches the names that robots get if their own is taken.
+var numberedName = regexp.MustCompile(`^(.+)-(?:[2-9]|[1-9][0-9])$`)
+
+func namesakes(doc *fleetconfig.Document, roster *member.Roster) (out []model.Namesake) {
+	configured := map[member.ID]bool{}
+	for i := range doc.Entries {
+		configured[member.ID(doc.Entries[i].Robot)] = true
+	}
+	for _, m := range roster.Robots() {
+		if name := numberedName.FindStringSubmatch(string(m.ID)); name != nil && !configured[m.ID] {
+			if earlier := roster.ByID(member.ID(name[1])); earlier != nil && configured[earlier.ID] && earlier.JoinedAt < m.JoinedAt {
+				out = append(out, model.Namesake{Earlier: earlier, Later: m.ID})
+			}
+		}
+	}
+	return out
 }
