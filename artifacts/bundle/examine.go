@@ -29,7 +29,7 @@ type Found struct {
 	displayPath func(entry string) string
 	programs    map[string]executable.Program // by path
 	linked      map[string]executable.Linked  // ELF files, by path
-	dynamic     []executable.Program          // the ELF files that need libraries
+	dynamic     map[string]executable.Program // the ELF files that need libraries
 	venv        virtualEnvs
 	from        source // nil unless an Examined keeps the tree open
 }
@@ -114,6 +114,7 @@ const headBytes = executable.HeadBytes
 func (w *warnings) inspectTree(t *tree) error {
 	w.programs, w.linked = map[string]executable.Program{}, map[string]executable.Linked{}
 	w.hostScripts, w.withCapabilities = map[string][]string{}, map[string][]string{}
+	w.dynamic = map[string]executable.Program{}
 	skip := ""
 	for i := range t.entries {
 		if t.ctx.Err() != nil {
@@ -150,7 +151,7 @@ func (w *warnings) inspectTree(t *tree) error {
 		head = head[:n]
 		if linkedTo != nil && bytes.HasPrefix(head, []byte("\x7fELF")) {
 			if w.linked[e.Path] = linkedTo(f); len(w.linked[e.Path].Needs) > 0 {
-				w.dynamic = append(w.dynamic, executable.Of(head))
+				w.dynamic[e.Path] = executable.Of(head)
 			}
 		}
 		if err = errors.Join(err, f.Close()); err != nil {

@@ -1,15 +1,19 @@
 package bundle
 
 import (
+	"cmp"
 	"debug/elf"
 	"io"
+	"maps"
 	"path"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/syspkg"
 )
 
 // A Library is a shared library that an ELF file of an image needs and that its loader would not
@@ -26,54 +30,132 @@ func isLibrary(p string) bool {
 	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.")
 }
 
-// Libraries returns the shared libraries that the image needs and that robots must provide.
-// Libraries that every Linux system has are omitted.
-//
-// The first result lists the libraries that the executable of the given command needs. The second
-// result lists the libraries that the remaining files need. The second result also omits libraries
-// that exist anywhere in the image, because a script can add any directory of the image to the
-// library search path.
+// A Linkage lists what the ELF files of an image need from a robot's system.
+type Linkage struct {
+	// Platform is that of the files that count. Packages often include files for other platforms.
+	Platform string
+	// Program lists the libraries that the command's executable needs. Others lists those of the remaining
+	// files, unless they exist anywhere in the image, because a script can extend the search path. Both omit
+	// the libraries that every Linux system has.
+	Program, Others []Library
+	// Symbols lists the versions that the system's libraries must define, sorted.
+	Symbols []syspkg.SymbolVersion
+}
+
+// Libraries returns the fields Program and Others of the command's Linkage.
 func (f *Found) Libraries(command string) (program, others []Library) {
+	l := f.Linkage(command, "")
+	return l.Program, l.Others
+}
+
+// Linkage returns what a command and the other files need on robots of a platform. If that is empty, it is
+// the command's platform, or else the commonest one.
+func (f *Found) Linkage(command, platform string) Linkage {
+	if platform != "" {
+		p := parsePlatform(platform)
+		platform = p.OS + "/" + p.Architecture
+	}
+	out := Linkage{Platform: cmp.Or(f.Program(command).Platform, platform, f.commonestPlatform())}
 	held := map[string]string{} // library paths by base name
 	for i := range f.Entries {
-		if e := &f.Entries[i]; e.Kind != manifest.Dir && isLibrary(e.Path) {
+		if e := &f.Entries[i]; e.Kind != manifest.Dir && isLibrary(e.Path) && !f.isForeign(e.Path, out.Platform) {
 			held[path.Base(e.Path)] = e.Path
 		}
 	}
-	said, done := map[string]bool{}, map[string]bool{}
-	first := f.File(command)
-	if first != nil && first.Kind == manifest.File {
-		search := f.linked[first.Path].Search
-		for next := []string{first.Path}; len(next) > 0; next = next[1:] {
-			at := next[0]
-			if done[at] {
-				continue
-			}
-			done[at] = true
-			l := f.linked[at]
-			for _, name := range l.Needs {
-				if found := f.library(name, at, l.Search, first.Path, search); found != "" {
-					next = append(next, found)
-				} else if !executable.IsEverywhere(name) && !said[name] {
-					said[name] = true
-					program = append(program, Library{Name: name, By: f.displayPath(at), At: held[name]})
-				}
+	listed, symbols := map[string]bool{}, map[syspkg.SymbolVersion]bool{}
+	need := func(list *[]Library, by, name string) {
+		if !executable.IsEverywhere(name) && !listed[name] {
+			*list, listed[name] = append(*list, Library{Name: name, By: f.displayPath(by), At: held[name]}), true
+		}
+		for _, version := range f.linked[by].Versions[name] {
+			if v := (syspkg.SymbolVersion{Library: name, Version: version}); held[name] == "" && v.Valid() {
+				symbols[v] = true
 			}
 		}
 	}
+	loaded := f.load(command, out.Platform, func(by, name string) { need(&out.Program, by, name) })
+	otherLibc := len(loaded) > 0 && f.needsOtherLibc(loaded[0])
 	for i := range f.Entries {
 		at := f.Entries[i].Path
-		if done[at] {
+		if p, dynamic := f.dynamic[at]; !dynamic || p.Platform != out.Platform || f.needsOtherLibc(at) && !otherLibc || slices.Contains(loaded, at) {
 			continue
 		}
 		for _, name := range f.linked[at].Needs {
-			if held[name] == "" && !executable.IsEverywhere(name) && !said[name] {
-				said[name] = true
-				others = append(others, Library{Name: name, By: f.displayPath(at)})
+			if held[name] == "" {
+				need(&out.Others, at, name)
 			}
 		}
 	}
-	return program, others
+	out.Symbols = slices.SortedFunc(maps.Keys(symbols), syspkg.SymbolVersion.Compare)
+	return out
+}
+
+// load returns the files of the image that the dynamic loader maps for a command, in the breadth-first order
+// of ld.so(8). It calls outside for each library that a file needs from elsewhere.
+func (f *Found) load(command, platform string, outside func(by, name string)) (loaded []string) {
+	first := f.File(command)
+	if first == nil || first.Kind != manifest.File {
+		return nil
+	}
+	loaded = []string{first.Path}
+	inherited, resolved := [][]string{nil}, map[string]string{}
+	for i := 0; i < len(loaded); i++ {
+		l := f.linked[loaded[i]]
+		var search []string
+		for _, dir := range l.Search {
+			if !path.IsAbs(dir) { // otherwise a directory on the robot
+				search = append(search, path.Join(path.Dir(loaded[i]), dir))
+			}
+		}
+		passed := inherited[i]
+		if !l.Runpath || f.needsOtherLibc(first.Path) { // musl also inherits a RUNPATH
+			search = append(search, passed...)
+			passed = search
+		}
+		for _, name := range l.Needs {
+			at, known := resolved[name]
+			if !known {
+				at = f.library(name, platform, search)
+			}
+			if resolved[name] = at; at == "" {
+				outside(loaded[i], name)
+			} else if !slices.Contains(loaded, at) {
+				loaded, inherited = append(loaded, at), append(inherited, passed)
+			}
+		}
+	}
+	return loaded
+}
+
+// isForeign reports whether p is a dynamically linked file for another platform.
+func (f *Found) isForeign(p, platform string) bool {
+	e := f.File(p)
+	if e == nil {
+		return false
+	}
+	program, dynamic := f.dynamic[e.Path]
+	return dynamic && program.Platform != platform
+}
+
+// needsOtherLibc reports whether a file is linked with the C library of musl, Android or BSD.
+func (f *Found) needsOtherLibc(p string) bool {
+	return slices.ContainsFunc(f.linked[p].Needs, func(name string) bool { return strings.HasPrefix(name, "libc.") && name != "libc.so.6" })
+}
+
+// commonestPlatform prefers this machine's platform in a tie.
+func (f *Found) commonestPlatform() string {
+	best, files := "linux/"+runtime.GOARCH, map[string]int{}
+	for at, p := range f.dynamic {
+		if !f.needsOtherLibc(at) {
+			files[p.Platform]++
+		}
+	}
+	for _, platform := range slices.Sorted(maps.Keys(files)) {
+		if files[platform] > files[best] {
+			best = platform
+		}
+	}
+	return best
 }
 
 // LibraryDirs returns the directories outside the image that its ELF files search for libraries, sorted.
@@ -87,25 +169,19 @@ func (f *Found) LibraryDirs() (dirs []string) {
 
 // LinksOn reports whether the image has no dynamically linked file, or one that runs on the platform.
 func (f *Found) LinksOn(platform string) bool {
-	return len(f.dynamic) == 0 || slices.ContainsFunc(f.dynamic, func(p executable.Program) bool { return p.RunsOn(platform) })
+	return len(f.dynamic) == 0 || slices.ContainsFunc(slices.Collect(maps.Values(f.dynamic)), func(p executable.Program) bool { return p.RunsOn(platform) })
 }
 
-// library returns the path in the image from which the dynamic loader would load the named library,
-// or "" if there is none. The parameter by is the file that needs the library, and the parameter
-// search is that file's library search path. If the library is not found there, the function tries
-// ofProgram, which is the search path of the main executable, given as program.
-func (f *Found) library(name, by string, search []string, program string, ofProgram []string) string {
-	for _, from := range []struct {
-		file string
-		dirs []string
-	}{{by, search}, {program, ofProgram}} {
-		for _, dir := range from.dirs {
-			if path.IsAbs(dir) {
-				continue // a directory on the robot
-			}
-			if e := f.File(path.Join(path.Dir(from.file), dir, name)); e != nil && e.Kind == manifest.File {
-				return e.Path
-			}
+// library returns the file in the given directories of the image that the loader maps for a name, or "".
+func (f *Found) library(name, platform string, search []string) string {
+	if path.IsAbs(name) {
+		return ""
+	} else if strings.Contains(name, "/") { // relative to the working directory
+		search = []string{"."}
+	}
+	for _, dir := range search {
+		if e := f.File(path.Join(dir, name)); e != nil && e.Kind == manifest.File && !f.isForeign(e.Path, platform) {
+			return e.Path
 		}
 	}
 	return ""
@@ -132,12 +208,21 @@ func readLinked(r io.ReaderAt) executable.Linked {
 	if err != nil {
 		return executable.Linked{}
 	}
-	l := executable.Linked{Needs: needs}
+	l := executable.Linked{Needs: needs, Versions: map[string][]string{}}
+	versions, _ := f.DynamicVersionNeeds() // a file without them yields an error
+	for _, library := range versions {
+		for _, v := range library.Needs {
+			if v.Flags&elf.VER_FLG_WEAK == 0 {
+				l.Versions[library.Name] = append(l.Versions[library.Name], v.Dep)
+			}
+		}
+	}
 	for _, tag := range []elf.DynTag{elf.DT_RPATH, elf.DT_RUNPATH} {
 		dirs, err := f.DynString(tag)
-		if err != nil {
+		if err != nil || len(dirs) == 0 {
 			continue // no usable entry with this tag
 		}
+		l.Search, l.Runpath = nil, tag == elf.DT_RUNPATH // it replaces an RPATH
 		for dir := range strings.SplitSeq(strings.Join(dirs, ":"), ":") {
 			dir = strings.ReplaceAll(dir, "${ORIGIN}", "$ORIGIN")
 			if below, is := strings.CutPrefix(dir, "$ORIGIN"); is {

@@ -42,7 +42,7 @@ type warnings struct {
 	more             int
 	programs         map[string]executable.Program // by path
 	linked           map[string]executable.Linked  // ELF files, by path
-	dynamic          []executable.Program          // as in Found
+	dynamic          map[string]executable.Program // as in Found
 	hostScripts      map[string][]string           // scripts, by their build-machine interpreter
 	withCapabilities map[string][]string           // files, by their capability set
 	metadataFiles    []string                      // metadata files of macOS and Windows
@@ -122,7 +122,7 @@ func (w *warnings) warnLeftovers() {
 // worthInspecting reports whether the first bytes of a file could cause a warning. If it returns
 // false, the file is not opened.
 func worthInspecting(shown string, e *manifest.Entry) bool {
-	return e.Bytes > 0 && (mayBeKey(shown) || isPythonPathFile(shown) || isLibrary(shown) || isActivate(shown) || e.Bytes >= manifest.AverageChunkBytes || e.Mode&0o100 != 0)
+	return e.Bytes > 0 && (mayBeKey(shown) || isPythonPathFile(shown) || isLibrary(shown) || isActivate(shown) || mayBeLFSPointer(e) || e.Bytes >= manifest.AverageChunkBytes || e.Mode&0o100 != 0)
 }
 
 // inspect examines head, the first bytes of a file.
@@ -137,6 +137,7 @@ func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 		w.python(shown, e.Path, head)
 	}
 	w.venv.inspect(shown, e, head)
+	w.lfsPointer(shown, head)
 	// For a file smaller than a chunk, a delta would save nothing anyway.
 	if e.Bytes < manifest.AverageChunkBytes {
 		return

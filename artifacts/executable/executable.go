@@ -108,6 +108,10 @@ type Linked struct {
 	// Search lists the directories in RPATH and RUNPATH. A relative path such as "../lib" starts at
 	// the file's own directory ($ORIGIN). An absolute path refers to the machine.
 	Search []string
+	// Runpath means that Search applies only to Needs. An RPATH also applies to their dependencies.
+	Runpath bool
+	// Versions maps libraries to the symbol versions that they must define: "GLIBC_2.38".
+	Versions map[string][]string
 }
 
 // systemLibraries lists the name prefixes of the C and compiler runtime libraries, which every

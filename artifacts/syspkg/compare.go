@@ -20,11 +20,30 @@ type System struct {
 	Libraries map[string]string `json:"libraries,omitempty" cbor:"3,keyasint,omitempty"`
 	// Owners maps libraries to their packages. Only a reference machine reports them.
 	Owners map[string]string `json:"owners,omitempty" cbor:"4,keyasint,omitempty"`
+
+	// Older robots do not report the fields below.
+
+	// Release is the VERSION_ID of Distribution.
+	Release string `json:"release,omitempty" cbor:"5,keyasint,omitempty"`
+	// Sources maps the packages of a reference machine to their source packages, such as "openssl", or
+	// "zlib@1:1.3-1" if the version differs. It omits packages that have the name and version of their source.
+	Sources map[string]string `json:"sources,omitempty" cbor:"6,keyasint,omitempty"`
+	// Undefined lists the Record.Symbols that this machine's libraries lack.
+	Undefined []SymbolVersion `json:"undefined,omitempty" cbor:"7,keyasint,omitempty"`
+	// Offers maps packages to the versions that apt can install, newest first. It is empty if no package is
+	// lacking, or if apt has no package lists.
+	Offers map[string][]string `json:"offers,omitempty" cbor:"8,keyasint,omitempty"`
 }
 
 // Check validates a System that another machine has reported.
 func (s *System) Check() error {
-	valid := s.Distribution == "" || ValidName(s.Distribution)
+	valid := (s.Distribution == "" || ValidName(s.Distribution)) && releasePattern.MatchString(s.Release) && allValid(s.Undefined)
+	for _, source := range s.Sources {
+		valid = valid && validSource(source)
+	}
+	for _, versions := range s.Offers {
+		valid = valid && !slices.ContainsFunc(versions, func(v string) bool { return CheckVersion(v) != nil })
+	}
 	for name, v := range s.Versions {
 		valid = valid && ValidName(name) && (v == "" || CheckVersion(v) == nil)
 	}
@@ -43,7 +62,7 @@ func (s *System) Check() error {
 // A State is the result of comparing one package.
 type State string
 
-// The states. A robot defers a release while a package is Missing or Unsuitable.
+// The states. A robot defers a release while a package is Missing, Unsuitable or Outdated.
 const (
 	Installed  State = "installed"  // in the tested version, if that is known
 	Different  State = "different"  // installed in another version
@@ -53,6 +72,7 @@ const (
 	Absent     State = "absent"     // optional, and not installed
 	Missing    State = "missing"
 	Unsuitable State = "unsuitable" // its version violates a constraint
+	Outdated   State = "outdated"   // a library that lacks a symbol version
 )
 
 // A Status compares one package of a release with a machine.
@@ -61,11 +81,13 @@ type Status struct {
 	State     State  `json:"state"`
 	Installed string `json:"installed,omitempty"`
 	Tested    string `json:"tested,omitempty"`
-	// Needs is the missing library or the violated constraint.
+	// Needs is the missing library or symbol version, or the violated constraint.
 	Needs string `json:"needs,omitempty"`
 	// Install holds the arguments with which "apt install" removes the problem. It is empty if the package is
 	// unknown, or the machine has no dpkg.
 	Install []string `json:"install,omitempty"`
+	// Unavailable means that the machine's package lists have no suitable version.
+	Unavailable bool `json:"unavailable,omitempty"`
 }
 
 // A Comparison compares all packages of a release with a machine.
@@ -74,12 +96,13 @@ type Comparison struct {
 	Packages []Status `json:"packages"`
 }
 
-// Compare returns the status of each package of r on the machine s.
+// Compare returns the status of each package of r on the machine s, followed by its outdated libraries.
 func Compare(r Record, s System) Comparison {
 	c := Comparison{Dpkg: s.Dpkg, Packages: []Status{}}
 	for i := range r.Packages {
 		c.Packages = append(c.Packages, r.Packages[i].compare(&s))
 	}
+	c.Packages = append(c.Packages, compareSymbols(&r, &s)...)
 	return c
 }
 
@@ -90,7 +113,7 @@ func (p *Package) compare(s *System) Status {
 	violated := slices.IndexFunc(p.Constraints, func(c Constraint) bool { return !c.Allows(version) })
 	switch {
 	case installed && violated >= 0:
-		out.State, out.Needs, out.Install = Unsuitable, p.Constraints[violated].String(), p.remedy(p.Constraints[violated])
+		out.State, out.Needs, out.Install = Unsuitable, p.Constraints[violated].String(), p.remedy(s)
 	case lacking >= 0 || s.Dpkg && !installed && (p.declared() || len(p.Libraries) == 0):
 		if out.State = Absent; p.Optional {
 			break
@@ -100,8 +123,8 @@ func (p *Package) compare(s *System) Status {
 		}
 		if installed {
 			out.Install = []string{"--reinstall", p.Name}
-		} else if s.Dpkg && p.Name != "" {
-			out.Install = []string{p.Name}
+		} else if s.Dpkg {
+			out.Install = p.remedy(s)
 		}
 	case installed && version != "" && p.Version != "" && !(Constraint{"=", p.Version}).Allows(version):
 		out.State = Different
@@ -114,30 +137,24 @@ func (p *Package) compare(s *System) Status {
 	default:
 		out.State = Found
 	}
+	out.Unavailable = out.Blocks() && out.Install == nil && p.Name != "" && len(s.Offers) > 0
 	return out
 }
 
-// remedy returns the arguments of "apt install" for a violated constraint. The newest version suits only
-// lower bounds.
-func (p *Package) remedy(violated Constraint) []string {
-	if !slices.ContainsFunc(p.Constraints, func(c Constraint) bool { return c.Relation[0] != '>' }) {
-		return []string{p.Name}
-	}
-	version := "VERSION"
-	if !slices.ContainsFunc(p.Constraints, func(c Constraint) bool { return !c.Allows(p.Version) }) {
-		version = p.Version
-	} else if strings.HasSuffix(violated.Relation, "=") {
-		version = violated.Version
-	}
-	return []string{"--allow-downgrades", p.Name + "=" + version}
-}
-
 // Blocks reports whether a robot defers the release because of this package.
-func (s Status) Blocks() bool { return s.State == Missing || s.State == Unsuitable }
+func (s Status) Blocks() bool {
+	return s.State == Missing || s.State == Unsuitable || s.State == Outdated
+}
 
 // String describes a difference, as in "libproj25 9.1.1, tested with 9.3.0". It returns "" if there is none.
 func (s Status) String() string {
+	if s.Unavailable {
+		s.Unavailable = false
+		return s.String() + " (not in apt's package lists)"
+	}
 	switch s.State {
+	case Outdated:
+		return fmt.Sprintf("%s lacks %s (the release was built on a newer system)", s.Name, s.Needs)
 	case Different:
 		return fmt.Sprintf("%s %s, tested with %s", s.Name, s.Installed, s.Tested)
 	case Unpackaged:
@@ -164,7 +181,7 @@ func (c Comparison) Differences() (out []string) {
 			out = append(out, text)
 		}
 	}
-	if !c.Dpkg {
+	if !c.Dpkg && len(c.Packages) > 0 {
 		out = append(out, NoDpkg)
 	}
 	return out

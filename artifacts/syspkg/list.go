@@ -3,9 +3,12 @@ package syspkg
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/human"
 )
 
 // QueryFormat makes "dpkg-query --show" print what ParseList reads from a status file.
@@ -17,7 +20,7 @@ var ErrNoPackages = errors.New("it lists no installed package")
 // ParseList returns the versions of the installed packages, as in System.Versions. It reads the output of
 // "dpkg-query -W" or "dpkg -l", or dpkg's status file.
 func ParseList(text string) (versions map[string]string, err error) {
-	text = strings.ReplaceAll(strings.TrimPrefix(text, "\ufeff"), "\r\n", "\n")
+	text = normalize(text)
 	if strings.HasPrefix(strings.TrimSpace(text), "Package:") {
 		versions = parseStatus(text)
 	} else if versions, err = parseTable(text); err != nil {
@@ -27,6 +30,13 @@ func ParseList(text string) (versions map[string]string, err error) {
 		return nil, ErrNoPackages
 	}
 	return versions, nil
+}
+
+var colour = regexp.MustCompile("\x1b\\[[0-9;]*[mK]")
+
+// normalize undoes what terminals and Windows do to a saved list.
+func normalize(text string) string {
+	return strings.ReplaceAll(colour.ReplaceAllString(string(human.Text([]byte(text))), ""), "\r\n", "\n")
 }
 
 // statusColumn matches the first column of "dpkg -l". Its second letter is the package's state.
@@ -55,19 +65,27 @@ func parseTable(text string) (map[string]string, error) {
 	return versions, nil
 }
 
+// installedStanzas yields the fields of each installed package in a status file.
+func installedStanzas(text string) iter.Seq[map[string]string] {
+	return func(yield func(map[string]string) bool) {
+		for stanza := range strings.SplitSeq(text, "\n\n") {
+			field := map[string]string{}
+			for line := range strings.Lines(stanza) {
+				key, value, _ := strings.Cut(line, ":")
+				field[key] = strings.TrimSpace(value)
+			}
+			state := field["Status"][strings.LastIndexByte(field["Status"], ' ')+1:]
+			if (state == "installed" || strings.HasPrefix(state, "triggers-")) && ValidName(field["Package"]) && !yield(field) {
+				return
+			}
+		}
+	}
+}
+
 // parseStatus leaves out invalid names and versions, which dpkg tolerates.
 func parseStatus(text string) map[string]string {
 	versions := map[string]string{}
-	for stanza := range strings.SplitSeq(text, "\n\n") {
-		field := map[string]string{}
-		for line := range strings.Lines(stanza) {
-			key, value, _ := strings.Cut(line, ":")
-			field[key] = strings.TrimSpace(value)
-		}
-		state := field["Status"][strings.LastIndexByte(field["Status"], ' ')+1:]
-		if state != "installed" && !strings.HasPrefix(state, "triggers-") || !ValidName(field["Package"]) {
-			continue
-		}
+	for field := range installedStanzas(text) {
 		if versions[field["Package"]] = field["Version"]; CheckVersion(field["Version"]) != nil {
 			versions[field["Package"]] = ""
 		}

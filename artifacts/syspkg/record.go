@@ -35,7 +35,17 @@ type Record struct {
 	Dirs []string `json:"dirs,omitempty"`
 	// OptionalNames are the patterns from the release's settings that have made packages optional.
 	OptionalNames []string `json:"optional_names,omitempty"`
+	// Release is the VERSION_ID of Distribution, such as "12". It may be empty.
+	Release string `json:"release,omitempty"`
+	// Platform is that of the image's ELF files, such as "linux/arm64". A robot of another platform looks for
+	// libraries only by name, and ignores Symbols.
+	Platform string `json:"platform,omitempty"`
+	// Symbols are sorted, and include those of the C and C++ runtime, which Packages omits.
+	Symbols []SymbolVersion `json:"symbols,omitempty"`
 }
+
+// IsEmpty reports whether a robot has nothing to check.
+func (r *Record) IsEmpty() bool { return len(r.Packages)+len(r.Symbols) == 0 }
 
 // A Package is a Debian package, or a single library whose package is unknown.
 type Package struct {
@@ -51,6 +61,8 @@ type Package struct {
 	Listed bool `json:"listed,omitempty"`
 	// Optional means that a robot need not have the package.
 	Optional bool `json:"optional,omitempty"`
+	// Source is the source package, as in System.Sources. It is empty if that is unknown.
+	Source string `json:"source,omitempty"`
 }
 
 // Label returns the name of the package, or else that of its library.
@@ -117,6 +129,9 @@ func (r *Record) Check() error {
 	if len(r.Packages) > MaxPackages {
 		return fmt.Errorf("%d packages, the limit is %d", len(r.Packages), MaxPackages)
 	}
+	if !allValid(r.Symbols) {
+		return errors.New("invalid symbol version")
+	}
 	for i := range r.Packages {
 		if err := r.Packages[i].check(); err != nil {
 			return fmt.Errorf("package %q: %w", r.Packages[i].Name, err)
@@ -127,7 +142,7 @@ func (r *Record) Check() error {
 
 func (p *Package) check() (err error) {
 	switch {
-	case p.Name == "" && (len(p.Libraries) != 1 || p.declared()), p.Name != "" && !ValidName(p.Name):
+	case p.Name == "" && (len(p.Libraries) != 1 || p.declared()), p.Name != "" && !ValidName(p.Name), p.Source != "" && !validSource(p.Source):
 		return errors.New("invalid name")
 	case slices.ContainsFunc(p.Libraries, func(l string) bool { return !ValidLibrary(l) }):
 		return errors.New("invalid name of a library")

@@ -117,6 +117,13 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 				}
 			}
 			out.Faults, out.Warnings = append(out.Faults, found.Faults...), append(out.Warnings, found.Odd...)
+			if v.Driver == bundle.DefaultDriver {
+				paths, err := found.BuildPaths(ctx, all)
+				if err != nil {
+					return nil, fmt.Errorf("search %s for its build path: %w", v.Path, err)
+				}
+				out.Warnings = append(out.Warnings, paths...)
+			}
 			if manifest.FormatOf(found.Entries) > manifest.Format {
 				out.NewFormat = append(out.NewFormat, v.Path)
 			}
@@ -149,7 +156,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 		out.scanned[v.Name] = scanImage(found, v)
 		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
 		out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
-		v.Run = wrapForColcon(found, v.Run)
+		v.Run = wrapForWorkspace(found, v.Run)
 	}
 	return out, nil
 }

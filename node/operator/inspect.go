@@ -63,7 +63,7 @@ func inspectCommand(ctx context.Context, found *bundle.Found, v *bundle.VariantS
 		}
 		system = append(system, w)
 	}
-	return append(odd, found.Activates(v.Run)...), system
+	return slices.Concat(odd, found.Activates(v.Run), inspectCatkin(found, v.Run)), system
 }
 
 // findByBaseName returns the path of the least deeply nested file with this name, or "" if the
@@ -76,23 +76,6 @@ func findByBaseName(found *bundle.Found, name string) (at string) {
 		}
 	}
 	return at
-}
-
-// colconMark is a file that colcon writes into the install tree of every workspace.
-const colconMark = ".colcon_install_layout"
-
-// wrapForColcon wraps run in a shell that first sources setup.sh, if the image is a colcon
-// workspace. It overrides the prefix, because setup.sh contains the build path, which differs from
-// the path on robots.
-func wrapForColcon(found *bundle.Found, run []string) []string {
-	has := func(name string) bool {
-		e := found.File(name)
-		return e != nil && e.Kind == manifest.File
-	}
-	if !has(colconMark) || !has("setup.sh") || len(run) == 0 || has(run[0]) && run[0] == "run" { // a "run" script sets up its own environment
-		return run
-	}
-	return append([]string{"sh", "-c", `COLCON_CURRENT_PREFIX="$STARLING_SLOT"; . "$STARLING_SLOT/setup.sh" && exec "$@"`, "setup.sh"}, run...)
 }
 
 // maxImageDocument limits how much of a container image's manifest or configuration is read.
@@ -223,18 +206,19 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 			needs = append(needs, bundle.Warning{Name: found.Name(command), What: "needs the interpreter " + strconv.Quote(by) + " on the robot", Advice: "make sure that it is installed on all robots; on this machine it is " + at})
 		}
 	}
-	own, others := found.Libraries(command)
+	linkage := found.Linkage(command, platform)
+	own, others := linkage.Program, linkage.Others
 	if len(own)+len(others) == 0 {
 		return fails, needs
 	}
-	native, query := program.Platform == "" || program.RunsOn(here), syspkg.Record{Dirs: found.LibraryDirs()}
+	native, query := program.Platform == "" || program.RunsOn(here), syspkg.Record{Dirs: found.LibraryDirs(), Platform: linkage.Platform}
 	var wanted []string
 	for _, l := range slices.Concat(own, others) {
 		if native { // otherwise this machine's libraries are for another platform
 			wanted = append(wanted, l.Name)
 		}
 	}
-	installed := hostpkg.FindLibraries(ctx, wanted, query.Dirs)
+	installed := hostpkg.FindLibraries(ctx, wanted, query.Dirs, query.Platform)
 	var names []string
 	by := ""
 	for _, l := range own {
@@ -245,7 +229,7 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 				beside = path.Dir(l.At)
 			}
 			fails = append(fails, bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s, but cannot find the copy at %s in the image", l.Name, l.At), Fails: true,
-				Advice: fmt.Sprintf("link it with -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
+				Advice: fmt.Sprintf("link the program with -Wl,--disable-new-dtags -Wl,-rpath,'$ORIGIN/%s', or start it from a script that sets LD_LIBRARY_PATH=\"$STARLING_SLOT/%s\"", beside, path.Dir(l.At))})
 		case native && installed[l.Name] == "":
 			fails = append(fails, absentLibrary(l))
 		default:

@@ -76,7 +76,7 @@ func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, sta
 			if star != "" {
 				q.Record, err = recordIn(star, variant.Manifest)
 			}
-			if err == nil && len(q.Robots) > 0 && (star == "" || len(q.Record.Packages) > 0) {
+			if err == nil && len(q.Robots) > 0 && (star == "" || !q.Record.IsEmpty()) {
 				responses[i], err = v.Client.QueryPackages(ctx, q)
 			}
 			return err
@@ -84,7 +84,7 @@ func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, sta
 	}
 	s.problem = g.Wait()
 	for i, a := range responses {
-		if a != nil && len(a.Record.Packages) > 0 {
+		if a != nil && !a.Record.IsEmpty() {
 			s.add(v.Roster, requests[i].Robots, a)
 		}
 	}
@@ -111,6 +111,9 @@ func (s *packageSurvey) add(roster *member.Roster, robots []member.ID, a *node.P
 	for _, id := range robots {
 		index := int(roster.ByID(id).Index)
 		system, responded := a.Robots[id]
+		if len(a.Record.Packages)+len(system.Undefined) == 0 {
+			continue // the image needs only the runtime libraries, which have no tested version
+		}
 		if !responded {
 			s.silent = s.silent.With(index)
 			continue
@@ -165,7 +168,7 @@ func (s *packageSurvey) warnings(roster *member.Roster, p *rollout.Preview) (out
 		if g.Defers {
 			remedy := "run there: " + g.Command
 			if g.Command == "" {
-				remedy = "install the libraries there"
+				remedy = "install the libraries there, or build the release on that distribution"
 			}
 			out = append(out, fmt.Sprintf("the release will be deferred by %s; %s", g, remedy))
 			continue

@@ -24,6 +24,8 @@ type Reference struct {
 	Inspect func(context.Context, syspkg.Record) (syspkg.System, error)
 	// None records only the packages that the release's settings list.
 	None bool
+	// Sources may accompany Versions; see [syspkg.ParseSources].
+	Sources map[string]string
 }
 
 // A scannedImage holds what a variant's image needs from the system.
@@ -38,8 +40,8 @@ func scanImage(found *bundle.Found, v *bundle.VariantSpec) scannedImage {
 	if len(v.Run) > 0 {
 		command = v.Run[0]
 	}
-	own, others := found.Libraries(command)
-	return scannedImage{packagescan.Scan(found, v, own, others), own, !found.LinksOn(runtime.GOOS + "/" + runtime.GOARCH)}
+	l := found.Linkage(command, v.Robots()[member.PlatformLabel])
+	return scannedImage{packagescan.Scan(found, v, l), l.Program, !found.LinksOn(runtime.GOOS + "/" + runtime.GOARCH)}
 }
 
 // RecordPackages completes [bundle.VariantSpec.Packages] in the spec that was inspected, and adds its
@@ -72,7 +74,8 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 	system, source := syspkg.System{}, packagescan.Local
 	switch {
 	case reference.Versions != nil:
-		system, source = syspkg.System{Dpkg: true, Versions: reference.Versions}, packagescan.List
+		system, source = syspkg.System{Dpkg: true, Versions: reference.Versions, Sources: reference.Sources}, packagescan.List
+		system.Distribution, system.Release = syspkg.DistributionOf(system.Versions)
 	case reference.Inspect != nil:
 		source = packagescan.Robot
 		system, err = reference.Inspect(ctx, image.uses.Query())
@@ -82,7 +85,7 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 	if err != nil {
 		return err
 	}
-	if !system.Dpkg && !reference.None {
+	if !system.Dpkg && !reference.None && (image.uses.NeedsPackages() || len(listed.Packages) > 0) {
 		in.Warnings = append(in.Warnings, bundle.Warning{Name: v.Path, What: "needs system packages, but their versions are not recorded, because the reference machine has another platform or no dpkg",
 			Advice: "name the machine on which the release was tested: --packages-from ROBOT, or a file with its output of \"dpkg -l\""})
 	}
@@ -93,7 +96,7 @@ func (in *Inspection) recordVariant(ctx context.Context, v *bundle.VariantSpec, 
 	}
 	result := image.uses.Resolve(v.Path, listed, system, source)
 	in.Warnings, in.SystemNeeds = append(in.Warnings, result.Warnings...), append(in.SystemNeeds, result.Notes...)
-	if v.Packages = nil; len(result.Record.Packages) == 0 {
+	if v.Packages = nil; result.Record.IsEmpty() {
 		return nil
 	}
 	var versions []string

@@ -41,7 +41,7 @@ type Record struct {
 // A File is one lock file.
 type File struct {
 	Path   string          `json:"path"` // slash-separated, relative to the project root
-	Kind   string          `json:"kind"` // "go", "cargo", "pip" or "npm"
+	Kind   string          `json:"kind"` // "go", "cargo", "pip", "npm" or "conda"
 	SHA256 manifest.Digest `json:"sha256"`
 	// Packages maps each dependency to its sorted versions. A build may use several versions of
 	// one.
@@ -97,6 +97,10 @@ func readerOf(path string) (reader, bool) {
 // File.Error.
 func Read(path, name string) File {
 	f := File{Path: Sanitize(filepath.ToSlash(name)), Packages: map[string][]string{}}
+	if filepath.Base(path) == condaMeta {
+		readConda(&f, path)
+		return f
+	}
 	r, ok := readerOf(path)
 	if !ok {
 		f.Error = "unsupported lockfile: expected one of " + strings.Join(Names(), ", ")

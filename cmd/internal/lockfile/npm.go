@@ -15,12 +15,13 @@ import (
 // An npmPackage is an entry of "packages" in lockfileVersion 2 and later.
 type npmPackage struct {
 	Name, Version, Resolved string // Name is set only for an aliased package
-	Link                    bool
+	Link, Optional          bool
 }
 
 // An npmDependency is a node of the "dependencies" tree in lockfileVersion 1.
 type npmDependency struct {
 	Version      string
+	Optional     bool
 	Dependencies map[string]npmDependency
 }
 
@@ -50,19 +51,30 @@ func readNPM(f *File, _ string, text []byte) error {
 	case doc.LockfileVersion == nil && doc.Packages == nil && doc.Dependencies == nil:
 		return errors.New("the file has no lockfileVersion and no packages")
 	case doc.Packages == nil:
-		return f.addTree(doc.Dependencies)
+		f.addTree(doc.Dependencies)
 	}
 	const modules = "node_modules/"
 	for _, at := range slices.Sorted(maps.Keys(doc.Packages)) {
 		p, i := doc.Packages[at], strings.LastIndex(at, modules)
 		if i >= 0 && !p.Link { // skip the project's own packages
-			err = cmp.Or(err, f.pin(cmp.Or(p.Name, at[i+len(modules):]), atCommit(p.Version, p.Resolved)))
+			f.addNPM(cmp.Or(p.Name, at[i+len(modules):]), atCommit(p.Version, p.Resolved), p.Optional)
 		}
 	}
-	return err
+	return nil
 }
 
-func (f *File) addTree(tree map[string]npmDependency) (err error) {
+// addNPM accepts an empty version. npm omits that of a private package, and of an optional one that it has
+// not installed.
+func (f *File) addNPM(name, version string, optional bool) {
+	if version != "" {
+		f.add(name, version)
+	} else if !optional {
+		f.add(name, "*")
+		f.Unpinned = insertSorted(f.Unpinned, Sanitize(name))
+	}
+}
+
+func (f *File) addTree(tree map[string]npmDependency) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		d := tree[name]
 		alias, aliased := strings.CutPrefix(d.Version, "npm:")
@@ -74,9 +86,8 @@ func (f *File) addTree(tree map[string]npmDependency) (err error) {
 			address, _, _ := strings.Cut(d.Version, "?")
 			f.add(name, cmp.Or(atCommit("", d.Version), path.Base(address)))
 		default:
-			err = cmp.Or(err, f.pin(name, d.Version))
+			f.addNPM(name, d.Version, d.Optional)
 		}
-		err = cmp.Or(err, f.addTree(d.Dependencies))
+		f.addTree(d.Dependencies)
 	}
-	return err
 }

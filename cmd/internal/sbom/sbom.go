@@ -39,7 +39,7 @@ type Document struct {
 }
 
 // purlTypes maps the kinds of lock files to the types of package URLs.
-var purlTypes = map[string]string{"go": packageurl.TypeGolang, "cargo": packageurl.TypeCargo, "pip": packageurl.TypePyPi, "npm": packageurl.TypeNPM}
+var purlTypes = map[string]string{"go": packageurl.TypeGolang, "cargo": packageurl.TypeCargo, "pip": packageurl.TypePyPi, "npm": packageurl.TypeNPM, "conda": packageurl.TypeConda}
 
 // New returns the SBOM of rel. records has an element for each variant of rel, in the same order.
 func New(rel *manifest.Release, records []Records) (*Document, error) {
@@ -94,6 +94,9 @@ func (r Records) gaps(rel *manifest.Release, v manifest.Variant) (out []string) 
 	if len(r.Locks) == 0 && len(r.System.Packages) == 0 {
 		out = append(out, name+" records no lockfiles and no system packages, so the SBOM lists no dependencies for it; to record a lockfile, build with --lockfile FILE")
 	}
+	if slices.ContainsFunc(r.System.Packages, func(p syspkg.Package) bool { return p.Version != "" && (p.Source == "" || r.System.Release == "") }) {
+		out = append(out, name+" does not record the distribution or the sources of its system packages, so scanners may skip them; build with --packages-from ROBOT, or with that machine's file /var/lib/dpkg/status")
+	}
 	if v.Driver == manifest.ContainerDriver || v.Driver == manifest.ComposeDriver {
 		out = append(out, name+" runs in containers, and the SBOM does not list the packages of their base images")
 	}
@@ -128,11 +131,11 @@ func (all packages) add(r Records, variant string) (refs []string) {
 			addProperty(c, "lockfile", f.Path)
 		}
 	}
+	if s := r.System; s.Distribution != "" && s.Release != "" {
+		component("os:"+s.Distribution+"-"+s.Release, s.Distribution, s.Release, "").Type = cdx.ComponentTypeOS
+	}
 	for _, p := range r.System.Packages {
-		purl := "" // the URL of a Debian package must name the distribution
-		if p.Name != "" && r.System.Distribution != "" {
-			purl = packageurl.NewPackageURL(packageurl.TypeDebian, r.System.Distribution, p.Name, p.Version, nil, "").ToString()
-		}
+		purl := systemURL(r.System, p)
 		c := component(cmp.Or(purl, strings.TrimSpace("system:"+p.Label()+" "+p.Version)), p.Label(), p.Version, purl)
 		c.Description = "Provided by the robot's system, and not part of the release."
 		if p.Version != "" {
@@ -142,6 +145,10 @@ func (all packages) add(r Records, variant string) (refs []string) {
 			c.Scope = cdx.ScopeRequired
 		}
 		addProperty(c, "provided-by", "system")
+		if name, version, _ := strings.Cut(p.Source, "@"); name != "" { // Trivy ignores the qualifier upstream
+			addNamed(c, "aquasecurity:trivy:SrcName", name)
+			addNamed(c, "aquasecurity:trivy:SrcVersion", cmp.Or(version, p.Version))
+		}
 		for _, library := range p.Libraries {
 			addProperty(c, "library", library)
 		}
@@ -153,9 +160,27 @@ func (all packages) add(r Records, variant string) (refs []string) {
 	return slices.Compact(refs)
 }
 
+// systemURL returns the URL of a Debian package, or "" if its distribution is unknown. Scanners look up
+// vulnerabilities by the distribution's release and the source package.
+func systemURL(r syspkg.Record, p syspkg.Package) string {
+	if p.Name == "" || r.Distribution == "" {
+		return ""
+	}
+	var qualifiers packageurl.Qualifiers
+	if r.Release != "" {
+		qualifiers = append(qualifiers, packageurl.Qualifier{Key: "distro", Value: r.Distribution + "-" + r.Release})
+	}
+	if p.Source != "" && p.Source != p.Name {
+		qualifiers = append(qualifiers, packageurl.Qualifier{Key: "upstream", Value: p.Source})
+	}
+	return packageurl.NewPackageURL(packageurl.TypeDebian, r.Distribution, p.Name, p.Version, qualifiers, "").ToString()
+}
+
 // addProperty adds the property "starling:name" to c, unless the value is empty or already present.
-func addProperty(c *cdx.Component, name, value string) {
-	p, list := cdx.Property{Name: "starling:" + name, Value: value}, cmp.Or(c.Properties, &[]cdx.Property{})
+func addProperty(c *cdx.Component, name, value string) { addNamed(c, "starling:"+name, value) }
+
+func addNamed(c *cdx.Component, name, value string) {
+	p, list := cdx.Property{Name: name, Value: value}, cmp.Or(c.Properties, &[]cdx.Property{})
 	if value != "" && !slices.Contains(*list, p) {
 		c.Properties, *list = list, append(*list, p)
 	}

@@ -60,7 +60,7 @@ type Flags struct {
 func (o *Flags) DefineImageFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.variants, "variant", nil, "add a variant for robots with matching labels, as `NAME=PATH[,LABEL=VALUE…][,driver=D]`, such as mk1=./arm,model=mk1,platform=linux/arm64 (can be repeated)")
-	f.StringVar(&o.run, "run", "", "shell `command` that starts the program in the release's directory; a colcon workspace is set up automatically (default ./run, if it exists)")
+	f.StringVar(&o.run, "run", "", "shell `command` that starts the program in the release's directory; a colcon or catkin workspace is set up automatically (default ./run, if it exists)")
 	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "driver that installs the release, such as container (run by podman or docker), compose, or data (files without a program)")
 	f.StringVar(&o.settings, "settings", "", "read the program's probes, limits and environment from `FILE.yaml` (default "+operator.SettingsFiles[0]+" in PATH, or next to the compose file)")
 	f.StringArrayVar(&o.packagesFrom, "packages-from", nil, "record the versions of system packages from `[VARIANT=]SOURCE`: a robot, a file with the output of \"dpkg -l\", or \"none\" (can be repeated; default this machine)")

@@ -57,6 +57,7 @@ func (o *Flags) reference(ctx context.Context, c *cli.Env, source string) (r ope
 		data, err := bounded.ReadFile(source, "a list of packages", maxPackageList)
 		if err == nil {
 			r.Versions, err = syspkg.ParseList(string(data))
+			r.Sources = syspkg.ParseSources(string(data))
 		}
 		return r, err
 	}

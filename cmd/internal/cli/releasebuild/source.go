@@ -138,6 +138,11 @@ func (o *Flags) lockFiles(spec *bundle.Spec, paths []string) (out []lockfile.Fil
 				top = here
 			}
 		}
+		for _, records := range lockfile.FindConda(path) {
+			if !seen[records] {
+				out, seen[records] = append(out, lockfile.Read(records, relativeName(top, records))), true
+			}
+		}
 		for dir := path; !seen[dir]; dir = filepath.Dir(dir) {
 			for _, file := range lockfile.Find(dir) {
 				out = append(out, lockfile.Read(file, relativeName(top, file)))

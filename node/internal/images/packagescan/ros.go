@@ -115,7 +115,7 @@ func (w *workspace) resolve(all packageSet, installed map[string]string, out *Re
 	var unknown []string
 	for _, d := range w.dependencies {
 		name := w.packageOf(d.Key, installed)
-		for _, other := range []string{debianName(d.Key), "lib" + debianName(d.Key) + "-dev"} {
+		for _, other := range []string{debianName(d.Key), "python3-" + debianName(d.Key), "lib" + debianName(d.Key) + "-dev"} {
 			if _, ok := installed[other]; ok {
 				name = cmp.Or(name, other)
 			}

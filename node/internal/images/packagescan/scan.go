@@ -24,14 +24,15 @@ type Uses struct {
 	libraries map[string]bool
 	dirs      []string
 	ros       workspace
+	linkage   bundle.Linkage
 }
 
-// Scan reads the ROS packages of a variant's image. own and others are the results of found.Libraries.
-func Scan(found *bundle.Found, v *bundle.VariantSpec, own, others []bundle.Library) Uses {
-	u := Uses{libraries: map[string]bool{}, ros: readWorkspace(found)}
-	for i, l := range slices.Concat(own, others) {
+// Scan reads the ROS packages of a variant's image.
+func Scan(found *bundle.Found, v *bundle.VariantSpec, linkage bundle.Linkage) Uses {
+	u := Uses{libraries: map[string]bool{}, ros: readWorkspace(found), linkage: linkage}
+	for i, l := range slices.Concat(linkage.Program, linkage.Others) {
 		if l.At == "" && syspkg.ValidLibrary(l.Name) {
-			u.libraries[l.Name] = i < len(own)
+			u.libraries[l.Name] = i < len(linkage.Program)
 		}
 	}
 	settings, _ := manifest.ParseSettings(v.Settings) // empty, or checked by the caller
@@ -41,11 +42,24 @@ func Scan(found *bundle.Found, v *bundle.VariantSpec, own, others []bundle.Libra
 }
 
 // IsZero reports whether the image needs nothing.
-func (u *Uses) IsZero() bool { return len(u.libraries)+len(u.ros.dependencies)+len(u.ros.unread) == 0 }
+func (u *Uses) IsZero() bool { return !u.NeedsPackages() && len(u.linkage.Symbols) == 0 }
+
+// NeedsPackages reports whether the image needs more than the C and C++ runtime.
+func (u *Uses) NeedsPackages() bool {
+	return len(u.libraries)+len(u.ros.dependencies)+len(u.ros.unread) > 0
+}
+
+// requiredSymbols omits the versions of optional libraries.
+func (u *Uses) requiredSymbols(r *syspkg.Record) []syspkg.SymbolVersion {
+	return slices.DeleteFunc(slices.Clone(u.linkage.Symbols), func(v syspkg.SymbolVersion) bool {
+		return matchesAny(r.OptionalNames, v.Library) ||
+			slices.ContainsFunc(r.Packages, func(p syspkg.Package) bool { return p.Optional && slices.Contains(p.Libraries, v.Library) })
+	})
+}
 
 // Query returns the record with which a reference machine is inspected.
 func (u *Uses) Query() syspkg.Record {
-	r := syspkg.Record{Format: syspkg.Format, Dirs: u.dirs}
+	r := syspkg.Record{Format: syspkg.Format, Dirs: u.dirs, Platform: u.linkage.Platform, Symbols: u.linkage.Symbols}
 	for _, name := range slices.Sorted(maps.Keys(u.libraries)) {
 		r.Packages = append(r.Packages, syspkg.Package{Libraries: []string{name}})
 	}
@@ -71,7 +85,7 @@ const (
 
 // Resolve adds the packages of the image to those that the release's settings list.
 func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.System, source Source) Result {
-	out := Result{Record: syspkg.Record{Distribution: reference.Distribution, OptionalNames: listed.OptionalNames}, Warnings: u.ros.unread}
+	out := Result{Record: syspkg.Record{OptionalNames: listed.OptionalNames}, Warnings: u.ros.unread}
 	all := packageSet{}
 	for _, p := range listed.Packages {
 		if p.Listed {
@@ -96,8 +110,8 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 		// If the reference machine lacks the library of another file, the tested program has not loaded that file.
 		all.add(syspkg.Package{Name: owner, Libraries: []string{name}, Optional: !u.libraries[name] && owner == "" && dir == ""})
 	}
-	if len(u.libraries) > 0 {
-		out.Record.Dirs = dirs
+	if len(u.libraries)+len(u.linkage.Symbols) > 0 {
+		out.Record.Dirs, out.Record.Platform = dirs, u.linkage.Platform
 	}
 	if len(unmatched) > 0 {
 		out.Warnings = append(out.Warnings, bundle.Warning{Name: image, What: "links libraries whose packages the list does not reveal: " + human.JoinFirst(unmatched, 12, " "),
@@ -112,18 +126,32 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 	}
 	for _, label := range slices.Sorted(maps.Keys(all)) {
 		p := all[label]
-		p.Version = reference.Versions[p.Name]
+		if p.Version = reference.Versions[p.Name]; p.Version != "" && reference.Sources != nil {
+			p.Source = cmp.Or(reference.Sources[p.Name], p.Name)
+		}
 		p.Optional = p.Optional || matchesAny(listed.OptionalNames, append([]string{p.Name}, p.Libraries...)...)
 		out.Record.Packages = append(out.Record.Packages, p)
 	}
-	out.Warnings = append(out.Warnings, mistakes(image, out.Record, reference, source)...)
+	if len(all) > 0 {
+		out.Record.Distribution, out.Record.Release = reference.Distribution, reference.Release
+	}
+	out.Record.Symbols = u.requiredSymbols(&out.Record)
+	out.Warnings = append(out.Warnings, u.mistakes(image, out.Record, reference, source)...)
 	return out
 }
 
 // mistakes returns warnings about declarations that probably do not mean what their author intends.
-func mistakes(image string, r syspkg.Record, reference syspkg.System, source Source) (out []bundle.Warning) {
+func (u *Uses) mistakes(image string, r syspkg.Record, reference syspkg.System, source Source) (out []bundle.Warning) {
 	var names []string
+	for _, v := range u.linkage.Symbols {
+		names = append(names, v.Library)
+	}
 	for i, s := range syspkg.Compare(r, reference).Packages {
+		if s.State == syspkg.Outdated {
+			out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
+				Advice: "build it on the robots' distribution, for example in a container"})
+			continue
+		}
 		p := r.Packages[i]
 		names = slices.Concat(names, []string{p.Name}, p.Libraries)
 		if s.State == syspkg.Unsuitable || s.State == syspkg.Missing && (source == Robot || p.Listed && p.Version == "") {

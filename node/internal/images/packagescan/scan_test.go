@@ -21,7 +21,7 @@ func scanFiles(t *testing.T, files map[string]string) Uses {
 	defer trees.Close()
 	found, err := trees.Examine(dir, bundle.Reading{})
 	require.NoError(t, err)
-	return Scan(found, &bundle.VariantSpec{}, nil, nil)
+	return Scan(found, &bundle.VariantSpec{}, bundle.Linkage{})
 }
 
 func TestWorkspaceDependencies(t *testing.T) {

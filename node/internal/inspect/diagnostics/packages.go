@@ -17,11 +17,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
-const packagesFormat = 1
+const packagesFormat = 2
 
 // packagesProtocol queries a robot's system packages. Those of a robot that does not support it remain unknown.
 var packagesProtocol = rpc.Method[packagesRequest, packagesResponse]{
-	Name: "/starling/packages/1", Format: packagesFormat, MaxRequest: syspkg.MaxBytes + 256, MaxResponse: 1 << 20, Check: checkPackages,
+	Name: "/starling/packages/2", Format: packagesFormat, MaxRequest: syspkg.MaxBytes + 256, MaxResponse: 2 << 20, Check: checkPackages,
+	Fallback: &rpc.Method[packagesRequest, packagesResponse]{
+		Name: "/starling/packages/1", Format: 1, MaxRequest: syspkg.MaxBytes + 256, MaxResponse: 1 << 20, Check: checkPackages,
+	},
 }
 
 type packagesRequest struct {
@@ -68,9 +71,11 @@ func NewPackages(ip *Inspector, cache *inventory.Cache) *Packages { return &Pack
 
 // PackagesProtocols lists the protocols that p serves.
 func PackagesProtocols(p *Packages) []rpc.Protocol {
-	serve := packagesProtocol.Serve(p.handle)
-	serve.Handler = new(rpc.Slots).Serialize(serve.Handler)
-	return []rpc.Protocol{serve}
+	all, slots := []rpc.Protocol{packagesProtocol.Serve(p.handle), packagesProtocol.Fallback.Serve(p.handleFormat1)}, new(rpc.Slots)
+	for i := range all {
+		all[i].Handler = slots.Serialize(all[i].Handler)
+	}
+	return all
 }
 
 // A PackagesRequest selects robots, and the packages and libraries that they report.
@@ -117,7 +122,7 @@ func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResp
 	if out.Record, err = syspkg.Decode(record); err != nil {
 		return nil, err
 	}
-	request := packagesRequest{packagesFormat, q.Component, record, q.Reference}
+	request := packagesRequest{1, q.Component, record, q.Reference}
 	if q.Reference {
 		if len(robots) != 1 {
 			return nil, fmt.Errorf("%w: a reference is a single robot", model.ErrRequest)
@@ -182,7 +187,7 @@ func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	a, err := packagesProtocol.CallForUser(ctx, p.ip.RPC, v.Roster.ByID(id), packagesRequest{Format: packagesFormat})
+	a, err := packagesProtocol.CallForUser(ctx, p.ip.RPC, v.Roster.ByID(id), packagesRequest{Format: 1})
 	if err != nil {
 		return nil, err
 	}
@@ -192,7 +197,9 @@ func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error
 		if err != nil {
 			return nil, rpc.InvalidResponse(id, err)
 		}
-		out.Releases = append(out.Releases, ReleasePackages{r.Component, r.Version, syspkg.Compare(record, r.System)})
+		if c := syspkg.Compare(record, r.System); len(c.Packages) > 0 {
+			out.Releases = append(out.Releases, ReleasePackages{r.Component, r.Version, c})
+		}
 	}
 	return out, nil
 }
@@ -215,6 +222,22 @@ func (p *Packages) handle(ctx context.Context, peer envelope.Key, q *packagesReq
 		a.System, err = hostpkg.Inspect(ctx, record, q.Reference)
 	}
 	return a, err
+}
+
+// handleFormat1 omits the fields that older builds cannot decode.
+func (p *Packages) handleFormat1(ctx context.Context, peer envelope.Key, q *packagesRequest) (*packagesResponse, error) {
+	a, err := p.handle(ctx, peer, q)
+	if err != nil {
+		return nil, err
+	}
+	older := func(s syspkg.System) syspkg.System {
+		return syspkg.System{Dpkg: s.Dpkg, Distribution: s.Distribution, Versions: s.Versions, Libraries: s.Libraries, Owners: s.Owners}
+	}
+	a.Format, a.System = 1, older(a.System)
+	for i := range a.Releases {
+		a.Releases[i].System = older(a.Releases[i].System)
+	}
+	return a, nil
 }
 
 func (p *Packages) ownReleases(ctx context.Context) (*packagesResponse, error) {

@@ -21,9 +21,6 @@ import (
 // timeout limits one inspection.
 const timeout = time.Minute
 
-// DefaultDirs are the patterns of the directories that dynamic loaders search without being configured.
-var DefaultDirs = []string{"/usr/local/lib", "/lib/*-linux-*", "/usr/lib/*-linux-*", "/lib64", "/usr/lib64", "/lib", "/usr/lib"}
-
 // Inspect returns what this machine has of the packages and libraries in r. As a reference, it also returns
 // all other packages, and the owners of the libraries.
 func Inspect(ctx context.Context, r syspkg.Record, asReference bool) (s syspkg.System, err error) {
@@ -33,8 +30,17 @@ func Inspect(ctx context.Context, r syspkg.Record, asReference bool) (s syspkg.S
 	for _, p := range r.Packages {
 		names, libraries = append(names, p.Name), append(libraries, p.Libraries...)
 	}
-	s.Libraries = FindLibraries(ctx, libraries, r.Dirs)
-	list, err := dpkgQuery(ctx, "--show", "--showformat", syspkg.QueryFormat)
+	if r.Platform != thisPlatform {
+		r.Symbols = nil
+	}
+	all := slices.Clone(libraries)
+	for _, v := range r.Symbols {
+		all = append(all, v.Library)
+	}
+	s.Libraries = FindLibraries(ctx, slices.Compact(all), r.Dirs, r.Platform)
+	s.Undefined = undefinedSymbols(r.Symbols, s.Libraries)
+	maps.DeleteFunc(s.Libraries, func(name, _ string) bool { return !slices.Contains(libraries, name) })
+	list, err := dpkgQuery(ctx, "--show", "--showformat", strings.Replace(syspkg.QueryFormat, "Status:", `Source: ${Source}\nStatus:`, 1))
 	if err == nil {
 		s.Versions, err = syspkg.ParseList(list)
 	}
@@ -42,60 +48,34 @@ func Inspect(ctx context.Context, r syspkg.Record, asReference bool) (s syspkg.S
 		return s, ctx.Err()
 	}
 	if s.Dpkg = true; err == nil && asReference {
-		s.Distribution = distribution()
+		s.Distribution, s.Release, s.Sources = osRelease(distributionID), osRelease(releaseID), syspkg.ParseSources(list)
 		s.Owners, err = owners(ctx, s.Libraries)
 	} else {
 		maps.DeleteFunc(s.Versions, func(name, _ string) bool { return !slices.Contains(names, name) })
+		if slices.ContainsFunc(syspkg.Compare(r, s).Packages[:len(r.Packages)], syspkg.Status.Blocks) {
+			s.Offers = offers(ctx, r)
+		}
 	}
 	return s, err
 }
 
-// FindLibraries returns the directories of those libraries that this machine has. Like the loader, it tries
-// the patterns in dirs, LD_LIBRARY_PATH, the loader's cache, and the default directories.
-func FindLibraries(ctx context.Context, libraries, dirs []string) map[string]string {
-	found := map[string]string{}
-	if len(libraries) == 0 {
-		return found
+// offers returns System.Offers for the packages of r. Without apt, the result is empty.
+func offers(ctx context.Context, r syspkg.Record) map[string][]string {
+	names := []string{"dpkg"} // every package list has it
+	for i := range r.Packages {
+		names = append(names, r.Packages[i].Names()...)
 	}
-	first, cached, last := expand(slices.Concat(dirs, filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")))), loaderCache(ctx), expand(DefaultDirs)
-	for _, name := range libraries {
-		for _, dir := range slices.Concat(first, cached[name], last) {
-			if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
-				found[name] = dir
-				break
-			}
+	out, err := exec.CommandContext(ctx, "apt-cache", append([]string{"madison"}, names...)...).Output()
+	all := map[string][]string{}
+	for line := range strings.Lines(string(out)) { // " zlib1g | 1:1.3-1 | URL stable/main amd64 Packages"
+		if f := strings.Fields(line); len(f) > 4 && f[len(f)-1] == "Packages" && slices.Contains(names, f[0]) && syspkg.CheckVersion(f[2]) == nil {
+			all[f[0]] = append(all[f[0]], f[2])
 		}
 	}
-	return found
-}
-
-// expand returns the existing absolute paths that match the patterns.
-func expand(patterns []string) (dirs []string) {
-	for _, pattern := range patterns {
-		if matches, err := filepath.Glob(pattern); err == nil && filepath.IsAbs(pattern) {
-			dirs = append(dirs, matches...)
-		}
-	}
-	return dirs
-}
-
-// loaderCache returns the directories of each library in ld.so.cache. It is empty without glibc.
-func loaderCache(ctx context.Context) map[string][]string {
-	ldconfig, err := exec.LookPath("ldconfig")
-	if err != nil {
-		ldconfig = "/sbin/ldconfig" // /sbin is not in most users' PATH
-	}
-	out, err := exec.CommandContext(ctx, ldconfig, "-p").Output()
 	if err != nil {
 		return nil
 	}
-	dirs := map[string][]string{}
-	for line := range strings.Lines(string(out)) { // "	libssl.so.3 (libc6,x86-64) => /lib/x86_64-linux-gnu/libssl.so.3"
-		if _, at, ok := strings.Cut(strings.TrimSpace(line), " => "); ok {
-			dirs[filepath.Base(at)] = append(dirs[filepath.Base(at)], filepath.Dir(at))
-		}
-	}
-	return dirs
+	return all
 }
 
 // owners returns the package of each library that has one. libraries maps names to directories.
@@ -137,12 +117,15 @@ func dpkgQuery(ctx context.Context, args ...string) (string, error) {
 	return "", fmt.Errorf("cannot list the system packages: %w: %s", err, bytes.Join(bytes.Fields(exit.Stderr), []byte(" ")))
 }
 
-var distributionID = regexp.MustCompile(`(?m)^ID="?([a-z0-9][a-z0-9.-]+)"?$`)
+var (
+	distributionID = regexp.MustCompile(`(?m)^ID="?([a-z0-9][a-z0-9.-]+)"?$`)
+	releaseID      = regexp.MustCompile(`(?m)^VERSION_ID="?([a-z0-9._-]{1,32})"?$`)
+)
 
-// distribution returns "" if os-release is missing or has no usable ID.
-func distribution() string {
+// osRelease returns the value of a field in os-release, or "" if there is no usable one.
+func osRelease(field *regexp.Regexp) string {
 	data, err := os.ReadFile("/etc/os-release")
-	if m := distributionID.FindSubmatch(data); err == nil && m != nil {
+	if m := field.FindSubmatch(data); err == nil && m != nil {
 		return string(m[1])
 	}
 	return ""

@@ -41,7 +41,7 @@ func (p Packages) InSlots() (out []SlotPackages, err error) {
 		if err != nil {
 			return nil, err
 		}
-		if len(record.Packages) > 0 {
+		if !record.IsEmpty() {
 			out = append(out, SlotPackages{content.Release, record})
 		}
 	}
@@ -79,7 +79,7 @@ func (p Packages) check(ctx context.Context, slot update.Slot, release manifest.
 		return nil
 	}
 	record, err := bundle.Packages(img)
-	if err != nil || len(record.Packages) == 0 {
+	if err != nil || record.IsEmpty() {
 		return err
 	}
 	system, err := p.Inspect(ctx, record, release.Digest, false)
