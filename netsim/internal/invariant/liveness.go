@@ -285,6 +285,12 @@ func (c *Checker) formerAdversaries(e *order.Electorate) (list []*Machine) {
 // a quorum of the voters.
 func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limits) []finding {
 	seats := c.connectedVoters(&o.Electorate)
+	if c.cfg.MaySplit { // members-agree limits how long a voter follows another history
+		seats = slices.DeleteFunc(seats, func(m *Machine) bool {
+			v := m.View()
+			return v == nil || v.Order == nil || v.Order.Generation != o.Generation || !v.Electorate.Has(v.Self)
+		})
+	}
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
 	for _, m := range slices.Concat(seats, c.formerAdversaries(&o.Electorate)) {
 		if l := m.Node(); l != nil {
