@@ -46,7 +46,8 @@ func (rs *Service) Send(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(rpc.MaxPushes)
 	metered, isMetered := &meteredSender{rs: rs}, false
-	var batch [][]byte // the reports of this round, if isMetered
+	var informed []envelope.Key // the recipients of the last round
+	var batch [][]byte          // the reports of this round, if isMetered
 	send := func(report func() (*member.Health, component.Snapshot)) {
 		sequence = max(sequence, rs.newerReport.Load()) + 1
 		rs.Sequence.Store(sequence) // before the report is built; see order.Armed.Sequence
@@ -86,7 +87,8 @@ func (rs *Service) Send(ctx context.Context) error {
 					tick.Reset(min(wait, rs.Cluster.Timing.Report))
 					continue
 				}
-			} else if repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(v) {
+			} else if repeats < 0 && time.Since(lastSent) < rs.Cluster.Timing.IdleReport-rs.Cluster.Timing.Report && rs.isIdle(v) &&
+				!slices.ContainsFunc(rs.directRecipients(v), func(k envelope.Key) bool { return !slices.Contains(informed, k) }) {
 				continue
 			}
 		case sealed := <-rs.failures:
@@ -96,7 +98,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		round, lastSent = round+1, time.Now()
 		rs.rotateRecipient(round)
 		v := rs.Cluster.View()
-		isMetered, batch = metered.applies(v), nil
+		isMetered, batch, informed = metered.applies(v), nil, rs.directRecipients(v)
 		grantor, switching := rs.grantor.Load(), rs.isSwitching()
 		for _, r := range rs.Programs.Visible() {
 			send(r.Report)
@@ -117,6 +119,15 @@ func (rs *Service) Send(ctx context.Context) error {
 			return g.Wait()
 		}
 	}
+}
+
+// directRecipients returns the members that get every report from this robot. An idle robot reports to a
+// laptop that comes online, because the robot may be switched off within its usual interval.
+func (rs *Service) directRecipients(v *verified.View) []envelope.Key {
+	if rs.Cluster.IsLarge(v) {
+		return nil
+	}
+	return rs.Cluster.ReportRecipients()
 }
 
 // Done returns a channel that is closed when Send has returned. If the node is leaving, Send
