@@ -124,6 +124,30 @@ func TestApartReleasesNeedOneSignature(t *testing.T) {
 	require.NotContains(t, s.run(s.lee, "rollout ls"), "1.2")
 }
 
+// Both releases have the same counter, so the merged list has only Ana's.
+func TestApartAnUnlistedReleaseIsRolledBack(t *testing.T) {
+	s := newTeamToday(t)
+	s.apart(func() {
+		s.run(s.ana, "node label r1 site=north")
+		s.ship(s.ana, "1.2", s.r1)
+		s.run(s.ana, "rollback --detach")
+	}, func() {
+		s.run(s.lee, "node label r1 site=south")
+		s.ship(s.lee, "1.3", s.r2)
+	})
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	for _, laptop := range []*machine{s.lee, s.ana} {
+		laptop.until("names the release", func(st *node.Status) bool {
+			return discarded("rollout", "1.3", "r2")(st) && s.shows(laptop, "r2", "1.3")
+		})
+		laptop.until("reports the label", func(s *node.Status) bool {
+			return slices.ContainsFunc(s.Discarded, func(d node.DiscardedDecision) bool { return d.Kind == "member_list" })
+		})
+	}
+	s.run(s.lee, "rollback --to app/1.0")
+	s.r2.until("rolls back", runs("app", "1.0"))
+}
+
 // Both operators start generation 2, and both apply version 1 of the settings.
 func TestApartBothChooseVotersAndSettings(t *testing.T) {
 	s := newTeamToday(t)
@@ -170,12 +194,7 @@ func TestApartLaptopsExchangeTheLastReportsOfOfflineRobots(t *testing.T) {
 	s.ship(s.lee, "1.1", s.r1, s.r2)
 	s.off(s.r1, s.r2)
 	s.on(s.ana)
-	s.ana.until("knows what the robots run", func(*node.Status) bool {
-		all, err := s.ana.client.Nodes(t.Context())
-		return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-			return n.ID == "r2" && slices.ContainsFunc(n.Reports, func(r node.ReportView) bool { return r.Running.Ref().Version == "1.1" })
-		})
-	})
+	s.ana.until("knows what the robots run", func(*node.Status) bool { return s.shows(s.ana, "r2", "1.1") })
 }
 
 func TestApartAWithdrawalSurvives(t *testing.T) {

@@ -261,6 +261,24 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
           next: "Run the starling rollback command that starling status suggests, or ship a newer release."
+      - alert: StarlingStateVolatile
+        expr: max by (swarm, member, name) (starling_condition{code="state_volatile"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot keeps its releases in memory, so a reboot undoes every update."
+          next: "Move the node's directory to a persistent partition."
+      - alert: StarlingSettingsLeftBehind
+        expr: max by (swarm, member, name) (starling_condition{code="settings_left_behind"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot has joined again under a new name, and lacks the settings of its earlier name."
+          next: "Revoke the new name, run starling node replace with the earlier name, and join with that invite."
+      - alert: StarlingPackagesMissing
+        expr: max by (swarm, member, name) (starling_condition{code="packages_missing"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot defers a release, because it lacks a system package or has an older library."
+          next: "Run the apt command of the warning on the robot, or build the release on the robot's distribution."
       - alert: StarlingSecretsExposed
         expr: max by (swarm, member, name) (starling_condition{code="secrets_exposed"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -429,12 +447,6 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within the last hour, a robot requested the name of another member."
           next: "Set name in its robot.yaml, and restart its node."
-      - alert: StarlingMergeConflict
-        expr: max by (swarm, member, name) (starling_condition{code="merge_conflict"} * on (job, instance) group_left (swarm) starling_node_info)
-        labels: {severity: info}
-        annotations:
-          summary: "{{ with $labels.member }}{{ . }}: {{ end }}Within the last hour, a merge has chosen between two operators' values for a label or a name."
-          next: "Check starling node ls."
       - alert: StarlingNotPublished
         expr: max by (swarm, member, name) (starling_condition{code="not_published"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

@@ -2212,7 +2212,7 @@ components:
       properties:
         kind:
           type: string
-          description: '`kind` is rollout, rollback, outdated_rollback, pause, revocation or voters.'
+          description: '`kind` is rollout, rollback, outdated_rollback, pause, revocation, member_list or voters.'
         release:
           $ref: '#/components/schemas/ReleaseName'
         robots:
@@ -3300,6 +3300,9 @@ components:
         optional:
           type: boolean
           description: '`optional` means that a robot need not have the package.'
+        source:
+          type: string
+          description: '`source` is the source package, as in System.Sources. It is empty if that is unknown.'
     PackageConstraint:
       type: object
       description: A PackageConstraint limits the version of a package, as in Debian's Depends field.
@@ -3334,6 +3337,17 @@ components:
           items:
             type: string
           description: '`optional_names` are the patterns from the release''s settings that have made packages optional.'
+        release:
+          type: string
+          description: '`release` is the VERSION_ID of `distribution`, such as "12". It may be empty.'
+        platform:
+          type: string
+          description: '`platform` is that of the image''s ELF files, such as "linux/arm64". A robot of another platform looks for libraries only by name, and ignores `symbols`.'
+        symbols:
+          type: array
+          items:
+            $ref: '#/components/schemas/SymbolVersion'
+          description: '`symbols` are sorted, and include those of the C and C++ runtime, which `packages` omits.'
     PackageStatus:
       type: object
       description: A PackageStatus compares one package of a release with a machine.
@@ -3350,12 +3364,15 @@ components:
           type: string
         needs:
           type: string
-          description: '`needs` is the missing library or the violated constraint.'
+          description: '`needs` is the missing library or symbol version, or the violated constraint.'
         install:
           type: array
           items:
             type: string
           description: '`install` holds the arguments with which "apt install" removes the problem. It is empty if the package is unknown, or the machine has no dpkg.'
+        unavailable:
+          type: boolean
+          description: '`unavailable` means that the machine''s package lists have no suitable version.'
     PackagesRequest:
       type: object
       description: A PackagesRequest selects robots, and the packages and libraries that they report.
@@ -4474,6 +4491,17 @@ components:
         floor:
           type: integer
           format: int64
+    SymbolVersion:
+      type: object
+      description: A SymbolVersion is a version that a shared library must define, or the dynamic loader refuses a program.
+      required: [library, version]
+      properties:
+        library:
+          type: string
+          description: '"libc.so.6"'
+        version:
+          type: string
+          description: '"GLIBC_2.38"'
     SystemPackages:
       type: object
       description: A SystemPackages holds what one machine has of the packages and libraries of a Record.
@@ -4499,6 +4527,26 @@ components:
           additionalProperties:
             type: string
           description: '`owners` maps libraries to their packages. Only a reference machine reports them.'
+        release:
+          type: string
+          description: '`release` is the VERSION_ID of `distribution`.'
+        sources:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`sources` maps the packages of a reference machine to their source packages, such as "openssl", or "zlib@1:1.3-1" if the version differs. It omits packages that have the name and version of their source.'
+        undefined:
+          type: array
+          items:
+            $ref: '#/components/schemas/SymbolVersion'
+          description: '`undefined` lists the Record.Symbols that this machine''s libraries lack.'
+        offers:
+          type: object
+          additionalProperties:
+            type: array
+            items:
+              type: string
+          description: '`offers` maps packages to the versions that apt can install, newest first. It is empty if no package is lacking, or if apt has no package lists.'
     TicketRequest:
       type: object
       description: A TicketRequest requests the ticket for a remote restart, stop or start.

@@ -18,7 +18,7 @@ type ReleaseName struct {
 	Digest    manifest.Digest `json:"digest"`
 }
 
-// ReleaseByDigest looks up a release in the trust metadata. For an unlisted release, the result has
+// ReleaseByDigest looks up a release in the trust metadata and the discarded decisions. For any other, the result has
 // only the digest. For a zero digest it returns nil.
 func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	if d.IsZero() {
@@ -39,6 +39,15 @@ func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 	for _, l := range v.Trust.WithdrawnReleases() {
 		if l.Ref.Digest == d {
 			return ReleaseByRef(l.Component, l.Ref)
+		}
+	}
+	for _, x := range v.Split.Discarded {
+		if x.Release.Digest == d {
+			r := ReleaseByRef(x.Component, x.Release)
+			if _, taken := v.Trust.Release(x.Component, r.Version); taken { // by another build
+				r.Version = d.Short()
+			}
+			return r
 		}
 	}
 	return out

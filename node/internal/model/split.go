@@ -10,7 +10,7 @@ import (
 
 // A DiscardedDecision was made in a history of the swarm that has lost against another.
 type DiscardedDecision struct {
-	// Kind is rollout, rollback, outdated_rollback, pause, revocation or voters.
+	// Kind is rollout, rollback, outdated_rollback, pause, revocation, member_list or voters.
 	Kind    string       `json:"kind"`
 	Release *ReleaseName `json:"release,omitempty"`
 	// Robots have followed the decision or run its release, as far as this node knows.

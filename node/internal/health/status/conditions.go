@@ -580,11 +580,6 @@ var Conditions = []Condition{
 		Remedy: "Set `name` in its `robot.yaml`, and restart its node.",
 	},
 	{
-		Code: "merge_conflict", Rule: "node", Severity: Info,
-		Cause:  "Within the last hour, a merge has chosen between two operators' values for a label or a name.",
-		Remedy: "Check `starling node ls`.",
-	},
-	{
 		Code: "not_published", Rule: "node", Severity: Warning, For: linger,
 		Cause:  "A release or a change of keys did not reach the voters within the last hour.",
 		Remedy: "Repeat the command.",

@@ -60,6 +60,8 @@ func DescribeDiscarded(d verified.Discarded) string {
 		return fmt.Sprintf("the revocation of %s was discarded, because its operator key was removed", model.JoinIDs(d.Members))
 	case verified.VotersDecision:
 		return fmt.Sprintf("the choice of %s as voters was discarded, because another operator has also chosen voters", model.JoinIDs(d.Members))
+	case verified.RosterDecision:
+		return "two operators have made conflicting changes to the member list; discarded: " + human.Printable(d.Detail)
 	case verified.OutdatedRollback:
 		return fmt.Sprintf("the rollback of %s %s was discarded, because a newer release was already active", d.Component, release)
 	}
@@ -107,6 +109,8 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 		return "if the revocation was intended, run: starling node revoke NAME" + expiry
 	case verified.VotersDecision:
 		return "to choose again, run: starling voters set laptop" + expiry
+	case verified.RosterDecision:
+		return "check the result with starling node ls, and repeat the change if necessary; this notice ends within 24 hours"
 	case verified.PauseDecision:
 		return "to pause it again, run: starling rollout pause" + expiry
 	case verified.OutdatedRollback:
@@ -126,6 +130,8 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 	}
 	if !inUse {
 		return next + expiry
+	} else if r := v.Order.Rollout; r != nil && r.Component == c.Name && !r.Status.Final() { // a rollback would apply to that rollout
+		next += fmt.Sprintf("; otherwise wait for rollout %d (%s)", r.ID, r.Release.Version)
 	} else if d.Release.Counter > c.Active.Counter && !c.Active.IsZero() {
 		next += "; to undo it, run: starling rollback --to " + c.Name + "/" + c.Active.Version
 	}

@@ -205,7 +205,6 @@ var eventHints = map[string]string{
 	"image-mended":   "check this machine's disk, which may be failing",
 	"not-let-in":     "create a new invite with starling invite, then run on the robot: sudo starling join FILE --service",
 	"name-taken":     "to choose another name, set \"name\" in /etc/starling/robot.yaml on the robot and run: sudo systemctl restart starlingd",
-	"merge-conflict": "check the result with starling node ls, and repeat the change if necessary; this warning clears within an hour",
 	"not-published":  "run the command again (starling ship, starling release sign or starling key); if you already have, this warning clears within an hour",
 }
 

@@ -66,11 +66,12 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 	current := v.SignedRoster().Roster
 	next, epoch, gossipKey, rekey := current, current.Epoch, max(v.GossipKey, current.GossipKey), false
 	var events []model.Event
+	var conflicts []string
 	for _, b := range v.Split.Rosters {
 		out := rostermerge.Merge(next, b.Roster, rostermerge.Base(next, b.Roster, stored))
 		next, epoch, gossipKey = out.Roster, max(epoch, b.Epoch), max(gossipKey, b.GossipKey)
 		rekey = rekey || len(out.Revoked) > 0 || b.GossipKey >= current.GossipKey && b.GossipProof != current.GossipProof
-		events = append(events, mergeEvents(out)...)
+		events, conflicts = append(events, mergeEvent(out)), append(conflicts, out.Conflicts...)
 	}
 	docs := &join.MetaReply{Format: join.MetaFormat}
 	if rekey {
@@ -88,21 +89,21 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 	for _, e := range events {
 		mg.ad.History.Record(e)
 	}
-	return nil
+	if len(conflicts) == 0 {
+		return nil
+	}
+	lost := verified.Discarded{Kind: verified.RosterDecision, Members: []member.ID{v.ID}, Detail: human.JoinFirst(conflicts, model.MaxNamed, ", ")}
+	return mg.ad.Cluster.Keeper.OfferDiscarded(ctx, mg.ad.Cluster.View().GenesisRef, []verified.Discarded{lost})
 }
 
-func mergeEvents(r *rostermerge.Result) []model.Event {
+func mergeEvent(r *rostermerge.Result) model.Event {
 	text := "merged another operator's changes to the member list"
 	for i, names := range [][]member.ID{r.Revoked, r.Admitted} {
 		if len(names) > 0 {
 			text += fmt.Sprintf("; %s: %s", []string{"revoked", "admitted"}[i], model.JoinIDs(names))
 		}
 	}
-	events := []model.Event{{Kind: "merged", Text: text}}
-	if len(r.Conflicts) > 0 {
-		events = append(events, model.Event{Kind: "merge-conflict", Text: "two operators have made conflicting changes to the member list; discarded: " + human.JoinFirst(r.Conflicts, model.MaxNamed, ", ")})
-	}
-	return events
+	return model.Event{Kind: "merged", Text: text}
 }
 
 // leaveWithdrawn rolls back a release that the order uses although the owners have withdrawn it in

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -90,7 +91,9 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	v := c.View()
 	q := branchOffer{Format: branchFormat, Digests: branchDigests(v), Genesis: v.GenesisRef}
 	for _, d := range v.Split.Discarded {
-		if c.IsPerson(to) && d.IsReported() && len(q.Discarded) < verified.MaxDiscarded && (!c.OperatorNode || d.Kind == verified.RollbackDecision) {
+		// Laptops that passed on each other's reports would keep them alive.
+		own := !c.OperatorNode || d.Kind == verified.RosterDecision && slices.Equal(d.Members, []member.ID{v.ID})
+		if c.IsPerson(to) && d.IsReported() && len(q.Discarded) < verified.MaxDiscarded && (own || d.Kind == verified.RollbackDecision) {
 			q.Discarded = append(q.Discarded, d)
 		}
 	}

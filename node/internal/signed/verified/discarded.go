@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -18,7 +19,8 @@ import (
 
 const (
 	// MaxDiscarded bounds the discarded decisions, and the members of each. Old rollouts make room for new entries.
-	MaxDiscarded = 32
+	MaxDiscarded   = 32
+	maxDetailBytes = 300
 	// DiscardedShownFor is how long a discarded decision is reported if it affects no robot.
 	DiscardedShownFor = 24 * time.Hour
 )
@@ -33,6 +35,8 @@ const (
 	PauseDecision      DecisionKind = "pause"
 	RevocationDecision DecisionKind = "revocation" // its key was removed
 	VotersDecision     DecisionKind = "voters"
+	// RosterDecision is a label, name or admission that has lost in a merge.
+	RosterDecision DecisionKind = "member_list"
 	// OutdatedRollback is a rollback without a quorum of a release that had been replaced by then.
 	OutdatedRollback DecisionKind = "outdated_rollback"
 )
@@ -50,6 +54,8 @@ type Discarded struct {
 	Enforced bool `cbor:"5,keyasint"`
 	// Noticed is when this node learnt of the loss, in Unix seconds.
 	Noticed int64 `cbor:"6,keyasint"`
+	// Detail describes a RosterDecision. Its Members are the laptops that have made the merge.
+	Detail string `cbor:"7,keyasint,omitempty"`
 
 	fresh bool // not reported to OnDiscarded yet
 }
@@ -57,7 +63,7 @@ type Discarded struct {
 // IsReported reports whether members send d to the operators' nodes. The other kinds concern only the
 // laptops that have seen the decision.
 func (d Discarded) IsReported() bool {
-	return slices.Contains([]DecisionKind{RolloutDecision, RollbackDecision, PauseDecision, RevocationDecision}, d.Kind)
+	return slices.Contains([]DecisionKind{RolloutDecision, RollbackDecision, PauseDecision, RevocationDecision, RosterDecision}, d.Kind)
 }
 
 // ErrOtherGenesis means that a report of discarded decisions must be repeated later. The receiver may still
@@ -71,11 +77,14 @@ func (k *Keeper) OfferDiscarded(ctx context.Context, genesis manifest.Digest, al
 		return ErrOtherGenesis
 	}
 	for i, d := range all {
-		if !d.IsReported() || d.Kind != RevocationDecision && !(manifest.ValidName(d.Component) && manifest.ValidVersion(d.Release.Version)) ||
+		if !d.IsReported() || d.Kind != RevocationDecision && d.Kind != RosterDecision && !(manifest.ValidName(d.Component) && manifest.ValidVersion(d.Release.Version)) ||
 			slices.ContainsFunc(d.Members, func(id member.ID) bool { return !manifest.ValidName(string(id)) }) {
 			return fmt.Errorf("discarded decision: %w", canonical.ErrMalformed)
 		}
-		all[i].Enforced = false
+		all[i].Enforced, all[i].Detail = false, human.Clip(d.Detail, maxDetailBytes)
+		if d.Kind == RevocationDecision || d.Kind == RosterDecision {
+			all[i].Component, all[i].Release = "", manifest.Ref{}
+		}
 	}
 	return k.put(ctx, offer{reply: &join.MetaReply{}, discarded: all})
 }
@@ -142,7 +151,7 @@ func (t *splitTable) discard(v *View, all ...Discarded) {
 	for _, d := range all {
 		list := slices.Clone(t.Discarded)
 		i := slices.IndexFunc(list, func(x Discarded) bool {
-			return x.Kind == d.Kind && x.Component == d.Component && x.Release == d.Release
+			return x.Kind == d.Kind && x.Component == d.Component && x.Release == d.Release && x.Detail == d.Detail
 		})
 		if i < 0 {
 			if len(list) >= MaxDiscarded && !d.Enforced { // the components bound the enforced ones
@@ -152,7 +161,7 @@ func (t *splitTable) discard(v *View, all ...Discarded) {
 				}
 				list = slices.Delete(list, old, old+1)
 			}
-			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Rollouts: d.Rollouts, Noticed: v.Now().Unix(), fresh: true})
+			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Detail: d.Detail, Rollouts: d.Rollouts, Noticed: v.Now().Unix(), fresh: true})
 		}
 		have := &list[i]
 		members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Members, d.Members))))
@@ -190,6 +199,8 @@ func (d Discarded) isRepeated(v *View) bool {
 		return blocked || shown && r.ID > d.Rollouts || slices.ContainsFunc(v.Withdrawals.all, func(w Withdrawal) bool {
 			return w.Reinstate && w.Lists(d.Release.Digest) && w.Rollouts > d.Rollouts
 		})
+	case RosterDecision:
+		return false
 	case PauseDecision:
 		return shown && r.Status == order.Held || blocked
 	case RevocationDecision:
