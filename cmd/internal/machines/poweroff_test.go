@@ -42,7 +42,7 @@ func (s *swarm) tunnelRobots() {
 	s.yard.Isolate(s.robots...)
 }
 
-// TestShiftPowersOff shuts all voters down at once. The remaining robot must end up with the quorum.
+// TestShiftPowersOff shuts all voters down at once. The base station must end up with the quorum.
 func TestShiftPowersOff(t *testing.T) {
 	skipWithout(t, "ifupdown", "wireguard-tools", "wireguard-go")
 	for name, flags := range map[string]string{"ifupdown": "--profile lan", "WireGuard": "--profile mesh --advertise 10.8.0.1"} {
@@ -58,7 +58,7 @@ func TestShiftPowersOff(t *testing.T) {
 			}
 			s.laptop.Run("STARLING_PASSPHRASE='" + passphrase + "' starling init yard " + flags)
 			s.agent()
-			s.laptop.Type("starling invite --uses 5 -o invite.json")
+			s.laptop.Type("starling invite --uses 4 -o invite.json")
 			s.laptop.CopyTo("invite.json", s.robots...)
 			shift, base := s.robots[:4], s.robots[4]
 			for _, r := range shift {
@@ -74,7 +74,9 @@ func TestShiftPowersOff(t *testing.T) {
 				}
 			}
 			s.Until(5*time.Minute, "the shift votes", voters(len(shift)))
-			base.Run("sudo starling join invite.json --service")
+			s.laptop.Type("starling invite --role base -o base.json")
+			s.laptop.CopyTo("base.json", base)
+			base.Run("sudo starling join base.json --service")
 			s.wholeAgain("with the base")
 			for _, r := range shift {
 				r.Run("sudo systemctl poweroff")

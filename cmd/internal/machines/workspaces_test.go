@@ -5,6 +5,7 @@ package machines
 import (
 	"os"
 	"path/filepath"
+	"strconv"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -28,7 +29,7 @@ func TestWorkspaces(t *testing.T) {
 			s.Boot(s.all()...)
 			s.found()
 			s.laptop.Type("starling voters set laptop --yes")
-			t.Log(s.shipBy("starling ship /opt/release --version 1.0 --run '" + c.run + "'" + quickly))
+			s.shipBy("starling ship /opt/release --version 1.0 --run " + strconv.Quote(c.run) + quickly)
 			shows(s.robots[0], "sudo cat "+dataOf("app")+"result", "ok")
 			require.Contains(t, s.laptop.Run("starling release sbom 1.0"), c.dependency)
 		})
