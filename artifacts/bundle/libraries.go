@@ -34,6 +34,8 @@ func isLibrary(p string) bool {
 type Linkage struct {
 	// Platform is that of the files that count. Packages often include files for other platforms.
 	Platform string
+	// Ambiguous means that Platform is a guess, and that files for another one need system libraries.
+	Ambiguous bool
 	// Program lists the libraries that the command's executable needs. Others lists those of the remaining
 	// files, unless they exist anywhere in the image, because a script can extend the search path. Both omit
 	// the libraries that every Linux system has.
@@ -77,7 +79,13 @@ func (f *Found) Linkage(command, platform string) Linkage {
 	otherLibc := len(loaded) > 0 && f.needsOtherLibc(loaded[0])
 	for i := range f.Entries {
 		at := f.Entries[i].Path
-		if p, dynamic := f.dynamic[at]; !dynamic || p.Platform != out.Platform || f.needsOtherLibc(at) && !otherLibc || slices.Contains(loaded, at) {
+		p, dynamic := f.dynamic[at]
+		if !dynamic || f.needsOtherLibc(at) && !otherLibc || slices.Contains(loaded, at) {
+			continue
+		}
+		if p.Platform != out.Platform {
+			special := slices.ContainsFunc(f.linked[at].Needs, func(name string) bool { return !executable.IsEverywhere(name) })
+			out.Ambiguous = out.Ambiguous || special && platform == "" && f.Program(command).Platform == ""
 			continue
 		}
 		for _, name := range f.linked[at].Needs {

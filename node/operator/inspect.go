@@ -207,6 +207,10 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 		}
 	}
 	linkage := found.Linkage(command, platform)
+	if linkage.Ambiguous {
+		fails = append(fails, bundle.Warning{Name: found.Name("."), What: "has programs for several platforms, and only the libraries for " + linkage.Platform + " are recorded",
+			Advice: "name the robots' platform: --variant NAME=PATH,platform=PLATFORM"})
+	}
 	own, others := linkage.Program, linkage.Others
 	if len(own)+len(others) == 0 {
 		return fails, needs

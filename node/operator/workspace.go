@@ -31,8 +31,8 @@ func inspectCatkin(found *bundle.Found, run []string) []bundle.Warning {
 		Advice: `before that line, set _CATKIN_SETUP_DIR="$STARLING_SLOT"`}}
 }
 
-// ownSetup matches a command that sources setup.sh by a path that is not absolute.
-var ownSetup = regexp.MustCompile(`(?m)(^|[;&])\s*(\.|source) +"?([^/"].*)?setup\.sh`)
+// ownSetup matches a command that sources the release's own setup.sh.
+var ownSetup = regexp.MustCompile(`(?m)(^|[;&])\s*(\.|source) +"?((\.|\$\{?(STARLING_SLOT|PWD)\}?|\$\(dirname .*\))"?/)?setup\.sh`)
 
 // wrapForWorkspace wraps run in a shell that first sources setup.sh, if the image is a ROS workspace.
 func wrapForWorkspace(found *bundle.Found, run []string) []string {

@@ -149,7 +149,7 @@ func (u *Uses) mistakes(image string, r syspkg.Record, reference syspkg.System, 
 	for i, s := range syspkg.Compare(r, reference).Packages {
 		if s.State == syspkg.Outdated {
 			out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),
-				Advice: "build it on the robots' distribution, for example in a container"})
+				Advice: "build it on the robots' distribution; if the program never loads the file that needs this, list " + s.Name + " in optional_packages"})
 			continue
 		}
 		p := r.Packages[i]
