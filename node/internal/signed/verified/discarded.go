@@ -81,7 +81,8 @@ func (k *Keeper) OfferDiscarded(ctx context.Context, genesis manifest.Digest, al
 			slices.ContainsFunc(d.Members, func(id member.ID) bool { return !manifest.ValidName(string(id)) }) {
 			return fmt.Errorf("discarded decision: %w", canonical.ErrMalformed)
 		}
-		all[i].Enforced, all[i].Detail = false, human.Clip(d.Detail, maxDetailBytes)
+		all[i].Enforced = false
+		all[i].Detail = human.Clip(d.Detail, maxDetailBytes)
 		if d.Kind == RevocationDecision || d.Kind == RosterDecision {
 			all[i].Component, all[i].Release = "", manifest.Ref{}
 		}
