@@ -29,6 +29,7 @@ func (d *DirSlot) restoreData(ctx context.Context, s update.Slot) error {
 	aside, err := d.backups().Restore(ctx, s)
 	if err == nil && aside != "" {
 		d.log.Info("restored the program's data from its backup; the newer data was moved aside", "slot", s, "aside", aside)
+		return fsutil.Remove(filepath.Join(d.dir, chownedFile)) // the restored files may have another owner
 	}
 	return err
 }

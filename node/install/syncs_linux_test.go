@@ -33,5 +33,5 @@ func TestTheBackupOfTheDataIsSynced(t *testing.T) {
 	synced := durabletest.Syncs(t, dir, func() error { return d.backups().Save(t.Context(), update.A) })
 	require.Len(t, synced, 2, "the copy, and then its final name")
 	require.Equal(t, ".", synced[1])
-	require.Equal(t, []string{".", "data.out", ".", "data", "."}, durabletest.Syncs(t, dir, func() error { return d.restoreData(t.Context(), update.A) }))
+	require.Equal(t, []string{"."}, durabletest.Syncs(t, dir, func() error { return d.restoreData(t.Context(), update.A) }))
 }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"path/filepath"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -38,7 +39,7 @@ var (
 	// otherCommands share the working directory with ExecStart.
 	otherCommands = []string{"ExecCondition", "ExecStartPre", "ExecStartPost", "ExecReload", "ExecStop", "ExecStopPost"}
 	// hidingPaths list the directories whose contents a unit cannot see.
-	hidingPaths = []string{"InaccessiblePaths", "TemporaryFileSystem"}
+	hidingPaths = []string{"InaccessiblePaths", "TemporaryFileSystem", "ProtectHome"}
 )
 
 // adoptionProperties returns the properties that an adoption reads.
@@ -65,10 +66,17 @@ func (o obstacle) refuse(unit, value string) error {
 
 // checkVisible returns an error if the unit's sandbox hides dir.
 func (p *adoptedUnit) checkVisible(dir string) error {
+	if resolved, err := filepath.EvalSymlinks(dir); err == nil { // it need not exist yet
+		dir = resolved
+	}
 	for _, property := range hidingPaths {
-		for value := range strings.FieldsSeq(p.properties[property]) {
+		paths := p.properties[property]
+		if paths == "yes" || paths == "tmpfs" {
+			paths = "/home /root /run/user"
+		}
+		for value := range strings.FieldsSeq(paths) {
 			if hidden, _, _ := strings.Cut(strings.TrimLeft(value, "-+"), ":"); strings.HasPrefix(dir+"/", strings.TrimSuffix(hidden, "/")+"/") {
-				return obstacle{property, nil, "it cannot see the releases in " + dir, "remove that path from " + property}.refuse(p.unit, value)
+				return obstacle{property, nil, "it cannot see the releases in " + dir, "change " + property}.refuse(p.unit, p.properties[property])
 			}
 		}
 	}

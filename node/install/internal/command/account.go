@@ -6,7 +6,10 @@ import (
 	"io/fs"
 	"os"
 	"os/user"
+	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -127,10 +130,19 @@ func (a Account) Chown(dir, below string, again bool) error {
 	if info, err := root.Stat("."); err != nil || !again && info.Sys().(*syscall.Stat_t).Uid == a.UID {
 		return err
 	}
-	err = fs.WalkDir(root.FS(), ".", func(p string, _ fs.DirEntry, err error) error {
+	mounts, err := localfs.MountsBelow(filepath.Join(dir, below))
+	if err != nil {
+		return err
+	}
+	err = fs.WalkDir(root.FS(), ".", func(p string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil:
 			return err
+		case slices.Contains(mounts, p) || strings.HasPrefix(p, fsutil.BackupPrefix): // they do not belong to the program
+			if e.IsDir() {
+				return fs.SkipDir
+			}
+			return nil
 		case p == ".":
 			return root.Lchown(p, 0, 0)
 		}

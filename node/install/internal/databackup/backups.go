@@ -4,14 +4,15 @@
 //	data.new      a copy in progress
 //	data.in-a     a backup whose entries are being moved into the directory
 //	data.out      the entries that have made room for them so far
+//	data.reserve  disk space for moving the entries, in case the release fills the disk
 //
 // A running slot never has a backup. Every start therefore first restores the slot's backup, if there is
 // one. This covers rollbacks, deliberate downgrades and a power cut at any step. The data of the other
 // release becomes that slot's backup in turn.
 //
-// The directory itself is never renamed, because it may be a mount point, a symlink or the source of a
-// bind mount. Its entries are renamed, so the backups must be on its mount: beside an ordinary directory,
-// and otherwise inside it. Mount points below the directory are neither copied nor moved.
+// An ordinary directory is renamed as a whole, which needs no disk space. If it is a symlink or a mount
+// involves it, its entries are renamed instead. The backups must then be on its mount, so they are inside a
+// symlinked or mounted directory. Mount points below the directory are neither copied nor moved.
 package databackup
 
 import (
@@ -34,6 +35,7 @@ const (
 	reflinkOption = "--reflink=always"
 	// namesPerCopy keeps the arguments of cp below the kernel's limit.
 	namesPerCopy = 1000
+	reserveBytes = 256 << 10
 	maxOutput    = 4 << 10
 )
 
@@ -58,11 +60,21 @@ func (b Backups) Save(ctx context.Context, s update.Slot) error {
 	if err != nil {
 		return err
 	}
+	if l.isOrdinary() { // the data has moved, and its copy must not include earlier backups
+		if err := errors.Join(l.remove(places(b.Data)[1].of(update.A)), l.remove(places(b.Data)[1].of(update.B))); err != nil {
+			return err
+		}
+	}
 	if err := b.copyAside(ctx, l, l.root); err != nil {
 		return err
 	}
 	if err := b.Drop(slots...); err != nil {
 		return err
+	}
+	if !l.isOrdinary() {
+		if err := durable.WriteFile(l.reserve(), make([]byte, reserveBytes), 0o600); err != nil {
+			return errors.Join(err, l.remove(l.partial()))
+		}
 	}
 	return b.commit(l.partial(), l.of(s))
 }
@@ -90,7 +102,7 @@ func (b Backups) Restore(ctx context.Context, s update.Slot) (aside string, err 
 	if !b.Has(s) {
 		return "", nil
 	}
-	if _, err := os.Lstat(b.Data); errors.Is(err, os.ErrNotExist) { // an older build was interrupted between its two renames
+	if _, err := os.Lstat(b.Data); errors.Is(err, os.ErrNotExist) { // interrupted between the two renames of an ordinary directory
 		return "", b.commit(place(b.Data).of(s), b.Data)
 	}
 	l, err := b.open()
@@ -105,13 +117,19 @@ func (b Backups) Restore(ctx context.Context, s update.Slot) (aside string, err 
 	if !isDir(l.of(s)) {
 		return "", nil
 	}
-	if err := b.Drop(s.Other()); err != nil {
+	if err := errors.Join(b.Drop(s.Other()), fsutil.Remove(l.reserve())); err != nil {
 		return "", err
+	}
+	if aside = l.of(s.Other()); l.isOrdinary() {
+		if err := b.rename(b.Data, aside); err != nil {
+			return "", err
+		}
+		return aside, b.commit(l.of(s), b.Data)
 	}
 	if err := b.commit(l.of(s), l.in(s)); err != nil {
 		return "", err
 	}
-	return l.of(s.Other()), b.exchange(l, s)
+	return aside, b.exchange(l, s)
 }
 
 // fetch moves a backup to the data's mount. An older build has stored it elsewhere, or the data has moved.
@@ -159,7 +177,7 @@ func (b Backups) exchange(l *layout, s update.Slot) error {
 
 // move renames the entries of one directory into another, durably.
 func (b Backups) move(l *layout, from, to string) error {
-	return l.transfer(from, to, func(paths []string, into string) error {
+	err := l.transfer(from, to, func(paths []string, into string) error {
 		for _, p := range paths {
 			if err := b.rename(p, filepath.Join(into, filepath.Base(p))); err != nil {
 				return err
@@ -167,6 +185,10 @@ func (b Backups) move(l *layout, from, to string) error {
 		}
 		return nil
 	})
+	if err != nil {
+		return err
+	}
+	return syncDisk(to)
 }
 
 // copyAside copies the entries of a directory to l.partial, durably.
@@ -175,19 +197,25 @@ func (b Backups) copyAside(ctx context.Context, l *layout, from string) (err err
 		if err := l.remove(l.partial()); err != nil {
 			return err
 		}
-		err = l.transfer(from, l.partial(), func(paths []string, into string) error {
-			for some := range slices.Chunk(paths, namesPerCopy) {
-				if err := b.copy(ctx, slices.Concat(options, some, []string{into})...); err != nil {
-					return err
-				}
-			}
-			return nil
-		})
-		if err == nil {
-			return nil
+		if err = b.copyTree(ctx, l, from, options); err == nil {
+			return syncDisk(l.partial())
 		}
 	}
 	return errors.Join(err, l.remove(l.partial()))
+}
+
+func (b Backups) copyTree(ctx context.Context, l *layout, from string, options []string) error {
+	if l.isOrdinary() {
+		return b.copy(ctx, append(options, from, l.partial())...)
+	}
+	return l.transfer(from, l.partial(), func(paths []string, into string) error {
+		for some := range slices.Chunk(paths, namesPerCopy) {
+			if err := b.copy(ctx, slices.Concat(options, some, []string{into})...); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // copy runs cp, which preserves owners, links, holes and extended attributes.

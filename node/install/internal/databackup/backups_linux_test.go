@@ -2,6 +2,7 @@ package databackup
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
@@ -9,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/durable/durabletest"
+	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -52,6 +55,11 @@ func TestEachReleaseGetsItsDataAfterAnyInterruption(t *testing.T) {
 		"symlink":     func(t *testing.T, data, disk string) string { require.NoError(t, os.Symlink(disk, data)); return disk },
 		"mount point": func(t *testing.T, data, disk string) string { bind(t, disk, data); return disk },
 		"bind source": func(t *testing.T, data, disk string) string { bind(t, data, disk); return disk },
+		"inner bind source": func(t *testing.T, data, disk string) string {
+			bind(t, data+"/logs", disk)
+			t.Cleanup(func() { require.True(t, sameFile(data+"/logs", disk)) })
+			return data
+		},
 		"inner mount": func(t *testing.T, data, disk string) string {
 			bind(t, disk, data+"/logs/bags")
 			require.NoError(t, os.WriteFile(disk+"/bag", nil, 0o644))
@@ -103,8 +111,35 @@ func TestABackupThatIsStillMountedIsKept(t *testing.T) {
 	b, at := Backups{Data: t.TempDir() + "/data"}, t.TempDir()
 	write(t, b.Data, update.A)
 	require.NoError(t, b.Save(t.Context(), update.A))
-	bind(t, b.Data+"/logs", at)
-	restore(t, b, update.A)
-	require.ErrorContains(t, b.Drop(update.B), at)
+	bind(t, b.Data+".of-a/logs", at)
+	require.ErrorContains(t, b.Drop(update.A), at)
 	require.FileExists(t, at+"/index")
+}
+
+func TestAMountedDiskIsRestoredAfterTheReleaseHasFilledIt(t *testing.T) {
+	disk, _ := durabletest.Battery(t)
+	b := Backups{Data: t.TempDir() + "/data"}
+	bind(t, disk, b.Data)
+	write(t, b.Data, update.A)
+	require.NoError(t, b.Save(t.Context(), update.A))
+	write(t, b.Data, update.B)
+	require.ErrorIs(t, os.WriteFile(b.Data+"/bag", make([]byte, 32<<20), 0o644), syscall.ENOSPC)
+	for i := 0; os.Mkdir(fmt.Sprint(b.Data, "/logs/", i), 0o755) == nil; i++ {
+	}
+	restore(t, b, update.A)
+	requireDataOf(t, b.Data, update.A)
+}
+
+func TestChangingTheOwnerSkipsMountsAndBackups(t *testing.T) {
+	b := Backups{Data: t.TempDir() + "/data"}
+	bind(t, t.TempDir(), b.Data)
+	bind(t, t.TempDir(), b.Data+"/logs")
+	write(t, b.Data, update.A)
+	require.NoError(t, b.Save(t.Context(), update.A))
+	require.NoError(t, command.Account{UID: 7}.Chown(b.Data, ".", true))
+	for name, uid := range map[string]uint32{".db": 7, "logs/index": 0, ".starling-backup.of-a": 0} {
+		var st syscall.Stat_t
+		require.NoError(t, syscall.Stat(filepath.Join(b.Data, name), &st))
+		require.Equal(t, uid, st.Uid, name)
+	}
 }

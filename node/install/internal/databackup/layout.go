@@ -7,16 +7,16 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/moby/sys/mountinfo"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/update"
 )
-
-// insidePrefix starts the names of the backups inside a data directory.
-const insidePrefix = ".starling-backup"
 
 // A place is the common prefix of the paths of the backups.
 type place string
@@ -24,11 +24,12 @@ type place string
 func (p place) of(s update.Slot) string { return string(p) + ".of-" + s.String() }
 func (p place) in(s update.Slot) string { return string(p) + ".in-" + s.String() }
 func (p place) out() string             { return string(p) + ".out" }
+func (p place) reserve() string         { return string(p) + ".reserve" }
 func (p place) partial() string         { return string(p) + ".new" }
 
 // places returns the place beside a data directory, and the place inside it.
 func places(data string) []place {
-	return []place{place(filepath.Clean(data)), place(filepath.Join(data, insidePrefix))}
+	return []place{place(filepath.Clean(data)), place(filepath.Join(data, fsutil.BackupPrefix))}
 }
 
 // isDir reports whether path is a directory, and not a symlink to one.
@@ -39,9 +40,11 @@ func isDir(path string) bool {
 
 // A layout describes how a data directory is mounted.
 type layout struct {
-	place         // for new backups
-	root   string // the directory, without symlinks
-	mounts []*mountinfo.Info
+	place          // for new backups
+	root    string // the directory, without symlinks
+	mounts  []*mountinfo.Info
+	inside  bool     // the backups are inside the directory
+	sources []string // the paths at or below root that bind mounts show elsewhere
 }
 
 func examine(data string) (*layout, error) {
@@ -57,22 +60,36 @@ func examine(data string) (*layout, error) {
 		return nil, fmt.Errorf("list the mount points: %w", err)
 	}
 	if at, _ := l.mounted("."); at || !isDir(root) {
-		l.place = places(data)[1]
+		l.place, l.inside = places(data)[1], true
+	}
+	disk := localfs.MountOf(l.mounts, l.root)
+	onDisk := filepath.Join(disk.Root, strings.TrimPrefix(l.root, disk.Mountpoint))
+	for _, m := range l.mounts {
+		if rel, err := filepath.Rel(onDisk, m.Root); err == nil && filepath.IsLocal(rel) && m.Major == disk.Major && m.Minor == disk.Minor {
+			l.sources = append(l.sources, filepath.Join(l.root, rel))
+		}
 	}
 	return l, nil
 }
 
-// mounted reports whether there is a mount point at a path of the data, and whether there is one below it.
-func (l *layout) mounted(rel string) (at, below bool) {
+// isOrdinary reports whether the directory can be renamed as a whole.
+func (l *layout) isOrdinary() bool {
+	_, fixed := l.mounted(".")
+	return !l.inside && !fixed
+}
+
+// mounted reports whether a path of the data is a mount point. A fixed path must stay in place, because it
+// contains a mount point, or is or contains the source of a bind mount.
+func (l *layout) mounted(rel string) (at, fixed bool) {
 	path := filepath.Join(l.root, rel)
 	for _, m := range l.mounts {
-		at, below = at || m.Mountpoint == path, below || strings.HasPrefix(m.Mountpoint, path+"/")
+		at, fixed = at || m.Mountpoint == path, fixed || strings.HasPrefix(m.Mountpoint, path+"/")
 	}
-	return at, below
+	return at, fixed || slices.ContainsFunc(l.sources, func(p string) bool { return strings.HasPrefix(p+"/", path+"/") })
 }
 
 // walk calls f with the entries of top/rel that belong in a backup. top is the data or a backup. For each
-// subdirectory with a mount point below it in the data, it calls f again instead of listing that directory.
+// subdirectory that is fixed in the data, it calls f again instead of listing that directory.
 func (l *layout) walk(top, rel string, f func(rel string, paths []string) error) error {
 	entries, err := os.ReadDir(filepath.Join(top, rel))
 	if err != nil {
@@ -81,9 +98,9 @@ func (l *layout) walk(top, rel string, f func(rel string, paths []string) error)
 	var paths, split []string
 	for _, e := range entries {
 		p := filepath.Join(rel, e.Name())
-		switch at, below := l.mounted(p); {
-		case at || p == "lost+found" || strings.HasPrefix(p, insidePrefix+"."):
-		case below && e.IsDir():
+		switch at, fixed := l.mounted(p); {
+		case at || p == "lost+found" || strings.HasPrefix(p, fsutil.BackupPrefix+"."):
+		case fixed && e.IsDir():
 			split = append(split, p)
 		default:
 			paths = append(paths, filepath.Join(top, p))
@@ -98,26 +115,40 @@ func (l *layout) walk(top, rel string, f func(rel string, paths []string) error)
 	return err
 }
 
-// transfer calls f to move or copy the entries of one directory into another, which it creates and syncs.
+// transfer calls f to move or copy the entries of one directory into another, which it creates.
 func (l *layout) transfer(from, to string, f func(paths []string, into string) error) error {
-	err := l.walk(from, ".", func(rel string, paths []string) error {
-		info, err := os.Stat(filepath.Join(from, rel))
-		if err != nil {
-			return err
-		}
+	return l.walk(from, ".", func(rel string, paths []string) error {
 		into := filepath.Join(to, rel)
-		if err := os.Mkdir(into, info.Mode().Perm()|0o700); err != nil && !isDir(into) { // the program may have left a symlink
-			return err
+		if !isDir(into) { // Mkdir refuses a symlink that the program has left
+			if err := os.Mkdir(into, 0o700); err != nil {
+				return err
+			}
+			if private := l.inside && rel == "."; !private {
+				if err := copyAccess(filepath.Join(from, rel), into); err != nil {
+					return err
+				}
+			}
 		}
 		return f(paths, into)
 	})
+}
+
+// copyAccess copies the mode of a directory, and as root also its owner.
+func copyAccess(from, to string) error {
+	info, err := os.Stat(from)
 	if err != nil {
 		return err
 	}
-	return syncDisk(to)
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && os.Getuid() == 0 {
+		err = os.Chown(to, int(st.Uid), int(st.Gid))
+	}
+	if err = errors.Join(err, os.Chmod(to, info.Mode()|0o700)); errors.Is(err, os.ErrPermission) {
+		return nil // FAT has neither owners nor modes
+	}
+	return err
 }
 
-// remove removes a backup, unless a bind mount still shows a directory that a restore has moved there.
+// remove removes a backup, unless a bind mount still shows a file that a restore has moved there.
 func (l *layout) remove(dir string) error {
 	if !isDir(dir) {
 		return os.RemoveAll(dir)

@@ -32,3 +32,6 @@ func ReadJSON(path string, maxBytes int64, into any) error {
 	defer f.Close()
 	return json.NewDecoder(io.LimitReader(f, maxBytes)).Decode(into)
 }
+
+// BackupPrefix starts the names of the backups inside a program's data directory.
+const BackupPrefix = ".starling-backup"

@@ -4,6 +4,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
@@ -20,7 +21,7 @@ const (
 // or "systemctl revert". It cannot judge a unit that has always used a wrapper script.
 func (u *Supervisor) CheckCommand(ctx context.Context) error {
 	show := func() (State, error) {
-		out, err := u.Systemctl(ctx, "show", "--property=ExecStart,DropInPaths,NeedDaemonReload", "--", u.Name)
+		out, err := u.Systemctl(ctx, "show", "--property=ExecStart,WorkingDirectory,DropInPaths,NeedDaemonReload", "--", u.Name)
 		return ParseState(string(out)), err
 	}
 	s, err := show()
@@ -32,17 +33,29 @@ func (u *Supervisor) CheckCommand(ctx context.Context) error {
 	if err != nil {
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
-	current := filepath.Join(u.Dir, "current")
-	if strings.Contains(s["ExecStart"], current) || strings.Contains(s["ExecStart"], "STARLING_SLOT") {
+	current, adopted := filepath.Join(u.Dir, "current"), strings.Contains(s["DropInPaths"], adoptionDropIn)
+	if s.starts(current, adopted) {
 		if _, err := writeAll(u.Dir, [][2]string{{directFile, u.Name}}, 0o644); err != nil {
 			u.Log.Warn("cannot record the unit's command; a later change of it may go unnoticed", "err", err)
 		}
 		return nil
 	}
-	if name, err := os.ReadFile(filepath.Join(u.Dir, directFile)); err == nil && string(name) == u.Name || strings.Contains(s["DropInPaths"], adoptionDropIn) {
+	if name, err := os.ReadFile(filepath.Join(u.Dir, directFile)); err == nil && string(name) == u.Name || adopted {
 		return outcome.Refuse("ExecStart of "+u.Name+" was changed, and must start "+current+"/run; check its drop-ins: systemctl cat "+u.Name, outcome.ErrUnable, outcome.ErrLater)
 	}
 	return nil
+}
+
+// starts reports whether ExecStart names the directory current. An adopted unit must name its file "run".
+func (s State) starts(current string, adopted bool) bool {
+	file, dirs := "", []string{current, "$STARLING_SLOT", "${STARLING_SLOT}"}
+	if adopted {
+		file = "/run"
+	}
+	if s["WorkingDirectory"] == current {
+		dirs = append(dirs, " .")
+	}
+	return slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(s["ExecStart"], dir+file) })
 }
 
 // awaitedByType describes what systemd waits for when it starts a service.

@@ -175,6 +175,9 @@ func (u *Supervisor) Stop(ctx context.Context) error {
 	u.expect(observation{})
 	if err := u.stop(ctx); err != nil {
 		u.expect(was)
+		if s, failed := u.State(ctx); failed == nil && s.runs() {
+			u.Dependents().start(ctx, false)
+		}
 		return outcome.Refuse(err.Error(), outcome.ErrUnable, outcome.ErrLater)
 	}
 	u.expect(observation{watched: true}) // detect a manual start

@@ -2,7 +2,6 @@ package localfs
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 
 	"github.com/moby/sys/mountinfo"
@@ -16,9 +15,9 @@ func Volatile(dir string) string {
 	if err != nil {
 		return "" // unknown
 	}
-	m := mountOf(all, dir)
+	m := MountOf(all, dir)
 	switch {
-	case inMemory(m) && (m.Mountpoint == "/" || m != mountOf(all, os.TempDir())):
+	case inMemory(m) && (m.Mountpoint == "/" || m != MountOf(all, os.TempDir())):
 		return "a " + m.FSType + " in memory"
 	case m.FSType == "overlay" && writesToMemory(all, m):
 		return "an overlay that writes to memory"
@@ -34,31 +33,10 @@ func writesToMemory(all []*mountinfo.Info, overlay *mountinfo.Info) bool {
 	_, upper, _ := strings.Cut(overlay.VFSOptions, "upperdir=")
 	upper, _, _ = strings.Cut(upper, ",")
 	if _, err := os.Stat(upper); err == nil {
-		return inMemory(mountOf(all, upper))
+		return inMemory(MountOf(all, upper))
 	}
 	// An initramfs has mounted the upper layer out of sight. The overlay reports that layer's size, and by
 	// default a tmpfs has one inode for each block.
 	var st unix.Statfs_t
 	return unix.Statfs(overlay.Mountpoint, &st) == nil && st.Blocks > 0 && st.Blocks == st.Files && st.Bfree == st.Bavail
-}
-
-// mountOf returns the mount that holds a path or its nearest existing parent. It never returns nil.
-func mountOf(all []*mountinfo.Info, path string) *mountinfo.Info {
-	best := &mountinfo.Info{}
-	path, err := filepath.Abs(path)
-	if err != nil {
-		return best
-	}
-	for ; path != "/"; path = filepath.Dir(path) {
-		if resolved, err := filepath.EvalSymlinks(path); err == nil {
-			path = resolved
-			break
-		}
-	}
-	for _, m := range all {
-		if strings.HasPrefix(path+"/", strings.TrimSuffix(m.Mountpoint, "/")+"/") && len(m.Mountpoint) >= len(best.Mountpoint) {
-			best = m
-		}
-	}
-	return best
 }
