@@ -3,6 +3,7 @@ package voter
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
@@ -65,9 +66,14 @@ func (vt *Voter) checkAt(prev, next, applied *rollout.State) error {
 	if next.Rollout == nil {
 		return nil
 	}
-	// The operator has signed all of a carried rollout, and the documents of its start may be gone.
-	if carried := next.Rollout.Generation != 0; !carried && (prev.Rollout == nil || prev.Rollout.ID != next.Rollout.ID) {
-		if err := vt.checkStart(v, next.Rollout); err != nil {
+	// Each start is checked once, because its documents may be gone later. The operator has signed all of a
+	// carried rollout.
+	for _, r := range append([]*rollout.Rollout{next.Rollout}, next.Beside...) {
+		same := func(p *rollout.Rollout) bool { return p != nil && p.ID == r.ID }
+		if r.Generation != 0 || same(prev.Rollout) || slices.ContainsFunc(prev.Beside, same) {
+			continue
+		}
+		if err := vt.checkStart(v, r); err != nil {
 			return err
 		}
 	}

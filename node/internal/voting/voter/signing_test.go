@@ -77,6 +77,20 @@ func TestAVoterRefusesAForgedState(t *testing.T) {
 	}
 }
 
+func TestTheStartOfAConcurrentRolloutIsCheckedOnce(t *testing.T) {
+	b := newFixture(t)
+	prev := b.startedState()
+	old := *prev.Rollout
+	old.ID, old.Extract.Trust = old.ID+1, manifest.Digest{1} // the store has evicted that metadata
+	hidden, shown := prev.Clone(), prev.Clone()
+	hidden.Beside, shown.Rollout = []*rollout.Rollout{&old}, &old
+	require.NoError(t, b.check(hidden, shown))
+
+	old.Extract = prev.Rollout.Extract
+	old.Plan.Settings = b.rel.Ref()
+	require.ErrorContains(t, b.check(prev, hidden), "has not signed")
+}
+
 func TestAVoterRefusesAStateThatOmitsAFailure(t *testing.T) {
 	for name, c := range map[string]struct {
 		signer byte
