@@ -290,7 +290,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if text := c.outOfStep(p, s); text != "" {
 		list = append(list, newFinding("in-step", "%s", text))
 	}
-	return append(list, c.checkService(s)...)
+	return append(list, c.checkService(s, v.GenesisRef)...)
 }
 
 // ackWindow is the time after a new order appears in which a voter may still have granted a switch
@@ -338,7 +338,7 @@ func haltReason(v *node.View) string {
 // checkService checks the number of robots and voters that an update has taken out of service. It
 // does not count robots that have since been switched off, are shutting down, or whose program a
 // person has stopped. The caller holds mu.
-func (c *Checker) checkService(s *switching) (list []finding) {
+func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []finding) {
 	var inPlan, all member.Set
 	var underWay []*rolloutHistory // robots that any of these has switched count against the plan
 	if s.order != nil {
@@ -348,6 +348,9 @@ func (c *Checker) checkService(s *switching) (list []finding) {
 		v := p.Robot.View()
 		if h.out != p.Robot.Starts() || !p.Robot.Up() || v == nil || p.StoppedByHand() {
 			continue
+		}
+		if c.cfg.MaySplit && v.GenesisRef != genesis {
+			continue // the voters of another history have permitted its update
 		}
 		all = all.With(int(v.Self))
 		if h.trying.Digest == s.to.Digest || slices.ContainsFunc(underWay, func(x *rolloutHistory) bool { return x.last.Rollout.Release.Digest == h.trying.Digest }) {
