@@ -134,4 +134,9 @@ func TestUnitKinds(t *testing.T) {
 	s.shipBy("starling ship /opt/build --version 1.2" + quickly)
 	s.over("1.2", "reverted")
 	only("1.1", all)
+
+	t.Log("installs resume after the adoption was undone")
+	r.Run("sudo starling adopt --undo " + name + " && sudo sed -i '/^base:/d' /etc/starling/robot.yaml && sudo systemctl restart starlingd")
+	shows(r, "sudo starling status -v | grep -o -m1 'nav.service runs this program'", "nav.service runs this program")
+	only("0.9", all)
 }

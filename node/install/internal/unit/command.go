@@ -2,6 +2,7 @@ package unit
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -41,7 +42,8 @@ func (u *Supervisor) CheckCommand(ctx context.Context) error {
 		return nil
 	}
 	if name, err := os.ReadFile(filepath.Join(u.Dir, directFile)); err == nil && string(name) == u.Name || adopted {
-		return outcome.Refuse("ExecStart of "+u.Name+" was changed, and must start "+current+"/run; check its drop-ins: systemctl cat "+u.Name, outcome.ErrUnable, outcome.ErrLater)
+		return outcome.Refuse(fmt.Sprintf("ExecStart of %s was changed, and must start %s/run; remove the override, or run: starling adopt %[1]s --undo && starling adopt %[1]s --component %[3]s",
+			u.Name, current, u.Component), outcome.ErrUnable, outcome.ErrLater)
 	}
 	return nil
 }

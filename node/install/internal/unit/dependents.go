@@ -78,6 +78,10 @@ func (d Dependents) record(ctx context.Context) (sockets []string, err error) {
 func (d Dependents) start(ctx context.Context, sockets bool) {
 	names, err := d.load()
 	if names = slices.DeleteFunc(names, func(name string) bool { return isSocket(name) != sockets }); len(names) > 0 {
+		// A crashing release restarts them until they reach their start limit.
+		if _, err := d.u.Systemctl(ctx, append([]string{"reset-failed", "--"}, names...)...); err != nil {
+			d.u.Log.Debug("cannot reset the start limit of the dependent units", "err", err)
+		}
 		_, err = d.u.Systemctl(ctx, append([]string{"start", "--no-block", "--"}, names...)...)
 	}
 	if err != nil {

@@ -128,7 +128,11 @@ var unitDirs = []string{"/etc/systemd/system", "/run/systemd/system"}
 // still active or enabled. The parameter own is the name of the component's current unit.
 // CheckFormerUnits does not stop the other unit, because that unit belongs to the user.
 func CheckFormerUnits(ctx context.Context, componentDir, own string) error {
-	for _, unit := range UnitsOf(componentDir) {
+	units := UnitsOf(componentDir)
+	if name, err := os.ReadFile(filepath.Join(componentDir, directFile)); err == nil { // it outlasts "adopt --undo"
+		units = append(units, unitName(string(name)))
+	}
+	for _, unit := range units {
 		if unit != own {
 			out, err := Systemctl(ctx, "show", "--property=Names,ActiveState,UnitFileState", unit)
 			if err != nil {
