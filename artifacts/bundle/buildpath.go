@@ -2,6 +2,7 @@ package bundle
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -56,6 +57,7 @@ func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 	}
 	var out []Warning
 	var files, environments []string
+	spelled := "" // as in the first file
 	for i := range f.Entries {
 		e := &f.Entries[i]
 		wanted := all || e.Mode&0o100 != 0 || strings.HasSuffix(e.Path, "sh")
@@ -73,7 +75,7 @@ func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 		switch {
 		case !strings.Contains(text, dir) && !strings.Contains(text, resolved) || !pattern.MatchString(text) || relocatable.MatchString(text):
 		case conda == "":
-			files = append(files, f.displayPath(e.Path))
+			files, spelled = append(files, f.displayPath(e.Path)), cmp.Or(spelled, pattern.FindStringSubmatch(text)[1])
 		case !slices.Contains(environments, conda):
 			environments = append(environments, conda)
 			out = append(out, Warning{Name: f.displayPath(conda), Fails: true,
@@ -82,7 +84,7 @@ func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 		}
 	}
 	if len(files) > 0 {
-		out = append(out, Warning{Name: files[0], What: fmt.Sprintf("contains the build path %s, which robots do not have%s", dir, andMore(files)),
+		out = append(out, Warning{Name: files[0], What: fmt.Sprintf("contains the build path %s, which robots do not have%s", spelled, andMore(files)),
 			Advice: "use a relative path, or $STARLING_SLOT"})
 	}
 	return out, nil

@@ -55,6 +55,10 @@ func New(rel *manifest.Release, records []Records) (*Document, error) {
 		part := cdx.Component{BOMRef: "variant:" + v.Name, Type: cdx.ComponentTypeApplication, Name: rel.Component + human.VariantSuffix(v.Name), Version: rel.Version}
 		addProperty(&part, "image", v.Manifest.String())
 		addProperty(&part, "robots", human.FormatLabels(v.Match))
+		if s := records[i].System; slices.ContainsFunc(s.Packages, func(p syspkg.Package) bool { return p.Version != "" && (p.Source == "" || s.Release == "") }) {
+			doc.Warnings = append(doc.Warnings, rel.Component+" "+rel.Version+human.VariantSuffix(v.Name)+" does not record the distribution or the sources of its "+
+				"system packages, so scanners may skip them; build with --packages-from ROBOT, or with that machine's file /var/lib/dpkg/status")
+		}
 		// An image can always contain software that no record lists, so no list is known to be complete.
 		aggregate := cdx.CompositionAggregateUnknown
 		for _, gap := range records[i].gaps(rel, v) {
@@ -93,9 +97,6 @@ func (r Records) gaps(rel *manifest.Release, v manifest.Variant) (out []string) 
 	name := rel.Component + " " + rel.Version + human.VariantSuffix(v.Name)
 	if len(r.Locks) == 0 && len(r.System.Packages) == 0 {
 		out = append(out, name+" records no lockfiles and no system packages, so the SBOM lists no dependencies for it; to record a lockfile, build with --lockfile FILE")
-	}
-	if slices.ContainsFunc(r.System.Packages, func(p syspkg.Package) bool { return p.Version != "" && (p.Source == "" || r.System.Release == "") }) {
-		out = append(out, name+" does not record the distribution or the sources of its system packages, so scanners may skip them; build with --packages-from ROBOT, or with that machine's file /var/lib/dpkg/status")
 	}
 	if v.Driver == manifest.ContainerDriver || v.Driver == manifest.ComposeDriver {
 		out = append(out, name+" runs in containers, and the SBOM does not list the packages of their base images")

@@ -95,7 +95,9 @@ func TestSBOM(t *testing.T) {
 		recordedVariant(t, "mk3", syspkg.Record{Distribution: "debian", Packages: []syspkg.Package{{Name: "gpsd", Optional: true}}}, lockfile.File{Path: "Cargo.lock", Kind: "cargo", Error: "line 1"}))
 	text, warnings, err := runRelease(t, "sbom", star)
 	require.NoError(t, err)
-	require.Equal(t, `warning: requirements.txt does not pin lidar, rich, so the SBOM lacks those versions
+	const unscannable = "warning: app 1.0 (variant mk%d) does not record the distribution or the sources of its system packages, so scanners may skip them; " +
+		"build with --packages-from ROBOT, or with that machine's file /var/lib/dpkg/status\n"
+	require.Equal(t, fmt.Sprintf(unscannable+unscannable, 1, 2)+`warning: requirements.txt does not pin lidar, rich, so the SBOM lacks those versions
 warning: lockfile Cargo.lock could not be read during the build, so the SBOM lacks its dependencies: line 1
 `, warnings)
 

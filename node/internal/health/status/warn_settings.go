@@ -84,10 +84,10 @@ func warnRejoined(c *localCheck) {
 	for i := 0; c.Config != nil && i < len(c.Config.Namesakes); i++ {
 		n := c.Config.Namesakes[i]
 		g, seen := c.Members[n.Earlier.Index]
-		next := fmt.Sprintf("if it was reflashed, run: starling node revoke %s && starling node replace %s, and join with that invite; "+
+		next := fmt.Sprintf("if it was reflashed, run: starling node revoke %s && starling node replace %s, and join with that invite and --rejoin; "+
 			"otherwise give it a setting of its own: starling config set NAME=VALUE --only %[1]s", n.Later, n.Earlier.ID)
 		c.warn(!seen || g.State > gossip.Suspect, "settings_left_behind", next,
-			"%s seems to be %s with a new identity, and lacks the settings of %[2]s", n.Later, n.Earlier.ID).about(string(n.Later))
+			"%s seems to be %s with a new identity, to which the settings of %[2]s are not assigned", n.Later, n.Earlier.ID).about(string(n.Later))
 	}
 }
 
