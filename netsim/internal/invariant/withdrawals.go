@@ -36,6 +36,10 @@ func (ws *withdrawals) lists(release manifest.Digest) bool {
 	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.Lists(release) })
 }
 
+func (ws *withdrawals) listsTogether(a, b manifest.Digest) bool {
+	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.Lists(a) && w.Lists(b) })
+}
+
 func (ws *withdrawals) isTarget(release manifest.Ref) bool {
 	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.To == release })
 }
@@ -52,7 +56,9 @@ func (ws *withdrawals) check(m *Machine, s *switching) string {
 		}
 		ws.followed[m] = append(ws.followed[m], s.from.Digest)
 	}
-	if ws.lists(s.to.Digest) && slices.Contains(ws.followed[m], s.to.Digest) {
+	// An outdated rollback never blocks the way back from a newer release.
+	overtaken := s.leavesBlocked() && s.from.Counter > s.to.Counter && !ws.listsTogether(s.from.Digest, s.to.Digest)
+	if !overtaken && ws.lists(s.to.Digest) && slices.Contains(ws.followed[m], s.to.Digest) {
 		return "the release was rolled back without a quorum, and the robot had already left it"
 	}
 	return ""
