@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -171,6 +172,9 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 	}
 	if e.UsedEarlier(j.robot) { // the robot was revoked, and its roster slot was reused after a re-bootstrap
 		r.Refusal = join.KeyInUse
+		if !rostermerge.HasFreedSlots(v.Roster) && time.Since(v.Learnt) < ad.Cluster.Timing.Pull {
+			r.Refusal = join.Wait // or its roster has just lost, and a merge may admit it
+		}
 		return r, nil
 	}
 	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // already replaced through another laptop's invite

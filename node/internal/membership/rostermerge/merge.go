@@ -96,6 +96,9 @@ func areSeparate(a, b *member.Roster) bool {
 // its labels hold the choices of package policy.
 func IsFree(m member.Member) bool { return m.Revoked && m.JoinedAt == 0 && m.Index != 0 }
 
+// HasFreedSlots reports whether r or an ancestor is known to have freed the slot of a revoked member.
+func HasFreedSlots(r *member.Roster) bool { return summary(r).freed > 0 }
+
 // mayHaveReplaced reports whether r, which lacks m, may have revoked m, freed its slot by the given epoch,
 // and reused the slot. Each of these steps takes an epoch.
 func mayHaveReplaced(r *member.Roster, m *member.Member, freedBy uint64) bool {
