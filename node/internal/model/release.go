@@ -42,7 +42,8 @@ func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
 		}
 	}
 	for _, x := range v.Split.Discarded {
-		if x.Release.Digest == d {
+		// A report has no proof, and a rollback may sign its counter.
+		if x.Release.Digest == d && x.Release.Counter <= v.Trust.Counter(x.Component) {
 			r := ReleaseByRef(x.Component, x.Release)
 			if _, taken := v.Trust.Release(x.Component, r.Version); taken { // by another build
 				r.Version = d.Short()
