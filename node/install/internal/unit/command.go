@@ -18,7 +18,7 @@ const (
 	directFile = "runs-directly"
 )
 
-// CheckCommand returns an error if the unit no longer starts the current release, as after "systemctl edit"
+// CheckCommand returns an error if the unit does not start the current release, as after "systemctl edit"
 // or "systemctl revert". It cannot judge a unit that has always used a wrapper script.
 func (u *Supervisor) CheckCommand(ctx context.Context) error {
 	show := func() (State, error) {
