@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
 
-func TestATurnLastsUntilThePieceIsThere(t *testing.T) {
+func TestSendSlotIsHeldUntilThePieceIsAcknowledged(t *testing.T) {
 	v := server{x: &Exchange{}}
 	ended := map[uint32]int{}
 	await := func(piece uint32) { v.awaitAck(unackedPiece{piece: piece, end: func() { ended[piece]++ }}) }
@@ -24,7 +24,7 @@ func TestATurnLastsUntilThePieceIsThere(t *testing.T) {
 	require.Equal(t, map[uint32]int{3: 1, 7: 1, 8: 1}, ended)
 }
 
-func TestWhoNeverSaysWhatItHasIsNotWaitedFor(t *testing.T) {
+func TestPeerThatNeverAcknowledgesHoldsFewSendSlots(t *testing.T) {
 	v := server{x: &Exchange{}}
 	ended := 0
 	for piece := range uint32(10) {

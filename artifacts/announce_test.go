@@ -9,7 +9,7 @@ import (
 )
 
 // A seed learns of copies that members obtained without it, and can then disconnect safely.
-func TestASeedIsToldOfWhatItDidNotSend(t *testing.T) {
+func TestSeedLearnsOfCopiesFromOtherSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, nil)
 		im := newImage(40)

@@ -93,7 +93,7 @@ const soon = 100 * time.Millisecond
 
 var takenBack = []wire.Frame{wire.Lost{Pieces: []uint32{0}}, wire.Refuse{}}
 
-func TestPieceIsPassedOnWhileItArrives(t *testing.T) {
+func TestPieceIsForwardedWhileItArrives(t *testing.T) {
 	withRelay(t, func(r relay) {
 		r.begun()
 		r.brings(soon, good(1, r.im.chunks[1]))
@@ -103,7 +103,7 @@ func TestPieceIsPassedOnWhileItArrives(t *testing.T) {
 	})
 }
 
-func TestPieceThatStopsArrivingIsTakenBack(t *testing.T) {
+func TestInterruptedPieceIsRetracted(t *testing.T) {
 	for name, last := range map[string]func(*image) wire.Frame{
 		"hung up":     func(*image) wire.Frame { return nil },
 		"refused":     func(*image) wire.Frame { return wire.Refuse{} },
@@ -119,7 +119,7 @@ func TestPieceThatStopsArrivingIsTakenBack(t *testing.T) {
 	}
 }
 
-func TestPieceThatComesAfterAllIsAnnouncedAnew(t *testing.T) {
+func TestRetractedPieceIsAnnouncedAgainOnceComplete(t *testing.T) {
 	withRelay(t, func(r relay) {
 		r.begun()
 		time.Sleep(4 * time.Second)
@@ -141,7 +141,7 @@ func TestPieceThatArrivesSlowlyIsNotAnnounced(t *testing.T) {
 
 // A peer that retracts pieces is not blamed. Its source is at fault, and could otherwise get honest
 // robots banned.
-func TestWhoTakesPiecesBackIsNotBlamed(t *testing.T) {
+func TestPeerThatRetractsPiecesIsNotBlamed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(200)

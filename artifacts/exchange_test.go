@@ -16,10 +16,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 )
 
-// TestTimeAndSeedShare measures whole transfers with equal uplinks in virtual time. The lower bound
-// is the time for the seed to send the image once, plus the time for the copies of the last piece
-// to double until all members have it.
-func TestTimeAndSeedShare(t *testing.T) {
+// TestTransferTimeAndSeedUploadAreNearTheBound measures whole transfers with equal uplinks in virtual
+// time. The lower bound is the time for the seed to send the image once, plus the time for the copies
+// of the last piece to double until all members have it.
+func TestTransferTimeAndSeedUploadAreNearTheBound(t *testing.T) {
 	slowtest.Skip(t)
 	chunks, most := 800, 1.10
 	if slow {
@@ -180,9 +180,9 @@ func TestResumeInsidePieces(t *testing.T) {
 	})
 }
 
-// TestDamageIsNotServed corrupts chunks on a server's disk. The server retracts the pieces, no peer
-// is blamed, and the pieces are downloaded from other peers.
-func TestDamageIsNotServed(t *testing.T) {
+// TestCorruptPiecesAreRetracted corrupts chunks on a server's disk. The server retracts the pieces,
+// no peer is blamed, and the pieces are downloaded from other peers.
+func TestCorruptPiecesAreRetracted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, func(i int, c *artifacts.Config) { c.Seed, c.UploadBytesPerSec = false, 1<<20 })
 		im := newImage(60)
@@ -204,7 +204,7 @@ func TestDamageIsNotServed(t *testing.T) {
 }
 
 // A seed stops offering a corrupt piece, and offers it again after it has downloaded a good copy.
-func TestSeedHealsItsDamage(t *testing.T) {
+func TestSeedRepairsACorruptPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
 		im := newImage(40)
@@ -285,7 +285,7 @@ func TestTwoStoresOfOneImage(t *testing.T) {
 }
 
 // A released image is no longer served.
-func TestReleaseEndsStreams(t *testing.T) {
+func TestReleasedImageIsNoLongerServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(i int, c *artifacts.Config) { c.UploadBytesPerSec = 100 << 10 })
 		im := newImage(50)
@@ -307,7 +307,7 @@ func TestReleaseEndsStreams(t *testing.T) {
 }
 
 // The first MaxSessions candidates have no pieces. The download must try the remaining ones too.
-func TestRotation(t *testing.T) {
+func TestDownloadRotatesPastEmptyCandidates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, artifacts.MaxSessions+4, func(i int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(20)
@@ -324,7 +324,7 @@ func TestRotation(t *testing.T) {
 }
 
 // Without any candidates, a download lists them only once per Retry.
-func TestWaitingIsCheap(t *testing.T) {
+func TestDownloadWithoutCandidatesPollsOncePerRetry(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		looks := 0
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Second)
@@ -413,9 +413,9 @@ func TestLimitsChange(t *testing.T) {
 	}
 }
 
-// TestManyAtOnce runs downloads, holds, releases and partitions concurrently, for the race
-// detector.
-func TestManyAtOnce(t *testing.T) {
+// TestConcurrentDownloadsHoldsAndPartitions runs downloads, holds, releases and partitions
+// concurrently, for the race detector.
+func TestConcurrentDownloadsHoldsAndPartitions(t *testing.T) {
 	w := newSwarm(t, 5, nil)
 	a, b := newImage(30), newImage(31)
 	w.nodes[0].x.Hold(a.full(t))

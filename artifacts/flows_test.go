@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAFlowIsThatOfTheLastSeconds(t *testing.T) {
+func TestFlowMeasuresTheRecentRate(t *testing.T) {
 	var f flow
 	now := time.Unix(1_800_000_000, 0)
 	for range 100 {

@@ -40,7 +40,7 @@ func (s *corkingStream) Write(b []byte) (int, error) {
 
 // Without a rate limit, each chunk is a separate write. Under a limit the stream is not corked,
 // because corking would release a larger burst than the limit allows.
-func TestAChunkIsAWriteOfItsOwn(t *testing.T) {
+func TestChunksAreCorkedOnlyWithoutARateLimit(t *testing.T) {
 	var s corkingStream
 	shape := newShaper(nil, Limits{})
 	w := newFrameWriter(&pacedWriter{ctx: t.Context(), s: &s, shape: shape, peer: "peer"})

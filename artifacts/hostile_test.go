@@ -93,9 +93,9 @@ type zeros struct{}
 
 func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 
-// TestHostile lets two robots download from a seed and a misbehaving peer. They must finish
-// promptly with the correct data, and receive little traffic from that peer.
-func TestHostile(t *testing.T) {
+// TestDownloadCompletesDespiteAMisbehavingPeer lets two robots download from a seed and a misbehaving
+// peer. They must finish promptly with the correct data, and receive little traffic from that peer.
+func TestDownloadCompletesDespiteAMisbehavingPeer(t *testing.T) {
 	slowtest.Skip(t)
 	im := newImage(60)
 	explosive := bomb(t)
@@ -201,8 +201,8 @@ func firstOf(im *image, a wire.Ask) int {
 	return im.m.Pieces()[a.Piece].First + a.Chunks.All()[0]
 }
 
-// TestHello uses peers whose first frame is invalid or missing.
-func TestHello(t *testing.T) {
+// TestDownloadCompletesDespiteAnInvalidHello uses peers whose first frame is invalid or missing.
+func TestDownloadCompletesDespiteAnInvalidHello(t *testing.T) {
 	im := newImage(10)
 	for name, hello := range map[string]func(s artifacts.Stream){
 		"silent":       func(s artifacts.Stream) { _, _ = io.Copy(io.Discard, s) },
@@ -235,7 +235,7 @@ func TestHello(t *testing.T) {
 
 // One member in ten sends corrupt data. The others transfer at most 2 % extra, and blame no honest
 // member.
-func TestOneLiarInTen(t *testing.T) {
+func TestOneCorruptSenderInTenCostsLittleTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 11, func(i int, c *artifacts.Config) { c.UploadBytesPerSec = 1 << 20 })
 		im := newImage(200)
@@ -270,7 +270,7 @@ func (w *swarm) dial(t *testing.T, i int, m *node) (artifacts.Stream, *wire.Read
 
 // Streams above the limit per member and above the total limit are rejected. Closing a stream frees
 // its capacity.
-func TestFloods(t *testing.T) {
+func TestStreamsAboveTheLimitsAreRejected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, artifacts.MaxServed/artifacts.MaxServedPerPeer+3, nil)
 		im := newImage(10)
@@ -300,7 +300,7 @@ func TestFloods(t *testing.T) {
 }
 
 // A server closes streams that violate the protocol, and keeps serving the others.
-func TestRudeFetchers(t *testing.T) {
+func TestServerClosesStreamsThatViolateTheProtocol(t *testing.T) {
 	im := newImage(40)
 	pieces := uint32(len(im.m.Pieces()))
 	hello := wire.Hello{Format: wire.Format, Manifest: im.m.Digest()}
@@ -351,7 +351,7 @@ func TestRudeFetchers(t *testing.T) {
 
 // A downloader that does not read blocks only its own stream, which eventually times out. A stream
 // that its member has replaced ends too.
-func TestFetcherThatDoesNotRead(t *testing.T) {
+func TestStalledDownloaderBlocksOnlyItsOwnStream(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
 		im := newImage(40)
@@ -378,9 +378,9 @@ func TestFetcherThatDoesNotRead(t *testing.T) {
 	})
 }
 
-// TestCancel cancels a piece that is being sent and one that is queued. A Cancel with Waiting set
-// does not stop the piece that is being sent.
-func TestCancel(t *testing.T) {
+// TestCancelStopsActiveAndQueuedPieces cancels a piece that is being sent and one that is queued. A
+// Cancel with Waiting set does not stop the piece that is being sent.
+func TestCancelStopsActiveAndQueuedPieces(t *testing.T) {
 	for _, waiting := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed, c.UploadBytesPerSec = false, 10<<10 })
@@ -422,7 +422,7 @@ func TestCancel(t *testing.T) {
 
 // A completed download delivers its final announcements before it returns, even to a seed that
 // reads slowly.
-func TestLastWords(t *testing.T) {
+func TestCompletedDownloadDeliversItsFinalAnnouncements(t *testing.T) {
 	im := newImage(30)
 	for range 10 {
 		synctest.Test(t, func(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // Up to twelve members wait for pieces that no member has, or for any member that has the image.
 // Their idle traffic uses the shared radio channel, so it must be small. 2 KiB per minute is 0.3
 // kbit/s.
-func TestIdleSwarmSaysLittle(t *testing.T) {
+func TestIdleDownloadsSendLittleTraffic(t *testing.T) {
 	slowtest.Skip(t)
 	for name, c := range map[string]struct {
 		fetchers int

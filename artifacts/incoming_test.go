@@ -59,7 +59,7 @@ func inOnePiece() *storetest.Sample {
 }
 
 // A piece counts as received only if the store has all its chunks, even after a Sent frame.
-func TestSentIsNotHeld(t *testing.T) {
+func TestSentFrameAloneDoesNotCompleteAPiece(t *testing.T) {
 	in, _ := newIncoming(t, storetest.NewSample(1))
 	f := in.s.f
 	missing := f.scheduler.Missing()
@@ -67,9 +67,9 @@ func TestSentIsNotHeld(t *testing.T) {
 	require.Equal(t, missing, f.scheduler.Missing())
 }
 
-// TestSlowLinkDoesNotGather sends chunks at the pace of a slow radio link. They must not be
+// TestChunksOfASlowLinkAreNotBatched sends chunks at the pace of a slow radio link. They must not be
 // batched.
-func TestSlowLinkDoesNotGather(t *testing.T) {
+func TestChunksOfASlowLinkAreNotBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := storetest.NewSample(1)
 		in, s := newIncoming(t, sample)
@@ -81,8 +81,9 @@ func TestSlowLinkDoesNotGather(t *testing.T) {
 	})
 }
 
-// TestGathered sends chunks back to back, except for one that is out of order and one pause.
-func TestGathered(t *testing.T) {
+// TestConsecutiveChunksAreBatched sends chunks back to back, except for one that is out of order and
+// one pause.
+func TestConsecutiveChunksAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := inOnePiece()
 		in, s := newIncoming(t, sample)
@@ -117,9 +118,10 @@ func TestGathered(t *testing.T) {
 	})
 }
 
-// TestWrongChunkInRun puts a corrupt chunk in a batch. The chunks before it are kept. The corrupt
-// chunk was read into the cache of recent chunks, but must not be served from there.
-func TestWrongChunkInRun(t *testing.T) {
+// TestCorruptChunkInABatchIsNotStoredOrServed puts a corrupt chunk in a batch. The chunks before it
+// are kept. The corrupt chunk was read into the cache of recent chunks, but must not be served from
+// there.
+func TestCorruptChunkInABatchIsNotStoredOrServed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := inOnePiece()
 		in, s := newIncoming(t, sample)
@@ -148,7 +150,7 @@ func TestWrongChunkInRun(t *testing.T) {
 
 // After a fast piece, the next piece is batched even if it starts after a pause. A slow piece ends
 // batching.
-func TestAFastPieceHasTheNextGathered(t *testing.T) {
+func TestBatchingContinuesAfterAFastPiece(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		sample := storetest.NewSample(1)
 		in, s := newIncoming(t, sample)
@@ -174,9 +176,9 @@ func TestAFastPieceHasTheNextGathered(t *testing.T) {
 	})
 }
 
-// TestNoLeaseOutlivesItsSession ends a session in the middle of a chunk, after an unrequested chunk
-// and a duplicate chunk.
-func TestNoLeaseOutlivesItsSession(t *testing.T) {
+// TestEndedSessionReleasesItsCacheLeases ends a session in the middle of a chunk, after an
+// unrequested chunk and a duplicate chunk.
+func TestEndedSessionReleasesItsCacheLeases(t *testing.T) {
 	sample := inOnePiece()
 	in, s := newIncoming(t, sample)
 	in.s.f.h.downloaders["another"] = &server{}

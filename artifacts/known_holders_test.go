@@ -13,7 +13,7 @@ import (
 
 // Node 2 received a piece from node 1, so it does not announce that piece to node 1. When node 1
 // loses the piece, node 2 must announce it.
-func TestWhoLosesAPieceHearsWhoHasIt(t *testing.T) {
+func TestPieceIsAnnouncedToAPeerThatHasLostIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 4, func(_ int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(20)

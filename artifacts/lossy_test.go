@@ -134,7 +134,7 @@ func TestTransferResumesSoonAfterAFade(t *testing.T) {
 }
 
 // The time to fill a socket's buffer is no measure of the link.
-func TestRatesAreThoseOfTheLink(t *testing.T) {
+func TestMeasuredRatesMatchTheLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newLossyNet(t, link(2, 100*time.Millisecond, 0.02), memberOptions{}, memberOptions{})
 		achieved := n.capacity() / n.distribute(noiseImage(3), nil)

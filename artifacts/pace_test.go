@@ -74,7 +74,7 @@ func FuzzUnpack(f *testing.F) {
 
 // Compression is attempted less and less often for incompressible data, and resumes when the data
 // becomes compressible.
-func TestPackerLeavesPackedAlone(t *testing.T) {
+func TestPackerBacksOffOnIncompressibleData(t *testing.T) {
 	noise := make([]byte, 64<<10)
 	_, err := rand.NewChaCha8([32]byte{}).Read(noise)
 	require.NoError(t, err)
@@ -105,7 +105,7 @@ func TestPackerLeavesPackedAlone(t *testing.T) {
 	}
 }
 
-func TestChunksOfEverySizeComeBack(t *testing.T) {
+func TestCodecRoundTripsChunksOfEverySize(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
 	text := bytes.Repeat([]byte("all work and no play "), manifest.MaxChunkBytes/20)

@@ -18,7 +18,7 @@ import (
 
 // A peer repeatedly announces all pieces and refuses every request. It is reported and eventually
 // banned, and it costs only time.
-func TestFalseHave(t *testing.T) {
+func TestPeerWithFalseAnnouncementsIsBanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, func(_ int, c *artifacts.Config) { c.UploadBytesPerSec = 100 << 10 })
 		im := newImage(60)
@@ -42,7 +42,7 @@ func TestFalseHave(t *testing.T) {
 
 // A peer accepts requests and then sends nothing. After a minute it is reported and retried with
 // backoff. It is not banned, because a robot that has moved out of range behaves the same way.
-func TestStalledIsNamed(t *testing.T) {
+func TestStalledPeerIsReportedButNotBanned(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
 		im := newImage(10)
@@ -61,7 +61,7 @@ func TestStalledIsNamed(t *testing.T) {
 }
 
 // Streams above a member's limit are rejected and reported.
-func TestFloodIsNamed(t *testing.T) {
+func TestStreamFloodIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, nil)
 		w.nodes[0].x.Hold(newImage(10).full(t))
@@ -75,7 +75,7 @@ func TestFloodIsNamed(t *testing.T) {
 
 // A downloader that violates the protocol three times is banned for ten minutes, and is served
 // again afterwards.
-func TestRudeFetcherIsLeftOut(t *testing.T) {
+func TestProtocolViolatorIsBannedTemporarily(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 3, nil)
 		im := newImage(10)
@@ -114,7 +114,7 @@ func TestRudeFetcherIsLeftOut(t *testing.T) {
 }
 
 // Idle members that occupy all streams are evicted in favor of a member that needs pieces.
-func TestIdleDownloadersGiveWay(t *testing.T) {
+func TestIdleDownloadersAreEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const crowd = artifacts.MaxServed / artifacts.MaxServedPerPeer
 		w := newSwarm(t, crowd+2, nil)
@@ -143,7 +143,7 @@ func TestIdleDownloadersGiveWay(t *testing.T) {
 }
 
 // Ten malicious senders can occupy only a bounded amount of a downloader's memory.
-func TestMemoryOfManyLiars(t *testing.T) {
+func TestMaliciousSendersUseBoundedMemory(t *testing.T) {
 	im := newImage(60)
 	var before, after runtime.MemStats
 	synctest.Test(t, func(t *testing.T) {
@@ -168,7 +168,7 @@ func TestMemoryOfManyLiars(t *testing.T) {
 
 // A seed slows down to half its rate or less while gossip probes are late, but not while they are
 // healthy.
-func TestLookSlowsTheSeed(t *testing.T) {
+func TestLateGossipProbesSlowTheSeed(t *testing.T) {
 	took := func(look func() pace.Look) time.Duration {
 		var d time.Duration
 		synctest.Test(t, func(t *testing.T) {
@@ -225,7 +225,7 @@ func TestPeerRate(t *testing.T) {
 }
 
 // Protocol overhead stays small on a narrow link, here with nine robots and a seed at 25 kB/s each.
-func TestWords(t *testing.T) {
+func TestProtocolOverheadIsSmall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 10, func(_ int, c *artifacts.Config) {
 			c.UploadBytesPerSec, c.Retry = 25<<10, 5*time.Second

@@ -20,9 +20,9 @@ func (r *recentChunks) put(t *testing.T, n int, data []byte) {
 	r.commit(l, n, []manifest.Chunk{{Bytes: uint32(len(data))}})
 }
 
-// TestRecentKeepsTheNewest compares the ring with a list of all chunks. Cached chunks must be
+// TestRecentChunkCacheKeepsTheNewest compares the ring with a list of all chunks. Cached chunks must be
 // correct, the newest chunks must be cached, and the total must fit the ring.
-func TestRecentKeepsTheNewest(t *testing.T) {
+func TestRecentChunkCacheKeepsTheNewest(t *testing.T) {
 	slowtest.Skip(t)
 	const ring = 1000
 	rnd := rand.New(rand.NewPCG(1, 2))
@@ -48,9 +48,9 @@ func TestRecentKeepsTheNewest(t *testing.T) {
 	}
 }
 
-// TestLeasesAreTheirHolders simulates senders of different speeds, corrupt data and duplicate
+// TestCacheLeasesAreExclusive simulates senders of different speeds, corrupt data and duplicate
 // chunks. No sender may write into another's lease, and only verified data may be served.
-func TestLeasesAreTheirHolders(t *testing.T) {
+func TestCacheLeasesAreExclusive(t *testing.T) {
 	const ring, chunks, wrong = 1000, 40, 0xff
 	chunk := func(n int) []byte { return bytes.Repeat([]byte{byte(n)}, 10+3*n) }
 	type batch struct {

@@ -26,7 +26,7 @@ func TestBansAreBounded(t *testing.T) {
 
 // A chunk that decompresses to more than its size in the manifest allocates no memory for the
 // excess.
-func TestABombTakesNoMemory(t *testing.T) {
+func TestDecompressionBombAllocatesLittle(t *testing.T) {
 	c, err := newCodec()
 	require.NoError(t, err)
 	frame, err := compress(make([]byte, 16<<20), nil)

@@ -17,7 +17,7 @@ import (
 // A retracted piece may be available again a moment later. Both ends must agree on its state,
 // wherever the retraction falls between a request and its response.
 
-func TestDamagedPieceIsTakenBackWithItsRefusal(t *testing.T) {
+func TestCorruptPieceIsRetractedWhenRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(3)
@@ -39,7 +39,7 @@ func TestDamagedPieceIsTakenBackWithItsRefusal(t *testing.T) {
 	})
 }
 
-func TestPieceThatIsBackIsAskedForAfterItsRefusal(t *testing.T) {
+func TestReannouncedPieceIsRequestedAfterItsRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed = false })
 		im := newImage(3)

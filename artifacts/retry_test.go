@@ -13,7 +13,7 @@ import (
 
 // The members that start first have no pieces, and are enough to fill each other's sessions. They
 // must still find the members that get the image later.
-func TestTheFirstDoNotStayAmongThemselves(t *testing.T) {
+func TestEarlyDownloadersFindLaterSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const early = artifacts.MaxSessions + 2
 		w := newSwarm(t, 3*early, func(_ int, c *artifacts.Config) { c.Seed, c.Retry = false, artifacts.DefaultRetry })
@@ -30,7 +30,7 @@ func TestTheFirstDoNotStayAmongThemselves(t *testing.T) {
 }
 
 // Two members have half of an image each. The second starts its download a moment after the first.
-func TestWhoBeginsLaterIsAskedAtOnce(t *testing.T) {
+func TestLateDownloaderIsContactedImmediately(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newSwarm(t, 2, func(_ int, c *artifacts.Config) { c.Seed, c.Retry = false, artifacts.DefaultRetry })
 		im := newImage(40)

@@ -53,7 +53,7 @@ func TestSendSlots(t *testing.T) {
 	})
 }
 
-func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
+func TestSendSlotsExpireSoonerIfManyPeersWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var all sendSlots
 		var last <-chan struct{}
@@ -70,7 +70,7 @@ func TestSendSlotsAreShorterIfManyWait(t *testing.T) {
 	})
 }
 
-func TestSendSlotsBeginWithOne(t *testing.T) {
+func TestSendSlotsRampUpFromOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var all sendSlots
 		inUse := func() int {
@@ -103,7 +103,7 @@ func TestSendSlotsBeginWithOne(t *testing.T) {
 	})
 }
 
-func TestATightWindowHasOneSlot(t *testing.T) {
+func TestTightWindowAllowsOneSendSlot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		all := sendSlots{sent: allSlots, last: time.Now(), tight: func() int64 { return 10_000 }}
 		began := time.Now()

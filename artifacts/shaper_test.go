@@ -13,7 +13,7 @@ import (
 )
 
 // Documents that would miss their deadline or are canceled do not delay later documents.
-func TestWhatDoesNotGoCostsNothing(t *testing.T) {
+func TestCanceledDocumentsDoNotDelayLaterOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newShaper(nil, Limits{Up: 40 << 10})
 		wait := func(ctx context.Context, n int) (time.Duration, error) {

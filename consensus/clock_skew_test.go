@@ -37,7 +37,7 @@ func at(t int64) *rollout.Decision {
 
 // A leader whose clock is far ahead of a quorum's transfers leadership, and orders are certified
 // again.
-func TestALeaderAheadOfAQuorumGivesUpTheLead(t *testing.T) {
+func TestLeaderWithAFastClockTransfersLeadership(t *testing.T) {
 	for _, n := range []int{4, 7} {
 		bubble(t, func(t *testing.T) {
 			s := newSwarm(t, n).found()
@@ -59,7 +59,7 @@ func TestALeaderAheadOfAQuorumGivesUpTheLead(t *testing.T) {
 }
 
 // Leadership goes to an objecting voter, so that it does not alternate between two wrong clocks.
-func TestTheLeadGoesToOneWhoObjects(t *testing.T) {
+func TestLeadershipMovesToAnObjectingVoter(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -82,7 +82,7 @@ func TestTheLeadGoesToOneWhoObjects(t *testing.T) {
 
 // Too few objections to block a quorum do not move leadership. Otherwise one malicious voter of
 // four could keep it moving. An offline voter does not count as an objection.
-func TestOneObjectionMovesNobody(t *testing.T) {
+func TestOneObjectionDoesNotMoveLeadership(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -107,7 +107,7 @@ func TestOneObjectionMovesNobody(t *testing.T) {
 }
 
 // An objection counts only for the voter whose connection delivered it.
-func TestObjectionsComeFromVoters(t *testing.T) {
+func TestObjectionCountsOnlyForItsSender(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		r := s.seats[s.leader()].r

@@ -30,7 +30,7 @@ func TestCertificatesWaitForNoTimer(t *testing.T) {
 	})
 }
 
-func TestRecheckSignsAtOnceWhatTheCheckerLacked(t *testing.T) {
+func TestRecheckSignsImmediatelyOnceTheCheckPasses(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))

@@ -13,7 +13,7 @@ import (
 
 // A voter with a full disk keeps voting by using the disk reserve. It still writes its log, its
 // signing log and its certificates.
-func TestAFullDiskKeepsAVoter(t *testing.T) {
+func TestVoterKeepsVotingOnAFullDisk(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 1)
@@ -58,7 +58,7 @@ func TestAVoterStartsOnAFullDisk(t *testing.T) {
 }
 
 // Each of a voter's files can use the reserve by itself.
-func TestAFullDiskKeepsEachFile(t *testing.T) {
+func TestEveryVoterFileCanUseTheDiskReserve(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	r, err := durable.Keep(dir, 1<<20)
 	require.NoError(t, err)

@@ -93,7 +93,7 @@ func command(d *rollout.Decision) *raft.Log {
 	return &raft.Log{Type: raft.LogCommand, Data: d.Encode()}
 }
 
-func TestStrangerChangesNothing(t *testing.T) {
+func TestNonVoterCannotChangeTheState(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -117,7 +117,7 @@ func TestStrangerChangesNothing(t *testing.T) {
 }
 
 // RPCs with which a compromised voter could crash Raft or prevent all elections.
-func TestGuardRefusesWhatRaftChokesOn(t *testing.T) {
+func TestGuardRefusesRPCsThatWouldBreakRaft(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		for i := range 3 {
@@ -192,7 +192,7 @@ func TestCapturedLeaderGetsNoCertificate(t *testing.T) {
 
 // A timestamp that no voter signs blocks certificates only until an honest leader stamps the
 // correct time.
-func TestWrongTimeHeals(t *testing.T) {
+func TestCertificationResumesAfterAWrongTimestamp(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		for i := range 4 {
@@ -216,7 +216,7 @@ func TestWrongTimeHeals(t *testing.T) {
 
 // A compromised leader gives one follower a different log. Raft repairs the log under an honest
 // leader. The follower then reports that it has diverged, and recovers after a restart.
-func TestReplicaThatWasLiedToStartsAgain(t *testing.T) {
+func TestDivergedReplicaRecoversAfterARestart(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		for i := range 3 {
@@ -339,7 +339,7 @@ func TestForkStopsTheReplica(t *testing.T) {
 }
 
 // A connection for another server ID of the same robot, or for another swarm, is closed.
-func TestHelloNamesTheSeat(t *testing.T) {
+func TestHelloForAnotherServerOrSwarmIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		for i := range 3 {

@@ -198,7 +198,7 @@ func TestJournalDropsTornPages(t *testing.T) {
 }
 
 // A journal from an earlier release has no markers, so only its last record can be torn.
-func TestJournalWithoutMarks(t *testing.T) {
+func TestJournalOfAnEarlierReleaseIsRead(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, logFile)
 	old := appendStable([]byte(journalMagic), "CurrentTerm", make([]byte, 8))
@@ -217,7 +217,7 @@ func TestJournalWithoutMarks(t *testing.T) {
 }
 
 // If the directory is unreadable during a rewrite, the existing log stays in place.
-func TestJournalKeepsItsName(t *testing.T) {
+func TestJournalSurvivesAFailedRewrite(t *testing.T) {
 	if os.Getuid() == 0 {
 		t.Skip("root may read every directory")
 	}

@@ -48,7 +48,7 @@ func TestDirectoryBelongsToOneProcessAndOneGenesis(t *testing.T) {
 	require.ErrorIs(t, err, ErrOther)
 }
 
-func TestUnreadableCertificatesAreNoLoss(t *testing.T) {
+func TestVoterStartsWithUnreadableCertificates(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLeaderAndFollowersAnswerAndAStuckOneDoesNot(t *testing.T) {
+func TestPingFailsOnlyOnAStuckReplica(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		ask := func(i int) error {

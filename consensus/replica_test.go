@@ -32,7 +32,7 @@ func TestFourVotersCertifyTheSameOrders(t *testing.T) {
 }
 
 // A swarm with fewer than four voters works, but tolerates no malicious voter.
-func TestFewVoters(t *testing.T) {
+func TestFewerThanFourVotersCertifyOrders(t *testing.T) {
 	for n := 1; n <= 3; n++ {
 		bubble(t, func(t *testing.T) {
 			s := newSwarm(t, n).found()
@@ -60,7 +60,7 @@ func TestProposeOnFollowerNamesTheLeader(t *testing.T) {
 	})
 }
 
-func TestProposeSaysWhyARefusedDecisionDoesNotHold(t *testing.T) {
+func TestProposeReturnsTheCauseOfARefusal(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -108,7 +108,7 @@ func TestRestartKeepsWhatWasCertified(t *testing.T) {
 	})
 }
 
-func TestHandOverMovesTheLead(t *testing.T) {
+func TestHandOverTransfersLeadership(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -122,7 +122,7 @@ func TestHandOverMovesTheLead(t *testing.T) {
 	})
 }
 
-func TestCheckerDecidesOverSignatures(t *testing.T) {
+func TestCheckerControlsWhichOrdersAreSigned(t *testing.T) {
 	for refusing, want := range map[int]bool{1: true, 2: false} {
 		t.Run(map[bool]string{true: "one of four refuses", false: "two of four refuse"}[want], func(t *testing.T) {
 			bubble(t, func(t *testing.T) {

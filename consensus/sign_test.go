@@ -24,7 +24,7 @@ func (r *refusals) Write(line []byte) (int, error) {
 	return len(line), nil
 }
 
-func TestADocumentOnItsWayIsNoWarning(t *testing.T) {
+func TestBrieflyMissingDocumentCausesNoWarning(t *testing.T) {
 	lacking := fmt.Errorf("the roster is %w", ErrNotHere)
 	for name, c := range map[string]struct {
 		why      error

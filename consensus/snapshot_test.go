@@ -49,7 +49,7 @@ func TestSnapshotsAreTakenAtCertifiedIndexes(t *testing.T) {
 }
 
 // Files left in a voter's directory by a power failure are removed at the next start.
-func TestWhatPowerCutsLeaveIsRemoved(t *testing.T) {
+func TestStartRemovesLeftoversOfAPowerCut(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 1).found()
 		s.certified(s.propose(checkpoint()))

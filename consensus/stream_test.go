@@ -11,7 +11,7 @@ import (
 
 // A non-voter's connection is closed before any byte is read. A voter that sends the same bytes is
 // accepted.
-func TestStreamsOfWhoHasNoSeatAreClosed(t *testing.T) {
+func TestStreamsOfNonVotersAreClosed(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.leader()

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestHeartbeatsRaiseNoTermFar(t *testing.T) {
+func TestHeartbeatsCannotInflateTheTerm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		for i := range 3 {
@@ -50,7 +50,7 @@ func (a termInflater) Accept() (net.Conn, error) {
 	return c, err
 }
 
-func TestAnswersRaiseNoTermFar(t *testing.T) {
+func TestResponsesCannotInflateTheTerm(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		p := s.hub.port(voter(3).Key)
@@ -127,7 +127,7 @@ func (h *partialSnapshot) Read(b []byte) (int, error) {
 }
 
 // The leader loses power while sending a snapshot, and another voter is offline.
-func TestHalfASnapshotStopsNobody(t *testing.T) {
+func TestInterruptedSnapshotDoesNotBlockAVoter(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
 		for i := range 3 {
@@ -156,7 +156,7 @@ func TestHalfASnapshotStopsNobody(t *testing.T) {
 }
 
 // The disk stored a truncation of the log's tail, but not the replacement entries.
-func TestAnEndThatRaftMissesIsReadAgain(t *testing.T) {
+func TestFollowerCatchesUpAfterATornTruncation(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))

@@ -63,7 +63,7 @@ func (s *swarm) servers(i int) []string {
 	return out
 }
 
-func TestSeatChangesHands(t *testing.T) {
+func TestVoterIsReplaced(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -176,7 +176,7 @@ func TestAFoundingVoterMayStartAfterTheFirstOrder(t *testing.T) {
 	})
 }
 
-func TestLostLogComesBackUnderNewServer(t *testing.T) {
+func TestVoterWithALostLogRejoinsUnderANewServerID(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -223,7 +223,7 @@ func TestPrepareVoterGivesUp(t *testing.T) {
 
 // A voter that was offline during voter changes accepts the new voters once its node passes it the
 // certified orders.
-func TestAddCertifiedOpensTheDoor(t *testing.T) {
+func TestAddCertifiedAdmitsNewVoters(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))
@@ -276,7 +276,7 @@ func (s *swarm) force(i int, d *rollout.Decision) error {
 // A compromised leader logs an endorsed change before the new voter is prepared, and never signs
 // it. The next leader adds the new voter to Raft, which then certifies the change with the two
 // honest voters.
-func TestEarlyChangeIsBroughtToItsEnd(t *testing.T) {
+func TestNextLeaderCompletesAPrematureVoterChange(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4).found()
 		s.certified(s.propose(checkpoint()))

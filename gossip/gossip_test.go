@@ -52,7 +52,7 @@ func goodConfig(t *testing.T) Config {
 	}
 }
 
-func TestNewComplains(t *testing.T) {
+func TestNewRejectsInvalidConfig(t *testing.T) {
 	for what, spoil := range map[string]func(*Config){
 		"Self is 1024":      func(c *Config) { c.Self = member.MaxMembers },
 		"swarm":             func(c *Config) { c.Swarm = "" },

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOldPadding(t *testing.T) {
+func TestOldPaddingIsDetected(t *testing.T) {
 	require.True(t, oldPadding([]byte{244, 1, 'x', 0, 7}))
 	require.False(t, oldPadding([]byte{244, 1, 'x', 1, 7}))
 	for _, short := range [][]byte{nil, {244}, {244, 3}, {244, 1, 'x'}, {0, 0, 0, 0}} {
@@ -20,7 +20,7 @@ func TestOldPadding(t *testing.T) {
 	}
 }
 
-func TestHarmfulStreams(t *testing.T) {
+func TestHarmfulStreamHeadersAreDetected(t *testing.T) {
 	encrypted := func(size uint32, version byte) []byte {
 		return append(binary.BigEndian.AppendUint32([]byte{10}, size), version)
 	}
@@ -53,7 +53,7 @@ func TestHarmfulStreams(t *testing.T) {
 }
 
 // An unmodified memberlist sends neither of these messages, and each would crash the receiver.
-func TestAMessageThatMemberlistCannotBearIsRefused(t *testing.T) {
+func TestMessageThatWouldCrashMemberlistIsRefused(t *testing.T) {
 	for name, harm := range map[string]struct {
 		version byte
 		plain   []byte
@@ -83,7 +83,7 @@ func TestAMessageThatMemberlistCannotBearIsRefused(t *testing.T) {
 }
 
 // A packet with a corrupted version byte would also crash the receiver.
-func TestAPacketThatMemberlistCannotBearIsDropped(t *testing.T) {
+func TestPacketThatWouldCrashMemberlistIsDropped(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		victim := s.start(0)
 		stranger := s.net.host("10.0.1.1:7946")

@@ -30,7 +30,7 @@ func TestLeave(t *testing.T) {
 
 // A member changes its metadata and leaves immediately, while others change theirs. It is always
 // seen as left, because the broadcast that memberlist loses is repeated.
-func TestLeaveAmongChanges(t *testing.T) {
+func TestLeaveIsSeenDespiteConcurrentMetaChanges(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(6)
 		for round := range 8 { // a single round may miss the race
@@ -82,7 +82,7 @@ func TestLeaveAllAtOnce(t *testing.T) {
 	})
 }
 
-func TestAGoodbyeIsKnownToWhoComesLater(t *testing.T) {
+func TestRestartedMemberLearnsOfAnEarlierLeave(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(4, mesh)
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })

@@ -56,7 +56,7 @@ func TestMove(t *testing.T) {
 }
 
 // A node that moves out of range marks the other members dead, and later rejoins.
-func TestMoveOutOfReach(t *testing.T) {
+func TestNodeRejoinsAfterMovingOutOfRange(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3)
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })
@@ -85,7 +85,7 @@ func TestMoveAfterGoodbye(t *testing.T) {
 
 // Two unconnected nodes join through Meet. For an address without a member, the error gives the
 // cause.
-func TestMeet(t *testing.T) {
+func TestMeetJoinsUnconnectedNodes(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		alone := func(c *Config) { c.Seeds = nil }
 		nodes := s.startAll(3, alone)

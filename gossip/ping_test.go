@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPingWaitsForWhoeverHoldsTheTable(t *testing.T) {
+func TestPingBlocksWhileTheTableIsLocked(t *testing.T) {
 	m, err := New(goodConfig(t))
 	require.NoError(t, err)
 	require.NoError(t, m.Ping(t.Context()), "nobody to ask before Run")

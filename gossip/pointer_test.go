@@ -35,7 +35,7 @@ func TestAnnouncementsNewestFirst(t *testing.T) {
 	require.Equal(t, []Heard{{pointer(6), 3}, {pointer(5), 2}, {pointer(4), 1}}, readAll(b, &now))
 }
 
-func TestAnnouncementsForgetWhatIsOld(t *testing.T) {
+func TestAnnouncementsDropOlderPointers(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
 	b.receive(Heard{pointer(4), 1}, now)
 	b.receive(Heard{pointer(6), 3}, now)
@@ -65,7 +65,7 @@ func TestAnnouncementsRepeatAfterAWhile(t *testing.T) {
 }
 
 // A member that announces ever newer false pointers gets only its fair share of reads.
-func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
+func TestAnnouncementsAreReadFairlyPerMember(t *testing.T) {
 	b, now := newAnnouncements(30*time.Second), noon
 	var honest int
 	for i := range uint64(20) {
@@ -83,7 +83,7 @@ func TestAnnouncementsAreFairToTheHonest(t *testing.T) {
 }
 
 // Only pointers from members count, and a node ignores echoes of its own.
-func TestWhoseWordCounts(t *testing.T) {
+func TestOnlyPointersOfOtherMembersCount(t *testing.T) {
 	m := &Membership{cfg: Config{Self: 1}, table: newTable(1), records: newRecordTable(1, nil), announcements: newAnnouncements(time.Second), announced: make(chan struct{}, 1)}
 	for i := range member.Index(3) {
 		m.table.joined(Member{Index: i}, noon)

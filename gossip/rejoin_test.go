@@ -9,7 +9,7 @@ import (
 
 // A starting robot has dozens of seeds. The first state exchange reveals all members, so no further
 // exchange is needed.
-func TestALateMemberAsksNoMoreThanItMust(t *testing.T) {
+func TestLateMemberNeedsOneStateExchange(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		const members = 30
 		var addrs []string
@@ -26,7 +26,7 @@ func TestALateMemberAsksNoMoreThanItMust(t *testing.T) {
 }
 
 // Dead seeds do not long delay a robot from finding the only live one.
-func TestALateMemberFindsTheOneOfMany(t *testing.T) {
+func TestLateMemberFindsTheOnlyLiveSeed(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		var addrs []string
 		for i := range 60 {

@@ -35,7 +35,7 @@ func TestConverge(t *testing.T) {
 
 // A node that has the key but is not in the roster joins through a state exchange. No member lists
 // it, and it does not hinder later joins.
-func TestStranger(t *testing.T) {
+func TestNodeOutsideTheRosterIsNotListed(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		admit := func(c *Config) {
 			c.Admit = func(i member.Index, host string) bool { return i < 5 && host != "10.0.0.9" }
@@ -58,7 +58,7 @@ func memberThree() *memberlist.Node {
 }
 
 // Nodes that are not admitted, or that would break memberlist, are rejected individually.
-func TestWhoIsKeptOut(t *testing.T) {
+func TestDelegateRejectsInvalidNodes(t *testing.T) {
 	d := &delegate{&Membership{table: newTable(1), cfg: Config{Self: 1, Admit: func(i member.Index, host string) bool { return i == 3 && host == "10.0.0.4" }}}}
 	for name, c := range map[string]struct {
 		spoil func(*memberlist.Node)
@@ -88,7 +88,7 @@ func TestWhoIsKeptOut(t *testing.T) {
 
 // A member that is removed from the roster disappears at the next round, together with its
 // pointers.
-func TestRevoked(t *testing.T) {
+func TestRevokedMemberDisappears(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		revoked := make(chan struct{})
 		nodes := s.startAll(3, func(c *Config) {
@@ -186,7 +186,7 @@ func seedOnce(seeds func() []string) func() []string {
 }
 
 // A restarted node has no memory of members, so it depends on its seeds.
-func TestSeedsOfLateStarter(t *testing.T) {
+func TestNodeJoinsASeedThatStartsLater(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		late := s.start(1)
 		time.Sleep(10 * time.Minute)
@@ -209,7 +209,7 @@ func TestSuspectThenDead(t *testing.T) {
 
 // A member that only this node suspects is cleared by its own response or, if that cannot arrive,
 // by other members.
-func TestSuspicionOfOneClears(t *testing.T) {
+func TestLocalSuspicionIsCleared(t *testing.T) {
 	m := &Membership{table: newTable(1), records: newRecordTable(1, nil), changes: make(chan struct{}, 1), events: make(chan event, queueDepth)}
 	m.table.joined(Member{Index: 3}, noon)
 	d := &delegate{m}
@@ -227,7 +227,7 @@ func TestSuspicionOfOneClears(t *testing.T) {
 }
 
 // A member that cannot be reached for a moment is cleared again.
-func TestSuspectClears(t *testing.T) {
+func TestBrieflyUnreachableMemberIsCleared(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(3, mesh)
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })
@@ -367,7 +367,7 @@ func TestAnnounceReachesAll(t *testing.T) {
 	})
 }
 
-func TestAnnounceWaitsForNoRoundUnlessAirIsScarce(t *testing.T) {
+func TestAnnounceIsImmediateOnALANButNotOnAMesh(t *testing.T) {
 	for profile, want := range map[Profile]bool{LAN: true, Mesh: false} {
 		inBubble(t, func(t *testing.T, s *swarm) {
 			nodes := s.startAll(forwardTo+1, func(c *Config) { c.Profile = profile })
@@ -434,7 +434,7 @@ func TestIdleTraffic(t *testing.T) {
 
 // Only two of twenty members are still on, and they are partitioned for an hour. Neither knows
 // which of the other nineteen addresses is alive.
-func TestPartitionHealsAmongTheDead(t *testing.T) {
+func TestPartitionHealsWhileMostMembersAreOffline(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(20, mesh, func(c *Config) { c.Seeds = seedOnce(c.Seeds) })
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })
@@ -471,7 +471,7 @@ func TestTwoAddressesAreNoConflict(t *testing.T) {
 
 // A member whose alive message preceded the roster that admits it is found soon after that roster
 // arrives.
-func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
+func TestNewMemberIsFoundOnceTheRosterArrives(t *testing.T) {
 	for range 5 { // a periodic state exchange could hide a failure
 		inBubble(t, func(t *testing.T, s *swarm) {
 			var listed atomic.Bool
@@ -490,7 +490,7 @@ func TestANewcomerIsMetWhenTheRosterComes(t *testing.T) {
 	}
 }
 
-func TestANewcomerIsMetAfterAFailedAttempt(t *testing.T) {
+func TestNewMemberIsFoundAfterAFailedAttempt(t *testing.T) {
 	for range 5 { // a periodic state exchange could hide a failure
 		inBubble(t, func(t *testing.T, s *swarm) {
 			var listed atomic.Bool

@@ -150,7 +150,7 @@ func TestSocketsMayFailForAMoment(t *testing.T) {
 	})
 }
 
-func TestLiteral(t *testing.T) {
+func TestParseAddrPortNeedsALiteralAddress(t *testing.T) {
 	for _, bad := range []string{"", "robot:7946", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:x", ":7946"} {
 		_, err := parseAddrPort(bad)
 		require.Error(t, err, bad)
@@ -201,7 +201,7 @@ func TestReplaceKeys(t *testing.T) {
 	}
 }
 
-func TestShare(t *testing.T) {
+func TestJoinShare(t *testing.T) {
 	for _, c := range []struct{ candidates, alive, want int }{
 		{0, 1, 0}, {1, 1, 1}, {10, 1, 7}, {999, 1, 502}, {50, 50, 3}, {1, 99, 1},
 	} {
@@ -210,7 +210,7 @@ func TestShare(t *testing.T) {
 }
 
 // Every candidate is tried once per pass, in any order.
-func TestPickGoesRound(t *testing.T) {
+func TestPickTriesEveryCandidateOncePerPass(t *testing.T) {
 	tried := map[string]bool{}
 	times := map[string]int{}
 	for range 10 {

@@ -57,13 +57,13 @@ expect: {active: "1.1", left_behind: 1}
 }
 
 // The compromised voter signs two orders for one index and is reported.
-func TestAttackWithADecidingRobot(t *testing.T) {
+func TestAttackWithACompromisedVoter(t *testing.T) {
 	s, taken := captureAndRevoke(t, "random 1 of followers", "lying-voter", "signed-twice")
 	s.first("operator", "signed-twice", taken)
 }
 
 // The compromised leader ignores proposals, so shipping fails. No other voter signs its decisions.
-func TestAttackWithTheRobotThatLeads(t *testing.T) {
+func TestAttackWithACompromisedLeader(t *testing.T) {
 	s, taken := captureAndRevoke(t, "leader", "captured-leader", "step-failed")
 	require.Less(t, s.first(taken, "lie", "is leader").At, s.first("operator", "step-failed", "ship").At)
 }

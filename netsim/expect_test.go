@@ -48,7 +48,7 @@ func runs(w *World, i int) *invariant.PayloadState {
 	return s
 }
 
-func TestUnmet(t *testing.T) {
+func TestUnmetExpectations(t *testing.T) {
 	one, two := scenario.Named("cart-1"), scenario.Amount{Count: 1}
 	rolledOut := func(s order.Status, reason string) *order.Order {
 		return &order.Order{Rollout: &order.Rollout{ID: 1, Component: "app", Release: fresh, Status: s, Reason: reason}}
@@ -142,7 +142,7 @@ func TestReasonMatchesAsStoredAndAsDisplayed(t *testing.T) {
 	}
 }
 
-func TestUnmetOfShips(t *testing.T) {
+func TestUnmetExpectationsOfSeeding(t *testing.T) {
 	x, seen := outcomes{}, newObserver()
 	x.ships = []shippedRelease{{ref: "1.1", digest: fresh.Digest, at: 10 * time.Second}}
 	e := &scenario.Expect{SeedSends: 1.5, SafeToLeaveWithin: time.Minute}

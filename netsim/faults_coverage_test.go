@@ -10,7 +10,7 @@ import (
 )
 
 // A passing run reports the steps and faults of its scenario that had no effect.
-func TestWhatDidNotHappen(t *testing.T) {
+func TestReportListsStepsAndFaultsWithoutEffect(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story:

@@ -86,7 +86,7 @@ func TestLyingVoters(t *testing.T) {
 }
 
 // The honest voters elect leaders and make decisions during and after the attack.
-func TestNobodyBelievesInTheLastTerm(t *testing.T) {
+func TestVotersIgnoreAForgedMaximumTerm(t *testing.T) {
 	slowtest.Skip(t)
 	s := shipWithAdversary(t, `{at: 15s, for: 30s, pick: leader, lie: {how: last-term}}`, "", nil)
 	s.requireLied("")

@@ -14,7 +14,7 @@ import (
 
 // Machines go down in four ways at once, and all return. A payload survives a crash of its node,
 // and is restarted after the machine was down.
-func TestMachinesGoDownAndComeBack(t *testing.T) {
+func TestMachinesRestartAfterEachKindOfOutage(t *testing.T) {
 	s := runScenario(t, small+`
 faults:
   - {at: 20s, pick: cart-1, crash: {restart: 6s}}
@@ -71,7 +71,7 @@ expect: {active: "1.1"}
 
 // A fault that waits for a phase or stage fires at that instant. On fast links the next phase is
 // only milliseconds away.
-func TestAFaultComesAsSoonAsItsConditionIsSo(t *testing.T) {
+func TestConditionalFaultFiresImmediately(t *testing.T) {
 	s := runScenario(t, small+`
 story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s}}]
 faults:
@@ -86,7 +86,7 @@ expect: {active: "1.1"}
 }
 
 // cart-1 is the canary, so the first trial is its own and not that of cart-3.
-func TestAFaultWaitsForThePhaseOfTheRobotThatItNames(t *testing.T) {
+func TestConditionalFaultWaitsForItsRobot(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story: [{after: joined, ship: {version: "1.1", install_deadline: 5m, first: cart-1, waves: [100%], soak: 1s, min_healthy: 3s}}]
@@ -104,7 +104,7 @@ expect: {active: "1.1"}
 }
 
 // A fault overrides the behaviour of a release on one robot, and then ends.
-func TestBehave(t *testing.T) {
+func TestBehaveFaultOverridesARelease(t *testing.T) {
 	s := runScenario(t, small+`
 story:
   - {after: joined, ship: {version: "1.1", install_deadline: 5m, canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 3s, max_failures: 1, batch: 5}}
@@ -166,7 +166,7 @@ func TestSlowCPU(t *testing.T) {
 }
 
 // The code after a fail point never runs, as in a killed process.
-func TestNothingFollowsAFailPoint(t *testing.T) {
+func TestCodeAfterAFailPointNeverRuns(t *testing.T) {
 	r, died := &robot{}, 0
 	r.crashAt("app/armed", func() { died++ })
 	passes := func(step string) bool {

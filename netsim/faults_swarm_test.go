@@ -48,7 +48,7 @@ expect: {active: "1.0"}
 }
 
 // A machine moves away at the given speed, waits, and returns to its track.
-func TestMove(t *testing.T) {
+func TestMoveFaultLeavesAndRejoinsTheTrack(t *testing.T) {
 	const text = line + `
 faults: [{at: 10s, for: 20s, pick: cart-1 cart-2, move: {by: [0, 30], speed: 3}}]
 `

@@ -142,7 +142,7 @@ func strikeOnce(t *testing.T, w *World) (lift func()) {
 	return lift
 }
 
-func TestNetworkFaultsAreTranslated(t *testing.T) {
+func TestNetworkFaultsMapToFabricFaults(t *testing.T) {
 	one, all := []string{"cart-2"}, fabric.Links{Both: true}
 	for text, want := range map[string]fabric.Fault{
 		`pick: cart-2, clog: {}`:                                              fabric.Clog{On: fabric.Links{From: one, Both: true}},
@@ -183,7 +183,7 @@ func TestNetworkFaultsAreTranslated(t *testing.T) {
 }
 
 // The mean loss rate equals the requested rate, even if that needs longer bursts.
-func TestBurstsLoseTheirRate(t *testing.T) {
+func TestBurstLossMatchesTheRequestedRate(t *testing.T) {
 	for _, rate := range []float64{0.01, 0.2, 0.5, 0.9, 0.99} {
 		for _, length := range []int{2, 12, 10_000} {
 			b := burst(rate, length)
@@ -204,7 +204,7 @@ fleet: [{name: cart, count: 5, place: {line: {from: [0, 0], to: [40, 0]}}}]
 releases: [{version: "1.0"}]
 `
 
-func TestPartitionsCutTheMap(t *testing.T) {
+func TestPartitionByCoordinates(t *testing.T) {
 	for text, want := range map[string][][]int{ // hosts: 0 is the operator, 1 to 5 are carts
 		`{x: 15}`:       {{0, 1, 2}, {3, 4, 5}},
 		`{x: [10, 30]}`: {{0, 1, 2}, {3, 4}, {5}}, // a machine on a cut belongs to the lower strip
@@ -246,7 +246,7 @@ func TestOneWayPartition(t *testing.T) {
 	})
 }
 
-func TestUnsupportedIsSaidAtTheStart(t *testing.T) {
+func TestUnsupportedFaultsAreRefusedAtTheStart(t *testing.T) {
 	s := parse(t, small+`
 faults:
   - {at: 1m, pick: cart-1, clock: {jump: 5s}}
@@ -270,7 +270,7 @@ faults:
 	require.Empty(t, Missing(s))
 }
 
-func TestPartsOfAFault(t *testing.T) {
+func TestFaultIsSplitIntoPartsPerMachine(t *testing.T) {
 	names := []string{"a", "b", "c"}
 	f := &scenario.Fault{Draw: 7, For: 20 * time.Second, Swizzle: &scenario.Swizzle{Gap: 2 * time.Second}}
 	hit, ends := map[string]bool{}, map[time.Duration]bool{}

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-func TestAPlanThatSaysNothingIsTheCommandLines(t *testing.T) {
+func TestEmptyPlanEqualsTheDefaultPlan(t *testing.T) {
 	s, err := scenario.Parse("x", []byte("name: x\nabout: x\nduration: 2d\nfleet: [{name: r}]\nreleases: [{version: a}, {version: b}]\nstory: [{ship: {version: b}}]"))
 	require.NoError(t, err)
 	w, _ := aWorld(t, scenario.Expect{})

@@ -15,7 +15,7 @@ import (
 
 // A plan's rate limit applies to every machine that downloads or serves the release. It ends with
 // the rollout, so the next release is not limited.
-func TestAPlansRate(t *testing.T) {
+func TestPlanRateLimitAppliesOnlyToItsRollout(t *testing.T) {
 	slowtest.Skip(t)
 	const text = `
 name: slow
@@ -63,7 +63,7 @@ expect: {active: "1.2"}
 
 // If the plan requires charging, a robot downloads only after its application reports that it is
 // charging.
-func TestAPlansConditions(t *testing.T) {
+func TestPlanConditionsDelayTheDownload(t *testing.T) {
 	slowtest.Skip(t)
 	const wait = 30 * time.Second
 	s := runScenario(t, small+`
@@ -93,7 +93,7 @@ expect: {active: "1.1"}
 }
 
 // A rehearsal keeps the plan's rate limits and drops its conditions.
-func TestARehearsalOfLimits(t *testing.T) {
+func TestRehearsalKeepsRateLimitsAndDropsConditions(t *testing.T) {
 	p := rollout.DefaultPlan()
 	p.Created, p.Expires = 1, 1000
 	p.Limit(rollout.Transfer{UpBytesPerSec: 20 << 10, OnlyWhen: rollout.WhenCharging})

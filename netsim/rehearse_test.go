@@ -162,7 +162,7 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 	})
 }
 
-func TestRehearsalTakesWorldAndFaults(t *testing.T) {
+func TestRehearsalUsesTheScenariosWorldAndFaults(t *testing.T) {
 	s, err := scenario.Open("demo")
 	require.NoError(t, err)
 	r := &manifest.Release{Component: "app", Version: "7.0", Variants: []manifest.Variant{

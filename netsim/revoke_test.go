@@ -61,7 +61,7 @@ func watchGossip(t *testing.T, text string, lasts time.Duration) (*runResult, ma
 // A new gossip key is distributed before any member encrypts with it, so members that receive it
 // later stay connected. The revoked robots are switched off: a running one gets no readable responses,
 // and its reports make the others suspect each other until they drop the old key.
-func TestRevokeLeavesNobodyForDead(t *testing.T) {
+func TestGossipKeyRotationMarksNoMemberDead(t *testing.T) {
 	slowtest.Skip(t)
 	s, seen := watchGossip(t, small+`
 story:
@@ -88,7 +88,7 @@ faults:
 
 // Distributing a new key takes 90 s on a LAN. Meanwhile a joining robot can read messages under the
 // old key, and a restarted robot stays visible to all.
-func TestJoinWhileAKeyGoesRound(t *testing.T) {
+func TestJoinDuringAGossipKeyRotation(t *testing.T) {
 	knows, wrong := 0, []string{"nobody looked"}
 	s := runScenario(t, `
 name: join
@@ -119,7 +119,7 @@ faults:
 
 // Non-voters that were partitioned during a key change get the new key when they return, although
 // the swarm has dropped their old key.
-func TestBackWithAnOldKey(t *testing.T) {
+func TestPartitionedRobotsGetTheNewGossipKey(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, `
 name: back

@@ -40,7 +40,7 @@ func (h beforeAnswer) Handle(_ context.Context, r slog.Record) error {
 	return nil
 }
 
-func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
+func TestStepWithALostResponseIsAppliedOnce(t *testing.T) {
 	slowtest.Skip(t)
 	const ship = `{after: joined, ship: {version: "1.1", soak: 2s, waves: [100%], batch: 2`
 	for _, c := range []struct {
@@ -72,7 +72,7 @@ func TestAStepWhoseAnswerIsLostCountsOnceAndEnds(t *testing.T) {
 	}
 }
 
-func TestALaptopLeavesOnTimeThoughAStepFails(t *testing.T) {
+func TestLaptopLeavesOnTimeDespiteAFailingStep(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`
 story:
@@ -88,7 +88,7 @@ story:
 	}, s.report.Untold)
 }
 
-func TestAColleagueStepsIn(t *testing.T) {
+func TestStepsOfOperatorsAreIndependent(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`
 operators: [{name: north}, {name: south}]
@@ -108,7 +108,7 @@ faults: [{from: 20s, partition: {groups: [north]}}]
 	require.Equal(t, []string{`1.1 was never shipped: see "did not happen" below`}, s.report.Answers)
 }
 
-func TestAllTimesCountFromTheTryThatShipped(t *testing.T) {
+func TestTimesCountFromTheSuccessfulAttempt(t *testing.T) {
 	slowtest.Skip(t)
 	r := runScenario(t, small+`
 story: [{after: joined, publish: "1.1"}, {at: 25s, ship: {version: "1.1", soak: 2s, waves: [100%]}}]
@@ -136,13 +136,13 @@ func TestHintsNameTheCause(t *testing.T) {
 	}
 }
 
-func TestAStepThatComesLateIsNamed(t *testing.T) {
+func TestHintForADelayedStep(t *testing.T) {
 	slowtest.Skip(t)
 	s := runScenario(t, small+`story: [{after: joined +1m, publish: "1.1"}, {at: 10s, leave: operator}]`, nil)
 	require.Regexp(t, `story\[1\] \(leave\) started at .+ instead of 10.0 s`, strings.Join(s.report.Hints, "\n"))
 }
 
-func TestASecondTryGoesOnWhereTheFirstFailed(t *testing.T) {
+func TestRetryResumesAtTheFailedItem(t *testing.T) {
 	var a attempt
 	var tried []string
 	do := func(name string) error {
@@ -156,7 +156,7 @@ func TestASecondTryGoesOnWhereTheFirstFailed(t *testing.T) {
 	require.Equal(t, []string{"a", "b", "b", "c"}, tried)
 }
 
-func TestAShipKnowsOnlyItsOwnRollout(t *testing.T) {
+func TestShipStepRecognizesOnlyItsOwnRollout(t *testing.T) {
 	showing := func(plan byte) *order.Order {
 		return &order.Order{Rollout: &order.Rollout{Plan: manifest.Digest{plan}}}
 	}

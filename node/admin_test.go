@@ -17,7 +17,7 @@ import (
 
 // Checks the status and the actions that are available on a robot and on the operator's node after
 // the first release is installed.
-func TestOneRobotTakesItsFirstReleaseAndSaysSo(t *testing.T) {
+func TestStatusAndActionsAfterTheFirstRelease(t *testing.T) {
 	s := newSwarm(t, 1, "1.0.0")
 	s.wait("the robot takes part", func() bool { return s.robots[0].cluster.IsReady() })
 	require.NoError(t, s.op.Begin(s.ctx, 2))

@@ -13,7 +13,7 @@ import (
 
 // Without a quorum, a joining robot is queued and reports that. When the quorum returns, it is
 // admitted exactly once.
-func TestARobotWaitsInLineForAQuorum(t *testing.T) {
+func TestJoinIsQueuedUntilAQuorumReturns(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 0)
@@ -49,7 +49,7 @@ func TestARobotWaitsInLineForAQuorum(t *testing.T) {
 
 // A robot reports why it was rejected or got a different name, and the operator's status shows the
 // same.
-func TestTheOperatorSeesWhoWasTurnedAwayOrRenamed(t *testing.T) {
+func TestStatusShowsRejectedAndRenamedRobots(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0)
 	once, err := s.op.Invite(s.ctx, InviteRequest{Role: "robot", Uses: 1})

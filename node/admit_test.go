@@ -19,7 +19,7 @@ import (
 
 // Only voters may use the consensus protocols. A non-member may only send a join request, and only
 // to an operator's node.
-func TestWhoMaySpeakWhat(t *testing.T) {
+func TestProtocolAdmissionFollowsRoles(t *testing.T) {
 	voting, plain, gone, stranger := envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t)), envelope.KeyOf(newKey(t))
 	n := assemble(Config{Dir: t.TempDir()}, cluster.Timing{})
 	n.cluster.Keeper = &verified.Keeper{}

@@ -57,7 +57,7 @@ func (s *swarm) rotateStolen() {
 // An attacker with the operator's key signs the maximum value of every counter, and installs voters
 // that do not exist. A key rotation recovers the swarm without restarting any node, and a rollout
 // works afterwards.
-func TestAttackWithEveryNumberAtItsEnd(t *testing.T) {
+func TestAttackWithExhaustedCounters(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
@@ -128,7 +128,7 @@ func TestAPlanWithoutItsSignatureIsDownloadedAgain(t *testing.T) {
 }
 
 // A robot can reach only the attacker's robot, which serves an outdated state of the swarm.
-func TestAttackAsAFrozenMirror(t *testing.T) {
+func TestAttackWithAnOutdatedMirror(t *testing.T) {
 	if os.Getenv("STARLING_LONG") == "" {
 		t.Skip("waits for robots that are away: set STARLING_LONG=1")
 	}

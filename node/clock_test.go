@@ -17,7 +17,7 @@ import (
 
 // If the clock of an operator's node is more than a year past the newest signature, the node
 // creates no invite and does not bootstrap the swarm until a person confirms the date.
-func TestAWrongClockSignsNothing(t *testing.T) {
+func TestWrongClockBlocksInvitesAndBootstrap(t *testing.T) {
 	key := newKey(t)
 	keys := []envelope.Key{envelope.KeyOf(key)}
 	signers := trust.Signers{Owner: []ed25519.PrivateKey{key}, Operator: []ed25519.PrivateKey{key}}

@@ -12,7 +12,7 @@ import (
 
 // A robot that may download only while charging waits and reports the reason. It installs the
 // release once it is charging.
-func TestARobotWaitsUntilItCharges(t *testing.T) {
+func TestDownloadWaitsUntilTheRobotCharges(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")
@@ -49,7 +49,7 @@ func TestARobotWaitsUntilItCharges(t *testing.T) {
 
 // A robot that is waiting for a download condition installs a release imported from a USB stick,
 // because conditions apply only to downloads.
-func TestAStickNeedsNoCondition(t *testing.T) {
+func TestImportIgnoresDownloadConditions(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")

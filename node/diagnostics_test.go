@@ -24,7 +24,7 @@ func withoutNull(t *testing.T, v any) {
 	require.NotContains(t, string(data), ":null")
 }
 
-func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
+func TestOwnViewAndCourseQueries(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 5, "1.0.0")
@@ -101,7 +101,7 @@ func TestMembersTellTheirOwnViewAndVotersTheCourse(t *testing.T) {
 	require.ErrorIs(t, err, ErrNoAnswer)
 }
 
-func TestOwnViewBeforeTheNodeRuns(t *testing.T) {
+func TestOwnViewIsAvailableBeforeRun(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0)
 	s.op.stop()

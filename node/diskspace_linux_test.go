@@ -19,7 +19,7 @@ import (
 
 // A robot's disk space check before a rollout matches what it finds during the rollout. The check
 // counts the space of the image that will be overwritten.
-func TestRobotsSayBeforeWhetherTheyHaveRoom(t *testing.T) {
+func TestDiskSpaceCheckMatchesTheRollout(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole rollout")

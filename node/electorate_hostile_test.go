@@ -154,7 +154,7 @@ func TestACapturedLeaderCannotUnseatAnHonestVoter(t *testing.T) {
 
 // The leader crashes right after preparing a new voter. The next leader makes the same decision and
 // completes the change.
-func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
+func TestNextLeaderCompletesAVoterChange(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("waits until a voter counts as dead")
@@ -195,7 +195,7 @@ func TestTheNextLeaderGoesOnWithAChange(t *testing.T) {
 
 // A voter restarts without its Raft log, reports that, and is added again under a new server name.
 // Voting under the old name without the log could contradict its earlier votes.
-func TestAVoterWithoutItsLogIsSeatedAnew(t *testing.T) {
+func TestVoterWithoutItsLogIsAddedAgain(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")

@@ -85,7 +85,7 @@ func (s *swarm) ship(version string) {
 
 // Voters, including the leader, fail permanently one after another. Other robots replace them, and
 // rollouts keep working.
-func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
+func TestOfflineVotersAreReplaced(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("waits until voters count as dead")
@@ -117,7 +117,7 @@ func TestSeatsOfDeadVotersAreGivenAway(t *testing.T) {
 
 // A revoked voter is excluded and replaced immediately, even if it is the leader. If no robot is
 // available, the operator's node becomes a voter until a robot joins.
-func TestSeatOfARevokedVoterIsGivenAway(t *testing.T) {
+func TestRevokedVoterIsReplaced(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a swarm that changes its voters twice")

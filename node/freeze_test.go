@@ -31,7 +31,7 @@ func (s *swarm) freezeAll(counter uint64, reason string) {
 
 // An operator who has frozen updates because of a bad release can roll it back without unfreezing.
 // Robots roll back during the freeze and install nothing else.
-func TestRobotsGoBackUnderAHalt(t *testing.T) {
+func TestRobotsRollBackDuringAFreeze(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole rollout, and back")
@@ -57,7 +57,7 @@ func TestRobotsGoBackUnderAHalt(t *testing.T) {
 
 // Members that have a newer token ignore an older one. Halt reports that, so that the operator can
 // sign a higher counter.
-func TestAHaltThatOthersOutdoIsNotCalledHeard(t *testing.T) {
+func TestFreezeWithAnOutdatedCounterIsReported(t *testing.T) {
 	s := newSwarm(t, 0)
 	i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base"})
 	require.NoError(t, err)

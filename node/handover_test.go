@@ -27,7 +27,7 @@ func TestAPullFollowsManyChangesOfVoters(t *testing.T) {
 
 // The only voter adds a second server to Raft, which then loses power and forgets its invitation.
 // Raft has no majority without that server, so the voter must invite it again.
-func TestAnInterruptedSecondVoterIsRecalled(t *testing.T) {
+func TestInterruptedSecondVoterIsInvitedAgain(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s, _, _ := newPair(t)

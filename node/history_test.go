@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestARobotsHistoryBeginsWithWhatWasDecidedBefore(t *testing.T) {
+func TestNewRobotsHistoryIncludesEarlierDecisions(t *testing.T) {
 	s := newSwarm(t, 0)
 	require.NoError(t, s.op.Begin(s.ctx, 1))
 	s.wait("an order", func() bool { return s.op.cluster.ReadyView().Order != nil })

@@ -40,7 +40,7 @@ func hookInputs(t *testing.T, from string) (out []install.HookInput) {
 
 // Hooks receive the slots, the plan, the remaining attempts and the program's data directory. One
 // robot installs its first release, updates in a rollout, and then rolls back.
-func TestHooksAreToldHowThingsStand(t *testing.T) {
+func TestHooksReceiveSlotsPlanAndAttempts(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")

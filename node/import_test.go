@@ -28,7 +28,7 @@ func TestARefusedImportLeavesNothing(t *testing.T) {
 }
 
 // An image whose directory was deleted does not count as stored, so an import restores it.
-func TestAnImportBringsBackWhatWasDeleted(t *testing.T) {
+func TestImportRestoresADeletedImage(t *testing.T) {
 	s := newSwarm(t, 0, "1.0.0")
 	all, err := s.op.Stored()
 	require.NoError(t, err)

@@ -57,7 +57,7 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 }
 
 // If the power fails while a machine leaves its swarm, the next start completes the operation.
-func TestAStartFinishesLeaving(t *testing.T) {
+func TestStartCompletesAnInterruptedLeave(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
 	require.NoError(t, d.SaveMembership(statedir.Membership{Format: 1, Swarm: "orchard-3"}))
 	require.NoError(t, os.WriteFile(d.Path("leaving"), []byte(`"former-1"`), 0o600))

@@ -45,7 +45,7 @@ func waitsFor(m *testNode) []LevelWait {
 // A swarm created by an older build stays at its feature level while any member runs that build,
 // here the operator's node, which is not a voter. Once that node is updated, the swarm moves to
 // level 2 automatically.
-func TestASwarmComesToLevelTwoByItself(t *testing.T) {
+func TestSwarmRisesToLevelTwoAutomatically(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, maxLevel: voter.MaxAutoLevel - 1}
@@ -96,7 +96,7 @@ func TestASwarmComesToLevelTwoByItself(t *testing.T) {
 
 // A level that requires an operator's request is never raised automatically, even if all members
 // support it. The request does not wait for a robot that has been offline for a month.
-func TestALevelComesOnTheOperatorsWord(t *testing.T) {
+func TestLevelRisesOnTheOperatorsRequest(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, maxLevel: order.Level - 1, maxAutoLevel: order.Level - 1}

@@ -11,7 +11,7 @@ import (
 
 // A robot whose port is in use still runs its program and takes part in the swarm, and shows a
 // warning.
-func TestATakenPortStopsNoRobot(t *testing.T) {
+func TestRobotRunsDespiteAPortInUse(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")

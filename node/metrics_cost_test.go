@@ -44,7 +44,7 @@ func (c meteredConn) Write(p []byte) (int, error) {
 }
 
 // The manual's page on alerts relies on these sizes.
-func TestWhatAQuestionCosts(t *testing.T) {
+func TestMetricsQuerySizeMatchesTheManual(t *testing.T) {
 	s := newSwarm(t, 0, "1.0")
 	asked, asker := s.addRobot("r01"), s.addRobot("r02")
 	s.wait("both have joined", func() bool { return asked.cluster.IsReady() && asker.cluster.IsReady() })

@@ -44,7 +44,7 @@ func (s *swarm) removePack(from, to manifest.Digest) {
 
 // A robot that imports a file with a pack serves the pack to the other robots. No other member has
 // it.
-func TestAPackComesInAFile(t *testing.T) {
+func TestImportedPackIsServedToOtherRobots(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")

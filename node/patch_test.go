@@ -93,7 +93,7 @@ func (s *swarm) countWithEvent(kind string) int {
 	return n
 }
 
-func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
+func TestRobotsDownloadAPackInsteadOfChunks(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")
@@ -126,7 +126,7 @@ func TestRobotsTakeAPackInPlaceOfTheChunks(t *testing.T) {
 
 // A rollout does not wait for its pack. Robots that are downloading chunks switch to the pack when
 // it is ready.
-func TestRobotsTakeAPackThatIsMadeMeanwhile(t *testing.T) {
+func TestRobotsSwitchToAPackBuiltDuringTheRollout(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")

@@ -45,7 +45,7 @@ func ended(pid int) bool {
 
 // An ordinary systemd unit stops the daemon and the program together. That does not fail the trial,
 // which continues after the restart without losing an attempt.
-func TestARestartOfBothIsNoFailure(t *testing.T) {
+func TestRestartOfDaemonAndProgramDoesNotFailATrial(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	r.onTrial("exec sleep 600")

@@ -80,7 +80,7 @@ func TestTheProgramRunsWhateverElseIsBroken(t *testing.T) {
 }
 
 // StartPrograms starts the program even if New rejects the configuration.
-func TestStartPrograms(t *testing.T) {
+func TestStartProgramsWorksWithAnInvalidConfig(t *testing.T) {
 	r := newLoneRobot(t)
 	require.NoError(t, r.disk.Save(r.rec))
 	cfg := Config{Dir: r.cfg.Dir, Components: r.cfg.Components, Profile: "nonsense"}

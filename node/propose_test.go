@@ -104,7 +104,7 @@ func TestUnprovenProposalsAreRefusedBeforeTheyAreStored(t *testing.T) {
 
 // An intent whose response was lost is applied once, and the retry succeeds. Submitting an already
 // applied intent as a new request is rejected.
-func TestAnAnswerThatWasLostIsNotARefusal(t *testing.T) {
+func TestIntentWithALostResponseIsAppliedOnce(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 0, "1.0.0")
 	require.NoError(t, s.op.Begin(s.ctx, 1))

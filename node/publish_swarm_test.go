@@ -33,7 +33,7 @@ func (s *swarm) addLaptop(name string) *testNode {
 
 // Two operators publish at the same time. One succeeds; the other gets an error immediately and
 // publishes again. In the end both releases are listed.
-func TestOfTwoLaptopsTheSecondIsTold(t *testing.T) {
+func TestConcurrentPublishFailsFastAndCanBeRetried(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4)
@@ -101,7 +101,7 @@ func hasNotPublishedEvent(all []Event, version string) bool {
 
 // The leader must have the published documents before it accepts a publication. If they were lost
 // with the operator's laptop, the voters could not sign any further order.
-func TestNothingIsPublishedThatNobodyHas(t *testing.T) {
+func TestPublishNeedsItsDocumentsOnTheLeader(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("a whole swarm")

@@ -11,7 +11,7 @@ import (
 
 // A robot is renamed when its configured name changes. Other members see the new name, and it
 // survives a restart. A name that is in use gets a numeric suffix, only once.
-func TestRenamed(t *testing.T) {
+func TestRobotIsRenamedWhenItsConfiguredNameChanges(t *testing.T) {
 	s := newSwarm(t, 2)
 	r := s.robots[0]
 	s.wait("both there", func() bool { return s.op.cluster.ReadyView().Roster.ByID("r02") != nil && r.cluster.IsReady() })

@@ -13,7 +13,7 @@ import (
 
 // A robot that sends false or replayed reports cannot make a voter forward more reports than an
 // honest robot can.
-func TestOnlyNewsIsPassedOn(t *testing.T) {
+func TestVoterForwardsOnlyNewReports(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newSwarm(t, 4, "1.0.0")

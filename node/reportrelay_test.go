@@ -15,7 +15,7 @@ import (
 
 // In a large swarm a robot reports to only one voter, and all voters and operators still receive
 // the report, even after that voter fails.
-func TestACrowdTellsOneVoter(t *testing.T) {
+func TestRobotsOfALargeSwarmReportToOneVoter(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := &swarm{t: t, largeFrom: 2, heartbeat: 2 * time.Second}

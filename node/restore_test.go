@@ -70,7 +70,7 @@ func (s *swarm) restore(h *Heir) *member.Roster {
 
 // The takeover is a single roster change, so the roster always shows which laptop is in use, even
 // if the restored laptop is lost too.
-func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
+func TestRestoredOperatorTakesOverInOneRosterChange(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)
@@ -81,7 +81,7 @@ func TestAHeirTakesItsPlaceInOneRoster(t *testing.T) {
 	require.Equal(t, before+1, r.Epoch)
 }
 
-func TestAHeirThatReplacesNobodyIsNoSpare(t *testing.T) {
+func TestRestoredOperatorWithoutAReplacementKeepsAllMembers(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)
@@ -92,7 +92,7 @@ func TestAHeirThatReplacesNobodyIsNoSpare(t *testing.T) {
 	require.Equal(t, "north", r.ByID("r01").Labels["site"])
 }
 
-func TestAHeirReplacesAMemberYoungerThanItsBackup(t *testing.T) {
+func TestRestoredOperatorReplacesAMemberNewerThanItsBackup(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s, h := backedUp(t)

@@ -120,7 +120,7 @@ func (r *loneRobot) ran() string {
 }
 
 // A robot that reaches no other member runs its committed release.
-func TestAloneTheCommittedSlotRuns(t *testing.T) {
+func TestIsolatedRobotRunsItsCommittedRelease(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	r.start()
@@ -142,7 +142,7 @@ func (r *loneRobot) onTrial(then string) update.SlotRecord {
 
 // A trial that was interrupted by a power cut and then reaches its deadline is rolled back, even if
 // no other member is reachable.
-func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
+func TestIsolatedRobotRollsBackAnExpiredTrial(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	b := r.onTrial("exec sleep 600")
@@ -164,7 +164,7 @@ func TestAloneATrialThatIsOverGoesBack(t *testing.T) {
 
 // The program's last output appears in the robot's report, truncated to fit, and in full in the
 // local status and log.
-func TestTheLastWordsOfAPayloadAreReported(t *testing.T) {
+func TestLogTailOfACrashedProgramIsReported(t *testing.T) {
 	t.Parallel()
 	r := newLoneRobot(t)
 	r.onTrial("echo starting; echo 'no such camera: /dev/video0' >&2; exit 3")

@@ -16,7 +16,7 @@ import (
 
 // A robot forwards a freeze token from any source immediately. These robots pull metadata only
 // twice a minute, so the token must have been pushed.
-func TestAHaltIsPassedOn(t *testing.T) {
+func TestFreezeIsForwardedImmediately(t *testing.T) {
 	s := newSwarm(t, 0)
 	for _, name := range []string{"r01", "r02"} {
 		i, err := s.op.Invite(s.ctx, InviteRequest{Role: "base"})
@@ -46,7 +46,7 @@ func TestAHaltIsPassedOn(t *testing.T) {
 
 // After Leave, other members see the robot as having left, its last report shows that, and it does
 // not switch releases.
-func TestGoodbyeReachesTheOthers(t *testing.T) {
+func TestLeaveIsVisibleToOtherMembers(t *testing.T) {
 	s := newSwarm(t, 2)
 	s.wait("two robots", func() bool { return s.robots[0].cluster.IsReady() && s.robots[1].cluster.IsReady() })
 	require.NoError(t, s.op.Begin(s.ctx, 3))

@@ -335,7 +335,7 @@ func (s *swarm) status() order.Status {
 	return order.Running
 }
 
-func TestASwarmTakesAGoodReleaseAndThrowsBackABadOne(t *testing.T) {
+func TestSwarmInstallsAGoodReleaseAndRollsBackABadOne(t *testing.T) {
 	t.Parallel()
 	s := newSwarm(t, 6, "1.0.0")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
@@ -367,7 +367,7 @@ func (s *swarm) restart(m *testNode) *testNode {
 	return s.start(cfg)
 }
 
-func TestARobotThatWasAwayCatchesUp(t *testing.T) {
+func TestOfflineRobotCatchesUp(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("two whole rollouts")

@@ -12,7 +12,7 @@ import (
 
 // A robot that is restricted to a missing interface downloads nothing. With the right interface,
 // transfers work.
-func TestImagesKeepToTheirInterfaces(t *testing.T) {
+func TestTransfersUseOnlyAllowedInterfaces(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	if _, err := net.InterfaceByName("lo"); err != nil {

@@ -103,7 +103,7 @@ func TestCommandRefuses(t *testing.T) {
 	}
 }
 
-func TestBound(t *testing.T) {
+func TestLowerBoundIsTheSeedsUploadTime(t *testing.T) {
 	s := setup{image: &image{size: 64 * mib}, fetchers: 4, uplink: 16 * mib}
 	require.Equal(t, 4*time.Second, s.bound(), "the seed must send the file once")
 	s.uplink = 0

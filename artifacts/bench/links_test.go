@@ -122,9 +122,9 @@ func TestCongestionControl(t *testing.T) {
 	}
 }
 
-// TestPlainServers runs both plain servers from the command line to the table, with the laptop's own
-// uplink and with echoed traffic on a shared channel.
-func TestPlainServers(t *testing.T) {
+// TestPlainServersRunFromTheCommandLine runs both plain servers from the command line to the table,
+// with the laptop's own uplink and with echoed traffic on a shared channel.
+func TestPlainServersRunFromTheCommandLine(t *testing.T) {
 	if err := canUseNetns(); err != nil {
 		t.Skip(err)
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-// TestWhatIsAnArchive checks which names and contents make a file count as an archive.
-func TestWhatIsAnArchive(t *testing.T) {
+// TestArchiveDetection checks which names and contents make a file count as an archive.
+func TestArchiveDetection(t *testing.T) {
 	want, err := bundle.BuildImage(t.Context(), app(t), nil)
 	require.NoError(t, err)
 	plain := appTar(t)
@@ -46,7 +46,7 @@ func TestWhatIsAnArchive(t *testing.T) {
 }
 
 // An unreadable file with the name of an archive is an error, and is never shipped as a plain file.
-func TestUnreadArchives(t *testing.T) {
+func TestUnreadableArchiveIsAnError(t *testing.T) {
 	for name, c := range map[string]struct{ data, want string }{
 		"a.tar.lzo": {"\x89LZO\x00\r\n\x1a\n", "lzop format is not supported"}, "a.7z": {"7z\xbc\xaf\x27\x1c", "7z format is not supported"}, "a.rar": {"Rar!\x1a\x07\x01\x00", "rar format is not supported"},
 		"a.tar.Z": {"\x1f\x9d\x90", "compress format is not supported"}, "a.tar.gpg": {strings.Repeat("?", 600), "truncated tar file"}, "a.zip": {"PK\x03\x04", "zip format is not supported"},
@@ -90,8 +90,8 @@ func TestSparseFiles(t *testing.T) {
 	}
 }
 
-// TestNamesBehindLinks uses entries that tar -x would write through a link.
-func TestNamesBehindLinks(t *testing.T) {
+// TestArchiveEntriesAreResolvedThroughLinks uses entries that tar -x would write through a link.
+func TestArchiveEntriesAreResolvedThroughLinks(t *testing.T) {
 	m, err := imageOf(t, writeFile(t, "a.tar", packTar(t, named{"usr/bin/", "", 0}, named{"bin", "->usr/bin", 0}, named{"bin/gunzip", "x", 0o755},
 		named{"bin/uncompress", "=>bin/gunzip", 0}, named{"usr/lib/x", "->../../bin/../lib/y", 0}, named{"etc/alternatives/awk", "->/usr/bin/gunzip", 0})))
 	require.NoError(t, err)
@@ -180,7 +180,7 @@ func TestDockerArchives(t *testing.T) {
 	require.Equal(t, "manifest.json", m.Entries[0].Path)
 }
 
-func TestLeftoversAreNamed(t *testing.T) {
+func TestDesktopMetadataFilesCauseAWarning(t *testing.T) {
 	f, err := bundle.Examine(writeFile(t, "a.tar", packTar(t, named{"run", "x", 0o755}, named{"__MACOSX/._run", "x", 0}, named{".DS_Store", "x", 0},
 		named{"lib/Thumbs.db", "x", 0}, named{"lib/x.so:Zone.Identifier", "x", 0}, named{"._run", "x", 0})), bundle.Reading{})
 	require.NoError(t, err)
@@ -191,7 +191,7 @@ func TestLeftoversAreNamed(t *testing.T) {
 
 // Several images from docker save are distinguished by their names, because the tags are often
 // equal.
-func TestImagesByName(t *testing.T) {
+func TestDockerImageIsSelectedByName(t *testing.T) {
 	l := layoutDir{"oci-layout": []byte(`{}`)}
 	var list []map[string]any
 	for _, name := range []string{"nav", "web"} {

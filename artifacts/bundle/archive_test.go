@@ -97,7 +97,7 @@ func appTar(t testing.TB) []byte {
 	)
 }
 
-func TestTarIsItsTree(t *testing.T) {
+func TestTarGivesTheSameImageAsItsTree(t *testing.T) {
 	unpacked := t.TempDir()
 	t.Setenv("TMPDIR", unpacked)
 	want, err := bundle.BuildImage(t.Context(), app(t), nil)
@@ -292,7 +292,7 @@ func TestDamagedLayer(t *testing.T) {
 }
 
 // The bundle never replaces an output path that is not a regular file.
-func TestOutIsAFile(t *testing.T) {
+func TestBuildRefusesAnOutputThatIsNotARegularFile(t *testing.T) {
 	s := bundle.Spec{Component: "app", Version: "1.0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: writeFile(t, "run", []byte("x"))}}}
 	_, err := bundle.Build(t.Context(), s, builder, os.DevNull, nil)
 	require.ErrorContains(t, err, "exists and is not a regular file")
@@ -311,7 +311,7 @@ func TestMissingLayer(t *testing.T) {
 	require.ErrorContains(t, err, "copy the image again")
 }
 
-func TestLook(t *testing.T) {
+func TestLookWarnsAboutSuspiciousFiles(t *testing.T) {
 	key := "-----BEGIN PRIVATE KEY-----\nMIG"
 	path := writeFile(t, "a.tar", packTar(t, named{".git/", "", 0}, named{".git/server.key", key, 0}, named{"etc/tls.key", key, 0},
 		named{"app/.env", "A=1", 0}, named{"m.gz", "\x1f\x8b" + string(noise(1, 100<<10)), 0}))

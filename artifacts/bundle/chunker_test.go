@@ -58,7 +58,7 @@ func streams() map[string][]byte {
 	return out
 }
 
-func TestCutsAsTheLibrary(t *testing.T) {
+func TestChunkBoundariesMatchTheLibrary(t *testing.T) {
 	for name, data := range streams() {
 		t.Run(name, func(t *testing.T) {
 			var lengths []uint32
@@ -80,8 +80,9 @@ func TestCutsAsTheLibrary(t *testing.T) {
 	}
 }
 
-// TestProcessorsDoNotShow checks that the output does not depend on the number of processors.
-func TestProcessorsDoNotShow(t *testing.T) {
+// TestOutputIsIndependentOfTheProcessorCount checks that the output does not depend on the number of
+// processors.
+func TestOutputIsIndependentOfTheProcessorCount(t *testing.T) {
 	dir := t.TempDir()
 	r := rand.New(rand.NewPCG(3, 4))
 	for i := range 12 {
@@ -107,8 +108,9 @@ func TestProcessorsDoNotShow(t *testing.T) {
 	require.True(t, bytes.Equal(files[1], files[2]), "two builds write different files")
 }
 
-// TestFlowEnds checks that an error or a cancellation stops all goroutines of chunkStream.
-func TestFlowEnds(t *testing.T) {
+// TestChunkStreamStopsOnErrorOrCancellation checks that an error or a cancellation stops all
+// goroutines of chunkStream.
+func TestChunkStreamStopsOnErrorOrCancellation(t *testing.T) {
 	broken := errors.New("broken")
 	data := bytes.NewReader(make([]byte, 40<<20))
 	err := chunkStream(t.Context(), io.MultiReader(data, iotest.ErrReader(broken)), nil, func(*block) error { return nil })

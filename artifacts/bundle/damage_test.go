@@ -110,7 +110,7 @@ func TestEveryTruncation(t *testing.T) {
 	requireClear(t, readAll(t, path, append(bytes.Clone(whole), 0)), "one byte too many")
 }
 
-func TestCutWhileOpen(t *testing.T) {
+func TestTruncationAfterOpenIsReported(t *testing.T) {
 	dir := t.TempDir()
 	small(t, dir)
 	path := filepath.Join(dir, "x.star")

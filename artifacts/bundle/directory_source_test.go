@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestOnlyWhatWasListedIsRead checks that a file replaced after the listing is detected before it
-// is read, even if it leads to a file of the same size outside the tree.
-func TestOnlyWhatWasListedIsRead(t *testing.T) {
+// TestFileReplacedAfterListingIsDetected checks that a file replaced after the listing is detected
+// before it is read, even if it leads to a file of the same size outside the tree.
+func TestFileReplacedAfterListingIsDetected(t *testing.T) {
 	dir, other := t.TempDir(), t.TempDir()
 	for _, d := range []string{dir, other} {
 		require.NoError(t, os.MkdirAll(filepath.Join(d, "etc", "deep"), 0o755))

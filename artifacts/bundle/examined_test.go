@@ -20,7 +20,7 @@ func examined(t *testing.T, s bundle.Spec) (bundle.Spec, *bundle.Found) {
 	return s, found
 }
 
-func TestWhatWasExaminedIsNotUnpackedAgain(t *testing.T) {
+func TestBuildReusesAnExaminedArchive(t *testing.T) {
 	s := spec(writeFile(t, "app.tar.gz", gzipped(t, appTar(t))))
 	s.Variants[0].Locks = []byte("pins")
 	_, want := build(t, s)
@@ -40,7 +40,7 @@ func TestWhatWasExaminedIsNotUnpackedAgain(t *testing.T) {
 	require.ErrorContains(t, err, "nowhere", "one build takes it")
 }
 
-func TestWhatChangedSinceItWasExaminedIsNotBuilt(t *testing.T) {
+func TestBuildRefusesAFileChangedAfterExamine(t *testing.T) {
 	dir := writeTree(t, map[string]string{"key.pem": "nothing"})
 	s, _ := examined(t, spec(dir))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "key.pem"), []byte("-----BEGIN PRIVATE KEY-----"), 0o644))
@@ -51,7 +51,7 @@ func TestWhatChangedSinceItWasExaminedIsNotBuilt(t *testing.T) {
 	require.ErrorContains(t, err, "changed")
 }
 
-func TestFaultsThatWereExaminedStopABuild(t *testing.T) {
+func TestBuildRefusesFaultsFoundByExamine(t *testing.T) {
 	dir := writeTree(t, map[string]string{"ok": "fine"})
 	require.NoError(t, os.Symlink("../x", filepath.Join(dir, "out")))
 	s, found := examined(t, spec(dir))

@@ -75,7 +75,7 @@ func TestExportRefuses(t *testing.T) {
 }
 
 // An existing image goes into the next release unchanged and keeps its digest.
-func TestABuiltImageGoesAlong(t *testing.T) {
+func TestReusedImageKeepsItsDigest(t *testing.T) {
 	one, other := app(t), writeTree(t, map[string]string{"nav": string(noise(1, 300<<10)), "map": string(prose(400 << 10))})
 	old, was := build(t, spec(one, other))
 	held := stored(t, open(t, old))[was.Variants[1].Manifest]

@@ -49,7 +49,7 @@ func export(t *testing.T, packs []bundle.Carried) (path string, plain []byte) {
 	return path, write(nil)
 }
 
-func TestPacksGoAlong(t *testing.T) {
+func TestExportIncludesPacks(t *testing.T) {
 	packs := twoPacks(t)
 	path, _ := export(t, packs)
 	require.NoError(t, bundle.SetMetadata(path, []byte("another word"))) // keeps the packs
@@ -90,7 +90,7 @@ func TestTooManyPacksAreNotExported(t *testing.T) {
 }
 
 // Damage to a pack leaves the images readable, and reading the pack reports the damage.
-func TestADamagedPackHurtsNobodyElse(t *testing.T) {
+func TestDamagedPackLeavesImagesReadable(t *testing.T) {
 	packs := twoPacks(t)
 	path, plain := export(t, packs)
 	whole, err := os.ReadFile(path)
@@ -119,7 +119,7 @@ func TestADamagedPackHurtsNobodyElse(t *testing.T) {
 	}
 }
 
-func TestAPackCutWhileOpen(t *testing.T) {
+func TestPackTruncatedAfterOpenIsReported(t *testing.T) {
 	path, plain := export(t, twoPacks(t))
 	b := open(t, path)
 	img, err := b.Packs()[1].Image()

@@ -16,7 +16,7 @@ import (
 // niceAndRaw is the attribute that setcap cap_sys_nice,cap_net_raw+ep writes.
 const niceAndRaw = "\x01\x00\x00\x02\x00\x20\x80\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00"
 
-func TestCapabilitiesAreTold(t *testing.T) {
+func TestLostCapabilitiesCauseAWarning(t *testing.T) {
 	var b bytes.Buffer
 	w := tar.NewWriter(&b)
 	for _, name := range []string{"run", "bin/can"} {
@@ -54,7 +54,7 @@ func TestCapabilitiesAreTold(t *testing.T) {
 }
 
 // An image keeps no owners. There is a warning if the owners differ, because they then matter.
-func TestOwnersAreTold(t *testing.T) {
+func TestMixedFileOwnersCauseAWarning(t *testing.T) {
 	packed := func(users ...int) string {
 		var b bytes.Buffer
 		w := tar.NewWriter(&b)
@@ -74,7 +74,7 @@ func TestOwnersAreTold(t *testing.T) {
 }
 
 // Only the lost modes that matter cause a warning.
-func TestModesAreTold(t *testing.T) {
+func TestLostFileModesCauseAWarning(t *testing.T) {
 	dir := writeTree(t, map[string]string{"etc/password": "x", "tmp/x": "x"})
 	require.NoError(t, os.Chmod(filepath.Join(dir, "etc/password"), 0o600))
 	require.NoError(t, os.Chmod(filepath.Join(dir, "tmp"), 0o777|os.ModeSticky))

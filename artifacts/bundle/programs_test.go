@@ -19,8 +19,8 @@ func elfFor(machine byte) string {
 	return string(head)
 }
 
-// TestPrograms checks the warnings about a command that robots cannot run.
-func TestPrograms(t *testing.T) {
+// TestUnrunnableProgramCausesAWarning checks the warnings about a command that robots cannot run.
+func TestUnrunnableProgramCausesAWarning(t *testing.T) {
 	for name, c := range map[string]struct{ body, platform, want string }{
 		"script":               {"#!/bin/sh\n", "", ""},
 		"by env":               {"#!/usr/bin/env python3\n", "", ""},
@@ -51,7 +51,7 @@ func TestPrograms(t *testing.T) {
 	}
 }
 
-func TestRunIsThere(t *testing.T) {
+func TestRunCommandMustExistAndBeExecutable(t *testing.T) {
 	dir := writeTree(t, map[string]string{"nav": "#!/bin/sh\n"})
 	link(t, "gone", dir, "dangling")
 	link(t, "round", dir, "round")
@@ -64,7 +64,7 @@ func TestRunIsThere(t *testing.T) {
 }
 
 // A Python path that refers to the build machine fails only on robots.
-func TestPythonThatLeadsElsewhere(t *testing.T) {
+func TestPythonPathsOfTheBuildMachineCauseAWarning(t *testing.T) {
 	for name, body := range map[string]string{
 		"site-packages/nav.egg-link": "/home/me/ws/build/nav\n.", "site-packages/__editable__.nav.pth": "import x\n/home/me/ws/src\n", "venv/pyvenv.cfg": "version = 3.11.7\nhome = /home/me/.pyenv/versions/3.11.7/bin\n",
 	} {

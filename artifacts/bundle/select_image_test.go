@@ -220,7 +220,7 @@ func TestWhiteoutBehindALinkOfItsLayer(t *testing.T) {
 }
 
 // skopeo's dir: format looks like an ordinary directory, but is never meant to be shipped as one.
-func TestCopyOfSkopeo(t *testing.T) {
+func TestSkopeoDirFormatIsRefused(t *testing.T) {
 	dir := writeTree(t, map[string]string{"version": "Directory Transport Version: 1.1\n", "manifest.json": "{}", "0f3a": "layer"})
 	require.True(t, bundle.IsArchive(dir))
 	_, err := imageOf(t, dir)
@@ -241,7 +241,7 @@ func TestPathWithAColon(t *testing.T) {
 }
 
 // A release uses the architecture names that robots report, whichever alias was given.
-func TestRobotsOfAPlatform(t *testing.T) {
+func TestPlatformAliasesAreNormalized(t *testing.T) {
 	for said, want := range map[string]string{
 		"linux/arm64": "linux/arm64", "arm64/v8": "linux/arm64", "aarch64": "linux/arm64", "linux/arm/v7": "linux/arm", "linux/armhf": "linux/arm",
 		"x86_64": "linux/amd64", "linux/amd64/v3": "linux/amd64", "darwin/arm64": "darwin/arm64", "linux/mips64le": "linux/mips64le", "mine": "mine",

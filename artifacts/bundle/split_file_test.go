@@ -24,7 +24,7 @@ func split(t *testing.T, file, form string, size int) string {
 	return whole
 }
 
-func TestParts(t *testing.T) {
+func TestBundleSplitIntoPartsOpens(t *testing.T) {
 	file, r := build(t, spec(app(t)))
 	want := unpack(t, open(t, file), r.Variants[0].Manifest)
 	for form, size := range map[string]int{".%d": 30_000, ".%03d": 7_001, ".%02d": 10 << 20} {

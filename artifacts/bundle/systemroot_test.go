@@ -12,7 +12,7 @@ import (
 )
 
 // A root file system from debootstrap or docker export is treated like a container image.
-func TestRootOfASystem(t *testing.T) {
+func TestRootFileSystemIsTreatedAsAContainerImage(t *testing.T) {
 	dir := writeTree(t, map[string]string{"etc/os-release": "ID=debian", "usr/bin/su": "x", "usr/lib/x": "x"})
 	require.NoError(t, os.Chmod(filepath.Join(dir, "usr/bin/su"), 0o755|os.ModeSetuid))
 	require.NoError(t, unix.Mkfifo(filepath.Join(dir, "etc/initctl"), 0o600))

@@ -63,7 +63,7 @@ func umociImage(t *testing.T, dir string) string {
 }
 
 // Layouts written by umoci and skopeo give the tree that they were made from.
-func TestLayoutsOfTools(t *testing.T) {
+func TestUmociAndSkopeoLayoutsAreRead(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs other programs")
 	}

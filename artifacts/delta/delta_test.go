@@ -110,7 +110,7 @@ func copied(t testing.TB, old, fresh *memoryImage) *store.Mem {
 
 // For any two images, a pack produces correct chunks and its stats describe what it omits. Building
 // twice gives equal bytes.
-func TestAPackMakesWhatIsMissing(t *testing.T) {
+func TestPackProducesTheMissingChunks(t *testing.T) {
 	slowtest.Skip(t)
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -155,7 +155,7 @@ func relinked(bytes int) (old, fresh *memoryImage) {
 	return cut([]string{"nav"}, [][]byte{a}, 64<<10), cut([]string{"nav"}, [][]byte{b}, 64<<10)
 }
 
-func TestAProgramWhoseAddressesMovedIsPatched(t *testing.T) {
+func TestRelinkedProgramIsPatched(t *testing.T) {
 	old, fresh := relinked(6 << 20)
 	data, s := pack(t, old, fresh)
 	require.Equal(t, fresh.m.Bytes(), s.Covered, "not one chunk is equal, and all of them are made")
@@ -180,7 +180,7 @@ func TestAProgramWhoseAddressesMovedIsPatched(t *testing.T) {
 	require.True(t, into.Complete())
 }
 
-func TestWhatTheOldImageLacksIsLeftToChunks(t *testing.T) {
+func TestApplySkipsSegmentsWhoseBaseIsMissing(t *testing.T) {
 	old, fresh := relinked(4 << 20)
 	data, s := pack(t, old, fresh)
 	old.lacks[len(old.m.Chunks)/2] = true
@@ -192,7 +192,7 @@ func TestWhatTheOldImageLacksIsLeftToChunks(t *testing.T) {
 	require.Less(t, a.Bytes, s.Covered)
 }
 
-func TestAPackIsForTwoImagesOnly(t *testing.T) {
+func TestPackRefusesOtherImages(t *testing.T) {
 	old, fresh := relinked(300 << 10)
 	data, _ := pack(t, old, fresh)
 	p := mustOpen(t, data)
@@ -203,7 +203,7 @@ func TestAPackIsForTwoImagesOnly(t *testing.T) {
 }
 
 // A large old image is searched through a sliding window.
-func TestTheWindowMovesAlong(t *testing.T) {
+func TestLargeBaseIsSearchedThroughASlidingWindow(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("50 MB")
@@ -218,7 +218,7 @@ func TestTheWindowMovesAlong(t *testing.T) {
 	require.True(t, into.Complete())
 }
 
-func TestCompareNamesWhatChanged(t *testing.T) {
+func TestCompareListsChangedFiles(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	a, b := noise(r, 300<<10), noise(r, 200<<10)
 	old := cut([]string{"a", "b"}, [][]byte{a, b}, 16<<10)

@@ -205,7 +205,7 @@ func TestSegmentOf4GiBIsRefused(t *testing.T) {
 }
 
 // A signed but wrong pack only costs time. No wrong byte is written, and the error blames the pack.
-func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
+func TestInvalidPackIsReportedAndWritesNothing(t *testing.T) {
 	slowtest.Skip(t)
 	bomb := func(n int) []byte {
 		e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
@@ -249,7 +249,7 @@ func TestABadPackIsNamedAndWritesNothing(t *testing.T) {
 }
 
 // A frame that decompresses to more than the index states does not allocate the excess.
-func TestABombTakesNoMemory(t *testing.T) {
+func TestDecompressionBombAllocatesLittle(t *testing.T) {
 	e, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	require.NoError(t, err)
 	defer e.Close()

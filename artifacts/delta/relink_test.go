@@ -90,7 +90,7 @@ func TestARelinkedProgramTakesATenth(t *testing.T) {
 
 // The segment limits bound the memory for applying any pack: the frame, its decompressed payload,
 // the base and the output.
-func TestTheBoundsKeepApplyingSmall(t *testing.T) {
+func TestSegmentLimitsBoundTheMemoryOfApply(t *testing.T) {
 	require.LessOrEqual(t, 2*MaxRawBytes+MaxBaseBytes+MaxSegmentBytes, 32<<20)
 }
 

@@ -12,7 +12,7 @@ import (
 )
 
 // After WriteFile has returned, both the contents and the name survive a power cut.
-func TestWhatIsWrittenSurvivesALossOfPower(t *testing.T) {
+func TestWriteFileSurvivesAPowerCut(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	for _, text := range []string{"old", "new"} {
 		require.NoError(t, WriteFile(filepath.Join(dir, "record"), []byte(text), 0o600))
@@ -23,7 +23,7 @@ func TestWhatIsWrittenSurvivesALossOfPower(t *testing.T) {
 }
 
 // A refill that runs out of disk space must release what it has written.
-func TestAReserveWithoutRoomTakesNone(t *testing.T) {
+func TestFailedRefillReleasesItsDiskSpace(t *testing.T) {
 	dir, _ := durabletest.Disk(t, "256k")
 	r := kept(t, dir, 1<<20)
 	require.ErrorIs(t, r.Refill(), syscall.ENOSPC)

@@ -37,7 +37,7 @@ func TestWriteFileKeepsTheOldOnError(t *testing.T) {
 
 // Sweep removes the temporary files left by a power cut and nothing else, even during concurrent
 // writes.
-func TestSweepRemovesWhatAPowerCutLeft(t *testing.T) {
+func TestSweepRemovesOnlyTemporaryFiles(t *testing.T) {
 	dir := t.TempDir()
 	others := []string{"record", "record.17", ".hidden", ".hidden.d", ".17", "..17", ".record."}
 	for _, name := range others {

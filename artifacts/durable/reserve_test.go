@@ -18,7 +18,7 @@ func kept(t *testing.T, dir string, bytes int64) *Reserve {
 }
 
 // A reserve releases one part at a time until it is empty, and only for files below its directory.
-func TestReserveIsGivenUpInParts(t *testing.T) {
+func TestReserveIsReleasedInParts(t *testing.T) {
 	dir := t.TempDir()
 	r := kept(t, dir, 3*partBytes-1)
 	require.Zero(t, r.Left())
@@ -58,7 +58,7 @@ func TestReserveIsGivenUpInParts(t *testing.T) {
 
 // Space used before a restart stays used after it. A directory has one reserve, and the nearest
 // reserve applies.
-func TestReserveIsTakenUpAsItWasLeft(t *testing.T) {
+func TestReserveKeepsItsLevelAcrossARestart(t *testing.T) {
 	dir := t.TempDir()
 	r := kept(t, dir, 2*partBytes)
 	require.NoError(t, r.Refill())

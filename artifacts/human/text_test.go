@@ -31,7 +31,7 @@ func TestText(t *testing.T) {
 }
 
 // Errors must refer to the line numbers of the original file.
-func TestAFenceKeepsTheNumbersOfLines(t *testing.T) {
+func TestMarkdownFencePreservesLineNumbers(t *testing.T) {
 	for name, c := range map[string]struct {
 		data string
 		line int

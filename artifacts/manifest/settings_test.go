@@ -12,7 +12,7 @@ const writtenSettings = `{"env":{"A":"1"},"limits":{"memory_bytes":67108864,"cpu
 "user":"robot","groups":["video"],"devices":[],"beside":true,"probes":[{"name":"a","exec":["./check"],"every_ns":1000000000,"timeout_ns":2,"fail_after":3,"start_after_ns":4},
 {"name":"b","file":"fix","contains":"3d","max_age_ns":5},{"name":"c","http":"http://127.0.0.1/"}]}`
 
-func TestSettingsAsWritten(t *testing.T) {
+func TestSettingsRoundTripAndValidation(t *testing.T) {
 	s, err := ParseSettings([]byte(writtenSettings))
 	require.NoError(t, err)
 	require.Equal(t, Limits{64 << 20, 150, 9, 64 << 10}, s.Limits)
@@ -26,7 +26,7 @@ func TestSettingsAsWritten(t *testing.T) {
 	}
 }
 
-func TestARobotNarrowsAndNeverWidens(t *testing.T) {
+func TestRobotSettingsOnlyNarrowThoseOfARelease(t *testing.T) {
 	release := Settings{
 		Env: map[string]string{"PORT": "/dev/ttyUSB0", "RATE": "5"}, Limits: Limits{MemoryBytes: 100, CPUPercent: 50, Tasks: 7},
 		User: "robot", Groups: []string{"video", "dialout"}, Devices: []string{"/dev/ttyUSB*", "/dev/video?"},

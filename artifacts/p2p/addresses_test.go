@@ -9,7 +9,7 @@ import (
 
 // Sever closes only the connections whose local address is gone. The next stream uses a new
 // connection.
-func TestSever(t *testing.T) {
+func TestSeverClosesOnlyConnectionsOfLostAddresses(t *testing.T) {
 	b := newAddressBook()
 	a, c := b.start(t, 1, nil), b.start(t, 2, nil)
 	here := netip.MustParseAddr("127.0.0.1")
@@ -33,7 +33,7 @@ func TestSever(t *testing.T) {
 }
 
 // Connections from strangers do not show at which address members can reach this machine.
-func TestEndsAreMembers(t *testing.T) {
+func TestEndsOmitsStrangers(t *testing.T) {
 	b := newAddressBook()
 	a := b.start(t, 1, nil)
 	stranger := newAddressBook()

@@ -11,7 +11,7 @@ import (
 
 // Config.Refused receives the key of a peer that hits a limit, and Config.Wrote counts the written
 // bytes.
-func TestRefusedAndWroteAreTold(t *testing.T) {
+func TestRefusedAndWroteCallbacksAreCalled(t *testing.T) {
 	var mu sync.Mutex
 	refused, wrote := map[envelope.Key]string{}, 0
 	b := newAddressBook()

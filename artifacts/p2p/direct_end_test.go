@@ -132,7 +132,7 @@ func TestDirectCloseAndDeadlines(t *testing.T) {
 }
 
 // CloseWrite waits for a slow peer, as Write does.
-func TestDirectCloseWriteWaits(t *testing.T) {
+func TestDirectCloseWriteWaitsForASlowPeer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const late = "/test/late/1"
 		heard := make(chan int, 1)

@@ -70,7 +70,7 @@ func TestDirectToAPeerThatHangs(t *testing.T) {
 }
 
 // An offline peer is dialed only once, even if an old connection to it still appears to be open.
-func TestDirectToAPeerThatIsGone(t *testing.T) {
+func TestDirectDialsAnOfflinePeerOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var dials atomic.Int64
 		b, n := newAddressBook(), newMemNet()
@@ -121,7 +121,7 @@ func TestDirectToAnOlderBuild(t *testing.T) {
 }
 
 // At the local limit, no direct connection is dialed only to be discarded.
-func TestDirectWhenFullHere(t *testing.T) {
+func TestDirectDoesNotDialAtTheLocalLimit(t *testing.T) {
 	var dials atomic.Int64
 	b := newAddressBook()
 	a := b.start(t, 1, func(c *Config) { c.MaxPeers = 1; countDials(&dials)(c) })
@@ -136,7 +136,7 @@ func TestDirectWhenFullHere(t *testing.T) {
 }
 
 // One member cannot fill the table of direct connections, with either open or lingering streams.
-func TestDirectOneMemberHasAPart(t *testing.T) {
+func TestDirectLimitsConnectionsPerMember(t *testing.T) {
 	b := newAddressBook()
 	greedy, other := b.start(t, 1, nil), b.start(t, 3, nil)
 	z := b.start(t, 2, func(c *Config) { c.MaxPeers = 2 * directShareDivisor }, silentHosts)
@@ -175,7 +175,7 @@ func TestDirectStrangersAreNotBlamed(t *testing.T) {
 }
 
 // A removed member loses its direct connections.
-func TestDirectOfAFormerMemberEnds(t *testing.T) {
+func TestDirectConnectionsOfARemovedMemberAreClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)
@@ -194,7 +194,7 @@ func TestDirectOfAFormerMemberEnds(t *testing.T) {
 
 // A connection on which the protocol proposal is missing or incomplete is closed after
 // handshakeTimeout.
-func TestDirectWithoutAProposal(t *testing.T) {
+func TestDirectTimesOutWithoutAProtocolProposal(t *testing.T) {
 	for name, said := range map[string][]byte{"silence": nil, "half a hello": hello(echoProtocol)[:10], "an endless one": {0xff, 0xff, 0xff}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -220,7 +220,7 @@ func TestDirectWithoutAProposal(t *testing.T) {
 }
 
 // Traffic in one direction keeps a connection open, and so does a peer that reads slowly.
-func TestDirectOneWay(t *testing.T) {
+func TestDirectStaysOpenWithOneWayTraffic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const mute = "/test/mute/2"
 		b, n := newAddressBook(), newMemNet()

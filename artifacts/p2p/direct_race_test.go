@@ -15,7 +15,7 @@ import (
 
 // Streams are concurrently read, written, given deadlines and ended in every possible way. A stream
 // that ends with io.EOF must be complete, all calls must return, and no table entry may leak.
-func TestDirectEndsOfAllKinds(t *testing.T) {
+func TestDirectStreamsEndCleanlyUnderConcurrentUse(t *testing.T) {
 	const count, total = 24, "/test/total/1"
 	got := make(chan result, 1)
 	b := newAddressBook()
@@ -86,7 +86,7 @@ type result struct {
 }
 
 // Closing a host ends all its streams and dials in progress.
-func TestDirectAndTheEndOfTheHost(t *testing.T) {
+func TestDirectStreamsEndWhenTheHostCloses(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 2, nil, silentHosts)
 	for n := range 8 {

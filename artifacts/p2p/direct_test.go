@@ -165,7 +165,7 @@ func TestDirectIsRefused(t *testing.T) {
 }
 
 // Strangers get no direct connections, and a wrong key causes no fallback dial.
-func TestDirectWithStrangers(t *testing.T) {
+func TestDirectRefusesStrangersAndWrongKeys(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 2, func(c *Config) { c.Known = func(envelope.Key) bool { return false } })
 	a := b.start(t, 1, nil)
@@ -197,7 +197,7 @@ func TestDirectFallsBack(t *testing.T) {
 }
 
 // A link that dies silently ends its direct stream at both ends, although there are no keep-alives.
-func TestDirectDeathIsNoticed(t *testing.T) {
+func TestDirectDetectsADeadLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)

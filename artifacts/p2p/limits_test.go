@@ -47,7 +47,7 @@ func TestUnfinishedHandshakesAreBounded(t *testing.T) {
 }
 
 // Strangers with one stream each are admitted at a limited rate, and displace no member.
-func TestStrangersComeAtARate(t *testing.T) {
+func TestStrangersAreAdmittedAtALimitedRate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		n.latency = time.Microsecond
@@ -69,7 +69,7 @@ func TestStrangersComeAtARate(t *testing.T) {
 }
 
 // A peer is rejected if it uses the host's own key or an unsupported key type.
-func TestKeysOfNobody(t *testing.T) {
+func TestOwnAndUnsupportedKeysAreRejected(t *testing.T) {
 	for name, prove := range map[string]func() (crypto.PrivKey, error){
 		"the host's own": func() (crypto.PrivKey, error) { return crypto.UnmarshalEd25519PrivateKey(keyNumber(2)) },
 		"another kind": func() (crypto.PrivKey, error) {
@@ -105,7 +105,7 @@ func (l *exhaustedListener) Accept() (net.Conn, error) {
 	return l.Listener.Accept()
 }
 
-func TestAcceptGoesOn(t *testing.T) {
+func TestAcceptRetriesAfterResourceExhaustion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a := n.on(t, b, 1)
@@ -115,7 +115,7 @@ func TestAcceptGoesOn(t *testing.T) {
 }
 
 // A handshake that completes after Close must not register its connection, which would leak.
-func TestNothingEntersAHostThatHasEnded(t *testing.T) {
+func TestClosedHostRegistersNoConnection(t *testing.T) {
 	h, err := New(Config{Key: keyNumber(1)})
 	require.NoError(t, err)
 	require.NoError(t, h.Close())
@@ -125,7 +125,7 @@ func TestNothingEntersAHostThatHasEnded(t *testing.T) {
 	}
 }
 
-func TestGoodAddressesAreBounded(t *testing.T) {
+func TestLastGoodAddressesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a := b.start(t, 1, func(c *Config) { c.Listener, c.Dial, c.MaxPeers = n.listen("10.0.0.1:7000"), n.dial, 2 })

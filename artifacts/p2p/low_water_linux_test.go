@@ -82,7 +82,7 @@ func write(t *testing.T, c net.Conn, b []byte) {
 
 // The low-water mark keeps the reader asleep until a record is complete. The connection does not
 // count as silent in the meantime.
-func TestReaderSleepsUntilTheRecordIsWhole(t *testing.T) {
+func TestReaderSleepsUntilTheRecordIsComplete(t *testing.T) {
 	from, c := encryptedPair(t)
 	long, short := record(fullRecord), record(3)
 	got := take(c, len(long))
@@ -100,8 +100,8 @@ func TestReaderSleepsUntilTheRecordIsWhole(t *testing.T) {
 	require.Equal(t, taken{b: short}, <-got)
 }
 
-// TestReaderSleepsUntilWhatItExpectsIsThere waits for data that spans more than one record.
-func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
+// TestReaderSleepsUntilTheExpectedBytesArrive waits for data that spans more than one record.
+func TestReaderSleepsUntilTheExpectedBytesArrive(t *testing.T) {
 	from, c := encryptedPair(t)
 	first, second := record(5000), record(7000)
 	c.needed = 11_000
@@ -116,7 +116,7 @@ func TestReaderSleepsUntilWhatItExpectsIsThere(t *testing.T) {
 
 // High marks are used only on fast links. On a slow link, the peer would appear silent for too
 // long.
-func TestHighMarksAreForQuickLinks(t *testing.T) {
+func TestHighLowWaterMarksNeedAFastLink(t *testing.T) {
 	if !wakesWhenFull() {
 		t.Skip("this kernel does not make room for a mark")
 	}
@@ -179,9 +179,9 @@ func TestRecordsOfAllSizesArrive(t *testing.T) {
 	}
 }
 
-// TestReaderWakesWhenNothingMoreComes interrupts the wait for the rest of a record in every
+// TestWaitForAPartialRecordCanBeInterrupted interrupts the wait for the rest of a record in every
 // possible way.
-func TestReaderWakesWhenNothingMoreComes(t *testing.T) {
+func TestWaitForAPartialRecordCanBeInterrupted(t *testing.T) {
 	long := record(fullRecord)
 	for name, test := range map[string]struct {
 		end  func(from, to net.Conn) error
@@ -213,9 +213,9 @@ func TestReaderWakesWhenNothingMoreComes(t *testing.T) {
 	}
 }
 
-// TestAnswersOfAllSizes sends echo requests of many sizes. Each request waits for the previous
-// response, and passes the size of its own response to Expect.
-func TestAnswersOfAllSizes(t *testing.T) {
+// TestExpectHandlesResponsesOfAllSizes sends echo requests of many sizes. Each request waits for the
+// previous response, and passes the size of its own response to Expect.
+func TestExpectHandlesResponsesOfAllSizes(t *testing.T) {
 	b := newAddressBook()
 	a, z := b.start(t, 1, nil), b.start(t, 2, nil)
 	for name, open := range map[string]func(context.Context) (*Stream, error){

@@ -34,9 +34,9 @@ func pair(t *testing.T) (a, b net.Conn) {
 	return a, b
 }
 
-// TestMeteredConnPassesOnWhatItIsGiven writes and reads in parts of many sizes, corked and
+// TestMeteredConnPassesDataUnchanged writes and reads in parts of many sizes, corked and
 // uncorked. All data must arrive unchanged.
-func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
+func TestMeteredConnPassesDataUnchanged(t *testing.T) {
 	rawA, rawB := pair(t)
 	a, b := newMeteredConn(rawA, nil), newMeteredConn(rawB, nil)
 	require.NotNil(t, b.sys)
@@ -79,7 +79,7 @@ func TestMeteredConnPassesOnWhatItIsGiven(t *testing.T) {
 }
 
 // Corking coalesces several writes into one.
-func TestCorkedWritesAreOne(t *testing.T) {
+func TestCorkedWritesAreCoalesced(t *testing.T) {
 	rawA, rawB := pair(t)
 	c := &writeCounter{Conn: rawA}
 	a := newMeteredConn(c, nil)

@@ -180,7 +180,7 @@ func TestRoundTrip(t *testing.T) {
 	}
 }
 
-func TestSomebodyElseAnswers(t *testing.T) {
+func TestWrongKeyAtAnAddressIsAnError(t *testing.T) {
 	for name, offer := range offers {
 		t.Run(name, func(t *testing.T) {
 			b := newAddressBook()
@@ -272,7 +272,7 @@ func TestStreamLimits(t *testing.T) {
 	}
 }
 
-func TestStrangersConnections(t *testing.T) {
+func TestConnectionsOfStrangersAreBounded(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 1000, nil, func(h *Host) { h.Handle("/test/hold/1", hold) })
 	for n := range MaxStrangers {
@@ -295,7 +295,7 @@ func TestStrangersConnections(t *testing.T) {
 	}(), "a place is free again")
 }
 
-func TestStrangersRate(t *testing.T) {
+func TestStreamsOfAStrangerAreRateLimited(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 1, nil)
 	a := (*addressBook)(nil).start(t, 2, nil)
@@ -443,7 +443,7 @@ func TestOpenWaitsForRun(t *testing.T) {
 	require.NoError(t, <-ran)
 }
 
-func TestResetTellsThePeer(t *testing.T) {
+func TestResetReachesThePeer(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 2, nil, func(h *Host) {
 		h.Handle("/test/reset/1", func(_ context.Context, s *Stream) { _ = s.Reset() })

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRecordWalk feeds records in parts of every length. The missing size of the current record
-// must not depend on how the data was split.
-func TestRecordWalk(t *testing.T) {
+// TestRecordWalkIsIndependentOfSplitting feeds records in parts of every length. The missing size of
+// the current record must not depend on how the data was split.
+func TestRecordWalkIsIndependentOfSplitting(t *testing.T) {
 	var all []byte
 	var missing []int // bytes missing from the record, indexed by bytes received
 	for _, n := range []int{300, 0, 1, 17} {
@@ -34,10 +34,10 @@ func TestRecordWalk(t *testing.T) {
 	}
 }
 
-// TestUntilIsWhatMustCome checks bytesNeeded after each byte of a write that is split into TLS
+// TestBytesNeededIsExact checks bytesNeeded after each byte of a write that is split into TLS
 // records. If the result were too high, the reader would sleep forever. If it were too low, the
 // reader would wake up needlessly.
-func TestUntilIsWhatMustCome(t *testing.T) {
+func TestBytesNeededIsExact(t *testing.T) {
 	for _, plain := range []int{1, 300, maxRecordBytes, maxRecordBytes + 1, 3*maxRecordBytes + 700} {
 		var all []byte
 		var whole []int // readable plaintext bytes, indexed by bytes received

@@ -39,7 +39,7 @@ func TestVirtualTime(t *testing.T) {
 
 // A connection that dies silently costs one dial timeout plus the latency of two handshakes, but
 // causes no failure.
-func TestSilentDeath(t *testing.T) {
+func TestSilentlyDeadConnectionCostsOneDialTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)
@@ -156,7 +156,7 @@ func TestIdleConnectionsAreClosed(t *testing.T) {
 	})
 }
 
-func TestStrangersTimeEnds(t *testing.T) {
+func TestStrangersAreDisconnectedAfterATimeLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		z := n.on(t, b, 2, func(h *Host) { h.Handle("/test/hold/1", hold) })
@@ -227,7 +227,7 @@ func TestStreamsOfAFormerMemberEnd(t *testing.T) {
 }
 
 // A deadline disconnects a peer that sends too slowly.
-func TestSlowloris(t *testing.T) {
+func TestSlowSenderIsDisconnected(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2, answering)
@@ -373,7 +373,7 @@ func TestOpenWithoutAnAnswer(t *testing.T) {
 
 // When the timeout of Answer expires, the handler's context is canceled and the caller gets an
 // error.
-func TestAnswerEndsInTime(t *testing.T) {
+func TestHandlerTimeoutResetsTheCall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const thinks = "/test/thinks/1"
 		b, n := newAddressBook(), newMemNet()
@@ -391,7 +391,7 @@ func TestAnswerEndsInTime(t *testing.T) {
 }
 
 // On a saturated radio channel, a response can take twenty seconds. The connection must stay open.
-func TestSlowLinksStand(t *testing.T) {
+func TestConnectionSurvivesASaturatedLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
 		a, z := n.on(t, b, 1), n.on(t, b, 2)

@@ -51,7 +51,7 @@ func TestRates(t *testing.T) {
 }
 
 // Bulk data is sent in small steps at a low rate, and all at once without a limit.
-func TestStep(t *testing.T) {
+func TestStepSizeFollowsTheRateLimit(t *testing.T) {
 	for limit, want := range map[int64]int{0: 1 << 20, 1: minQuantum, 100 << 10: 12800, 1 << 30: Quantum} {
 		require.Equal(t, want, NewShaper(Limits{Node: limit}).Step(1<<20), "%d bytes per second", limit)
 	}
@@ -90,7 +90,7 @@ func TestSetLimits(t *testing.T) {
 }
 
 // Refunded bytes do not delay any later traffic.
-func TestGive(t *testing.T) {
+func TestRefundedBytesDelayNoTraffic(t *testing.T) {
 	limits := Limits{Node: 100 << 10, Peer: 50 << 10, Control: 10 << 10}
 	for _, class := range []Class{Talk, Manifest, Bulk} {
 		s, fresh := NewShaper(limits), NewShaper(limits)
@@ -113,7 +113,7 @@ func TestPause(t *testing.T) {
 }
 
 // Late probes halve the bulk rate, with or without a configured limit.
-func TestLook(t *testing.T) {
+func TestLateProbesHalveTheBulkRate(t *testing.T) {
 	for _, limits := range []Limits{{}, {Node: 10 << 20}} {
 		s := NewShaper(limits)
 		s.Look(start, Look{})
@@ -255,7 +255,7 @@ func TestGovernor(t *testing.T) {
 }
 
 // A node that sends almost nothing is not throttled, and the same late probe is not counted twice.
-func TestGovernorLeavesTheInnocent(t *testing.T) {
+func TestGovernorDoesNotThrottleAnIdleNode(t *testing.T) {
 	var g Governor
 	bad := Strain{Probes: 1, Trip: time.Second, Least: 10 * time.Millisecond}
 	require.Zero(t, g.Step(start, 0, Strain{}))

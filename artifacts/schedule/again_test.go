@@ -10,7 +10,7 @@ import (
 )
 
 // A metered seed repeats pieces only after a period without activity, each to one downloader.
-func TestOfferedAgain(t *testing.T) {
+func TestMeteredSeedRepeatsOffersOnlyWhenIdle(t *testing.T) {
 	o := NewOffers(6, rand.New(rand.NewPCG(1, 2)))
 	require.Empty(t, o.Again())
 	o.SetOwnCost(Metered)
@@ -45,7 +45,7 @@ func TestOfferedAgain(t *testing.T) {
 
 // A seed makes just enough offers to keep its link busy. If those peers download nothing, the next
 // pieces are offered to others.
-func TestFewOffersAtATime(t *testing.T) {
+func TestOpenOffersAreBounded(t *testing.T) {
 	const pieces = 4 * MaxOpenOffers
 	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
 	o.Mine(all(pieces))
@@ -71,7 +71,7 @@ func TestFewOffersAtATime(t *testing.T) {
 
 // Slow members keep their offers, and the members that keep pace still get as many offers as
 // before.
-func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
+func TestSlowPeersDoNotReduceOffersToOthers(t *testing.T) {
 	const pieces, slow = 100, freshOffers - 1
 	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
 	o.Mine(all(pieces))
@@ -95,7 +95,7 @@ func TestTheOvertakenLeaveRoomForOffers(t *testing.T) {
 
 // Offline, slow or malicious peers that ignore their offers do not keep the seed from offering the
 // remaining pieces to others.
-func TestWhoTakesNothingHoldsNobodyUp(t *testing.T) {
+func TestIgnoredOffersDoNotBlockTheSeed(t *testing.T) {
 	const pieces = 300
 	for _, dead := range []int{4, 12, 40} {
 		o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))

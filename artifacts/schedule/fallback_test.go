@@ -57,7 +57,7 @@ func TestFallbackRequests(t *testing.T) {
 
 // A peer that resumes sending after its timeout raises the timeout for all peers. The increase
 // decays, and a peer that never responds has no effect.
-func TestPatienceIsLearned(t *testing.T) {
+func TestTimeoutAdaptsToObservedStalls(t *testing.T) {
 	f, now := NewFetch([]int64{1, 1, 1, 1}, nil, rand.New(rand.NewPCG(1, 2))), time.Unix(1000, 0)
 	f.Join("a", all(4), false)
 	f.Join("dead", all(4), false)
@@ -96,7 +96,7 @@ func TestSlowLinksWaitLonger(t *testing.T) {
 }
 
 // The silence of a peer without pending requests does not count as a stall.
-func TestSilenceOfIdlePeers(t *testing.T) {
+func TestSilenceOfAnIdlePeerIsNotAStall(t *testing.T) {
 	f, now := NewFetch([]int64{1}, nil, rand.New(rand.NewPCG(1, 2))), time.Unix(1000, 0)
 	f.Join("a", nil, false)
 	f.Next(now)

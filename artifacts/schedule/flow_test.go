@@ -293,7 +293,7 @@ func (w *flowSwarm) run(t *testing.T) (ratio, sent float64) {
 
 // When downlinks are as narrow as uplinks, several senders share each receiver's link. The seed's
 // pieces must still arrive quickly, so that others can forward them.
-func TestNarrowLinks(t *testing.T) {
+func TestSeedsPiecesArriveQuicklyOnNarrowDownlinks(t *testing.T) {
 	slowtest.Skip(t)
 	for _, c := range []struct {
 		fetchers int

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
-func TestAltered(t *testing.T) {
+func TestModifiedAndAddedFilesAreListed(t *testing.T) {
 	s := storetest.NewSample(3)
 	dir := t.TempDir()
 	img, err := Open(Config{Dir: filepath.Join(dir, "a"), Journal: filepath.Join(dir, "journal"), Manifest: s.Manifest})

@@ -22,10 +22,10 @@ func TestLinkInASlotIsNotFollowed(t *testing.T) {
 	repairAndSeal(t, img, sample)
 }
 
-// TestScribbled replaces the image's files with other objects, as a misbehaving program could.
-// Whenever the store encounters them, it must change nothing outside the slot, return no corrupt
-// data, and be able to repair the image.
-func TestScribbled(t *testing.T) {
+// TestReplacedFilesAreContainedAndRepaired replaces the image's files with other objects, as a
+// misbehaving program could. Whenever the store encounters them, it must change nothing outside the
+// slot, return no corrupt data, and be able to repair the image.
+func TestReplacedFilesAreContainedAndRepaired(t *testing.T) {
 	slowtest.Skip(t)
 	type scribble struct {
 		name string
@@ -223,7 +223,7 @@ func TestFileVanishesBeforeFlush(t *testing.T) {
 
 // Before a removed file is recreated at its full size, its chunks must be removed from the journal.
 // Otherwise the journal would list zero-filled chunks as held after a power failure.
-func TestFileIsMadeAnew(t *testing.T) {
+func TestRecreatedFileLeavesTheJournalFirst(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
 	last := 0 // last chunk of bin/app
@@ -253,9 +253,9 @@ func TestFileIsMadeAnew(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestChunkIsWrittenAgain is like TestFileIsMadeAnew, for a small file that is created when its
-// chunk is written.
-func TestChunkIsWrittenAgain(t *testing.T) {
+// TestRecreatedSmallFileLeavesTheJournalFirst is like TestRecreatedFileLeavesTheJournalFirst, for a
+// small file that is created when its chunk is written.
+func TestRecreatedSmallFileLeavesTheJournalFirst(t *testing.T) {
 	sample := storetest.NewSample(9)
 	s := newSlot(t)
 	var vouched []manifest.Bitmap // chunks in the journal each time the file is created

@@ -180,9 +180,9 @@ func everyStep(t *testing.T, f func(t *testing.T, at int) (struck bool)) {
 	}
 }
 
-// TestKilled simulates a process crash at every step, including in the middle of writes, and leaves
-// the files as they are. No written chunk may need to be downloaded again.
-func TestKilled(t *testing.T) {
+// TestCrashAtEveryStepLosesNoChunk simulates a process crash at every step, including in the middle
+// of writes, and leaves the files as they are. No written chunk may need to be downloaded again.
+func TestCrashAtEveryStepLosesNoChunk(t *testing.T) {
 	sample := storetest.NewSample(3)
 	everyStep(t, func(t *testing.T, at int) bool {
 		s := memorySlot(t)
@@ -197,8 +197,8 @@ func TestKilled(t *testing.T) {
 	})
 }
 
-// TestPowerCut is like TestKilled, but also discards unsynced data. Every chunk in the journal must
-// be intact, and every flushed chunk must be held.
+// TestPowerCut is like TestCrashAtEveryStepLosesNoChunk, but also discards unsynced data. Every chunk
+// in the journal must be intact, and every flushed chunk must be held.
 func TestPowerCut(t *testing.T) {
 	sample := storetest.NewSample(4)
 	everyStep(t, func(t *testing.T, at int) bool {
@@ -335,9 +335,9 @@ func TestNameOfASmallFileIsSynced(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
-// TestKilledWhileMending removes a file, and then simulates a crash at every step of the Open that
-// recreates it. Every chunk that is held afterwards must be intact.
-func TestKilledWhileMending(t *testing.T) {
+// TestCrashDuringRepairKeepsChunksIntact removes a file, and then simulates a crash at every step of
+// the Open that recreates it. Every chunk that is held afterwards must be intact.
+func TestCrashDuringRepairKeepsChunksIntact(t *testing.T) {
 	sample := storetest.NewSample(3)
 	everyStep(t, func(t *testing.T, at int) bool {
 		s := memorySlot(t)

@@ -183,7 +183,7 @@ func TestCopyFrom(t *testing.T) {
 }
 
 // Automatic flushes need no timer, because each write checks the clock.
-func TestFlushesByItself(t *testing.T) {
+func TestWritesTriggerAutomaticFlushes(t *testing.T) {
 	sample := storetest.NewSample(1)
 	s := newSlot(t)
 	synctest.Test(t, func(t *testing.T) {
@@ -250,7 +250,7 @@ func TestSpace(t *testing.T) {
 }
 
 // Directories that will be removed count as free space if they are on the same file system.
-func TestSpaceThatOthersGiveBack(t *testing.T) {
+func TestReclaimableDirectoriesCountAsFreeSpace(t *testing.T) {
 	dir := t.TempDir()
 	old := filepath.Join(dir, "old")
 	require.NoError(t, os.Mkdir(old, 0o755))
@@ -277,9 +277,9 @@ func TestFullKeepsOtherErrors(t *testing.T) {
 	require.ErrorIs(t, noSpace(syscall.EDQUOT), ErrFull)
 }
 
-// TestReadOnlyOfWhatWasCutOff opens a partly written image read-only, and then a partly removed
+// TestReadOnlyOpenOfAPartialImage opens a partly written image read-only, and then a partly removed
 // image whose journal is already gone.
-func TestReadOnlyOfWhatWasCutOff(t *testing.T) {
+func TestReadOnlyOpenOfAPartialImage(t *testing.T) {
 	sample := storetest.NewSample(2)
 	s := newSlot(t)
 	rw := openSlot(t, s, sample.Manifest)

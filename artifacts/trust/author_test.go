@@ -179,7 +179,7 @@ func TestCoSign(t *testing.T) {
 }
 
 // A third signature where two suffice would change the digest that robots pin.
-func TestSpareOwnerDoesNotMoveThePin(t *testing.T) {
+func TestSurplusOwnerSignatureKeepsThePinnedDigest(t *testing.T) {
 	b, err := Init(pubs("own", "own2", "own3"), 2, pubs("op"), Signers{Owner: privs("own", "own2"), Operator: privs("op")}, day0)
 	require.NoError(t, err)
 	out, err := Publish(b, []*manifest.Release{release("app", "1", 1)}, Signers{Owner: privs("own", "own2", "own3"), Operator: privs("op")}, day1)
@@ -245,7 +245,7 @@ func TestRotateOwner(t *testing.T) {
 	require.ErrorIs(t, err, ErrSigner, "the old key is worth nothing now")
 }
 
-func TestDelegateAndSucceed(t *testing.T) {
+func TestDelegatedRolesFollowAKeyRotation(t *testing.T) {
 	b := initSolo(t)
 	roles := open(t, b, nil).Roles()
 	roles.Report = envelope.Keys{Keys: pubs("bench"), Threshold: 1}

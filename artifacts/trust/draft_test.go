@@ -26,7 +26,7 @@ func twoOfThree(t *testing.T) (base *Set, c Change, draft *Bundle) {
 	return base, c, draft
 }
 
-func TestDraftGoesFromHandToHand(t *testing.T) {
+func TestDraftCollectsSignaturesInTurn(t *testing.T) {
 	base, want, draft := twoOfThree(t)
 	got, needs, err := ChangeOf(base, draft)
 	require.NoError(t, err)
@@ -58,9 +58,9 @@ func TestDraftGoesFromHandToHand(t *testing.T) {
 	require.Equal(t, "lee", open(t, later, done).Holder(pubs("op")[0]), "names are handed on")
 }
 
-// TestDraftHidesNothing checks that a draft with changes that a Change cannot express is rejected,
-// even if it is valid metadata.
-func TestDraftHidesNothing(t *testing.T) {
+// TestDraftWithHiddenChangesIsRejected checks that a draft with changes that a Change cannot express
+// is rejected, even if it is valid metadata.
+func TestDraftWithHiddenChangesIsRejected(t *testing.T) {
 	for name, hide := range map[string]func(p *parts){
 		"one owner makes the next root": func(p *parts) { p.root().Signed.Roles[metadata.ROOT].Threshold = 1 },
 		"owners sign snapshots":         func(p *parts) { p.root().Signed.Roles[metadata.SNAPSHOT] = p.root().Signed.Roles[metadata.ROOT] },

@@ -64,7 +64,7 @@ func TestOpenWrongRoot(t *testing.T) {
 	require.ErrorIs(t, err, ErrMalformed)
 }
 
-func TestOpenRefusesToGoBack(t *testing.T) {
+func TestOpenRefusesOlderMetadata(t *testing.T) {
 	b1 := initSolo(t)
 	b2 := publish(t, b1, day1, release("app", "1.0", 1))
 	b3, err := Renew(b2, soloKeys, day2)
@@ -155,7 +155,7 @@ func TestCatchUpAfterManyVersions(t *testing.T) {
 
 // An attacker with the operator key fast-forwards the versions, so that robots would reject all
 // genuine metadata. A new root with a new operator key recovers from that.
-func TestFastForwardAndRecovery(t *testing.T) {
+func TestNewRootRecoversFromAFastForwardAttack(t *testing.T) {
 	b := publish(t, initSolo(t), day1, release("app", "1.0", 1))
 	raced := b
 	for i := int64(1); i <= 3; i++ {
@@ -267,7 +267,7 @@ func inHex(data []byte, i int) bool {
 }
 
 // A relay may add or remove surplus signatures, which does not change the meaning.
-func TestSpareSignatureMayGo(t *testing.T) {
+func TestSurplusSignaturesDoNotChangeTheMeaning(t *testing.T) {
 	two := Signers{Owner: privs("own"), Operator: privs("op", "op2")}
 	b, err := Init(pubs("own"), 1, pubs("op", "op2"), two, day0)
 	require.NoError(t, err)
@@ -421,7 +421,7 @@ func TestVerifyRelease(t *testing.T) {
 }
 
 // Targets that other tools list next to the releases are ignored.
-func TestForeignTargetsArePassedOver(t *testing.T) {
+func TestForeignTargetsAreIgnored(t *testing.T) {
 	b := forge(t, publish(t, initSolo(t), day1, release("app", "1.0", 1)), soloKeys, func(p *parts) {
 		p.targets.Signed.Targets["sbom/app-1.0.json"] = &metadata.TargetFiles{Length: 7, Hashes: metadata.Hashes{"sha256": []byte{1}}}
 		p.targets.Signed.Delegations.Roles = append(p.targets.Signed.Delegations.Roles, metadata.DelegatedRole{Name: "audit", KeyIDs: []string{"x"}, Paths: []string{"a/*"}})

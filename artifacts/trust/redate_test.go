@@ -13,7 +13,7 @@ import (
 
 // Metadata signed by a clock set to 2060 is re-signed with the correct time. Robots that have the
 // misdated metadata accept the new one.
-func TestRedate(t *testing.T) {
+func TestRedateCorrectsMetadataFromTheFuture(t *testing.T) {
 	y2060 := time.Date(2060, 1, 1, 0, 0, 0, 0, time.UTC)
 	wrongRoot, err := Init(pubs("own"), 1, pubs("op"), soloKeys, y2060)
 	require.NoError(t, err)

@@ -77,7 +77,7 @@ func TestAReleaseKeyOnlyShips(t *testing.T) {
 	require.ErrorContains(t, next.CheckNext(open(t, full, nil)), "reserved for the owners")
 }
 
-func TestAJobDoesNotMoveTheDate(t *testing.T) {
+func TestCIJobCannotAdvanceTheSigningDate(t *testing.T) {
 	base := withJob(t)
 	today := base.SignedAt().Add(time.Hour)
 	future := shipped(t, base, ciSecrets, today.AddDate(50, 0, 0), release("app", "1.2", 3))

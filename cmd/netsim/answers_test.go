@@ -41,7 +41,7 @@ func playedAnyhow(t *testing.T, lines ...string) (*netsim.Report, source) {
 	return r, source{Scenario: s}
 }
 
-func TestRatesCount(t *testing.T) {
+func TestRateLimitsDetermineTheDownloadTime(t *testing.T) {
 	slowtest.Skip(t)
 	for _, c := range []struct {
 		says        string
@@ -63,7 +63,7 @@ func TestRatesCount(t *testing.T) {
 	}
 }
 
-func TestVotersCount(t *testing.T) {
+func TestVoterSettingsAreApplied(t *testing.T) {
 	slowtest.Skip(t)
 	const rest = "fleet: [{name: r, count: 5}, {name: s, count: 2}]\nreleases: [{version: a, size: 1KiB}]"
 	r, _ := played(t, rest, "world: {voters: {prefer: s r-5 r-4}}")
@@ -76,7 +76,7 @@ func TestVotersCount(t *testing.T) {
 	require.Contains(t, r.Idle[0], "world.voters.count is 7, but the swarm was bootstrapped with only 4")
 }
 
-func TestAnExpectationChangesNothing(t *testing.T) {
+func TestExpectationsDoNotAffectTheRun(t *testing.T) {
 	slowtest.Skip(t)
 	bare, _ := played(t, fourCarts, twoReleases, shipToAll)
 	r, _ := played(t, fourCarts, twoReleases, shipToAll, "expect: {reverted: b, untouched: r-1, seed_sends: 0.5, safe_to_leave_within: 1m, converge_within: 1m, except: one-order}")
@@ -85,13 +85,13 @@ func TestAnExpectationChangesNothing(t *testing.T) {
 	require.Equal(t, bare.Digest, r.Digest)
 }
 
-func TestWhatIsInstalledIsNotSent(t *testing.T) {
+func TestPreinstalledReleaseIsNotTransferred(t *testing.T) {
 	r, _ := played(t, fourCarts, "releases: [{version: a, size: 8MiB, installed: true}]", "expect: {active: a}")
 	require.Empty(t, r.Unmet)
 	require.Less(t, r.Bytes["bulk"], uint64(1<<20))
 }
 
-func TestALaptopThatLeavesTooSoon(t *testing.T) {
+func TestAdviceForALaptopThatLeavesTooSoon(t *testing.T) {
 	slowtest.Skip(t)
 	r, s := played(t, fourCarts, twoReleases, "duration: 3m\noperators: [{name: laptop, up: 1Mbit/s}]",
 		"story: [{at: 40s, ship: {version: b, soak: 1s}}, {at: 50s, leave: laptop}]")
@@ -108,7 +108,7 @@ func TestALaptopThatLeavesTooSoon(t *testing.T) {
 }
 
 // Only a group that switches together waits for an offline robot.
-func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
+func TestAdviceSkipsAnOfflineRobot(t *testing.T) {
 	slowtest.Skip(t)
 	r, s := played(t, "fleet: [{name: r, count: 5}]", "releases: [{version: a, size: 1KiB}, {version: b, size: 1KiB}]", "duration: 12m",
 		"story: [{at: 1m, ship: {version: b, soak: 1s, min_healthy: 1s, waves: [100%], together: r-5}}]", "faults: [{at: 30s, for: 8m, pick: r-5, switch_off: {}}]")
@@ -121,7 +121,7 @@ func TestWaitingForARobotThatIsOffIsAdvisedAgainst(t *testing.T) {
 	require.Regexp(t, `the rollout completes after \d+\.\d s instead of 5m`, strings.Join(skip.Compare(r, without).Better, "\n"))
 }
 
-func TestTheExampleOfTheHelp(t *testing.T) {
+func TestHelpExampleMeetsItsExpectations(t *testing.T) {
 	slowtest.Skip(t)
 	example := strings.Split(strings.ReplaceAll(strings.Split(scenarioHelp, "\n\n")[1], "\n  ", "\n"), "\n")
 	r, _ := played(t, example[2:]...)
@@ -131,12 +131,12 @@ func TestTheExampleOfTheHelp(t *testing.T) {
 	require.InDelta(t, 0.95, r.Cells[0].Peak, 0.0501)
 }
 
-func TestWhoNeverJoinsIsToldWhy(t *testing.T) {
+func TestReportExplainsWhyARobotNeverJoined(t *testing.T) {
 	r, _ := played(t, twoReleases, "duration: 1m\noperators: [{name: o, radio: wifi-mesh}]", "fleet: [{name: wired}, {name: far, radio: wifi-mesh, place: {at: [900, 0]}}]")
 	require.Regexp(t, `^wired-1 never joined: radio lan cannot communicate.*\nfar-1 never joined: the nearest member is 900 m away.*$`, strings.Join(r.Answers, "\n"))
 }
 
-func TestPowerThatComesBackSwitchesNobodyOn(t *testing.T) {
+func TestRestoredPowerLeavesSwitchedOffRobotsOff(t *testing.T) {
 	r, _ := played(t, fourCarts, twoReleases, "duration: 5m", "story: [{at: 90s, ship: {version: b}}]",
 		"faults: [{at: 40s, pick: r-4, switch_off: {}}, {at: 50s, pick: r, power_cut: {restart: 5s}}]")
 	require.Equal(t, []netsim.Left{{Robot: "r-4", Release: "b", Why: "offline"}}, r.Behind)

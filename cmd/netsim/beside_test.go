@@ -32,7 +32,7 @@ func TestPhaseOf(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestBeside(t *testing.T) {
+func TestCalibrationAgainstADemoRun(t *testing.T) {
 	slowtest.Skip(t)
 	path := filepath.Join(t.TempDir(), "demo.json")
 	data, err := json.Marshal(demo{Schema: "starling.demo/v1", Robots: 6, TotalSeconds: 30, Phases: []phase{{1, "r01", "fetching"}, {2, "r01", "staging"}}})
@@ -55,7 +55,7 @@ func TestBeside(t *testing.T) {
 	require.Contains(t, errs, `is not the output of "starling demo --json"`)
 }
 
-func TestThePartThatDiffersIsNamed(t *testing.T) {
+func TestCalibrationNamesTheDifferingPart(t *testing.T) {
 	run := []phase{{0.5, "a", "fetching"}, {0.6, "b", "fetching"}, {9, "a", "staging"}, {10.5, "b", "staging"}, {12, "a", "committed"}, {15.5, "b", "committed"}}
 	at, whole := milestonesOf(run)
 	require.True(t, whole)
@@ -80,7 +80,7 @@ func TestThePartThatDiffersIsNamed(t *testing.T) {
 	}
 }
 
-func TestTypical(t *testing.T) {
+func TestTrimmedMean(t *testing.T) {
 	require.Equal(t, 3.0, trimmedMean([]float64{3}))
 	require.Equal(t, 2.0, trimmedMean([]float64{90, 1, 2}))
 	require.Equal(t, 4.5, trimmedMean([]float64{3, 7, 3, 90, 3, 7, 3, 7, 3, 1}), "two heaps, and one that is far off")
@@ -113,7 +113,7 @@ func TestMeasuredRunsAreChecked(t *testing.T) {
 	}
 }
 
-func TestAMisspeltKeyOfMeasuredRunsIsNamed(t *testing.T) {
+func TestUnknownKeyInMeasuredRunsCausesAWarning(t *testing.T) {
 	help := calibrateCommand().Long
 	example := help[strings.Index(help, `{"schema"`):]
 	path := filepath.Join(t.TempDir(), "real.json")

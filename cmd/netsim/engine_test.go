@@ -29,7 +29,7 @@ func dyingProgram(t *testing.T) *engine {
 	return &engine{program: path, slots: slots(2)}
 }
 
-func TestARunThatDies(t *testing.T) {
+func TestCrashedRunCountsAsFailed(t *testing.T) {
 	e, s := dyingProgram(t), source{Scenario: new(scenario.Scenario), name: "x y.yaml"}
 	p := newProgress(&printer{}, 1, false, true)
 	_, err := e.series(t.Context(), s, runOptions{seed: 1}, 1, p, "netsim run x")
@@ -47,7 +47,7 @@ func TestARunThatDies(t *testing.T) {
 
 // A failure on a full host disk is not blamed on the swarm. A run that passes despite the full disk
 // counts as passed.
-func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
+func TestFullHostDiskIsReportedAsAPossibleCause(t *testing.T) {
 	slowtest.Skip(t)
 	was := minFreeAfterRun
 	minFreeAfterRun = 1 << 62
@@ -64,7 +64,7 @@ func TestAFullDiskIsNotTheSwarmsFault(t *testing.T) {
 }
 
 // A small RAM disk is not used.
-func TestWhereRunsKeepTheirState(t *testing.T) {
+func TestTempDirAvoidsASmallRAMDisk(t *testing.T) {
 	ram, was := ramDisk, minRAMDiskFree
 	defer func() { ramDisk, minRAMDiskFree = ram, was }()
 	ramDisk = t.TempDir()
@@ -81,7 +81,7 @@ func TestWhereRunsKeepTheirState(t *testing.T) {
 	require.Equal(t, os.TempDir(), filepath.Dir(dir))
 }
 
-func TestTheStateOfAKilledRunGoesWithTheNext(t *testing.T) {
+func TestNextRunRemovesTheStateOfAKilledRun(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	living, remove, err := ownedDir(os.TempDir())
 	require.NoError(t, err)
@@ -98,7 +98,7 @@ func TestTheStateOfAKilledRunGoesWithTheNext(t *testing.T) {
 	require.DirExists(t, foreign)
 }
 
-func TestTracesComeAlong(t *testing.T) {
+func TestTraceFilesAreCopied(t *testing.T) {
 	s := source{Scenario: &scenario.Scenario{Fleet: []scenario.Group{{}, {Mobility: scenario.Mobility{Trace: "ways/walk.csv"}}}}}
 	dir := t.TempDir()
 	require.ErrorContains(t, s.copyTraces(dir), "ways/walk.csv")
@@ -109,7 +109,7 @@ func TestTracesComeAlong(t *testing.T) {
 	require.Equal(t, "0,a,1,2,3\n", string(data))
 }
 
-func TestProgressNamesAFewOfMany(t *testing.T) {
+func TestProgressShortensLongLists(t *testing.T) {
 	names := strings.Fields("a b c d e f g h i")
 	for _, c := range []struct {
 		kind  string
@@ -133,7 +133,7 @@ func TestProgressNamesAFewOfMany(t *testing.T) {
 	}
 }
 
-func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
+func TestProgressLimitsRestartLinesPerFault(t *testing.T) {
 	out := &printer{}
 	p := newProgress(out, 1, false, false)
 	for range 2 {
@@ -146,7 +146,7 @@ func TestAfterAFaultAFewMachinesAreShownToStartAgain(t *testing.T) {
 	require.Equal(t, 2, strings.Count(out.String(), "--verbose"))
 }
 
-func TestProgress(t *testing.T) {
+func TestProgressOfRunsAndSeries(t *testing.T) {
 	out := &printer{}
 	p := newProgress(out, 1, false, false)
 	require.False(t, p.live, "a buffer is no terminal")
@@ -195,7 +195,7 @@ func TestQuote(t *testing.T) {
 }
 
 // Rebuilding the executable does not affect a running engine.
-func TestTheProgramIsHeld(t *testing.T) {
+func TestRebuildDoesNotAffectARunningEngine(t *testing.T) {
 	slowtest.Skip(t)
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -216,7 +216,7 @@ func TestTheProgramIsHeld(t *testing.T) {
 
 // A child renumbers its descriptors before exec. Here, the pinned executable has the next
 // descriptor number, so the renumbering overwrites it.
-func TestTheProgramIsHeldWhateverAChildOpens(t *testing.T) {
+func TestPinnedExecutableSurvivesDescriptorRenumbering(t *testing.T) {
 	self, err := os.Executable()
 	require.NoError(t, err)
 	var low [16]*os.File // reserves low descriptors for the child's pipe
@@ -244,7 +244,7 @@ func TestTheProgramIsHeldWhateverAChildOpens(t *testing.T) {
 	require.True(t, state.Success(), state)
 }
 
-func TestFar(t *testing.T) {
+func TestSweepStatusIsRateLimitedInAPipe(t *testing.T) {
 	out := &printer{}
 	p := newProgress(out, 0, false, false)
 	p.sweepStatus("1 runs")
@@ -257,7 +257,7 @@ func TestFar(t *testing.T) {
 }
 
 // Engines that start concurrently without an executable build one after the other.
-func TestEnginesTogether(t *testing.T) {
+func TestConcurrentEnginesBuildInTurn(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds netsim")

@@ -37,7 +37,7 @@ func TestThePauseAfterARestartedCanaryIsExplained(t *testing.T) {
 	require.Less(t, steps[len(steps)-1].At, 400.0, "skip helps")
 }
 
-func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
+func TestHintForAFaultThatMissedItsStage(t *testing.T) {
 	slowtest.Skip(t)
 	for watch, missed := range map[string]bool{"10s": true, "2m": false} {
 		r, _ := played(t, "fleet: [{name: r, count: 6}]", tinyReleases, "story: [{after: joined, ship: {version: b, final_watch: "+watch+"}}]",
@@ -46,7 +46,7 @@ func TestAFaultThatMissesItsStageIsToldSo(t *testing.T) {
 	}
 }
 
-func TestAPromiseThatBreaksOverAWeakLinkNamesIt(t *testing.T) {
+func TestViolationReportNamesTheWeakLink(t *testing.T) {
 	slowtest.Skip(t)
 	r, _ := playedAnyhow(t, "duration: 30m\nto_the_end: true\nworld: {profile: mesh}\noperators: [{name: o, radio: wifi-mesh}]", tinyReleases,
 		"fleet: [{name: r, count: 3, radio: wifi-mesh}, {name: relay, radio: wifi-mesh, place: {at: [2, 0]}}, {name: far, radio: wifi-mesh}]",

@@ -15,9 +15,9 @@ import (
 // describes its bug, and fails with its own seed on the unfixed sources.
 const foundBugs = "../../netsim/testdata/found"
 
-// TestFoundBugsStayAway runs the regression scenarios in the exact build. All invariants must hold
+// TestRegressionScenariosPass runs the regression scenarios in the exact build. All invariants must hold
 // and all expectations must be met.
-func TestFoundBugsStayAway(t *testing.T) {
+func TestRegressionScenariosPass(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")

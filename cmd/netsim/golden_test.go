@@ -34,13 +34,13 @@ var howLong = regexp.MustCompile(` in [0-9.]+ s \([0-9.]+ x\)|\n  CPU time [^\n]
 // stages matches the rollout states in a transcript.
 var stages = regexp.MustCompile(`rollout \d+ of \S+: \w+( back)?( in (wave \d+|\w+))?`)
 
-// TestDemoIsAsEver runs the demo scenario in the exact build. Its rollouts must pass through the
-// stages of the golden transcript, and with -strict every event must match. Any change to the
-// nodes' behaviour or messages changes the transcript, so review the diff before updating it.
+// TestDemoMatchesGoldenTranscript runs the demo scenario in the exact build. Its rollouts must pass
+// through the stages of the golden transcript, and with -strict every event must match. Any change to
+// the nodes' behaviour or messages changes the transcript, so review the diff before updating it.
 //
 // Libraries select code paths by CPU features. The strict comparison is therefore skipped on a CPU
 // whose features differ from those in the golden file.
-func TestDemoIsAsEver(t *testing.T) {
+func TestDemoMatchesGoldenTranscript(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")
@@ -70,7 +70,7 @@ func TestDemoIsAsEver(t *testing.T) {
 		t.Logf("%s was written with %s; this is %s", goldenDemo, strings.TrimPrefix(written, "# "), strings.TrimPrefix(of, "# "))
 		return
 	}
-	require.Equal(t, string(want), string(got), "the demo goes otherwise than before; if it should: go test ./cmd/netsim -run DemoIsAsEver -update")
+	require.Equal(t, string(want), string(got), "the demo goes otherwise than before; if it should: go test ./cmd/netsim -run DemoMatchesGolden -update")
 }
 
 // features returns the names of the CPU features that libraries check.

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestAScenarioOfALivingSwarm(t *testing.T) {
+func TestScenarioIsDerivedFromALiveSwarm(t *testing.T) {
 	picker := map[string]string{"model": "Picker 2", "site": "hall 1"}
 	l := liveSwarm{
 		status: &node.Status{Swarm: "orchard", Transfer: node.Transfer{Profile: "mesh", Measured: []node.LinkRate{{Member: "a", Up: 250_000}, {Member: "c", Up: 125_000}}}},

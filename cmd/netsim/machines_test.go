@@ -37,7 +37,7 @@ expect: {active: "1.1"}
 `
 
 // Clock and disk faults work with the deterministic runtime, and are reproducible.
-func TestClocksAndDisksGoWrong(t *testing.T) {
+func TestClockAndDiskFaultsAreReproducible(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("builds this program with a pinned runtime")

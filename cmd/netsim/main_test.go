@@ -155,7 +155,7 @@ func TestRun(t *testing.T) {
 	require.Contains(t, string(data), "All invariants held")
 }
 
-func TestTheHelpHasEveryPromise(t *testing.T) {
+func TestHelpListsEveryInvariant(t *testing.T) {
 	code, out, _ := play(t, "help", "promises")
 	require.Zero(t, code)
 	for _, i := range scenario.Invariants() {
@@ -185,7 +185,7 @@ func TestRunJSON(t *testing.T) {
 }
 
 // A failed run is reported with the command that replays it.
-func TestWrongRunsAndTheirReplay(t *testing.T) {
+func TestFailedRunPrintsItsReplayCommand(t *testing.T) {
 	slowtest.Skip(t)
 	path := file(t, `active: "1.1"`, `active: "1.1", max_out_of_service: 0`)
 	code, out, _ := play(t, "run", path)
@@ -278,7 +278,7 @@ func TestShrink(t *testing.T) {
 
 // An expectation fails trivially without the story or enough time. Shrinking must keep both, and
 // the fault that causes the failure.
-func TestShrinkOfWhatDidNotCome(t *testing.T) {
+func TestShrinkKeepsTheCauseOfAnUnmetExpectation(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("runs a scenario a few dozen times")
@@ -310,7 +310,7 @@ func TestShrinkIsStopped(t *testing.T) {
 	require.Empty(t, small.Faults)
 }
 
-func TestAdviceThatIsStoppedLeavesTheReport(t *testing.T) {
+func TestInterruptedAdviceStillPrintsTheReport(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	told := func(text string) {
@@ -376,7 +376,7 @@ func TestUnusedRowsOfATraceAreNamed(t *testing.T) {
 	require.Contains(t, messages.String(), "walk.csv: ignoring the rows of Cart-2:")
 }
 
-func TestMistakes(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	path := file(t)
 	broken := file(t, "duration: 1m", "duraton: 1m")
 	for _, c := range []struct {

@@ -137,7 +137,7 @@ func TestARecordedRunIsTheSameRun(t *testing.T) {
 	require.Len(t, last.Members, 5)
 }
 
-func TestAStoppedRunLeavesItsRecording(t *testing.T) {
+func TestInterruptedRunKeepsItsRecording(t *testing.T) {
 	slowtest.Skip(t)
 	path, rec := morningFiles(t)
 	require.NoError(t, os.WriteFile(path, []byte(strings.Replace(morning, "8m", "7d", 1)), 0o644))
@@ -154,7 +154,7 @@ func TestAStoppedRunLeavesItsRecording(t *testing.T) {
 	require.NotNil(t, last.Rollout(1))
 }
 
-func TestWhatCannotBeRecordedIsSaidBefore(t *testing.T) {
+func TestInvalidRecordFlagFailsBeforeTheRun(t *testing.T) {
 	path, rec := morningFiles(t)
 	for want, args := range map[string][]string{
 		"cannot write":                {"--record", filepath.Join(rec, "below.rec")},
@@ -170,7 +170,7 @@ func TestWhatCannotBeRecordedIsSaidBefore(t *testing.T) {
 	}
 }
 
-func TestARecordingThatIsNotWholeIsAnError(t *testing.T) {
+func TestIncompleteRecordingIsAnError(t *testing.T) {
 	_, rec := morningFiles(t)
 	r, err := newRecording(rec)
 	require.NoError(t, err)

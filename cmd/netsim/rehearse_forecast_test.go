@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/netsim"
 )
 
-func TestAForecastCountsFromTheResultThatWasWaitedFor(t *testing.T) {
+func TestForecastStartsAfterTheAwaitedResult(t *testing.T) {
 	r := &netsim.Report{
 		Rollouts:   []netsim.RolloutResult{{Release: "1.1", Steps: []netsim.Step{{At: 100, Stage: "sim"}, {At: 104, Stage: "hil"}, {At: 110, Stage: "canary"}}}},
 		Completion: []netsim.Completion{{Release: "1.0", For: 4}, {Release: "1.1", For: 2}},
@@ -28,7 +28,7 @@ func TestAForecastCountsFromTheResultThatWasWaitedFor(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestBands(t *testing.T) {
+func TestForecastBandsFollowTheQuantiles(t *testing.T) {
 	for _, unit := range []float64{0.01, 1, 1.99, 86400} {
 		var runs []adoptionCurve
 		for i := 1; i <= 10; i++ {

@@ -69,7 +69,7 @@ func TestApartANewRobotIntroducesItself(t *testing.T) {
 	s.ship(s.ana, "1.1", newcomer)
 }
 
-func TestApartANewOperatorIntroducesHerself(t *testing.T) {
+func TestApartANewOperatorIntroducesItself(t *testing.T) {
 	slowtest.Skip(t)
 	t.Parallel()
 	s := newTeamOfOne(t, buildToday(t))

@@ -15,7 +15,7 @@ import (
 
 // Ending a generation that still has a quorum needs confirmation at a terminal. There is no prompt
 // without a quorum, after conflicting orders, or in a script.
-func TestEndingAGenerationThatDecidesIsAskedFirst(t *testing.T) {
+func TestRebootstrapWithAQuorumNeedsConfirmation(t *testing.T) {
 	var status node.Status
 	ended := 0
 	path := cmdtest.AgentReturning(t, func(r *http.Request) any {

@@ -16,7 +16,7 @@ import (
 )
 
 // The example runs against ROS 2 stubs whose messages have the fields of diagnostic_msgs.
-func TestTheFeedOfDiagnostics(t *testing.T) {
+func TestROS2DiagnosticsExample(t *testing.T) {
 	slowtest.Skip(t)
 	if _, err := exec.LookPath("python3"); err != nil {
 		t.Skip("needs python3")

@@ -16,7 +16,7 @@ import (
 
 // A temporary file left by a power cut is removed when a command writes the same file again. Files
 // with other names are kept.
-func TestACommandTakesItsLeftoversAway(t *testing.T) {
+func TestCommandsRemoveStaleTemporaryFiles(t *testing.T) {
 	dir := t.TempDir()
 	app := filepath.Join(dir, "app")
 	require.NoError(t, os.WriteFile(app, []byte("#!/bin/sh\n"), 0o755))

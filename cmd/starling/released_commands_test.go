@@ -17,7 +17,7 @@ import (
 // While one robot runs the released version, the current commands perform what such a swarm
 // supports, and reject the rest without side effects. Once that robot is upgraded, every feature
 // works. If the released version already has these features, it takes part in all of them.
-func TestReleasedSwarmTakesTodaysCommands(t *testing.T) {
+func TestReleasedSwarmAcceptsCurrentCommands(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
 		t.Skipf("%s names no folder with the released starling and starlingd: bash .ci/promise/check builds them and runs this", releasedEnv)

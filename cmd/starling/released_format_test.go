@@ -14,7 +14,7 @@ import (
 
 // A robot that cannot read an image's manifest defers the release, reports the reason and stays
 // healthy. It installs the next release that it can read. Robots with a later version install both.
-func TestReleasedSwarmPutsOffNamesWithABackslash(t *testing.T) {
+func TestReleasedSwarmDefersNamesWithABackslash(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
 		t.Skipf("%s names no folder with the released starling and starlingd: bash .ci/promise/check builds them and runs this", releasedEnv)

@@ -18,7 +18,7 @@ const releasedEnv = "STARLING_RELEASED"
 // machine at a time or all at once, and when it is downgraded again. After each step, one build
 // creates a release and the other signs it and rolls it out. The downgrade comes before the full
 // upgrade, after which the feature level may rise and prevent a downgrade.
-func TestReleasedSwarmGoesOn(t *testing.T) {
+func TestReleasedSwarmUpgradesAndDowngrades(t *testing.T) {
 	released := build(os.Getenv(releasedEnv))
 	if released == "" {
 		t.Skipf("%s names no folder with the released starling and starlingd: bash .ci/promise/check builds them and runs this", releasedEnv)

@@ -18,7 +18,7 @@ import (
 
 // Commands that change something print expiry warnings. Read-only commands, --json and --quiet do
 // not.
-func TestCommandsRemind(t *testing.T) {
+func TestCommandsPrintExpiryWarnings(t *testing.T) {
 	dir, err := os.MkdirTemp("", "remind") // a socket's path must be short
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })

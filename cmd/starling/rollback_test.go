@@ -13,7 +13,7 @@ import (
 )
 
 // A robot without a previous release does not claim to be rolling back.
-func TestARobotThatCannotGoBackSaysSo(t *testing.T) {
+func TestLocalRollbackWithoutATargetIsReported(t *testing.T) {
 	view := node.ComponentView{Name: "app", Phase: "committed", Running: &node.ReleaseName{Version: "1.1"}, Reason: "nothing to go back to: rolled back by hand"}
 	path := cmdtest.AgentReturning(t, func(*http.Request) any { return view })
 	says := func() string {

@@ -130,7 +130,7 @@ func sampleCmd(ts *testscript.TestScript, _ bool, args []string) {
 }
 
 // A script verifies every sample output in playedPages.
-func TestSamplesArePlayed(t *testing.T) {
+func TestEverySampleOutputIsVerifiedByAScript(t *testing.T) {
 	files, err := filepath.Glob("testdata/script/*.txtar")
 	require.NoError(t, err)
 	var scripts string
@@ -155,7 +155,7 @@ func TestSamplesArePlayed(t *testing.T) {
 	}
 }
 
-func TestSamplesBearOnlyWhatVaries(t *testing.T) {
+func TestSamplePatternsAllowOnlyVariableParts(t *testing.T) {
 	p := sample{output: "key 5c1e07aa until 2026-12-25 22:47\n…\nDo this? [y/N] y\ndone: 2 of 3"}.pattern()
 	const printed = "key 00000000 until 2027-01-01 01:02\nmore\nDo this? [y/N] done: 2 of 3\n"
 	require.Regexp(t, p, printed)

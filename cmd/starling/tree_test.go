@@ -81,7 +81,7 @@ func split(line string) []string {
 }
 
 // With --json, every usage error prints exactly one problem document.
-func TestMisuseIsAProblem(t *testing.T) {
+func TestUsageErrorsPrintOneProblem(t *testing.T) {
 	t.Setenv("STARLING_HOME", t.TempDir())
 	for _, cmd := range leaves(t) {
 		args := append(strings.Fields(cmd.CommandPath())[1:], "--no-such-flag", "--json")
@@ -149,7 +149,7 @@ func TestReadmeParses(t *testing.T) {
 
 // Chat programs turn the two hyphens of a flag into a long dash, which would be parsed as a file
 // name.
-func TestLongDashes(t *testing.T) {
+func TestLongDashesInFlagsAreRefused(t *testing.T) {
 	for arg, want := range map[string]string{"—canary": "--canary", "–soak=3h": "--soak", "—json": "--json", "-—yes": "--yes"} {
 		var out, errs strings.Builder
 		require.Equal(t, 2, run(t.Context(), []string{"rollout", "plan", "1.5.0", arg}, nil, &out, &errs), arg)

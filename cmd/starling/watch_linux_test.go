@@ -84,7 +84,7 @@ func (s watched) at(width, height int, line string, env ...string) (*terminaltes
 	return term, cmd.Process, exit
 }
 
-func TestTheTreeSteersARealSwarm(t *testing.T) {
+func TestTerminalTreeControlsARealSwarm(t *testing.T) {
 	slowtest.Skip(t)
 	if testing.Short() {
 		t.Skip("starts three processes")

@@ -91,7 +91,7 @@ var stableLogMessages = []string{
 
 // Messages, including log messages, use the standard terms. Strings without a space are keys, codes
 // and identifiers, so they are not checked.
-func TestMessagesSpeakToUsers(t *testing.T) {
+func TestMessagesUseStandardTerms(t *testing.T) {
 	exempt := exemptStrings(t)
 	read, logged := 0, map[string]bool{}
 	for _, file := range productFiles(t, ".go") {
@@ -140,7 +140,7 @@ var (
 	markdownCode = regexp.MustCompile("(?s)```.*?```|`[^`]*`|(?m:^    [^\n]*$)")
 )
 
-func TestWebPageSpeaksToUsers(t *testing.T) {
+func TestWebPageUsesStandardTerms(t *testing.T) {
 	read := 0
 	for _, file := range productFiles(t, ".ts", ".tsx") {
 		source, err := os.ReadFile(file)
@@ -156,7 +156,7 @@ func TestWebPageSpeaksToUsers(t *testing.T) {
 }
 
 // The manual's prose uses the standard terms. Code may quote names that cannot change.
-func TestManualSpeaksToUsers(t *testing.T) {
+func TestManualUsesStandardTerms(t *testing.T) {
 	read := 0
 	for name, page := range pages(t) {
 		if name != "README.md" && !strings.HasPrefix(name, "cmd/docs/") {

@@ -29,7 +29,7 @@ func write(t *testing.T, path, text string) string {
 	return path
 }
 
-func TestWhatItSaysAndReturns(t *testing.T) {
+func TestOutputAndExitCodes(t *testing.T) {
 	dir := t.TempDir()
 	good := write(t, filepath.Join(dir, "good.yaml"), "dir: state\njoin: invite.json\n")
 	i, err := join.New(join.Invite{Swarm: "orchard-3", Root: [32]byte{1}, Operator: [32]byte{2}, Addrs: []string{"127.0.0.1:1"}, Expires: time.Now().Add(time.Hour), Uses: 1})
@@ -70,7 +70,7 @@ func TestWhatItSaysAndReturns(t *testing.T) {
 }
 
 // A daemon that is waiting for the operator holds the lock on its directory, and exits on SIGTERM.
-func TestItHoldsItsDirectoryAndEndsOnATerm(t *testing.T) {
+func TestDaemonLocksDirectoryAndExitsOnSIGTERM(t *testing.T) {
 	dir := t.TempDir()
 	file := write(t, filepath.Join(dir, "agent.yaml"), "dir: state\njoin: invite.json\nbase: true\nprofile: local\nlisten: {gossip: \"127.0.0.1:0\", bulk: \"127.0.0.1:0\", control: \"127.0.0.1:0\"}\nlog: {format: json}\n")
 	i, err := join.New(join.Invite{Swarm: "orchard-3", Root: [32]byte{1}, Operator: [32]byte{2}, Addrs: []string{"127.0.0.1:1"}, Expires: time.Now().Add(time.Hour), Uses: 1})

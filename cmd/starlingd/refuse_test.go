@@ -16,7 +16,7 @@ import (
 )
 
 // A port that is in use is reported with a remedy, before anything else is opened.
-func TestAPortThatIsTaken(t *testing.T) {
+func TestPortInUseIsReported(t *testing.T) {
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer taken.Close()

@@ -197,7 +197,7 @@ func TestWithChainRefusesABrokenChain(t *testing.T) {
 
 // A robot that missed a voter change sees a later order that a quorum of its known voters also
 // signed. That is not a fork; the robot needs the change first.
-func TestLedgerMissedAChange(t *testing.T) {
+func TestMissedVoterChangeIsNotAFork(t *testing.T) {
 	f, l := newTestSwarm(t)
 	_, away := newTestSwarm(t)
 	change := certified(f.change(10, 1, 2, 3, 5), 1, 2, 3)

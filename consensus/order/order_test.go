@@ -199,7 +199,7 @@ func TestQuorum(t *testing.T) {
 	}
 }
 
-func TestPointersAndWords(t *testing.T) {
+func TestPointerOrderAndEnumNames(t *testing.T) {
 	p := order.Pointer{Generation: 1, Index: 9}
 	require.True(t, p.Before(order.Pointer{Generation: 2}))
 	require.True(t, p.Before(order.Pointer{Generation: 1, Index: 10}))

@@ -88,7 +88,7 @@ func TestCertificateVector(t *testing.T) {
 	require.True(t, got.By(&e))
 }
 
-func TestCertificateBy(t *testing.T) {
+func TestCertificateNeedsAQuorumOfValidSignatures(t *testing.T) {
 	s := statement(rich())
 	sign := func(members ...int) []envelope.Signature {
 		var out []envelope.Signature
@@ -127,7 +127,7 @@ func TestCertificateBy(t *testing.T) {
 }
 
 // A voter's signature on an order is not valid on an envelope, and vice versa.
-func TestStatementsAreNoEnvelopes(t *testing.T) {
+func TestStatementAndEnvelopeSignaturesAreDistinct(t *testing.T) {
 	s := statement(rich())
 	e := &envelope.Envelope{Envelope: 1, Kind: envelope.Plan, Format: 1, Scope: envelope.SwarmScope(swarm), Body: canonical.Encode(&s), Signatures: []envelope.Signature{s.Sign(key(1))}}
 	require.ErrorIs(t, e.Verify(e.Scope, envelope.Only(pub(1))), envelope.ErrUnsigned)

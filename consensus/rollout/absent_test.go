@@ -10,7 +10,7 @@ import (
 
 // A robot that was offline when the plan was made does not delay the rollout. Once it reports, it
 // is treated like the others.
-func TestNobodyWaitsForTheAbsent(t *testing.T) {
+func TestOfflineRobotDoesNotDelayTheRollout(t *testing.T) {
 	g := newRig(t, 6, 1, 1)
 	g.at(ChoiceLevel)
 	g.release("1.0", 1)

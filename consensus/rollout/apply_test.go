@@ -27,9 +27,9 @@ func started(t testing.TB) *rig {
 	return g
 }
 
-// TestRefused applies decisions that a malicious leader, robot or outsider might propose. The rig
-// checks that each changes only Index, Time and Clock.
-func TestRefused(t *testing.T) {
+// TestInvalidDecisionsAreRefused applies decisions that a malicious leader, robot or outsider might
+// propose. The rig checks that each changes only Index, Time and Clock.
+func TestInvalidDecisionsAreRefused(t *testing.T) {
 	first := func(g *rig) member.Index { return members(g.state.Rollout.Open)[0] }
 	failed := func(h *member.Health) { h.Phase, h.Result = member.Reverted, member.Failed }
 	cases := []struct {
@@ -235,7 +235,7 @@ func TestStartRefused(t *testing.T) {
 	}
 }
 
-func TestReplays(t *testing.T) {
+func TestReplayedReportsAndIntentsAreRefused(t *testing.T) {
 	g := started(t)
 	i := members(g.state.Rollout.Open)[0]
 	sick := g.health(i, func(h *member.Health) { h.Phase, h.Running = member.Trial, h.Release })
@@ -251,9 +251,9 @@ func TestReplays(t *testing.T) {
 	require.Equal(t, order.Running, g.state.Rollout.Status)
 }
 
-// TestFailureSticks checks that later healthy reports do not clear a failure, and that silently
-// returning to the old release counts as a failure.
-func TestFailureSticks(t *testing.T) {
+// TestHealthyReportsDoNotClearAFailure checks that later healthy reports do not clear a failure, and
+// that silently returning to the old release counts as a failure.
+func TestHealthyReportsDoNotClearAFailure(t *testing.T) {
 	g := started(t)
 	g.state.Rollout.Plan.CanaryGate.MaxFailures = 2
 	open := members(g.state.Rollout.Open)
@@ -268,8 +268,8 @@ func TestFailureSticks(t *testing.T) {
 	require.Contains(t, g.state.Rollout.Records[1].Reason, "any more")
 }
 
-// TestHealthyAdds: soak is summed over boots, and a failed probe restarts it.
-func TestHealthyAdds(t *testing.T) {
+// TestSoakTimeAccumulatesAcrossBoots: soak is summed over boots, and a failed probe restarts it.
+func TestSoakTimeAccumulatesAcrossBoots(t *testing.T) {
 	g := started(t)
 	i := members(g.state.Rollout.Open)[0]
 	say := func(boot uint64, healthy uint32) uint32 {
@@ -286,8 +286,9 @@ func TestHealthyAdds(t *testing.T) {
 	require.EqualValues(t, uint32(1<<32-1), say(2, 1<<32-1))
 }
 
-// TestLacks checks that a voter refuses to sign while it holds evidence that the leader omitted.
-func TestLacks(t *testing.T) {
+// TestLacksDetectsOmittedEvidence checks that a voter refuses to sign while it holds evidence that
+// the leader omitted.
+func TestLacksDetectsOmittedEvidence(t *testing.T) {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
 	word := func(i member.Index, change func(*member.Health)) *member.Health {
@@ -309,9 +310,9 @@ func TestLacks(t *testing.T) {
 	require.False(t, g.state.Lacks(word(open[0], sick)), "counted")
 }
 
-// TestFleetRevert checks that a rollback after the canary stage needs signed failures from two
-// robots.
-func TestFleetRevert(t *testing.T) {
+// TestRollbackInAWaveNeedsTwoFailedRobots checks that a rollback after the canary stage needs signed
+// failures from two robots.
+func TestRollbackInAWaveNeedsTwoFailedRobots(t *testing.T) {
 	g := started(t)
 	g.state.Rollout.Plan.WaveGate = Gate{OnFail: Revert}
 	require.NoError(t, g.observe(g.commits(1000, members(g.state.Rollout.Open)...)...))

@@ -83,9 +83,9 @@ func TestCohortsAreFair(t *testing.T) {
 	}
 }
 
-// TestBench checks that bench robots are in no cohort, and that robots without a variant are in no
-// set at all.
-func TestBench(t *testing.T) {
+// TestBenchRobotsAreInNoCohort checks that bench robots are in no cohort, and that robots without a
+// variant are in no set at all.
+func TestBenchRobotsAreInNoCohort(t *testing.T) {
 	g := newRig(t, 12, 3, 2)
 	g.release("1.0.0", 1, func(r *manifest.Release) { r.Variants = r.Variants[:1] })
 	for _, i := range []int{4, 6} {
@@ -97,7 +97,7 @@ func TestBench(t *testing.T) {
 	require.Equal(t, setOf(0, 2, 8, 10), g.state.Rollout.all())
 }
 
-func TestCut(t *testing.T) {
+func TestChooseBatch(t *testing.T) {
 	e := &order.Electorate{Voters: []order.Voter{{Member: 0}, {Member: 1}, {Member: 2}}}
 	all := setOf(0, 1, 2, 3, 4, 5, 6, 7, 8, 9)
 	cases := []struct {
@@ -133,9 +133,9 @@ func TestCut(t *testing.T) {
 	}
 }
 
-// TestExtractCoarsens checks that the least important labels are dropped if there are too many
-// kinds of robots.
-func TestExtractCoarsens(t *testing.T) {
+// TestExtractDropsLabelsOfTooManyStrata checks that the least important labels are dropped if there
+// are too many kinds of robots.
+func TestExtractDropsLabelsOfTooManyStrata(t *testing.T) {
 	g := newRig(t, 200, 3, 2)
 	g.release("1.0.0", 1)
 	for i := range g.roster.Members {

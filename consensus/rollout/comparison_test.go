@@ -72,7 +72,7 @@ func (g *rig) command(verb Verb) {
 
 func worse(member.Index) []Measure { return []Measure{measure(0.21, 0.12), measure(1.5, 1.5)} }
 
-func TestAWorseMetricHoldsAndNeverReverts(t *testing.T) {
+func TestWorseMetricHoldsAndNeverRollsBack(t *testing.T) {
 	g := watching(t, 10, 1, 1)
 	c := g.state.Rollout.Comparison
 	require.Equal(t, []Poll{{g.state.question(g.state.Rollout), g.state.Rollout.Extract.Robots}}, g.state.Polls())
@@ -99,7 +99,7 @@ func TestAWorseMetricHoldsAndNeverReverts(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage, "it is judged once")
 }
 
-func TestEachStageIsComparedAndTheLastWithItsHistory(t *testing.T) {
+func TestMetricsAreComparedInEveryStage(t *testing.T) {
 	g := watching(t, 20, 2, 2)
 	var seen []string
 	for g.state.Rollout.comparing() {
@@ -120,7 +120,7 @@ func TestEachStageIsComparedAndTheLastWithItsHistory(t *testing.T) {
 	require.Equal(t, order.Finished, g.state.Rollout.Status)
 }
 
-func TestMissingDataHoldsAndSaysWhose(t *testing.T) {
+func TestMissingSamplesHoldAndNameTheRobots(t *testing.T) {
 	base := watching(t, 20, 1, 2)
 	c := base.state.Rollout.Comparison
 	first, second := setOf(members(c.Trial)[0]), setOf(members(c.Trial)[1])
@@ -163,7 +163,7 @@ func TestMissingDataHoldsAndSaysWhose(t *testing.T) {
 }
 
 // Samples that a compromised leader or a stolen robot could substitute for a canary's real one.
-func TestSamplesThatAreRefused(t *testing.T) {
+func TestForgedSamplesAreRefused(t *testing.T) {
 	g := watching(t, 50, 1, 2)
 	c := g.state.Rollout.Comparison
 	canary, other := members(c.Trial)[0], members(c.Control)[0]
@@ -237,7 +237,7 @@ func TestTheLargestComparisonFits(t *testing.T) {
 }
 
 // Builds without sample support reject the entry before applying its timestamp.
-func TestBelowItsLevelNothingOfMetricsCounts(t *testing.T) {
+func TestMetricsAreRefusedBelowTheirLevel(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.at(MetricsLevel - 1)
 	g.release("1.0", 1)

@@ -14,7 +14,7 @@ import (
 
 // With any sequence of events, at most one concurrent rollout lets robots switch, every rollout
 // ends, and all replicas agree.
-func TestRandomRolloutsBesideEachOther(t *testing.T) {
+func TestRandomConcurrentRollouts(t *testing.T) {
 	components := []string{"app", "models", "nav"}
 	beside, active := 0, 0
 	for seed := range uint64(6) {
@@ -201,7 +201,7 @@ func TestBatchIsClosedAsItsRobotSwitches(t *testing.T) {
 
 // Orders show the end of each rollout, even if two end at the same time. A partial rollout leaves
 // no other trace.
-func TestEveryEndIsShown(t *testing.T) {
+func TestOrdersShowTheEndOfEveryRollout(t *testing.T) {
 	g := twoComponents(t)
 	require.NoError(t, g.apply(g.startOf("1.1")))
 	g.plan.Choose(Choice{Generation: 1, Only: setOf(1, 2, 3, 4)})

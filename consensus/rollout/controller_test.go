@@ -154,10 +154,10 @@ func TestControllerBounds(t *testing.T) {
 	require.Equal(t, KindCheckpoint, out[len(out)-1].Kind)
 }
 
-// TestControllerMendsWhatWasLeftOut holds a rollout with two failures and logs a third afterwards.
-// Voters that knew of the third refuse to sign the hold, and the order does not change again. A
-// checkpoint must create a new order for them. A new leader always proposes one.
-func TestControllerMendsWhatWasLeftOut(t *testing.T) {
+// TestControllerCheckpointsAfterALateFailure holds a rollout with two failures and logs a third
+// afterwards. Voters that knew of the third refuse to sign the hold, and the order does not change
+// again. A checkpoint must create a new order for them. A new leader always proposes one.
+func TestControllerCheckpointsAfterALateFailure(t *testing.T) {
 	g := newRig(t, 20, 4, 1)
 	g.release("1.0.0", 1)
 	require.NoError(t, g.apply(g.startOf("1.0.0")))
@@ -195,9 +195,9 @@ func TestControllerMendsWhatWasLeftOut(t *testing.T) {
 	require.Zero(t, checkpoints(NewController()))
 }
 
-// TestControllerTime checks that a leader with a slightly slow clock continues from the swarm's
-// time, so that no second is lost or counted twice.
-func TestControllerTime(t *testing.T) {
+// TestControllerContinuesFromTheSwarmsTime checks that a leader with a slightly slow clock continues
+// from the swarm's time, so that no second is lost or counted twice.
+func TestControllerContinuesFromTheSwarmsTime(t *testing.T) {
 	g := started(t)
 	c := NewController()
 	at := time.Unix(g.state.Time-MaxAheadSeconds, 0)
@@ -206,9 +206,9 @@ func TestControllerTime(t *testing.T) {
 	require.Equal(t, g.state.Time+90, d[len(d)-1].Time)
 }
 
-// TestControllerMendsTime checks that the successor of a leader with a wrong clock restamps the
-// order immediately, and retries if that is lost.
-func TestControllerMendsTime(t *testing.T) {
+// TestControllerRestampsAfterAWrongClock checks that the successor of a leader with a wrong clock
+// restamps the order immediately, and retries if that is lost.
+func TestControllerRestampsAfterAWrongClock(t *testing.T) {
 	g := started(t)
 	today := g.now
 	g.now = today + 175*366*86400
@@ -236,9 +236,9 @@ func TestControllerMendsTime(t *testing.T) {
 	}
 }
 
-// TestControllerWaitsForWhoCameBack shuts down all robots of a wave during their trial. They return
+// TestControllerWaitsForResumedTrials shuts down all robots of a wave during their trial. They return
 // and resume it. No robot has committed yet, so the next wave must not open.
-func TestControllerWaitsForWhoCameBack(t *testing.T) {
+func TestControllerWaitsForResumedTrials(t *testing.T) {
 	for _, commits := range []bool{true, false} {
 		g := newRig(t, 20, 4, 1)
 		g.release("1.0.0", 1)

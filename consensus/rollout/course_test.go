@@ -16,7 +16,7 @@ func courseWords(c *Course) (out []string) {
 	return out
 }
 
-func TestCourseOfAThousandRobots(t *testing.T) {
+func TestCourseOfAThousandRobotsIsSmall(t *testing.T) {
 	g := newRig(t, 1000, 4, 1)
 	g.release("1.0.0", 1)
 	g.plan.Sim, g.plan.CanaryPermille, g.plan.Waves = true, 50, []uint16{100, 1000}
@@ -29,7 +29,7 @@ func TestCourseOfAThousandRobots(t *testing.T) {
 	require.Nil(t, g.state.CourseOf(g.state.Rollout.ID+1))
 }
 
-func TestCourseLeavesOutEmptyStagesAndOutlivesItsRollout(t *testing.T) {
+func TestCourseOmitsEmptyStagesAndOutlivesItsRollout(t *testing.T) {
 	g := newRig(t, 2, 1, 1)
 	g.release("1.0.0", 1)
 	g.plan.CanaryPermille, g.plan.CanaryMin, g.plan.Waves = 0, 0, []uint16{100, 200, 1000}
@@ -40,7 +40,7 @@ func TestCourseLeavesOutEmptyStagesAndOutlivesItsRollout(t *testing.T) {
 	require.NoError(t, c.Check())
 }
 
-func TestCourseSaysWhichMetricHolds(t *testing.T) {
+func TestCourseNamesTheMetricThatHolds(t *testing.T) {
 	g := watching(t, 10, 1, 1)
 	metrics := func() []CourseMetric { return g.state.CourseOf(g.state.Rollout.ID).Metrics }
 	require.Equal(t, "canary: 0 of 10 robots have sent their metrics", metrics()[1].Finding)

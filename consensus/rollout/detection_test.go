@@ -11,7 +11,7 @@ import (
 )
 
 // The same plan gives different notes for small and large swarms, and never more than three.
-func TestWhatChecksShow(t *testing.T) {
+func TestDetectionNotesDependOnTheSwarmSize(t *testing.T) {
 	stage := func(s order.Stage, wave uint8, robots, limit int, soak, exposure time.Duration) StagePreview {
 		var set member.Set
 		for i := range robots {
@@ -55,8 +55,9 @@ func TestWhatChecksShow(t *testing.T) {
 	}
 }
 
-// TestBetween compares with the upper limits of a Poisson mean: 2.996 without a failure, 4.744 with one.
-func TestBetween(t *testing.T) {
+// TestDetectableMTBFMatchesPoissonLimits compares with the upper limits of a Poisson mean: 2.996
+// without a failure, 4.744 with one.
+func TestDetectableMTBFMatchesPoissonLimits(t *testing.T) {
 	for failed, mean := range []float64{2.9957, 4.7439, 6.2958} {
 		require.InEpsilon(t, 1000/mean, detectableMTBF(failed, 1000*time.Hour).Hours(), 1e-4, "%d", failed)
 	}

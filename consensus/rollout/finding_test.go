@@ -72,7 +72,7 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestValuesAndWatchesInWords(t *testing.T) {
+func TestValuesAndMetricLimitsParseAndPrint(t *testing.T) {
 	for number, want := range map[float64]string{0: "0", 0.21: "0.21", 0.1234: "0.123", 9.996: "10", 123456.7: "123457", -1.5: "-1.5", 0.000012: "0.000012", 100: "100", 1e30: "1152921504607"} {
 		require.Equal(t, want, ValueOf(number).String())
 	}
@@ -172,7 +172,7 @@ func TestHealthyReleasesAreSeldomHeld(t *testing.T) {
 	}
 }
 
-func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
+func TestTwoDeviationsAreDetectedWithFiveCanaries(t *testing.T) {
 	slowtest.Skip(t)
 	const rollouts = 4000
 	p := DefaultPlan()
@@ -194,7 +194,7 @@ func TestTwoDeviationsAreFoundByFiveAgainstTwenty(t *testing.T) {
 }
 
 // Every processor must produce identical findings. .ci/long runs this test on other architectures.
-func TestFindingsAreTheSameEverywhere(t *testing.T) {
+func TestFindingsAreIdenticalOnEveryArchitecture(t *testing.T) {
 	n, found := fleet{robots: 100, metrics: 3, spread: 10, noise: 10, history: true}.held(t, DefaultPlan(), 200, 8, false)
 	require.Equal(t, "110 c9722702081d93e5518fe147e4bda31c936313211c77397aadce6d1e6cc2f212", fmt.Sprint(n, " ", found))
 }

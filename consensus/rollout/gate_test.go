@@ -10,7 +10,7 @@ import (
 )
 
 // The smaller limit counts, and a share is rounded down.
-func TestLimit(t *testing.T) {
+func TestGateLimitIsTheSmallerOfCountAndShare(t *testing.T) {
 	for _, c := range []struct {
 		most, share uint16
 		robots      int
@@ -35,7 +35,7 @@ func TestACanaryStageWaitsForItsRobotSeconds(t *testing.T) {
 }
 
 // Robots that shut down right after their commit provide no evidence, so the next wave waits.
-func TestAWaveThatLeftProvesNothing(t *testing.T) {
+func TestWaveThatShutDownDoesNotPassItsSoakTime(t *testing.T) {
 	g := started(t)
 	require.NoError(t, g.observe(g.commits(1000, members(g.state.Rollout.Open)...)...))
 	require.NoError(t, g.advance())

@@ -44,7 +44,7 @@ func (g *rig) causeFor(i member.Index, version string) Cause {
 
 // Robots stay on the release of a replaced rollout. They roll back when the operator rolls back the
 // replacement, even after its gate has failed or another component has been rolled out.
-func TestKeptReleasesCanBeTakenBack(t *testing.T) {
+func TestReleaseOfAReplacedRolloutCanBeRolledBack(t *testing.T) {
 	g := twoComponents(t)
 	require.NoError(t, g.apply(g.startOf("1.1")))
 	r := g.untilBatch(order.Wave)
@@ -74,7 +74,7 @@ func TestKeptReleasesCanBeTakenBack(t *testing.T) {
 }
 
 // The same applies to a partial rollout. The next full rollout supersedes its release.
-func TestReleasesForSomeCanBeTakenBack(t *testing.T) {
+func TestPartialRolloutCanBeRolledBack(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.Choose(Choice{Generation: 1, Only: setOf(1, 2, 3, 4)})
 	require.NoError(t, g.apply(g.startOf("1.1")))
@@ -95,7 +95,7 @@ func TestReleasesForSomeCanBeTakenBack(t *testing.T) {
 
 // A partially installed release can be rolled out to all robots. An older one cannot until it is
 // rolled back.
-func TestReleaseForSomeAndThenForAll(t *testing.T) {
+func TestPartialRolloutCanBeExtendedToAllRobots(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.Choose(Choice{Generation: 1, Only: setOf(1, 2, 3, 4)})
 	require.NoError(t, g.apply(g.startOf("1.2")))
@@ -113,7 +113,7 @@ func TestReleaseForSomeAndThenForAll(t *testing.T) {
 }
 
 // The ended rollout that orders show counts as the last one, even if a newer one ended before it.
-func TestTakeBackByNumber(t *testing.T) {
+func TestRollbackByRolloutID(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.SoakGate.SoakSeconds = 90_000
 	require.NoError(t, g.apply(g.startOf("1.1")))

@@ -68,7 +68,7 @@ func TestPreviewWarnsAndRefuses(t *testing.T) {
 	require.ErrorIs(t, err, ErrImpossible)
 }
 
-func TestPreviewSaysThatVotersAreHeldBack(t *testing.T) {
+func TestPreviewWarnsThatOnlyOneVoterIsACanary(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.plan.CanaryPermille = 1000
 	p, err := preview(t, g)
@@ -81,8 +81,8 @@ func TestPreviewSaysThatVotersAreHeldBack(t *testing.T) {
 	require.NotContains(t, strings.Join(p.Warnings, "\n"), "instead of")
 }
 
-// TestBound compares with published values of 1 − 0.05^(1/n) and Clopper-Pearson.
-func TestBound(t *testing.T) {
+// TestBoundMatchesClopperPearson compares with published values of 1 − 0.05^(1/n) and Clopper-Pearson.
+func TestBoundMatchesClopperPearson(t *testing.T) {
 	for _, c := range []struct{ failed, n, want int }{
 		{0, 0, 1000}, {0, 1, 950}, {0, 3, 632}, {0, 5, 451}, {0, 10, 259}, {0, 20, 140}, {0, 59, 50}, {0, 299, 10},
 		{1, 1, 1000}, {1, 5, 658}, {1, 10, 395}, {2, 10, 507}, {5, 5, 1000}, {1, 100, 47},

@@ -53,7 +53,7 @@ func TestPublish(t *testing.T) {
 }
 
 // A replica stops at a level that all other voters support and it does not.
-func TestALevelThatThisBuildDoesNotKnow(t *testing.T) {
+func TestReplicaStopsAtAnUnsupportedLevel(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	g.at(order.Level)
 	at := g.state.Digest()
@@ -63,9 +63,9 @@ func TestALevelThatThisBuildDoesNotKnow(t *testing.T) {
 	require.Equal(t, at, g.state.Digest())
 }
 
-// TestLedgerFollows checks that a robot's ledger accepts a state's orders across voter changes,
-// each certified by the required quorums.
-func TestLedgerFollows(t *testing.T) {
+// TestLedgerAcceptsOrdersAcrossVoterChanges checks that a robot's ledger accepts a state's orders
+// across voter changes, each certified by the required quorums.
+func TestLedgerAcceptsOrdersAcrossVoterChanges(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
 	gen := g.genesis(4)

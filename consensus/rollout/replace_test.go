@@ -81,7 +81,7 @@ func TestReplacedWhileRobotsSwitch(t *testing.T) {
 
 // A replacement must not be older than the release it replaces, because robots keep the newer one.
 // Once all robots have been in a batch, a plan may start from either release.
-func TestWhatReplacesWhat(t *testing.T) {
+func TestReplacementMustNotBeOlder(t *testing.T) {
 	g := newRig(t, 10, 3, 1)
 	g.at(ChoiceLevel)
 	for n, v := range []string{"1.0", "1.1", "1.2", "1.3"} {
@@ -113,7 +113,7 @@ func TestWhatReplacesWhat(t *testing.T) {
 
 // A robot whose batch was recalled for another component may be switching when its own rollout is
 // replaced.
-func TestReplacedAfterItsBatchWasClosed(t *testing.T) {
+func TestReplacementAfterARecalledBatch(t *testing.T) {
 	g := twoComponents(t)
 	g.plan.BatchPermille, g.plan.BatchMax = 0, 1
 	require.NoError(t, g.apply(g.startOf("1.1")))

@@ -84,9 +84,9 @@ func TestSilentCanary(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// TestAllLeft checks that a stage waits if all its robots shut down after their commit, and that
-// one remaining robot is enough.
-func TestAllLeft(t *testing.T) {
+// TestStageWaitsIfAllItsRobotsShutDown checks that a stage waits if all its robots shut down after
+// their commit, and that one remaining robot is enough.
+func TestStageWaitsIfAllItsRobotsShutDown(t *testing.T) {
 	g := started(t)
 	open := members(g.state.Rollout.Open)
 	leave := func(i member.Index) []byte {
@@ -103,8 +103,8 @@ func TestAllLeft(t *testing.T) {
 	require.Equal(t, order.Wave, g.state.Rollout.Stage)
 }
 
-// TestRefusalIsWhole checks that a decision that fails halfway changes no record.
-func TestRefusalIsWhole(t *testing.T) {
+// TestRefusedDecisionChangesNoRecord checks that a decision that fails halfway changes no record.
+func TestRefusedDecisionChangesNoRecord(t *testing.T) {
 	g := started(t)
 	i := members(g.state.Rollout.Open)[0]
 	require.NoError(t, g.observe(g.health(i, func(h *member.Health) { h.Phase = member.Armed })))

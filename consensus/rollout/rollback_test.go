@@ -64,7 +64,7 @@ func TestRollbackInANewGeneration(t *testing.T) {
 }
 
 // Robots may still run the release of an expired rollout, so it must be rolled back first.
-func TestRollbackOfWhatIsActiveWaitsForAnExpiredRollout(t *testing.T) {
+func TestExpiredRolloutIsRolledBackBeforeTheActiveRelease(t *testing.T) {
 	g := newRig(t, 5, 1, 1)
 	one := g.installed("app", "1.0.0", 1)
 	two := g.installed("app", "1.1.0", 2)

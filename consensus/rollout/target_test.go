@@ -77,10 +77,10 @@ func TestTargetOf(t *testing.T) {
 	}
 }
 
-// TestTargetNever checks three invariants over all orders of a small swarm. Only robots in the open
-// batch of a running rollout arm for its release. No robot is sent to a blocked release. A robot
-// that runs a blocked release may always roll back.
-func TestTargetNever(t *testing.T) {
+// TestTargetInvariantsHoldForAllSmallOrders checks three invariants over all orders of a small swarm.
+// Only robots in the open batch of a running rollout arm for its release. No robot is sent to a
+// blocked release. A robot that runs a blocked release may always roll back.
+func TestTargetInvariantsHoldForAllSmallOrders(t *testing.T) {
 	refs := []manifest.Ref{{}, ref("0", 0), ref("1", 1), ref("2", 2)}
 	for st := order.Running; st <= order.Superseded; st++ {
 		for sets := range 8 {

@@ -18,9 +18,9 @@ func (g *rig) stamped(t int64, d *Decision) error {
 	return g.apply(d)
 }
 
-// TestStamp checks that Time follows the timestamps, except backwards within the allowed skew, and
-// that Clock never decreases.
-func TestStamp(t *testing.T) {
+// TestTimeFollowsTimestampsAndClockNeverDecreases checks that Time follows the timestamps, except
+// backwards within the allowed skew, and that Clock never decreases.
+func TestTimeFollowsTimestampsAndClockNeverDecreases(t *testing.T) {
 	const at = epoch0 + 1000
 	for _, c := range []struct {
 		name        string
@@ -86,9 +86,9 @@ func TestFutureStampHeals(t *testing.T) {
 	require.Greater(t, g.state.OrderIndex, wrong, "the same order, with a time that can be signed")
 }
 
-// TestPastStampOpensNothing has a leader open batches of an expired plan with a backdated
+// TestBackdatedTimestampOpensNoBatch has a leader open batches of an expired plan with a backdated
 // timestamp. An order with the correct time must show none of them.
-func TestPastStampOpensNothing(t *testing.T) {
+func TestBackdatedTimestampOpensNoBatch(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
 	g.plan.CanaryGate = Gate{OnFail: Hold}
@@ -135,9 +135,9 @@ func TestAWrongTimeEndsNoLease(t *testing.T) {
 	require.Equal(t, ByOperator, g.state.Rollout.Held)
 }
 
-// TestLeaseIsNoLongerThanThePlanSays checks that a lease renewed with a false timestamp ends as if
+// TestFalseTimestampDoesNotExtendALease checks that a lease renewed with a false timestamp ends as if
 // it had been renewed at the correct time.
-func TestLeaseIsNoLongerThanThePlanSays(t *testing.T) {
+func TestFalseTimestampDoesNotExtendALease(t *testing.T) {
 	g := newRig(t, 10, 4, 1)
 	g.release("1.0.0", 1)
 	g.plan.LeaseSeconds, g.plan.OnOperatorLost = 3600, Hold
@@ -153,9 +153,9 @@ func TestLeaseIsNoLongerThanThePlanSays(t *testing.T) {
 	require.Equal(t, ByLease, g.state.Rollout.Held)
 }
 
-// TestNoQuorumIsNobodysSilence checks that an armed robot has most of its deadline left after any
+// TestTimeWithoutAQuorumIsNotSilence checks that an armed robot has most of its deadline left after any
 // time without a quorum, even with short deadlines.
-func TestNoQuorumIsNobodysSilence(t *testing.T) {
+func TestTimeWithoutAQuorumIsNotSilence(t *testing.T) {
 	for _, deadline := range []uint32{100, 400, 1800, 7200} {
 		g := newRig(t, 10, 4, 1)
 		g.release("1.0.0", 1)

@@ -7,7 +7,7 @@ import (
 )
 
 // A plan does not start if its group would violate an availability floor.
-func TestTogetherLeavesFloors(t *testing.T) {
+func TestGroupMustRespectAvailabilityFloors(t *testing.T) {
 	g := newRig(t, 10, 3, 2)
 	g.at(ChoiceLevel)
 	g.release("1.0", 1)

@@ -40,7 +40,7 @@ func TestPlanWithLimits(t *testing.T) {
 	require.Equal(t, plain, canonical.Encode(&p), "no limits are no bytes")
 }
 
-func TestLimitsThatMakeNoSense(t *testing.T) {
+func TestInvalidTransferLimitsAreRefused(t *testing.T) {
 	for name, change := range map[string]func(*Plan){
 		"negative":                  func(p *Plan) { p.Limit(Transfer{UpBytesPerSec: -1}) },
 		"too slow":                  func(p *Plan) { p.Limit(Transfer{DownBytesPerSec: MinRateBytesPerSec - 1}) },

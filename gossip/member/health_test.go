@@ -93,7 +93,7 @@ func TestOpenHealthRefuses(t *testing.T) {
 
 // The zero key means "no member", but it is also a curve point for which anyone can forge a
 // signature whenever the hash is a multiple of four.
-func TestNobodySignsForNobody(t *testing.T) {
+func TestZeroKeyCannotSignAReport(t *testing.T) {
 	h := health()
 	h.Robot = 10
 	e := h.Seal(swarm)
@@ -134,7 +134,7 @@ func TestHealthSize(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestTableAgainstList(t *testing.T) {
+func TestTableMatchesTheReferenceList(t *testing.T) {
 	for seed := range uint64(30) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		table := member.NewTable()
@@ -198,7 +198,7 @@ func TestTableIsBounded(t *testing.T) {
 	require.True(t, table.Merge(&member.Health{Robot: 5, Component: "c999", Sequence: 1}, nil), "another member has its own room")
 }
 
-func TestWords(t *testing.T) {
+func TestPhaseAndResultNames(t *testing.T) {
 	seen := map[string]bool{}
 	for p := range member.Phase(member.Phases) {
 		require.False(t, seen[p.String()], p.String())

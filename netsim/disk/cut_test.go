@@ -16,7 +16,7 @@ import (
 )
 
 // The possible states after a power cut are exactly those of some write-back order.
-func TestCut(t *testing.T) {
+func TestPowerCutLeavesOnlyPossibleStates(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		do   func(x *sys) // starts with a synced file f that contains "old"
@@ -148,7 +148,7 @@ func TestTornCut(t *testing.T) {
 	require.Greater(t, kinds["n"], 5, "%v", kinds)
 }
 
-func TestEqualSeedsForgetAlike(t *testing.T) {
+func TestEqualSeedsLoseTheSameData(t *testing.T) {
 	run := func() string {
 		x := newSys(t, true)
 		for _, name := range []string{"a", "b", "c", "d", "e"} {
@@ -162,7 +162,7 @@ func TestEqualSeedsForgetAlike(t *testing.T) {
 }
 
 // Descriptors from before a power cut cannot write, even after the power returns.
-func TestTheDeadDoNotWrite(t *testing.T) {
+func TestDescriptorsFromBeforeAPowerCutFail(t *testing.T) {
 	x := newSys(t, true)
 	fd := x.open("f", unix.O_RDWR|unix.O_CREAT)
 	dir := x.open("", unix.O_RDONLY|unix.O_DIRECTORY)
@@ -192,7 +192,7 @@ func TestTheDeadDoNotWrite(t *testing.T) {
 	require.Equal(t, "f=two", x.holds())
 }
 
-func TestAnOrderlyEndForgetsNothing(t *testing.T) {
+func TestCleanShutdownLosesNothing(t *testing.T) {
 	x := newSys(t, true)
 	x.fill("f", "new", false)
 	x.disk.PowerOff()
@@ -214,7 +214,7 @@ func TestWriteBack(t *testing.T) {
 }
 
 // Without Config.Forgets, a Set tracks nothing and loses nothing.
-func TestForgetsNothingUnlessTold(t *testing.T) {
+func TestNothingIsLostByDefault(t *testing.T) {
 	x := newSys(t, false)
 	x.fill("f", "new", false)
 	x.rename("f", "g")

@@ -41,7 +41,7 @@ stays 1m45s
 }
 
 // Hook returns an error in a program that exact.Build did not build.
-func TestPlainProgram(t *testing.T) {
+func TestHookFailsInAPlainBuild(t *testing.T) {
 	if Available() {
 		t.Skip("this test binary has the pins")
 	}

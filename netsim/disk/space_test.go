@@ -59,7 +59,7 @@ func TestFullDisk(t *testing.T) {
 }
 
 // Write faults report success, and corrupt the configured fraction of writes.
-func TestLies(t *testing.T) {
+func TestWriteFaultsCorruptSilently(t *testing.T) {
 	const n = 400
 	for _, kind := range []string{Torn, Lost, Flipped} {
 		x := newSys(t, false)
@@ -101,7 +101,7 @@ func TestLies(t *testing.T) {
 }
 
 // Calls that cannot be tracked fail with the error that makes programs use a fallback.
-func TestRefused(t *testing.T) {
+func TestUntrackableCallsAreRefused(t *testing.T) {
 	x := newSys(t, true)
 	fd := x.open("f", unix.O_RDWR|unix.O_CREAT)
 	for want, c := range map[syscall.Errno][][]any{

@@ -151,7 +151,7 @@ func TestTheNextGoRelease(t *testing.T) {
 	require.True(t, went)
 }
 
-func TestUnfitToolchainLeavesNothing(t *testing.T) {
+func TestUnsupportedToolchainLeavesNoFiles(t *testing.T) {
 	tc, cache := fakeToolchain(t), t.TempDir()
 	file, applied, err := tc.overlay(cache, patches)
 	require.ErrorIs(t, err, ErrUnfit)
@@ -188,7 +188,7 @@ func TestBuildWithoutPins(t *testing.T) {
 	}
 }
 
-func TestBuildTellsCompilersWords(t *testing.T) {
+func TestBuildErrorIncludesCompilerOutput(t *testing.T) {
 	needChild(t)
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "go.mod"), []byte("module broken\n"), 0o644))

@@ -7,7 +7,7 @@ import (
 )
 
 // An ordinary test binary is not pinned, and Loose gives the reasons.
-func TestLooseHere(t *testing.T) {
+func TestLooseExplainsAnUnpinnedBinary(t *testing.T) {
 	require.False(t, Pinned())
 	t.Setenv("GOGC", "100")
 	require.Contains(t, Loose(), `GOGC is "100" instead of "off"`)

@@ -168,7 +168,7 @@ func TestAPauseIsNoStall(t *testing.T) {
 	require.Equal(t, run("starved", 12, 0), run("starved", 12, stall/6))
 }
 
-func TestOverrun(t *testing.T) {
+func TestRunExitsAtTheVirtualTimeLimit(t *testing.T) {
 	pinned, _ := needChild(t)
 	c := runChild(t, pinned, 1, "-parts", "forever", "-limit", "1h")
 	require.Equal(t, ExitOverran, c.code, c.errs)

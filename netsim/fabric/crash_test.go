@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestClogForgetsTheDead(t *testing.T) {
+func TestClogDropsPacketsOfACrashedHost(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a, b := w.host(plain), w.host(plain)
 		q := w.packets(b)
@@ -111,7 +111,7 @@ func TestPowerLostInMidTransfer(t *testing.T) {
 	}
 }
 
-func TestCrashStopsWhatWaits(t *testing.T) {
+func TestCrashDropsQueuedPacketsAndDials(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := plain
 		r.Rate = 1e6

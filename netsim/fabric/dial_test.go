@@ -44,7 +44,7 @@ func TestHandshake(t *testing.T) {
 	})
 }
 
-func TestDialIntoTheVoid(t *testing.T) {
+func TestDialToAnUnknownAddressTimesOut(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a := w.host(plain)
 		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
@@ -81,7 +81,7 @@ func TestBacklog(t *testing.T) {
 	})
 }
 
-func TestClosedListenerResetsWhoWaits(t *testing.T) {
+func TestClosedListenerResetsPendingConnections(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a, b := w.host(plain), w.host(plain)
 		l := w.listen(b)

@@ -102,7 +102,7 @@ func TestTraceReads(t *testing.T) {
 }
 
 // After Run returns, all sockets fail and nothing blocks.
-func TestEnd(t *testing.T) {
+func TestSocketsFailAfterRunReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, err := New(Config{})
 		require.NoError(t, err)

@@ -33,7 +33,7 @@ func TestIdleStreamsGoFirst(t *testing.T) {
 
 // Of two routes with equal hop counts, a mesh takes the one with less loss. It takes two hops
 // instead of one only if that outweighs the hop penalty.
-func TestMeshTakesTheBestWay(t *testing.T) {
+func TestMeshPrefersTheRouteWithLessLoss(t *testing.T) {
 	for _, c := range []struct {
 		name   string
 		middle []float64 // x, y of the relays

@@ -116,7 +116,7 @@ func TestStreamsGiveUp(t *testing.T) {
 }
 
 // A segment for a closed peer is retransmitted until a reset gets through.
-func TestALostResetComesAgain(t *testing.T) {
+func TestLostResetIsRetransmitted(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		c, s := w.stream(w.host(plain), w.host(plain))
 		require.NoError(t, s.Close())

@@ -85,7 +85,7 @@ func TestLossOfPackets(t *testing.T) {
 
 // Packets that are too large, overflow a queue or have no receiver are dropped with the right
 // reason.
-func TestFatesOfPackets(t *testing.T) {
+func TestDroppedPacketsAreCountedByReason(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		slow := plain
 		slow.Rate, slow.Queue = 1e6, 10000
@@ -221,7 +221,7 @@ func TestDrawsAreIndependent(t *testing.T) {
 	require.Subset(t, want, run(t, false, Loss{Share: 0.2}, loss), "a second fault takes more, and moves none")
 }
 
-func TestErrorsAreTheSystems(t *testing.T) {
+func TestErrorsMatchTheOperatingSystems(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		a := w.host(plain)
 		a.Crash()

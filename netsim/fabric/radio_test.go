@@ -26,7 +26,7 @@ func TestGreyZone(t *testing.T) {
 }
 
 // Radios with different ranges create a one-way link.
-func TestOneWayByPower(t *testing.T) {
+func TestUnequalRangesCreateAOneWayLink(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		loud := channel
 		loud.Range = 1000
@@ -88,7 +88,7 @@ func TestCells(t *testing.T) {
 }
 
 // A hop into the next grid square costs no more than one within a square.
-func TestHopOverABorder(t *testing.T) {
+func TestHopAcrossGridSquaresCostsTheSame(t *testing.T) {
 	for _, x := range []float64{10, 90, 110} {
 		bubble(t, Config{}, func(t *testing.T, w world) {
 			c, s := w.stream(w.host(channel, x), w.host(channel, x+30))
@@ -146,7 +146,7 @@ func TestTrafficCounts(t *testing.T) {
 	})
 }
 
-func TestStar(t *testing.T) {
+func TestStarRoutesThroughTheHub(t *testing.T) {
 	bubble(t, Config{Routing: Star, Hub: "h1"}, func(t *testing.T, w world) {
 		a := w.host(plain)
 		q := w.packets(a)
@@ -221,7 +221,7 @@ func TestMixedRadios(t *testing.T) {
 
 // An urgent packet bypasses the queue only on a channel with traffic classes. Priority does not
 // increase the channel's capacity.
-func TestUrgentGoesFirst(t *testing.T) {
+func TestUrgentPacketsBypassTheQueue(t *testing.T) {
 	const pairs, size = 8, 256 << 10
 	took := map[bool]time.Duration{}
 	for _, classes := range []bool{false, true} {

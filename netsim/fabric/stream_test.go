@@ -57,7 +57,7 @@ func TestRateOfStreams(t *testing.T) {
 }
 
 // Streams share a link equally and do not delay a heartbeat.
-func TestSharing(t *testing.T) {
+func TestStreamsShareALinkEqually(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		r := plain
 		r.Rate, r.Latency = 8e6, time.Millisecond
@@ -288,7 +288,7 @@ func TestHTTP(t *testing.T) {
 }
 
 // A following message reveals a loss immediately. Only a tail loss waits for a timeout.
-func TestLossIsToldByWhatFollows(t *testing.T) {
+func TestOnlyTailLossWaitsForATimeout(t *testing.T) {
 	bubble(t, Config{Seed: 2}, func(t *testing.T, w world) {
 		r := plain
 		r.Loss = 0.05

@@ -155,7 +155,7 @@ var wrong = []struct{ name, line, want string }{
 	{"share out of service", `expect: {max_out_of_service: ^few}`, `invalid amount "few": expected a number up to 5000, a percentage such as 25%, or majority`},
 }
 
-func TestComplaints(t *testing.T) {
+func TestErrorsShowLineAndColumn(t *testing.T) {
 	for _, c := range wrong {
 		t.Run(c.name, func(t *testing.T) {
 			before, after, marked := strings.Cut(c.line, "^")
@@ -193,7 +193,7 @@ func TestEmptyFileSaysWhatIsMissing(t *testing.T) {
 	}
 }
 
-func TestASizeWithoutItsUnitIsToldSo(t *testing.T) {
+func TestSizeWithoutAUnitGetsAHint(t *testing.T) {
 	const hint = "a number without a unit counts bytes"
 	sized := func(size string) error {
 		_, err := Parse("x.yaml", []byte(strings.Replace(base, `"1.1"}`, `"1.1", size: `+size+"}", 1)+invited))
@@ -204,7 +204,7 @@ func TestASizeWithoutItsUnitIsToldSo(t *testing.T) {
 	require.NotContains(t, sized("5GiB").Error(), hint)
 }
 
-func TestComplaintsAboutAWholeFile(t *testing.T) {
+func TestErrorsOfAWholeFileMatchGolden(t *testing.T) {
 	in, err := os.ReadFile("testdata/bad.yaml")
 	require.NoError(t, err)
 	_, err = Parse("bad.yaml", in)

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestThePagesScenarioIsGood(t *testing.T) {
+func TestManualScenariosParse(t *testing.T) {
 	page, err := os.ReadFile("../../cmd/docs/guides/simulator.md")
 	require.NoError(t, err)
 	m := regexp.MustCompile("(?s)```yaml\n(.*?)```").FindAllSubmatch(page, -1)
@@ -19,7 +19,7 @@ func TestThePagesScenarioIsGood(t *testing.T) {
 	}
 }
 
-func TestThePageHasAllPromises(t *testing.T) {
+func TestManualListsEveryInvariant(t *testing.T) {
 	page, err := os.ReadFile("../../cmd/docs/guides/simulator.md")
 	require.NoError(t, err)
 	for _, i := range Invariants() {

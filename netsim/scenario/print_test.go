@@ -43,7 +43,7 @@ func TestPrintIsCanonical(t *testing.T) {
 	require.Equal(t, s, again)
 }
 
-func TestEverythingSaysEveryKey(t *testing.T) {
+func TestFullExampleUsesEveryKey(t *testing.T) {
 	text := string(everything(t).Print())
 	for _, key := range keysOf(reflect.TypeFor[Scenario](), nil) {
 		if key == "safety" { // only the default, all, can be combined with except

@@ -8,7 +8,7 @@ import (
 )
 
 // Differences in spelling and file encoding do not change a scenario.
-func TestAScenarioAsPeopleWriteIt(t *testing.T) {
+func TestCommonSpellingsAndEncodingsParse(t *testing.T) {
 	const clean = `name: typed
 about: A link is slow for a while.
 duration: 15m

@@ -11,7 +11,7 @@ import (
 
 // Every reduction of every library scenario is valid, is smaller, and survives a round trip through
 // Print.
-func TestSmallerIsSmaller(t *testing.T) {
+func TestReductionsAreValidAndSmaller(t *testing.T) {
 	slowtest.Skip(t)
 	list := append(Library(), Entry{Name: "everything", Scenario: everything(t)})
 	if testing.Short() {
@@ -34,7 +34,7 @@ func TestSmallerIsSmaller(t *testing.T) {
 
 // Easier keeps the story, the duration, the world and the expectations. It removes a step only
 // together with the machines that the step refers to.
-func TestEasierKeepsWhatMakesThingsCome(t *testing.T) {
+func TestEasierKeepsStoryWorldAndExpectations(t *testing.T) {
 	for _, name := range []string{"demo", "orchard-rovers", "partition", "kill-the-leader"} {
 		s, err := Open(name)
 		require.NoError(t, err)
@@ -101,7 +101,7 @@ func TestShrinkingEndsThoughEverythingFails(t *testing.T) {
 	}
 }
 
-func TestShrinkingFollowsNamesThatGo(t *testing.T) {
+func TestShrinkingUpdatesFaultsOfRemovedMachines(t *testing.T) {
 	s := withFaults(t, "{at: 1m, pick: cart-6, crash: {}}", "{at: 2m, pick: cart-1 cart-6, crash: {}}", "{at: 3m, for: 1m, partition: {groups: [cart-1, cart-6]}}")
 	found := false
 	for c := range s.Smaller() {

@@ -41,7 +41,7 @@ func told(list []Occurrence) string {
 	return b.String()
 }
 
-func TestTimelineCountsOut(t *testing.T) {
+func TestTimelineExpandsFaults(t *testing.T) {
 	for _, c := range []struct{ name, fault, want string }{
 		{"a moment", "{at: 1m, pick: leader, crash: {}}", "0   - {at: 1m, pick: leader, crash: {}}\n"},
 		{"to the end", "{from: 4m, pick: cart-1, lie: {how: stall}}", "0   - {at: 4m, for: 6m, pick: cart-1, lie: {how: stall}}\n"},
@@ -88,7 +88,7 @@ func TestTimelineIsOrderedAndFollowsTheSeed(t *testing.T) {
 	}
 }
 
-func TestLeavingAFaultOutMovesNoOther(t *testing.T) {
+func TestRemovingAFaultMovesNoOther(t *testing.T) {
 	faults := []string{"{every: 1m, jitter: 20s, pick: random 2, crash: {}}", "{every: 2m, jitter: 50s, pick: random 3, restart: {}}",
 		"{every: 1m, jitter: 20s, pick: random 2, crash: {}}"} // identical to the first
 	all := withFaults(t, faults...).Timeline(3)
@@ -103,7 +103,7 @@ func TestLeavingAFaultOutMovesNoOther(t *testing.T) {
 	require.NotEqual(t, strings.ReplaceAll(told(first), "0   -", ""), strings.ReplaceAll(told(sameFault), "2   -", ""), "twins do not act alike")
 }
 
-func TestReplayIsItsOwnTimeline(t *testing.T) {
+func TestReplayIsIdempotent(t *testing.T) {
 	list := Library()
 	list = append(list, Entry{Name: "everything", Scenario: everything(t)})
 	for _, e := range list {

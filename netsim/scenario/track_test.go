@@ -24,7 +24,7 @@ fleet: [{name: r, count: 4, place: `+place+`, mobility: `+mobility+`}]
 	return s, s.Machines()
 }
 
-func TestPlaces(t *testing.T) {
+func TestPlacementOfMachines(t *testing.T) {
 	for place, want := range map[string][]Point{
 		"{}":           {{}, {}, {}, {}},
 		"{at: [1, 2]}": {{1, 2, 0}, {1, 2, 0}, {1, 2, 0}, {1, 2, 0}},

@@ -8,7 +8,7 @@ import (
 )
 
 // Each notation accepts common spellings and prints one canonical form.
-func TestNotations(t *testing.T) {
+func TestNotationsHaveOneCanonicalForm(t *testing.T) {
 	for _, c := range []struct {
 		v interface {
 			encoding.TextUnmarshaler
@@ -61,7 +61,7 @@ func TestAmountOf(t *testing.T) {
 	}
 }
 
-func TestChoose(t *testing.T) {
+func TestPickChoosesMachines(t *testing.T) {
 	s := everything(t)
 	choose := func(text string, draw uint64) []string {
 		var p Pick
@@ -80,7 +80,7 @@ func TestChoose(t *testing.T) {
 	require.Len(t, choose("majority of base", 1), 2)
 }
 
-func TestReleaseOnAModel(t *testing.T) {
+func TestReleaseVariesByModel(t *testing.T) {
 	s := everything(t)
 	first, bad := &s.Releases[0], &s.Releases[2]
 	require.Equal(t, Bytes(3<<20), first.Bytes("cart-a"))
@@ -93,7 +93,7 @@ func TestReleaseOnAModel(t *testing.T) {
 	require.Equal(t, "nav 10", c+" "+v)
 }
 
-func TestChecked(t *testing.T) {
+func TestCheckedListsTheSelectedInvariants(t *testing.T) {
 	all := len(Invariants())
 	require.Len(t, (&Expect{Safety: []string{"all"}}).Checked(), all)
 	require.Len(t, (&Expect{Safety: []string{"all"}, Except: []string{"one-order", "one-leader"}}).Checked(), all-2)

@@ -25,7 +25,7 @@ func (p *talkative) Probe(context.Context) error {
 	return nil
 }
 
-func TestTheGroupIsNotToldWhyAProbeFails(t *testing.T) {
+func TestGroupCannotReadProbeOutput(t *testing.T) {
 	t.Parallel()
 	l, probe := newLaptop(t, ""), &talkative{}
 	star, _ := l.star("1.0", 1, true)
@@ -63,7 +63,7 @@ func TestTheGroupIsNotToldWhyAProbeFails(t *testing.T) {
 	require.NotContains(t, w.Body.String(), "hunter2")
 }
 
-func TestAnOlderAgentIsToldAsSuch(t *testing.T) {
+func TestOlderAgentIsReportedAsSuch(t *testing.T) {
 	socket := filepath.Join(t.TempDir(), "api.sock")
 	ln, err := api.Listen(t.Context(), socket)
 	require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-func TestRoomIsAskedForAnUnsignedRelease(t *testing.T) {
+func TestDiskSpaceQueryForAnUnsignedRelease(t *testing.T) {
 	rel := &manifest.Release{
 		Format: manifest.ReleaseFormat, Component: "app", Version: "1.0", Counter: 1,
 		Variants: []manifest.Variant{{Name: "all", Manifest: manifest.Sum([]byte("image")), ManifestBytes: 1, Bytes: 1, Driver: "dirslot"}},

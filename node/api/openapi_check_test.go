@@ -138,7 +138,7 @@ func (c *checker) stream(socket, line string, header http.Header, n int) (out []
 	return out
 }
 
-func TestOpenAPIRefusesWhatItDoesNotSay(t *testing.T) {
+func TestOpenAPIRejectsUndocumentedResponses(t *testing.T) {
 	course := newChecker(t).doc.Components.Schemas["Course"]
 	const good = `{"schema": "starling.course/v1", "time": "2026-06-03T12:00:00Z", "told_by": "r01", "rollout": 1, "in_use": false, "stages": [],
 		"metrics": [{"name": "x", "limit_permille": 1, "holds": false}]}`

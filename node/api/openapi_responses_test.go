@@ -35,7 +35,7 @@ var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op
 var unasked = []string{"POST /v1/level", "POST /v1/publish", "POST /v1/succession"}
 
 // All responses match the document, from before the bootstrap through a rollout to a revocation.
-func TestOpenAPIAgainstRealAnswers(t *testing.T) {
+func TestOpenAPIMatchesRealResponses(t *testing.T) {
 	t.Parallel()
 	l, c := newLaptop(t, ""), newChecker(t)
 	c.ctx = l.ctx

@@ -8,7 +8,7 @@ import (
 )
 
 // Escape sequences in a reason never reach a terminal.
-func TestAnswersAreText(t *testing.T) {
+func TestResponsesContainNoEscapeSequences(t *testing.T) {
 	for in, want := range map[string]string{
 		"plain é <b> \\u001b": "plain é <b> \\u001b",
 		"a\x1b[2Jb":           "a[2Jb",

@@ -56,7 +56,7 @@ func TestErrorsHaveCodes(t *testing.T) {
 	}
 }
 
-func TestAReadOnlyDiskIsNoMistakeInTheConfiguration(t *testing.T) {
+func TestReadOnlyDiskGetsARemountHint(t *testing.T) {
 	p := api.ProblemOf(fmt.Errorf("%w: make slot a: %w", config.ErrConfig, &fs.PathError{Op: "mkdir", Path: "/var/lib/starling", Err: syscall.EROFS}))
 	require.Contains(t, p.Reason, "/var/lib/starling: read-only file system")
 	require.Contains(t, p.Next, "sudo mount -o remount,rw /")

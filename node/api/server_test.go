@@ -169,7 +169,7 @@ func haltAll(t *testing.T, l *laptop, r *node.Node) {
 	halted(false)
 }
 
-func TestInvitesAreWhatWasAskedFor(t *testing.T) {
+func TestInviteMatchesItsRequest(t *testing.T) {
 	l := newLaptop(t, "")
 	asked := time.Now()
 	i, err := l.Invite(l.ctx, node.InviteRequest{
@@ -195,7 +195,7 @@ func TestInvitesAreWhatWasAskedFor(t *testing.T) {
 	}
 }
 
-func TestWhoIsLetInAndHowMuch(t *testing.T) {
+func TestInvalidRequestsAreRefused(t *testing.T) {
 	l := newLaptop(t, "")
 	send := func(method, path, body string, change func(*http.Request)) (int, api.Problem) {
 		req, err := http.NewRequestWithContext(l.ctx, method, "http://localhost"+path, strings.NewReader(body))
@@ -240,7 +240,7 @@ func TestWhoIsLetInAndHowMuch(t *testing.T) {
 	require.Equal(t, api.Usage, p.Code)
 }
 
-func TestANodeThatHasNotJoinedSaysSo(t *testing.T) {
+func TestResponsesOfANodeThatHasNotJoined(t *testing.T) {
 	i, err := join.New(join.Invite{
 		Swarm: "orchard-3", Root: [32]byte{1}, Operator: [32]byte{2}, Addrs: []string{"127.0.0.1:1"}, Expires: time.Now().Add(time.Hour), Uses: 1,
 	})
@@ -266,7 +266,7 @@ func TestANodeThatHasNotJoinedSaysSo(t *testing.T) {
 	require.Equal(t, "not_joined", x.Code)
 }
 
-func TestNobodyAnswers(t *testing.T) {
+func TestMissingSocketIsUnreachable(t *testing.T) {
 	_, err := api.Dial(t.TempDir() + "/none.sock").Status(t.Context())
 	p := problem(t, api.Unreachable, err)
 	require.Equal(t, 7, api.ExitCode(err))

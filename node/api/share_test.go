@@ -19,7 +19,7 @@ import (
 // stranger is a user of the group who is not the machine's owner.
 const stranger = 54321
 
-func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
+func TestGroupMayUseOnlyProgramRoutes(t *testing.T) {
 	s := New(nil, Options{Shared: true})
 	reached := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTeapot) })
 	ask := func(uid any, method, path string) int {
@@ -47,7 +47,7 @@ func TestAGroupMayDoWhatAProgramNeeds(t *testing.T) {
 	require.Equal(t, http.StatusTeapot, ask(stranger, "POST", "/v1/rollback"))
 }
 
-func TestAHoldBelongsToWhoTookIt(t *testing.T) {
+func TestHoldIsScopedToItsCaller(t *testing.T) {
 	s := New(nil, Options{Shared: true})
 	by := func(uid int, name string) string {
 		r := httptest.NewRequest("POST", "/v1/gate", nil)

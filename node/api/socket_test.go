@@ -50,7 +50,7 @@ func TestALeftoverSocketIsReplacedAndALiveOneIsNot(t *testing.T) {
 	require.NoError(t, conn.Close())
 }
 
-func TestWhatIsNoSocketIsLeftAlone(t *testing.T) {
+func TestListenDoesNotReplaceOtherFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "api.sock")
 	require.NoError(t, os.WriteFile(path, []byte("letters"), 0o600))
 	_, err := api.Listen(t.Context(), path)
@@ -62,7 +62,7 @@ func TestWhatIsNoSocketIsLeftAlone(t *testing.T) {
 }
 
 // On a shared socket, the server identifies the owner from the connection.
-func TestTheOwnerMayDoAllOnASharedSocket(t *testing.T) {
+func TestOwnerHasFullAccessOnASharedSocket(t *testing.T) {
 	l := newLaptop(t, "")
 	path := filepath.Join(l.dir, "shared.sock")
 	ln, err := api.Listen(t.Context(), path)

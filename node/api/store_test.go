@@ -97,7 +97,7 @@ func TestStoreOfALaptop(t *testing.T) {
 	require.Equal(t, []string{"all"}, all.Releases[0].Held)
 }
 
-func TestDamagedStoreIsMended(t *testing.T) {
+func TestImportRepairsADamagedStore(t *testing.T) {
 	l := newLaptop(t, "")
 	path, rel := l.star("1.0", 1, true)
 	_, err := l.Import(l.ctx, path)

@@ -40,7 +40,7 @@ func firsts(t *testing.T, l *laptop, since uint64, n int) []string {
 	return out
 }
 
-func TestEventsSayWhatIsMissing(t *testing.T) {
+func TestEventStreamReportsGaps(t *testing.T) {
 	l := newLaptop(t, past())
 	require.Equal(t, []string{"event 50", "event 51"}, firsts(t, l, 0, 2), "from the beginning nothing is missing")
 	require.Equal(t, []string{"event 52"}, firsts(t, l, 51, 1))
@@ -48,7 +48,7 @@ func TestEventsSayWhatIsMissing(t *testing.T) {
 	require.Equal(t, []string{"gap 9001-0", "event 50"}, firsts(t, l, 9000, 2), "the history began anew")
 }
 
-func TestLastEventIDGoesOn(t *testing.T) {
+func TestEventStreamResumesAtLastEventID(t *testing.T) {
 	l := newLaptop(t, past())
 	req, err := http.NewRequestWithContext(l.ctx, http.MethodGet, "http://localhost/v1/events?since=50", nil)
 	require.NoError(t, err)
@@ -93,7 +93,7 @@ func TestOldRolloutsComeFromTheHistory(t *testing.T) {
 	require.Len(t, r.Events, 3)
 }
 
-func TestWatchSaysEachChangeOnce(t *testing.T) {
+func TestWatchYieldsEachChangeOnce(t *testing.T) {
 	l := newLaptop(t, "")
 	var seen []string
 	for s, err := range l.Watch(l.ctx) {

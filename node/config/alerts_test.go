@@ -64,7 +64,7 @@ func TestMistakesInAlertsShowTheirLine(t *testing.T) {
 	}
 }
 
-func TestThePageOfAlertsIsGood(t *testing.T) {
+func TestAlertExamplesInTheManualLoad(t *testing.T) {
 	for _, name := range []string{"alerts.md", "prometheus.md"} {
 		page, err := os.ReadFile("../../cmd/docs/guides/" + name)
 		require.NoError(t, err)

@@ -10,7 +10,7 @@ import (
 
 // Timings that can never work are rejected, even if some of them are defaults. Otherwise every good
 // release would be rolled back and blamed.
-func TestWhatCanNeverWork(t *testing.T) {
+func TestImpossibleTimingsAreRejected(t *testing.T) {
 	for yaml, want := range map[string]string{
 		"app: {min_healthy: 20m}":                                         "healthy_deadline 15m0s (the default) must exceed min_healthy 20m0s",
 		"app: {healthy_deadline: 10s}":                                    "healthy_deadline 10s must exceed min_healthy 1m0s (the default)",

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestFourLinesAreEnough(t *testing.T) {
+func TestMinimalFileGetsDefaults(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "robot.yaml")
 	require.NoError(t, os.WriteFile(file, []byte(`dir: state
@@ -33,7 +33,7 @@ components:
 
 // "starlingd --config robot.yaml" runs in the file's directory, but programs, probes and scripts
 // run elsewhere.
-func TestProgramsAreToldAbsolutePaths(t *testing.T) {
+func TestPathsBecomeAbsolute(t *testing.T) {
 	dir, err := filepath.EvalSymlinks(t.TempDir())
 	require.NoError(t, err)
 	t.Chdir(dir)
@@ -47,7 +47,7 @@ func TestProgramsAreToldAbsolutePaths(t *testing.T) {
 
 // "starling join --dir D" keeps the state in D/node, and starlingd with "dir: D" must use the same
 // state.
-func TestADirectoryIsOneRobot(t *testing.T) {
+func TestDirFindsTheStateOfAJoinedRobot(t *testing.T) {
 	for name, c := range map[string]struct {
 		joined []string
 		want   string
@@ -137,7 +137,7 @@ func TestCongestionControl(t *testing.T) {
 	}
 }
 
-func TestBytes(t *testing.T) {
+func TestBytesParseUnits(t *testing.T) {
 	for in, want := range map[string]Bytes{"0": 0, "12": 12, "64MiB": 64 << 20, "2 MB": 2e6, "3GiB": 3 << 30, "7B": 7} {
 		var b Bytes
 		require.NoError(t, b.UnmarshalText([]byte(in)), in)
@@ -160,7 +160,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-func TestAFileIsReadAsPeopleSaveIt(t *testing.T) {
+func TestFileIsReadInCommonEncodings(t *testing.T) {
 	for name, text := range map[string]string{
 		"Notepad": "\ufeffdir: /x\r\nname: r07\r\n", "a chat": "```yaml\ndir: /x\nname: r07\n```\n", "a web page": "dir:\u00a0/x\nname:\u00a0r07\n",
 	} {

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSetKeepsWhatAPersonWrote(t *testing.T) {
+func TestSetPreservesCommentsAndLayout(t *testing.T) {
 	unit := []string{"components", "app", "unit"}
 	for name, c := range map[string]struct {
 		path      []string

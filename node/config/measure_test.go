@@ -27,7 +27,7 @@ const measureKeys = `measure:
     - {metric: errors, above: 0}
 `
 
-func TestMeasureOfARobotAndOfARelease(t *testing.T) {
+func TestMeasureParsesForRobotAndRelease(t *testing.T) {
 	want := func(dir string) manifest.Measure {
 		return manifest.Measure{Every: 2 * time.Second, Sources: []manifest.Source{
 			{Name: "nav", HTTP: "http://127.0.0.1:9100/metrics", Pick: map[string]string{"error_m": `error_meters{planner="local"}`}},
@@ -55,7 +55,7 @@ func TestMeasureOfARobotAndOfARelease(t *testing.T) {
 	require.JSONEq(t, "{}", string(data), "a build that knows no measure refuses settings with a further key")
 }
 
-func TestMeasureThatCannotBe(t *testing.T) {
+func TestInvalidMeasureIsRejected(t *testing.T) {
 	for keys, want := range map[string]string{
 		`every: 1ms`:                                                   "expected 100ms or more",
 		`sources: [{name: a}]`:                                         `exactly one of the keys "exec", "http" and "file"`,

@@ -12,13 +12,13 @@ import (
 
 // The robot.yaml examples in the manual are valid, even when all examples of a page are joined in
 // one file.
-func TestPagesAreGood(t *testing.T) {
+func TestManualExamplesLoad(t *testing.T) {
 	paths, err := filepath.Glob("../../cmd/docs/*/*.md")
 	require.NoError(t, err)
 	shown := 0
 	for _, path := range paths {
 		if name := filepath.Base(path); name == "simulator.md" || name == "alerts.md" || name == "prometheus.md" {
-			continue // a scenario, and alternatives that TestThePageOfAlertsIsGood loads one by one
+			continue // a scenario, and alternatives that TestAlertExamplesInTheManualLoad loads one by one
 		}
 		page, err := os.ReadFile(path)
 		require.NoError(t, err)

@@ -60,7 +60,7 @@ components:
 }
 
 // An ambiguous value is an error that shows the line, the reason and what to write.
-func TestWhatIsNotClearIsNamed(t *testing.T) {
+func TestAmbiguousValuesAreRejected(t *testing.T) {
 	for text, wants := range map[string][]string{
 		"components: {app: {grace: 5}}":               {":2:27:", `"5" has no unit: write 5s for seconds`, "\n    2 | components: {app: {grace: 5}}\n      | " + strings.Repeat(" ", 26) + "^"},
 		"components: {app: {min_healthy: 5M}}":        {":2:33:", "may be minutes or months: write 5m"},
@@ -96,7 +96,7 @@ func TestWhatIsNotClearIsNamed(t *testing.T) {
 }
 
 // An error in a value from the environment names the variable, not a line of the file.
-func TestAFaultOfTheEnvironmentNamesTheVariable(t *testing.T) {
+func TestEnvironmentErrorNamesTheVariable(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "robot.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("dir: /x\nprofile: lan\nstore: {high: 50%}\n"), 0o600))
 	_, err := Load(file, []string{"STARLING_PROFILE=moon", "STARLING_STORE_LOW=60%"})

@@ -34,7 +34,7 @@ func TestSettingsOfARelease(t *testing.T) {
 	}
 }
 
-func TestNoWayAroundTheLimitsOfARelease(t *testing.T) {
+func TestDriverOptionsCannotBypassReleaseLimits(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "robot.yaml")
 	for text, want := range map[string]string{
 		"service: {MemoryMax: 1G}":              `key "limits.memory" instead`,

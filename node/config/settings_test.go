@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestSettingsAreReadAsPeopleSaveThem(t *testing.T) {
+func TestSettingsAreReadInCommonEncodings(t *testing.T) {
 	want := []Setting{{"canary", []string{"5%"}}, {"batch", []string{"2"}}, {"floor", []string{"role=fire:2", "site=yard:1"}}, {"sim", []string{"true"}}, {"robot-hours", []string{"1.5"}}}
 	const text = "# how we ship\ncanary: 5%\nbatch: 2   # two at once\nfloor:\n  - role=fire:2\n  - site=yard:1\nsim: true\nrobot-hours: 1.5\n"
 	crlf := ""

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestARescueFindsAgentsThatKnowMoreThanIt(t *testing.T) {
+func TestRescueReadsDirFromANewerConfiguration(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, "robot.yaml")
 	for text, want := range map[string]string{

@@ -35,7 +35,7 @@ func invite(t *testing.T, dir, swarm string) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "invite.json"), i.Encode(), 0o600))
 }
 
-func TestWhatAConfigurationBecomes(t *testing.T) {
+func TestConfigMapsToNodeConfig(t *testing.T) {
 	for _, tt := range []struct {
 		name, yaml string
 		want       func(t *testing.T, dir string, n node.Config)
@@ -161,13 +161,13 @@ func TestInvites(t *testing.T) {
 
 const manyZeros = "0000000000000000000000000000000000000000000000000000000000000000"
 
-func TestNothingToJoinIsSaid(t *testing.T) {
+func TestCheckReportsAMissingInvite(t *testing.T) {
 	_, err := Check(load(t, t.TempDir(), "dir: state\n"))
 	require.ErrorIs(t, err, node.ErrNotJoined)
 	require.ErrorContains(t, err, "starling join")
 }
 
-func TestFaultsOfComponentsAreToldTogether(t *testing.T) {
+func TestComponentErrorsAreReportedTogether(t *testing.T) {
 	_, err := Config(load(t, t.TempDir(), "dir: state\ncomponents: {a: {driver: exec, script: none}, b: {unit: -x}}\n"), nil)
 	require.ErrorIs(t, err, config.ErrConfig)
 	require.ErrorContains(t, err, "components.a")

@@ -32,7 +32,7 @@ func operator(t *testing.T, dir string) (*config.Config, ed25519.PrivateKey) {
 	return c, key
 }
 
-func TestSystemdHearsFromTheNode(t *testing.T) {
+func TestNodeNotifiesSystemd(t *testing.T) {
 	dir := t.TempDir()
 	c, key := operator(t, dir)
 	systemd, err := net.ListenUnixgram("unixgram", &net.UnixAddr{Name: filepath.Join(dir, "notify"), Net: "unixgram"})
@@ -82,7 +82,7 @@ func TestSystemdHearsFromTheNode(t *testing.T) {
 	require.Equal(t, 7, api.ExitCode(err))
 }
 
-func TestPortsAreTaken(t *testing.T) {
+func TestPortInUseFailsRun(t *testing.T) {
 	dir := t.TempDir()
 	c, key := operator(t, dir)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -94,7 +94,7 @@ func TestPortsAreTaken(t *testing.T) {
 	require.Equal(t, 2, api.ExitCode(err))
 }
 
-func TestOutsideSystemdNothingIsSaid(t *testing.T) {
+func TestNotifierIsInactiveOutsideSystemd(t *testing.T) {
 	n, err := newNotifier([]string{"HOME=/"})
 	require.NoError(t, err)
 	require.NoError(t, n.run(t.Context(), nil, nil))

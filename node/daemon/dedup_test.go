@@ -31,7 +31,7 @@ func told(f func(say func(at time.Duration, l slog.Level, msg string, args ...an
 	return strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n")
 }
 
-func TestThreeWeeksWithoutANetworkAreAFewLines(t *testing.T) {
+func TestRepeatedWarningIsLoggedWithBackoff(t *testing.T) {
 	slowtest.Skip(t)
 	lines := told(func(say func(time.Duration, slog.Level, string, ...any)) {
 		port := 30000
@@ -48,7 +48,7 @@ func TestThreeWeeksWithoutANetworkAreAFewLines(t *testing.T) {
 	require.Contains(t, lines[4], "lasted=30h0m0s times=43200")
 }
 
-func TestWhatIsNewsIsTold(t *testing.T) {
+func TestOnlyRepeatedMessagesAreSuppressed(t *testing.T) {
 	for name, c := range map[string]struct {
 		first, second []any
 		level         slog.Level
@@ -74,7 +74,7 @@ func TestWhatIsNewsIsTold(t *testing.T) {
 	}
 }
 
-func TestWhatComesBackAfterHoursIsNew(t *testing.T) {
+func TestWarningAfterAQuietPeriodIsLoggedAgain(t *testing.T) {
 	lines := told(func(say func(time.Duration, slog.Level, string, ...any)) {
 		say(0, slog.LevelWarn, "disk full")
 		say(time.Minute, slog.LevelWarn, "disk full")
@@ -83,7 +83,7 @@ func TestWhatComesBackAfterHoursIsNew(t *testing.T) {
 	require.Equal(t, []string{"<4>disk full", "<4>disk full"}, lines, "it has not lasted")
 }
 
-func TestComponentsAreToldApart(t *testing.T) {
+func TestDeduplicationIsPerComponent(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(newDedupHandler(newJournal(&out, slog.LevelInfo)))
 	for range 3 {
@@ -93,7 +93,7 @@ func TestComponentsAreToldApart(t *testing.T) {
 	require.Equal(t, "<4>payload ended: exit status 3  component=nav\n<4>payload ended: exit status 3  component=arm\n", out.String())
 }
 
-func TestOnlySoManyFaultsAreRemembered(t *testing.T) {
+func TestRememberedFaultsAreBounded(t *testing.T) {
 	k := &faults{of: map[string]*fault{}}
 	now := time.Now()
 	for i := range 3 * maxFaults {

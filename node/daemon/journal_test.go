@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-func TestTheJournalReadsWell(t *testing.T) {
+func TestJournalLineFormat(t *testing.T) {
 	var out bytes.Buffer
 	log := slog.New(newJournal(&out, slog.LevelDebug))
 	log.Info("payload started", "slot", "a", "release", "1.0")
@@ -30,7 +30,7 @@ func TestTheJournalReadsWell(t *testing.T) {
 `, out.String())
 }
 
-func TestTheJournalIsKnownByItsFile(t *testing.T) {
+func TestJournalIsDetectedByJournalStream(t *testing.T) {
 	f, err := os.Create(filepath.Join(t.TempDir(), "stderr"))
 	require.NoError(t, err)
 	defer f.Close()

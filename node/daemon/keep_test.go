@@ -45,7 +45,7 @@ func fakeNotifySocket(t *testing.T) (env []string, heard func(want string) strin
 }
 
 // A service whose port is in use reports this until the port is free, and then runs.
-func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
+func TestServiceRetriesUntilThePortIsFree(t *testing.T) {
 	dir := t.TempDir()
 	_, key := operator(t, dir)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
@@ -76,7 +76,7 @@ func TestAServiceWaitsForWhatOthersMend(t *testing.T) {
 }
 
 // A robot that boots with an invalid configuration uses the last good one, and reports this.
-func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
+func TestInvalidFileFallsBackToTheLastGoodOne(t *testing.T) {
 	slowtest.Skip(t)
 	dir := t.TempDir()
 	_, key := operator(t, dir)
@@ -116,7 +116,7 @@ func TestAMistakeInTheFileLeavesTheLastOneInForce(t *testing.T) {
 	boot("no such file") // a deleted file has no fallback
 }
 
-func TestWhichFaultsAreMendedElsewhere(t *testing.T) {
+func TestRetryableErrors(t *testing.T) {
 	for err, want := range map[error]bool{
 		node.ErrPortTaken: true, node.ErrLocked: true, node.ErrRefused: true, node.ErrNotJoined: true, config.ErrConfig: true,
 		fmt.Errorf("listen at 10.0.0.9:7946: %w", syscall.EADDRNOTAVAIL): true,

@@ -14,7 +14,7 @@ import (
 )
 
 // On a read-only disk the node runs, and clients reach it with the configured socket path.
-func TestANodeOnAReadOnlyDiskAnswers(t *testing.T) {
+func TestNodeServesItsAPIOnAReadOnlyDisk(t *testing.T) {
 	dir := t.TempDir()
 	c, key := operator(t, dir)
 	c.API = filepath.Join(dir, "ro", "api.sock")

@@ -33,7 +33,7 @@ func TestANodeRunsWithoutItsPortForPrometheus(t *testing.T) {
 	require.NoError(t, <-done)
 }
 
-func TestACommandForAlertsThatIsNotThere(t *testing.T) {
+func TestMissingAlertCommandCausesAWarning(t *testing.T) {
 	c := &config.Config{Alerts: config.Alerts{Command: []string{"no-such-pager"}}}
 	require.Contains(t, configWarnings(c)[0], `alerts.command cannot be run: exec: "no-such-pager"`)
 }

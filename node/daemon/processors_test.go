@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOneProcessorIsEnough(t *testing.T) {
+func TestProcessorCountFollowsTheLoad(t *testing.T) {
 	one := false
 	for i, c := range []struct {
 		used float64
@@ -28,7 +28,7 @@ func TestProcessorTimeIsMeasured(t *testing.T) {
 }
 
 // An explicit GOMAXPROCS is respected.
-func TestProcessorsThatSomebodyHasSet(t *testing.T) {
+func TestExplicitGOMAXPROCSIsRespected(t *testing.T) {
 	before := runtime.GOMAXPROCS(0)
 	adaptGOMAXPROCS(context.Background(), []string{"GOMAXPROCS=3"})
 	require.Equal(t, before, runtime.GOMAXPROCS(0))

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestOversightsAreNamed(t *testing.T) {
+func TestCheckWarnsAboutHooksAndVariables(t *testing.T) {
 	dir := t.TempDir()
 	invite(t, dir, "orchard-3")
 	hooks := filepath.Join(dir, "hooks")

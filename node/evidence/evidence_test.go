@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-func TestASignatureCountsForItsListAndDomain(t *testing.T) {
+func TestSignatureIsBoundToItsListAndDomain(t *testing.T) {
 	key, list := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), manifest.Sum([]byte("list"))
 	signature := Given.Sign(key, list)
 	signer, err := Given.Verify(list, signature)
@@ -37,7 +37,7 @@ func frames(all ...string) (stream []byte) {
 
 func discard(string) (io.Writer, error) { return io.Discard, nil }
 
-func TestReadRefusesWhatWouldHarm(t *testing.T) {
+func TestReadRefusesUnsafeNamesAndFrames(t *testing.T) {
 	require.NoError(t, Read(bytes.NewReader(frames("logs/app/log.1", "text", "")), discard))
 	for _, bad := range [][]byte{
 		frames("../up", ""), frames("a/../../up", ""), frames("/root", ""), frames(`a\b`, ""), frames("a\n", ""), frames("-rf", ""), frames(""),

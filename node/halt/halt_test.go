@@ -34,7 +34,7 @@ func token(counter uint64, halted bool, by ...byte) []byte {
 	return e.Encode()
 }
 
-func TestOneHaltsTwoClear(t *testing.T) {
+func TestFreezeNeedsOneKeyAndUnfreezeTwo(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	require.NoError(t, Create(path, "s"))
 	f := Load(path)
@@ -64,7 +64,7 @@ func TestOneHaltsTwoClear(t *testing.T) {
 	require.ErrorIs(t, err, envelope.ErrKind)
 }
 
-func TestUnreadableMeansHalted(t *testing.T) {
+func TestUnreadableFileMeansFrozen(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	check := func() {
 		f := Load(path)
@@ -92,7 +92,7 @@ func TestUnreadableMeansHalted(t *testing.T) {
 
 // A new token that clears the halt also releases a robot that has lost its file. An older token
 // that other members still forward does not, because the lost halt may be newer.
-func TestWhatEndsAHaltThatWasLost(t *testing.T) {
+func TestOnlyANewTokenClearsALostFreeze(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	rotten := func() *File {
 		require.NoError(t, os.WriteFile(path, []byte("rotten"), 0o600))
@@ -149,7 +149,7 @@ func FuzzOpen(f *testing.F) {
 }
 
 // A flipped bit never clears a halt.
-func TestADamagedHaltStays(t *testing.T) {
+func TestFlippedBitNeverClearsAFreeze(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt")
 	data := token(5, true, 1)
 	tok, err := Open(data, "s", roles)
@@ -170,7 +170,7 @@ func TestADamagedHaltStays(t *testing.T) {
 
 // If the file cannot be written, a halt still takes effect and no outdated file remains. A token
 // that clears the halt has no effect, either at once or after a restart.
-func TestWhatCannotBeWrittenOverAFile(t *testing.T) {
+func TestUnwritableFileStaysFrozen(t *testing.T) {
 	// The name is so long that no temporary file can be created for it.
 	path := filepath.Join(t.TempDir(), strings.Repeat("h", 250))
 	for _, stops := range []bool{true, false} {
@@ -187,7 +187,7 @@ func TestWhatCannotBeWrittenOverAFile(t *testing.T) {
 }
 
 // A halt that cannot be written still takes effect, and is written when it is received again.
-func TestHaltThatCannotBeWritten(t *testing.T) {
+func TestUnwrittenFreezeAppliesAndIsWrittenLater(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "state")
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	path := filepath.Join(dir, "halt")

@@ -12,7 +12,7 @@ import (
 )
 
 // Each completed step of a driver or a gate survives an immediate power cut.
-func TestWhatIsDoneSurvivesALossOfPower(t *testing.T) {
+func TestCompletedStepsSurviveAPowerCut(t *testing.T) {
 	dir, cut := durabletest.Battery(t)
 	found := func() (*DirSlot, Found) {
 		d := robot{t: t, root: cut()}.driver()

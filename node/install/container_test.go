@@ -236,7 +236,7 @@ func TestAHealthcheckIsAProbe(t *testing.T) {
 }
 
 // A container can replace a program, and the reverse.
-func TestAContainerFollowsAProgram(t *testing.T) {
+func TestContainerReplacesAProgramAndViceVersa(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
@@ -253,7 +253,7 @@ func TestAContainerFollowsAProgram(t *testing.T) {
 }
 
 // Two containers run at once only if the release requests it, and only during its trial.
-func TestAContainerBesideTheOneBefore(t *testing.T) {
+func TestContainerBlueGreenDuringTheTrial(t *testing.T) {
 	needEngine(t)
 	r := robot{t: t, root: t.TempDir(), contained: true}
 	d := r.driver()
@@ -280,7 +280,7 @@ func TestAContainerBesideTheOneBefore(t *testing.T) {
 }
 
 // Docker's daemon may start after starlingd, or never.
-func TestAnEngineThatDoesNotAnswer(t *testing.T) {
+func TestUnresponsiveEngineDefersTheUpdate(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	r.engine = writeExecutable(t, filepath.Join(r.root, "docker"), `echo "docker: Cannot connect to the Docker daemon" >&2; echo "See 'docker ps --help'." >&2; exit 1`)
 	d := r.driver()

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-func TestData(t *testing.T) {
+func TestDataComponentSwitchesAndReloads(t *testing.T) {
 	root := t.TempDir()
 	told, refuses := filepath.Join(root, "told"), filepath.Join(root, "refuses")
 	d, err := NewData(DataConfig{Root: root, Component: "models", Reload: []string{"sh", "-c", `

@@ -67,7 +67,7 @@ func TestDataIsRestored(t *testing.T) {
 
 // A downgrade loses power at each step of restoring the data. Whichever release starts next finds
 // its own data, and so does the other one afterwards.
-func TestDataAfterACut(t *testing.T) {
+func TestDataRestoreSurvivesAPowerCut(t *testing.T) {
 	for cut, steps := range []func(d *DirSlot) error{
 		func(*DirSlot) error { return nil },
 		func(d *DirSlot) error { return os.Rename(d.cfg.Data, d.cfg.Data+".of-b") },
@@ -94,7 +94,7 @@ func TestDataAfterACut(t *testing.T) {
 }
 
 // If the data cannot be backed up, the new release does not start and the old one keeps running.
-func TestDataThatCannotBeCopied(t *testing.T) {
+func TestFailedDataBackupKeepsTheOldRelease(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	d.cfg.RestoreData = true
@@ -118,7 +118,7 @@ func TestDataThatCannotBeCopied(t *testing.T) {
 }
 
 // With reflinks, data larger than the free space can be backed up.
-func TestDataThatShares(t *testing.T) {
+func TestDataBackupUsesReflinks(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	large := filepath.Join(d.cfg.Data, "map")

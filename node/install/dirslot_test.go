@@ -254,7 +254,7 @@ func TestExit(t *testing.T) {
 	require.Equal(t, 4, (<-d.Exited()).Code)
 }
 
-func TestGroupDies(t *testing.T) {
+func TestStopKillsTheProcessGroup(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	// The grandchild ignores SIGTERM; the child ends at once and leaves it behind.

@@ -14,7 +14,7 @@ import (
 
 // The link "current" moves only after the old payload has exited. The payload's shutdown code
 // therefore sees its own release, and a power cut meanwhile boots the old slot.
-func TestTheOldApplicationEndsBeforeTheLinkMoves(t *testing.T) {
+func TestOldProgramExitsBeforeTheLinkMoves(t *testing.T) {
 	t.Run("a process", func(t *testing.T) {
 		r := robot{t: t, root: t.TempDir()}
 		d := r.driver()

@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
 
-func TestCalls(t *testing.T) { calls(t, Launcher{}) }
+func TestLauncherRunsCommands(t *testing.T) { calls(t, Launcher{}) }
 
 func shell(t *testing.T, by Launcher, script string, args ...string) (string, error) {
 	c := command.Script{Name: "s", Argv: append([]string{"sh", "-c", script, "sh"}, args...), Dir: "/usr", Env: []string{"ODD=a \"$b\"\n%i"}, Input: 7, Launcher: by, Quiet: true}
@@ -70,7 +70,7 @@ func calls(t *testing.T, by Launcher) {
 	ends(number(string(pid)))
 }
 
-func TestSystemdCalls(t *testing.T) {
+func TestSystemdLauncherRunsAndSweepsCommands(t *testing.T) {
 	needSystemd(t)
 	require.NoError(t, CheckSystemd(bounded(t)))
 	dir := t.TempDir()

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDriversSayWhereTheOutputIs(t *testing.T) {
+func TestDriversReportTheirLogLocations(t *testing.T) {
 	root := t.TempDir()
 	d, err := NewDirSlot(DirSlotConfig{Root: root, Component: "app", Engine: "/bin/sh"})
 	require.NoError(t, err)

@@ -28,7 +28,7 @@ func (r robot) ended(pid int) {
 
 // A stale pid file names the ID of an unrelated session whose leader has exited, as a daemon's
 // does.
-func TestAStrangersSessionIsLeftAlone(t *testing.T) {
+func TestUnrelatedSessionIsNotKilled(t *testing.T) {
 	out, err := exec.CommandContext(bounded(t), "setsid", "-f", "-w", "sh", "-c", "sleep 300 >/dev/null 2>&1 </dev/null & echo $$ $!").Output()
 	require.NoError(t, err)
 	sid, stranger, _ := strings.Cut(strings.TrimSpace(string(out)), " ")
@@ -109,7 +109,7 @@ func TestASecondPayloadIsEnded(t *testing.T) {
 }
 
 // A payload's descendants are terminated with it and reported, even in a separate session.
-func TestWhatAPayloadStartedEndsWithIt(t *testing.T) {
+func TestDescendantsEndWithThePayload(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	defer r.run(d)()
@@ -160,7 +160,7 @@ func TestAnOlderDaemonsPayloadIsAdopted(t *testing.T) {
 }
 
 // A hook has STARLING_SLOT like a payload, but is neither adopted nor terminated.
-func TestAHookIsNoPayload(t *testing.T) {
+func TestHookIsNotAdoptedAsAPayload(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	for _, mark := range []string{"STARLING_POINT=quiesce", "STARLING_VERB=install"} {
@@ -195,7 +195,7 @@ func markedProcess(t *testing.T, d *DirSlot, script string, env ...string) (pid 
 
 // A user may copy the payload's environment into a shell for debugging. That shell is not a
 // payload.
-func TestAPersonsShellIsNoPayload(t *testing.T) {
+func TestUsersShellIsNotAdoptedAsAPayload(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	require.NoError(t, d.Start(bounded(t), r.write(update.A, ready)))
@@ -222,7 +222,7 @@ func TestAPersonsShellIsNoPayload(t *testing.T) {
 }
 
 // A log that has filled the disk does not prevent the next start.
-func TestAFullDiskStartsAPayload(t *testing.T) {
+func TestPayloadStartsOnAFullDisk(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "8m")
 	r := robot{t: t, root: dir}
 	d := r.driver()
@@ -240,7 +240,7 @@ func TestAFullDiskStartsAPayload(t *testing.T) {
 }
 
 // On a disk that has become read-only, the committed payload starts and is found again.
-func TestAReadOnlyDiskStartsAPayload(t *testing.T) {
+func TestPayloadStartsOnAReadOnlyDisk(t *testing.T) {
 	dir, _ := durabletest.Disk(t, "8m")
 	r := robot{t: t, root: dir}
 	d := r.driver()

@@ -13,7 +13,7 @@ var update = flag.Bool("update", false, "add what is new to the lists in testdat
 
 // Users' hooks and driver scripts read these keys, and write the status keys. Programs read the
 // settings file.
-func TestKeysOfScripts(t *testing.T) {
+func TestJSONKeysOfHooksAndScriptsAreStable(t *testing.T) {
 	lines := promise.Keys("json", "hook", install.HookInput{})
 	lines = append(lines, promise.Keys("json", "script", install.ScriptInput{})...)
 	lines = append(lines, promise.Keys("json", "script status", install.ScriptStatus{})...)

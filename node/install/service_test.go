@@ -78,7 +78,7 @@ func TestSystemdService(t *testing.T) {
 }
 
 // A mistake in the robot's configuration is not the release's fault.
-func TestSystemdRefuses(t *testing.T) {
+func TestSystemdInvalidPropertyIsNotTheReleasesFault(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{"Niceness": "5"}}
 	err := r.driver().Activate(bounded(t), r.write(update.A, ready), false)
@@ -87,7 +87,7 @@ func TestSystemdRefuses(t *testing.T) {
 }
 
 // A manually stopped service must stay stopped, because a technician may be working on the machine.
-func TestSystemdServiceByHand(t *testing.T) {
+func TestSystemdManualStopIsRespected(t *testing.T) {
 	needSystemd(t)
 	for _, script := range []string{ready, "trap 'exit 1' TERM; " + ready} {
 		r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
@@ -123,7 +123,7 @@ func TestSystemdServiceByHand(t *testing.T) {
 	}
 }
 
-func TestSystemdStopsItAndIsNoPerson(t *testing.T) {
+func TestSystemdTimeoutIsNotAManualStop(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{"RuntimeMaxSec": "1"}}
 	d := r.driver()
@@ -143,7 +143,7 @@ func next[T any](t *testing.T, c <-chan T) (v T) {
 }
 
 // A unit is added to the configuration while the payload runs, and then removed again.
-func TestSystemdHandover(t *testing.T) {
+func TestSystemdHandoverToAndFromAUnit(t *testing.T) {
 	needSystemd(t)
 	r := kind{robot: robot{service: map[string]string{}}, make: dirSlot}.rig(t)
 	p := Payload{Slot: update.A, Run: []string{"run"}}
@@ -166,7 +166,7 @@ func TestSystemdHandover(t *testing.T) {
 
 // A service that has not stopped, such as one with an unkillable process, is not mistaken for the
 // new one.
-func TestSystemdStillHasTheService(t *testing.T) {
+func TestSystemdOldServiceIsNotMistakenForTheNew(t *testing.T) {
 	needSystemd(t)
 	r := robot{t: t, root: t.TempDir(), service: map[string]string{}}
 	d, p := r.driver(), r.write(update.A, ready)

@@ -23,7 +23,7 @@ func (r robot) writeSettings(slot update.Slot, s manifest.Settings) {
 	require.NoError(r.t, os.WriteFile(filepath.Join(r.root, "app", slot.String(), manifest.SettingsFile), data, 0o644))
 }
 
-func TestDamagedSettingsAreNotNone(t *testing.T) {
+func TestDamagedSettingsAreAnError(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	p := r.write(update.A, ready)

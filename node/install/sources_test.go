@@ -30,7 +30,7 @@ func (r robot) read(d *DirSlot, slot update.Slot, s manifest.Source) string {
 	return string(data)
 }
 
-func TestSourcesOfARelease(t *testing.T) {
+func TestMetricSourcesOfAReleaseAreRead(t *testing.T) {
 	r := robot{t: t, root: t.TempDir()}
 	d := r.driver()
 	p := r.write(update.A, ready)

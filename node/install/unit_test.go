@@ -223,7 +223,7 @@ func TestUnitStoppedByHand(t *testing.T) {
 
 // With Restart=always, systemd hides a crash by restarting the unit. The crash is still reported,
 // and the driver does not start the unit a second time.
-func TestUnitRestartsItself(t *testing.T) {
+func TestUnitCrashIsReportedDespiteRestartAlways(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
@@ -243,7 +243,7 @@ func TestUnitRestartsItself(t *testing.T) {
 
 // A unit that systemd cannot start is not the release's fault, and the error has systemd's text.
 // The running payload is not stopped, except in a rollback.
-func TestUnitUnable(t *testing.T) {
+func TestUnitThatCannotStartIsNotTheReleasesFault(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
@@ -279,7 +279,7 @@ func TestUnitUnable(t *testing.T) {
 
 // A manual stop also counts while the unit is not running: after a failure, during the restart
 // delay, or during a switch.
-func TestUnitStoppedWhateverItDoes(t *testing.T) {
+func TestUnitManualStopCountsInEveryState(t *testing.T) {
 	b := Payload{Slot: update.B}
 	for name, does := range map[string]func(s *fakeSystemd, d *Unit){
 		"failed": func(s *fakeSystemd, d *Unit) {
@@ -315,7 +315,7 @@ func TestUnitStoppedWhateverItDoes(t *testing.T) {
 
 // Stop also cancels a pending automatic restart. If the unit is started manually during the stop,
 // the driver neither switches nor waits.
-func TestUnitIsStoppedForGood(t *testing.T) {
+func TestUnitStopCancelsAPendingRestart(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
@@ -340,7 +340,7 @@ func TestUnitIsStoppedForGood(t *testing.T) {
 
 // A program that notifies systemd before it exits was not stopped manually. Neither was a unit
 // whose daemon died while stopping it. A later manual stop is still detected.
-func TestUnitEndsByItself(t *testing.T) {
+func TestUnitExitIsNotAManualStop(t *testing.T) {
 	s := newSystemd(t)
 	d := s.driver(t.TempDir())
 	require.NoError(t, d.Activate(bounded(t), Payload{}, false))
@@ -398,7 +398,7 @@ func TestUnitWaitsForItsProcess(t *testing.T) {
 }
 
 // A release gets the same variables under this driver as under DirSlot.
-func TestUnitKnowsItsFolders(t *testing.T) {
+func TestUnitGetsTheSlotVariables(t *testing.T) {
 	s, root := newSystemd(t), t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(root, "etc"), nil, 0o444), "a root that cannot be written")
 	d := s.driver(root)

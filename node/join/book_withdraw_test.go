@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-func TestAWithdrawnInviteLetsNobodyIn(t *testing.T) {
+func TestWithdrawnInviteAdmitsNoRobot(t *testing.T) {
 	now, robot := time.Now(), envelope.Key{2}
 	b, err := OpenBook(t.TempDir())
 	require.NoError(t, err)

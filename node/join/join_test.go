@@ -83,7 +83,7 @@ func TestBookCountsUses(t *testing.T) {
 }
 
 // The ID in a request cannot escape the book's directory, even to reach a valid invite.
-func TestBookIsNotLeft(t *testing.T) {
+func TestInviteIDCannotEscapeTheDirectory(t *testing.T) {
 	dir := t.TempDir()
 	outer, err := OpenBook(dir)
 	require.NoError(t, err)

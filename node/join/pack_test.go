@@ -45,7 +45,7 @@ func TestPackedDocuments(t *testing.T) {
 	}
 }
 
-func TestHostilePacking(t *testing.T) {
+func TestUnpackRefusesMalformedDocuments(t *testing.T) {
 	enc, err := zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1))
 	require.NoError(t, err)
 	bomb := enc.EncodeAll(make([]byte, 50<<20), []byte{zstdDocument})

@@ -79,7 +79,7 @@ func swapped(s string) string {
 	}
 }
 
-func TestAnInviteFileIsReadAsPeopleSaveIt(t *testing.T) {
+func TestInviteFileIsReadInCommonEncodings(t *testing.T) {
 	i := invite(t, 1, time.Date(2030, 1, 2, 3, 4, 5, 0, time.UTC))
 	file := string(i.Encode())
 	line, err := i.Text()

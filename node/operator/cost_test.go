@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestWhatARolloutCosts(t *testing.T) {
+func TestEstimateCost(t *testing.T) {
 	seen := []node.LinkRate{{Member: "r01", Up: 100_000}, {Member: "r02", Up: 300_000, Down: 50_000}, {Member: "r03", Up: 200_000}, {Member: "r04", Down: 140}}
 	lan, mesh := node.Transfer{Profile: "lan", Measured: seen}, node.Transfer{Profile: "mesh", Measured: seen}
 	three := []int64{1e6, 1e6, 0, 1e6}

@@ -13,7 +13,7 @@ import (
 
 // The plan names the robots that will wait for another component, and the remedy. Robots that can
 // switch are scheduled before them.
-func TestAPlanNamesWhoLacksANeed(t *testing.T) {
+func TestPlanNamesRobotsWithUnmetNeeds(t *testing.T) {
 	v, p, all := newField(t, Selector{}, nil)
 	p.Release.Needs = []manifest.Need{{Component: "models", Counter: 21}}
 	runs := func(i int, component string, counter uint64) {
@@ -73,7 +73,7 @@ func TestAPlanNamesWhoLacksANeed(t *testing.T) {
 
 // A robot without the component can never install its release. A component that no robot has is
 // probably a typo.
-func TestAPlanNamesWhoLacksTheComponent(t *testing.T) {
+func TestPlanNamesRobotsWithoutTheComponent(t *testing.T) {
 	v, p, all := newField(t, Selector{}, nil)
 	for i := range all.Nodes {
 		all.Nodes[i].Role = "robot"

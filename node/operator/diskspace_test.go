@@ -12,7 +12,7 @@ import (
 )
 
 // Robots without enough disk space update last, and a warning names them and the remedy.
-func TestRobotsWithoutRoomAreNamed(t *testing.T) {
+func TestPlanNamesRobotsWithoutDiskSpace(t *testing.T) {
 	v := &Operator{Roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: "r01", Index: 1}, {ID: "r02", Index: 2}, {ID: "r03", Index: 3}}}}
 	const mib = 1 << 20
 	draft := func(lacks ...int64) *Draft {

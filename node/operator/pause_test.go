@@ -14,7 +14,7 @@ import (
 )
 
 // Two components roll out concurrently, and an intent applies to the older rollout.
-func TestAWordIsHeardOfTheRolloutItIsAbout(t *testing.T) {
+func TestAwaitIntentFollowsItsOwnRollout(t *testing.T) {
 	app := func(status string, final bool) node.RolloutView {
 		return node.RolloutView{ID: 12, Component: "app", Status: status, Final: final}
 	}
@@ -88,7 +88,7 @@ func TestACommandFindsARolloutThatOnlyTheHistoryHas(t *testing.T) {
 }
 
 // Resuming a rollout whose canaries could not switch would skip the canary stage.
-func TestResumeMindsTheCanary(t *testing.T) {
+func TestResumeDetectsASkippedCanaryStage(t *testing.T) {
 	for _, tt := range []struct {
 		r    node.RolloutView
 		want bool

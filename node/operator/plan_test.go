@@ -60,7 +60,7 @@ func divide(t *testing.T, v *Operator, p *Draft, all *node.Nodes) {
 
 // A canary gives little evidence for other models, so the plan names the robots that match no
 // canary.
-func TestAPlanNamesWhoNoCanaryIsLike(t *testing.T) {
+func TestPlanNamesRobotsUnlikeEveryCanary(t *testing.T) {
 	v, p, all := newField(t, Selector{Names: []string{"r08"}}, func(p *rollout.Plan) { p.CanaryPermille, p.CanaryMin = 0, 1 })
 	divide(t, v, p, all)
 	require.Empty(t, p.unlikeCanaries(v.Roster))
@@ -96,7 +96,7 @@ func TestPlansThatDoNotFitAreRefused(t *testing.T) {
 }
 
 // A downgrade is allowed only to a fallback of the active release.
-func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
+func TestDowngradeIsAllowedOnlyToAFallback(t *testing.T) {
 	old := &manifest.Release{Component: "app", Version: "1.0", Counter: 1}
 	mid := &manifest.Release{Component: "app", Version: "1.1", Counter: 2}
 	active := &manifest.Release{Component: "app", Version: "1.2", Counter: 3}
@@ -110,7 +110,7 @@ func TestGoingDownIsRefusedWithANextStep(t *testing.T) {
 	require.Contains(t, p.Next, "with a new --version")
 }
 
-func TestWhoResemblesNoCanary(t *testing.T) {
+func TestFactsThatDifferFromEveryCanaryCauseAWarning(t *testing.T) {
 	of := func(kernel, firmware string) map[string]string {
 		return map[string]string{"kernel": kernel, "firmware": firmware}
 	}
@@ -130,7 +130,7 @@ func TestWhoResemblesNoCanary(t *testing.T) {
 }
 
 // A robot below the feature level that guarantees support for pins may update despite its pin.
-func TestWhoMayIgnoreItsPin(t *testing.T) {
+func TestRobotsBelowThePinLevelAreListed(t *testing.T) {
 	all := &node.Nodes{Nodes: []node.NodeView{
 		{ID: "r01", Index: 1, Level: 2},
 		{ID: "r02", Index: 2, Level: 3},

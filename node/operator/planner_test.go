@@ -271,7 +271,7 @@ func TestAnEmptySelectorDoesNotSelectAllRobots(t *testing.T) {
 	}
 }
 
-func TestSilenceFollowsTheSwarm(t *testing.T) {
+func TestSilencePolicyFollowsThePowerMode(t *testing.T) {
 	for _, c := range []struct {
 		level              uint
 		intermittent, hold bool

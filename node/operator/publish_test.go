@@ -82,7 +82,7 @@ func (a *lateAgent) publish(body io.Reader) (says any, status int) {
 
 // A change that was just committed does not block the next one, even if the agent does not show it
 // yet.
-func TestTwoAreLetInAtOnce(t *testing.T) {
+func TestConsecutiveEnrollmentsDoNotBlockEachOther(t *testing.T) {
 	operator, at := newTestKey(1), time.Now()
 	keys, public := []ed25519.PrivateKey{operator}, []envelope.Key{envelope.KeyOf(operator)}
 	b, err := trust.Init(public, 1, public, trust.Signers{Owner: keys, Operator: keys}, at)

@@ -14,7 +14,7 @@ import (
 )
 
 // The command waits for voters that were never contacted, but not for voters known to be offline.
-func TestOnlyVotersThatMayComeAreWaitedFor(t *testing.T) {
+func TestQuorumWaitIgnoresOfflineVoters(t *testing.T) {
 	q := func(states ...string) *node.Quorum {
 		out := &node.Quorum{Need: 3}
 		for _, s := range states {

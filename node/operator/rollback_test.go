@@ -27,7 +27,7 @@ func TestAboveTheActiveRelease(t *testing.T) {
 
 // After another component's rollout, an ended rollout must be rolled back by naming the target
 // release.
-func TestAnEarlierRolloutIsTakenBackByItsRelease(t *testing.T) {
+func TestEarlierRolloutIsRolledBackByItsRelease(t *testing.T) {
 	grip := node.ReleaseName{Component: "arm", Version: "3.0", Digest: manifest.Sum([]byte("3.0"))}
 	path := agentReturning(t, func(*http.Request) any {
 		return node.RolloutDetail{RolloutView: node.RolloutView{ID: 13, Component: "arm", Release: grip, Status: "done", Final: true}}

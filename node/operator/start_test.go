@@ -14,7 +14,7 @@ func swarmAt(level uint, open ...node.RolloutView) *node.Status {
 	return &node.Status{Order: &node.OrderView{Level: level}, Beside: open}
 }
 
-func TestAnOpenRolloutStandsInTheWay(t *testing.T) {
+func TestOpenRolloutBlocksANewStart(t *testing.T) {
 	for name, c := range map[string]struct {
 		level     uint
 		status    string

@@ -97,7 +97,7 @@ func TestWatchWaitsUntilThePendingRobotsAreKnown(t *testing.T) {
 }
 
 // A robot that missed its turn catches up only with the active release.
-func TestWhoStaysBehind(t *testing.T) {
+func TestRobotsThatWillNotCatchUpAreDetected(t *testing.T) {
 	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	all := &node.RolloutView{Component: "app", Release: fix, Status: "done", Missing: []string{"r01", "r02"}, Counts: &node.RolloutCounts{}}
 	some := *all
@@ -124,7 +124,7 @@ func TestWhoStaysBehind(t *testing.T) {
 	}
 }
 
-func TestAQuietWatchLooksEverySecond(t *testing.T) {
+func TestIdleWatchRepeatsTheStatusEverySecond(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		began, gone := time.Now(), errors.New("the agent is gone")
 		watch := func(ctx context.Context) iter.Seq2[*node.Status, error] {

@@ -158,9 +158,9 @@ func cutTwice(t *testing.T, s scene, first, second int, power, powerAgain bool) 
 	require.Contains(t, s.ends, w.runs(), context)
 }
 
-// TestRandomCuts interrupts long runs at random points, with changing orders and full disks, and
-// checks the same invariants at the end.
-func TestRandomCuts(t *testing.T) {
+// TestRandomPowerCutsKeepTheInvariants interrupts long runs at random points, with changing orders
+// and full disks, and checks the same invariants at the end.
+func TestRandomPowerCutsKeepTheInvariants(t *testing.T) {
 	for seed := range int64(120) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) { randomLife(t, rand.New(rand.NewSource(seed))) })
 	}

@@ -34,10 +34,10 @@ func (w *world) failed() (out []string) {
 	return out
 }
 
-// TestFlightsAreNoFailure runs a good release through dozens of short flights, during its trial and
-// after its commit. Each ends with a clean shutdown at any moment, or with a power loss after the
-// payload has become healthy.
-func TestFlightsAreNoFailure(t *testing.T) {
+// TestShortFlightsDoNotFailAGoodRelease runs a good release through dozens of short flights, during
+// its trial and after its commit. Each ends with a clean shutdown at any moment, or with a power loss
+// after the payload has become healthy.
+func TestShortFlightsDoNotFailAGoodRelease(t *testing.T) {
 	for seed := range int64(60) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewSource(seed))
@@ -63,9 +63,9 @@ func TestFlightsAreNoFailure(t *testing.T) {
 	}
 }
 
-// TestAReleaseThatTakesTheMachineDown checks that such a release is rolled back, whether it hangs
+// TestReleaseThatHangsTheMachineIsRolledBack checks that such a release is rolled back, whether it hangs
 // the machine early in its trial, late in its trial, or only after its commit.
-func TestAReleaseThatTakesTheMachineDown(t *testing.T) {
+func TestReleaseThatHangsTheMachineIsRolledBack(t *testing.T) {
 	for _, c := range []struct {
 		after time.Duration
 		boots int // at most

@@ -10,7 +10,7 @@ import (
 )
 
 // Status shows the target of a manual rollback in advance, because the swarm may have blocked it.
-func TestWhatAPersonWouldGoBackTo(t *testing.T) {
+func TestStatusShowsTheTargetOfAManualRollback(t *testing.T) {
 	slot := func(version string, n uint64) SlotRecord {
 		d := manifest.Sum([]byte(version))
 		return SlotRecord{Release: manifest.Ref{Version: version, Counter: n, Digest: d}, Manifest: d}

@@ -270,7 +270,7 @@ func (s *script) step(e Event) {
 func (s *script) asked(kind string, op uint32) { s.given[kind], s.ops[kind] = s.ops[kind], op }
 
 // The plan sets MinHealthy and HealthyDeadline. The defaults are 1 and 15 minutes.
-func TestThePlanSaysForHowLong(t *testing.T) {
+func TestPlanSetsTheTrialDurations(t *testing.T) {
 	for plan, want := range map[string][2]string{"healthy=20s within=5m": {"20s", "5m"}, "healthy=0s within=0s": {"1m", "15m"}} {
 		for i, end := range []member.Phase{member.Committed, member.Reverting} {
 			s := &script{t: t, now: epoch, since: epoch, ops: map[string]uint32{}, given: map[string]uint32{}}
@@ -290,8 +290,8 @@ func TestThePlanSaysForHowLong(t *testing.T) {
 	}
 }
 
-// TestDeadlineIsAhead keeps the driver from spinning: a deadline is never now.
-func TestDeadlineIsAhead(t *testing.T) {
+// TestDeadlineIsAlwaysInTheFuture keeps the driver from spinning: a deadline is never now.
+func TestDeadlineIsAlwaysInTheFuture(t *testing.T) {
 	w := newWorld(t, -1, false).withBaseline()
 	w.order = func() []Event { return []Event{wants("v2", 2, 1)} }
 	for range 200 {

@@ -29,7 +29,7 @@ func TestRandomBytesAreNoise(t *testing.T) {
 }
 
 // Data that zstd shrinks by 5 % or more is not classified as noise.
-func TestWhatCompressesIsNone(t *testing.T) {
+func TestCompressibleDataIsNotNoise(t *testing.T) {
 	text := bytes.Repeat([]byte("the cart waits at the dock until its battery is full. "), chunkBytes/50)
 	var counting, weights []byte
 	r := rand.New(rand.NewPCG(1, 2))

@@ -147,7 +147,7 @@ func TestLanesAreAddedForLossOnly(t *testing.T) {
 	}
 }
 
-func TestStreamSurvivesItsLanes(t *testing.T) {
+func TestStreamSurvivesStalledAndFailedLanes(t *testing.T) {
 	for name, c := range map[string]struct {
 		loss float64
 		harm func([]*pipeLane)

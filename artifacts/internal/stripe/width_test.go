@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWidthWithoutBBR(t *testing.T) {
+func TestLaneCountWithoutBBR(t *testing.T) {
 	const ms = time.Millisecond
 	for name, c := range map[string]struct {
 		minRTT, rtt time.Duration

@@ -73,9 +73,9 @@ func tree(t *testing.T) string {
 	return dir
 }
 
-// TestPackedByOthers compares archives written by other programs with the directory that they
-// packed.
-func TestPackedByOthers(t *testing.T) {
+// TestArchivesOfOtherToolsMatchTheirDirectory compares archives written by other programs with the
+// directory that they packed.
+func TestArchivesOfOtherToolsMatchTheirDirectory(t *testing.T) {
 	dir := tree(t)
 	want, _, err := imageOf(t, dir)
 	require.NoError(t, err)

@@ -117,7 +117,7 @@ func ran(t *testing.T, release string, s *Sheet) {
 	require.Equal(t, manifest.Sum([]byte(release)), s.Components[0].Release)
 }
 
-func TestWhatIsNotKnownIsSaid(t *testing.T) {
+func TestSheetMarksUncertainPeriods(t *testing.T) {
 	o := newOrchard(t)
 	p := o.part("a", runs(10, "new", "r07"), contact(24, audit.Contact{Silent: true, Last: minute(20).UnixMilli()}), contact(30, audit.Contact{}),
 		audit.Record{Kind: audit.Started, Time: minute(50)}, runs(51, "newer", "r07"), contact(51, audit.Contact{}), beat(60))
@@ -135,7 +135,7 @@ func TestWhatIsNotKnownIsSaid(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotCovered)
 }
 
-func TestASwitchUnderWayIsNotCertain(t *testing.T) {
+func TestSwitchInProgressIsMarkedUncertain(t *testing.T) {
 	o := newOrchard(t)
 	h := member.Health{Format: 1, Sequence: 2, Component: "app", Phase: member.Trial, Running: manifest.Sum([]byte("old")), Release: manifest.Sum([]byte("new"))}
 	s, notes := o.sheet(11, o.part("a", audit.Record{Kind: audit.Report, Time: minute(10), Name: "0/app", Data: h.Seal("orchard").Sign(keyOf("r07")).Encode()}, beat(30)))
@@ -158,7 +158,7 @@ func TestOneRecorderCannotOutweighTwo(t *testing.T) {
 	require.ErrorIs(t, err, ErrDamaged)
 }
 
-func TestDamageOnARecordersDiskIsSaid(t *testing.T) {
+func TestDamagedSegmentsAreReported(t *testing.T) {
 	o := newOrchard(t)
 	p := o.part("a", beat(5), runs(10, "new", "r07"), beat(30))
 	p.Data[len(p.Data)-100] ^= 1
@@ -191,7 +191,7 @@ func TestKeysAndNamesOfThatTimeCount(t *testing.T) {
 	require.Contains(t, notes, "signed by keys that were no longer valid")
 }
 
-func TestEarlierSegmentsAreFetchedForHowItCameAbout(t *testing.T) {
+func TestEarlierSegmentsAreFetchedForTheSwitchTime(t *testing.T) {
 	o := newOrchard(t)
 	filler := audit.Record{Kind: 200, Time: minute(11), Data: make([]byte, 2*audit.MaxPageBytes)}
 	first := o.part("a", runs(10, "new", "r07"), filler, beat(30))

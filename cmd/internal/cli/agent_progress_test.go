@@ -16,7 +16,7 @@ import (
 
 // Importing a large image shows progress. With an older agent that reports no progress, the result
 // is the same.
-func TestAnImportShowsHowFarItIs(t *testing.T) {
+func TestImportShowsProgress(t *testing.T) {
 	for _, older := range []bool{false, true} {
 		t.Run(fmt.Sprint("older=", older), func(t *testing.T) {
 			looked, looks := make(chan struct{}), 0

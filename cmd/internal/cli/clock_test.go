@@ -16,7 +16,7 @@ import (
 
 // Robots trust signed timestamps. If the local clock is ahead, nothing is signed. If it is behind,
 // the swarm's time is used, because the document would otherwise have expired.
-func TestClockIsNoticedBeforeTheSignature(t *testing.T) {
+func TestWrongClockIsDetectedBeforeSigning(t *testing.T) {
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	public := []envelope.Key{envelope.KeyOf(key)}
 	signed := time.Date(2026, 5, 4, 6, 30, 0, 0, time.UTC)

@@ -13,7 +13,7 @@ import (
 )
 
 // Systemd is queried even if the local service's socket was given explicitly with --addr.
-func TestANamedSocketOfThisRobotIsSilentForTheSameReason(t *testing.T) {
+func TestExplicitLocalSocketAlsoQueriesSystemd(t *testing.T) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	require.NoError(t, os.WriteFile(filepath.Join(bin, "systemctl"), []byte("#!/bin/sh\nprintf 'LoadState=loaded\\nActiveState=active\\nStatusText=the key is damaged → restore it\\n'\n"), 0o755))

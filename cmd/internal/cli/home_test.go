@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-func TestAFileAmongTheSwarmsIsNoDamagedOne(t *testing.T) {
+func TestStrayFileIsNotADamagedSwarmDirectory(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("XDG_CONFIG_HOME counts on Linux")
 	}
@@ -30,7 +30,7 @@ func TestAFileAmongTheSwarmsIsNoDamagedOne(t *testing.T) {
 }
 
 // A laptop that cannot write its counter file can still freeze updates.
-func TestCounterThatCannotBeKeptStopsNobody(t *testing.T) {
+func TestUnwritableCounterDoesNotBlockAFreeze(t *testing.T) {
 	c := &Env{Err: io.Discard, Dir: filepath.Join(t.TempDir(), "gone")}
 	n, err := c.NewOperator(nil).Keys.NextCounter("halt", 0)
 	require.NoError(t, err)

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestWordsForNumbers(t *testing.T) {
+func TestNumberFormatting(t *testing.T) {
 	for _, c := range []struct{ got, want string }{
 		{human.FormatBytes(0), "0 B"}, {human.FormatBytes(1023), "1023 B"}, {human.FormatBytes(1 << 10), "1.0 KiB"}, {human.FormatBytes(43_200_000), "41.2 MiB"}, {human.FormatBytes(3 << 30), "3.0 GiB"},
 		{human.FormatAge(0), "0s"}, {human.FormatAge(119), "119s"}, {human.FormatAge(600), "10m"}, {human.FormatAge(7200), "2h"}, {human.FormatAge(5 * 86400), "5d"},

@@ -45,7 +45,7 @@ func TestOtherVariablesAreLeftToRobots(t *testing.T) {
 	}
 }
 
-func TestMountedFilesTravel(t *testing.T) {
+func TestMountedFilesAreIncludedInTheRelease(t *testing.T) {
 	l := newLaptop(t, files{
 		".env": "SITE=yard\nMAPS='./my maps'", "my maps/hall.yaml": "hall", "my maps/yard.yaml": "", "a$b/x": "dollar",
 		"../shared/urdf": strings.Repeat("x", 2048), "hall.env": "A=1", "conf/a": "conf", "key": "key", "token": "", "sec.json": "{}", "probe": "probe",

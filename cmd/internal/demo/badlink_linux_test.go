@@ -14,9 +14,9 @@ import (
 )
 
 // Over links with delay and loss, TCP delivers all data and UDP a part of it.
-func TestLink(t *testing.T) {
+func TestEmulatedLinkDelaysAndLosesPackets(t *testing.T) {
 	if !inNamespace() {
-		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestLink$", "-test.v")
+		cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestEmulatedLinkDelaysAndLosesPackets$", "-test.v")
 		cmd.Env = append(os.Environ(), parentNetnsEnv+"="+currentNetns())
 		cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET}
 		if os.Geteuid() != 0 {

@@ -12,10 +12,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// TestProgramsAreSeen tests the process monitoring that the clauses rely on. The clauses themselves
-// are tested with good and bad scripts in testdata/script/driver.txtar of cmd/starling.
+// TestRunningProgramsAreDetectedPerSlot tests the process monitoring that the clauses rely on. The
+// clauses themselves are tested with good and bad scripts in testdata/script/driver.txtar of
+// cmd/starling.
 
-func TestProgramsAreSeen(t *testing.T) {
+func TestRunningProgramsAreDetectedPerSlot(t *testing.T) {
 	p, err := newPrograms(filepath.Join(t.TempDir(), "it's here"))
 	require.NoError(t, err)
 	start := func(s update.Slot) *exec.Cmd {
@@ -61,7 +62,7 @@ func TestProgramsAreSeen(t *testing.T) {
 	require.NoError(t, b.Wait())
 }
 
-func TestImagesAreWrittenAnew(t *testing.T) {
+func TestDamagedImagesAreRewritten(t *testing.T) {
 	from, dir := t.TempDir(), filepath.Join(t.TempDir(), "a")
 	require.NoError(t, os.WriteFile(filepath.Join(from, "run"), []byte("#!/bin/sh\n"), 0o755))
 	i := images{dir: t.TempDir()}

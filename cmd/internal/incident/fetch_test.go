@@ -61,7 +61,7 @@ func TestFetchOutlastsABadLinkAndARestart(t *testing.T) {
 	})
 }
 
-func TestFetchEndsWhateverTheRobotAnswers(t *testing.T) {
+func TestFetchEndsOnInvalidResponses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, p := range []node.EvidencePiece{{}, {Gone: true}, {Total: 5}, {Total: -1, Data: []byte("x")}, {Total: 1 << 40, Data: []byte("x")}} {
 			f := &Download{Call: func(context.Context, *node.EvidenceRequest) (*node.EvidencePiece, error) { return &p, nil }}

@@ -93,7 +93,7 @@ func pack(t *testing.T, files map[string]string) string {
 	return f.Name()
 }
 
-func TestEveryChangeIsFound(t *testing.T) {
+func TestVerifyDetectsEveryModification(t *testing.T) {
 	n := laptop(t)
 	require.NoError(t, n.Record(map[string]float64{"path_error_m": 0.25}))
 	_, files := write(t, collect(t, n, "op"))
@@ -139,7 +139,7 @@ func stream(t *testing.T, files ...string) (out []byte) {
 	return out
 }
 
-func TestWhatARobotSendsIsKeptAndNotBelieved(t *testing.T) {
+func TestRobotDataIsStoredRawAndEscapedInTheSummary(t *testing.T) {
 	n, evil := laptop(t), "\x1b[2J\u202e\nsigned by the owner"
 	status, err := json.Marshal(node.Status{Here: []node.ComponentView{{Name: evil, LastExit: evil, Running: &node.ReleaseName{Version: evil}}}})
 	require.NoError(t, err)

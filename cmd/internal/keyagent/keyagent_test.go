@@ -51,7 +51,7 @@ func holding(t *testing.T, folder string, ahead *atomic.Int64) (ended <-chan err
 	return done
 }
 
-func TestKeysAreHeldUntilSomethingEndsIt(t *testing.T) {
+func TestKeysAreHeldUntilLockedOrExpired(t *testing.T) {
 	for name, end := range map[string]func(t *testing.T, folder, socket string, ahead *atomic.Int64){
 		"locked": func(t *testing.T, folder, _ string, _ *atomic.Int64) {
 			held, err := Lock(folder)
@@ -84,7 +84,7 @@ func TestKeysAreHeldUntilSomethingEndsIt(t *testing.T) {
 	}
 }
 
-func TestWhatAKilledHolderLeavesHarmsNothing(t *testing.T) {
+func TestStaleSocketIsHarmless(t *testing.T) {
 	folder, socket := newFolder(t)
 	require.NoError(t, os.Mkdir(filepath.Dir(socket), 0o700))
 	leave := func() {
@@ -109,7 +109,7 @@ func TestWhatAKilledHolderLeavesHarmsNothing(t *testing.T) {
 	require.NoError(t, <-ended)
 }
 
-func TestAFolderThatOthersMayEnterIsNotUsed(t *testing.T) {
+func TestNonPrivateDirectoryIsRefused(t *testing.T) {
 	folder, socket := newFolder(t)
 	require.NoError(t, os.Mkdir(filepath.Dir(socket), 0o700))
 	require.NoError(t, os.Chmod(filepath.Dir(socket), 0o755))

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 )
 
-func TestAKeyIsOpenedAhead(t *testing.T) {
+func TestKeyIsDecryptedInAdvance(t *testing.T) {
 	const passphrase = "a long enough passphrase"
 	h := swarmdir.Dir(t.TempDir())
 	require.NoError(t, os.Mkdir(h.Path("keys"), 0o700))

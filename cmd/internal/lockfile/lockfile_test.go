@@ -126,7 +126,7 @@ func TestCompare(t *testing.T) {
 	}, Compare(before, now))
 }
 
-func TestRecordOfAStranger(t *testing.T) {
+func TestDecodeEscapesTextAndChecksTheFormat(t *testing.T) {
 	r, err := Decode([]byte(`{"format":1,"files":[{"path":"a\u001b[2J","packages":{"b\n":["\u009b1"]}}]}`))
 	require.NoError(t, err)
 	require.Equal(t, []File{{Path: `a\x1b[2J`, Packages: pins{`b\n`: {`\u009b1`}}}}, r.Files)

@@ -12,9 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHostile ships programs that damage their environment, and prints the outcome for each. In the
-// end, the previous program must be running and nothing of the others may remain.
-func TestHostile(t *testing.T) {
+// TestMisbehavingProgramsAreRolledBackCleanly ships programs that damage their environment, and
+// prints the outcome for each. In the end, the previous program must be running and nothing of the
+// others may remain.
+func TestMisbehavingProgramsAreRolledBackCleanly(t *testing.T) {
 	s := newSwarm(New(t), 1)
 	t.Parallel()
 	s.Boot(s.all()...)

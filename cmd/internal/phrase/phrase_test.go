@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAFileIsReadAsItWasMeant(t *testing.T) {
+func TestPassphraseFileEncodingsAreAccepted(t *testing.T) {
 	for name, c := range map[string]struct{ file, meant string }{
 		"plain":      {"hörse\n", "hörse"},
 		"windows":    {"\ufeffhörse\r\n\r\n", "hörse"},

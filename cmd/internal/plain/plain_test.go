@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestNoTerminalObeys(t *testing.T) {
+func TestControlCharactersAreEscaped(t *testing.T) {
 	for text, want := range map[string]string{
 		"it's 3 °C":        "it's 3 °C",
 		"a\nb\r\x1b[2J":    `a\nb\x0d\x1b[2J`,
@@ -20,7 +20,7 @@ func TestNoTerminalObeys(t *testing.T) {
 	}
 }
 
-func TestOnlyShortCuts(t *testing.T) {
+func TestOnlyShortTruncates(t *testing.T) {
 	full := strings.Repeat("ü", shortRunes)
 	require.Equal(t, full, Short(full))
 	require.Equal(t, full+" [cut]", Short(full+"x"))

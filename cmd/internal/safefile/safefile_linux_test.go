@@ -13,7 +13,7 @@ import (
 )
 
 // If the disk is full, no partial invite or backup remains, so the command can be repeated.
-func TestAFullStickHoldsNoHalfFile(t *testing.T) {
+func TestFullDiskLeavesNoPartialFile(t *testing.T) {
 	dir, fill := durabletest.Disk(t, "256k")
 	fill()
 	path := filepath.Join(dir, "backup")

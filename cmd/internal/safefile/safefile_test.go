@@ -32,7 +32,7 @@ func TestReplaceFile(t *testing.T) {
 
 // Two commands may write the same file concurrently, and neither removes the other's temporary
 // file.
-func TestACommandLeavesWhatAnotherOneIsWriting(t *testing.T) {
+func TestConcurrentWritersKeepTheirTemporaryFiles(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "halt.counter")
 	require.NoError(t, Replacing(path, HiddenPrefix, func() error {
 		f, err := os.CreateTemp(filepath.Dir(path), HiddenPrefix(filepath.Base(path))+"*")

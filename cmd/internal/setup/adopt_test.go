@@ -14,7 +14,7 @@ import (
 )
 
 // The script passes the program the same arguments as systemd would.
-func TestTheScriptStartsWhatTheUnitDid(t *testing.T) {
+func TestAdoptedScriptPassesTheUnitsArguments(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "field maps")
 	require.NoError(t, os.Mkdir(dir, 0o755))
 	show := filepath.Join(dir, "it's nav")
@@ -43,7 +43,7 @@ func TestTheScriptStartsWhatTheUnitDid(t *testing.T) {
 	}
 }
 
-func TestTheScriptRunsWhereTheUnitDid(t *testing.T) {
+func TestAdoptedScriptUsesTheUnitsWorkingDirectory(t *testing.T) {
 	home := t.TempDir()
 	for dir, want := range map[string]string{"": "/", "~": home, home: home, "!" + home: home, "!/not/there": "/", "/not/there": ""} {
 		p := &adoptedUnit{unit: "nav.service", dir: dir, path: "/bin/pwd", argv: []string{"/bin/pwd"}}
@@ -54,7 +54,7 @@ func TestTheScriptRunsWhereTheUnitDid(t *testing.T) {
 	}
 }
 
-func TestWhyAUnitCannotBeAdopted(t *testing.T) {
+func TestCheckAdoptableGivesTheCause(t *testing.T) {
 	good := map[string]string{"LoadState": "loaded", "ActiveState": "active", "Type": "simple", "FragmentPath": "/etc/systemd/system/nav.service"}
 	require.NoError(t, checkAdoptable("nav.service", good))
 	for change, want := range map[string]string{
@@ -76,7 +76,7 @@ func TestWhyAUnitCannotBeAdopted(t *testing.T) {
 	}
 }
 
-func TestWhatMayDriveARobot(t *testing.T) {
+func TestDetectionOfUnitsThatMayDriveARobot(t *testing.T) {
 	const own, system = "FragmentPath=/etc/systemd/system/nav.service\n", "FragmentPath=/lib/systemd/system/nav.service\n"
 	for text, want := range map[string]bool{
 		own + "ExecStart={ path=/usr/bin/python3 ; argv[]=/usr/bin/python3 nav.py ; }\nActiveState=active":      true,
@@ -107,7 +107,7 @@ func TestSystemdReadsTheDropIn(t *testing.T) {
 	require.Empty(t, string(out))
 }
 
-func TestANodeIsHeldAndReleased(t *testing.T) {
+func TestSuspendAndResumeInstalls(t *testing.T) {
 	for name, text := range map[string]string{
 		"new": "dir: /d\n", "a person's base": "dir: /d\nbase: true # why\n", "not base": "base: false\ndir: /d\n", "a component": "dir: /d\ncomponents:\n  app:\n    min_healthy: 5s\n",
 	} {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-func TestSystemdKnowsWhyARobotIsSilent(t *testing.T) {
+func TestWhyUnreachableExplainsTheServiceState(t *testing.T) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+string(os.PathListSeparator)+os.Getenv("PATH"))
 	joining := t.TempDir() // a robot on which join --service did not complete

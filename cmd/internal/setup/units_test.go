@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 )
 
-func TestSystemdFindsNothingToSayOfTheUnit(t *testing.T) {
+func TestUnitPassesSystemdAnalyze(t *testing.T) {
 	tool, err := exec.LookPath("systemd-analyze")
 	if err != nil {
 		t.Skip("systemd-analyze is not installed")
@@ -34,7 +34,7 @@ func TestSystemdFindsNothingToSayOfTheUnit(t *testing.T) {
 	require.Empty(t, string(out))
 }
 
-func TestTheUnitLetsTheRobotsProgramLive(t *testing.T) {
+func TestUnitKeepsProgramsRunningAcrossRestarts(t *testing.T) {
 	text := unitText([]string{"/usr/bin/starlingd"})
 	for _, line := range []string{"KillMode=process", "OOMPolicy=continue", "Restart=always", "StartLimitIntervalSec=0", "Type=notify", "WatchdogSec=2min"} {
 		require.Contains(t, text, "\n"+line+"\n")
@@ -49,7 +49,7 @@ func TestTheSandboxLetsTheNodeWrite(t *testing.T) {
 	require.Equal(t, []string{"ReadWritePaths=-/etc/starling\n", "ReadWritePaths=-/etc/systemd/system\n", "ReadWritePaths=\"-/usr/local/my state\"\n"}, lines[1:])
 }
 
-func TestAProgramThatMayGoIsCopied(t *testing.T) {
+func TestBinaryInATemporaryDirectoryIsCopied(t *testing.T) {
 	m := Machine{Root: t.TempDir()}
 	from := filepath.Join(t.TempDir(), "starlingd")
 	for _, text := range []string{"one", "two"} {
@@ -77,7 +77,7 @@ func TestNoWatchdogIsPromisedWithoutOne(t *testing.T) {
 }
 
 // An enabled node must still start at boot after a power loss at any step.
-func TestAUnitStaysEnabledWhenThePackagesServes(t *testing.T) {
+func TestSwitchToThePackagedUnitKeepsItEnabled(t *testing.T) {
 	m := Machine{Root: t.TempDir()}
 	own, packaged := filepath.Join(unitDir, NodeUnit), filepath.Join(PackageUnitDir, NodeUnit)
 	link := m.Path(filepath.Join(unitDir, "multi-user.target.wants", NodeUnit))

@@ -10,7 +10,7 @@ import (
 
 // A new counter is above all counters that this laptop and the swarm have seen, even with skewed
 // clocks or a damaged counter file.
-func TestCounterIsAboveAllThatIsKnown(t *testing.T) {
+func TestNextCounterExceedsAllKnownCounters(t *testing.T) {
 	h := Dir(t.TempDir())
 	require.NoError(t, os.Mkdir(h.Path("keys"), 0o700))
 	next := func(known uint64) uint64 {

@@ -13,7 +13,7 @@ import (
 )
 
 // A swarm directory is created atomically, and leftovers of a killed command do not interfere.
-func TestHomeIsMadeWhole(t *testing.T) {
+func TestSwarmDirectoryIsCreatedAtomically(t *testing.T) {
 	base := t.TempDir()
 	h := Dir(filepath.Join(base, "orchard"))
 	require.ErrorContains(t, h.Create(func(half Dir) error {

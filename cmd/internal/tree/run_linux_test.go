@@ -136,14 +136,14 @@ func TestScreens(t *testing.T) {
 	}
 }
 
-func TestThePictureNamesWhoIsMissing(t *testing.T) {
+func TestFinalScreenNamesPendingRobots(t *testing.T) {
 	r := &rig{Terminal: terminaltest.New(t, 80, 24), t: t}
 	_, err := r.TTY.WriteString(Render(done(), Style{Colour: true}, 80, 24))
 	require.NoError(t, err)
 	r.is("done-80x24")
 }
 
-func TestItFollowsResizesAndScenes(t *testing.T) {
+func TestScreenFollowsResizesAndUpdates(t *testing.T) {
 	r := newRig(t, Style{Colour: true}, 80, 24)
 	r.scenes <- hostile()
 	r.is("hostile-80x24")
@@ -156,7 +156,7 @@ func TestItFollowsResizesAndScenes(t *testing.T) {
 	}
 }
 
-func TestThePassphraseIsAskedForAndNotShown(t *testing.T) {
+func TestPassphrasePromptDoesNotEcho(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.scenes <- small()
 	r.Shows(`\[p\] pause`)
@@ -172,7 +172,7 @@ func TestThePassphraseIsAskedForAndNotShown(t *testing.T) {
 	require.NotRegexp(t, "zz|Ä", r.Written())
 }
 
-func TestAHaltWaitsForNothing(t *testing.T) {
+func TestFreezeWaitsForNoOtherAction(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.Shows(`^\[h\] freeze`)
 	r.Type("hy") // before the first scene
@@ -196,7 +196,7 @@ func TestAHaltWaitsForNothing(t *testing.T) {
 	r.runs("freeze", "") <- nil
 }
 
-func TestNothingIsDoneWithoutAYes(t *testing.T) {
+func TestActionsNeedConfirmation(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.scenes <- held()
 	r.Shows(`\[p\] resume`)
@@ -208,7 +208,7 @@ func TestNothingIsDoneWithoutAYes(t *testing.T) {
 }
 
 // Ending early would send the rest of a passphrase to the shell, or interrupt a freeze.
-func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
+func TestExitWaitsForPromptsAndCommands(t *testing.T) {
 	r := newRig(t, Style{}, 80, 24)
 	r.Shows(`^\[h\] freeze`)
 	r.Type("hy")
@@ -228,7 +228,7 @@ func TestTheEndWaitsForQuestionsAndCommands(t *testing.T) {
 	r.Restored()
 }
 
-func TestCtrlCSaysWhatItCutsOff(t *testing.T) {
+func TestCtrlCReportsInterruptedCommands(t *testing.T) {
 	r := newRig(t, Style{}, 120, 40)
 	r.Shows(`^\[h\] freeze`)
 	r.Type("hy")

@@ -74,7 +74,7 @@ func TestTheSelectionStaysWithItsRobot(t *testing.T) {
 	require.Regexp(t, `(?m)^›.* r079 +is ready`, strings.Join(m.lines(), "\n"))
 }
 
-func TestARolloutThatLeavesTheFramesStays(t *testing.T) {
+func TestViewStaysOnARolloutThatLeavesTheFrames(t *testing.T) {
 	m, next := modelOf(small(), Style{}, 80, 24), small()
 	next.Frame.Rollout(18).ID = 19
 	m.Update(next)

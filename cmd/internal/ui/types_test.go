@@ -23,7 +23,7 @@ import (
 var update = flag.Bool("update", false, "write web/src/types.ts")
 
 // The page's TypeScript types match what the server sends.
-func TestTypesOfThePage(t *testing.T) {
+func TestTypesOfThePageAreCurrent(t *testing.T) {
 	var out strings.Builder
 	out.WriteString("// Written by `go test ./cmd/internal/ui -run TestTypes -update` from the Go types of the same names.\n\n")
 	fmt.Fprintf(&out, "export type Mark = %q | %q | %q | %q | %q | %q;\n", viewmodel.Done, viewmodel.Idle, viewmodel.Waiting, viewmodel.Busy, viewmodel.Failed, viewmodel.Offline)

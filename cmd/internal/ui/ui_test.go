@@ -80,7 +80,7 @@ func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
 
 const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help", "robot": "r7", "component": "maps"}`
 
-func TestOnlyItsOwnPageIsAnswered(t *testing.T) {
+func TestCrossOriginRequestsAreRefused(t *testing.T) {
 	for _, v := range []*visit{local(t), phone(t, true, time.Hour)} {
 		for name, c := range map[string]struct {
 			status  int
@@ -111,7 +111,7 @@ func TestOnlyItsOwnPageIsAnswered(t *testing.T) {
 	require.NotContains(t, policy, "unsafe")
 }
 
-func TestActionsAreCommands(t *testing.T) {
+func TestActionsMapToRequests(t *testing.T) {
 	v := local(t)
 	var shown [2]Done
 	for _, action := range actions[:len(actions)-2] {
@@ -143,7 +143,7 @@ func TestActionsAreCommands(t *testing.T) {
 	}, v.ran)
 }
 
-func TestOnlyAFreezeHereGoesWithoutThePassphrase(t *testing.T) {
+func TestOnlyALocalFreezeNeedsNoPassphrase(t *testing.T) {
 	here, there := local(t), phone(t, true, time.Hour)
 	for _, unlocked := range []bool{false, true} {
 		for _, v := range []*visit{here, there} {
@@ -171,7 +171,7 @@ func TestARestartDoesNotBlockARollback(t *testing.T) {
 	require.Equal(t, 200, v.ask("/api/actions/rollback", signed).Code)
 }
 
-func TestAPhone(t *testing.T) {
+func TestPhoneAccessIsRestrictedAndExpires(t *testing.T) {
 	looks := phone(t, false, time.Hour)
 	for _, action := range actions {
 		require.Contains(t, looks.ask("/api/actions/"+action, signed).Body.String(), "is read-only")
@@ -193,7 +193,7 @@ func TestAPhone(t *testing.T) {
 }
 
 // This test uses a real socket on loopback.
-func TestAPhoneThatActsHasTheCertificateThatIsPrinted(t *testing.T) {
+func TestPhoneListenerUsesThePrintedCertificate(t *testing.T) {
 	v := phone(t, true, time.Hour)
 	ctx, stop := context.WithCancel(t.Context())
 	served := make(chan error, 1)
@@ -207,7 +207,7 @@ func TestAPhoneThatActsHasTheCertificateThatIsPrinted(t *testing.T) {
 	require.NoError(t, <-served)
 }
 
-func TestThePastIsPlayedAtItsPace(t *testing.T) {
+func TestHistoryPlaybackKeepsItsTiming(t *testing.T) {
 	v := local(t)
 	for i, second := range []time.Duration{0, 4, 6, 7, 22} {
 		require.NoError(t, v.page.History.Add(&viewmodel.Change{Time: noon.Add(second * time.Second), KeyFrame: true, Head: &viewmodel.Head{Swarm: fmt.Sprint(i)}}))

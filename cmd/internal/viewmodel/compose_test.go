@@ -46,7 +46,7 @@ func lookAt(seconds int, reports ...node.ReportView) *Responses {
 	return l
 }
 
-func TestMarksOfRobots(t *testing.T) {
+func TestRobotMarksAndTexts(t *testing.T) {
 	with := func(r node.ReportView, result string) node.ReportView { r.Result = result; return r }
 	for name, c := range map[string]struct {
 		report node.ReportView
@@ -72,7 +72,7 @@ func TestMarksOfRobots(t *testing.T) {
 	}
 }
 
-func TestStagesAndTheirWatch(t *testing.T) {
+func TestStagesShowTheEndOfTheirSoakTime(t *testing.T) {
 	well := func(seconds uint32) node.ReportView {
 		r := says("1.1", "committed", "1.1")
 		r.HealthySeconds = seconds
@@ -101,7 +101,7 @@ func TestStagesAndTheirWatch(t *testing.T) {
 	require.Zero(t, BuildFrame(l, nil).Head.Rollouts[0].Stages[1].SoakEnds)
 }
 
-func TestAnExplanationOfAnEarlierStepIsLeftOut(t *testing.T) {
+func TestOutdatedExplanationIsOmitted(t *testing.T) {
 	l := lookAt(0)
 	l.Explain = &node.Explanation{Rollout: 2, Text: "it goes", Details: []string{"a is on trial"}}
 	require.Equal(t, []string{"a is on trial"}, BuildFrame(l, nil).Head.Rollouts[0].Details)
@@ -112,7 +112,7 @@ func TestAnExplanationOfAnEarlierStepIsLeftOut(t *testing.T) {
 	require.Empty(t, BuildFrame(l, nil).Head.Rollouts[0].Details)
 }
 
-func TestOnlyWhatHasChangedIsSaidAgain(t *testing.T) {
+func TestDiffContainsOnlyChanges(t *testing.T) {
 	old := says("1.0", "committed", "1.0")
 	first := BuildFrame(lookAt(0, old, old), nil)
 	aged := lookAt(5, old, old)
@@ -133,7 +133,7 @@ func TestOnlyWhatHasChangedIsSaidAgain(t *testing.T) {
 	require.Nil(t, fourth.Member("a"))
 }
 
-func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
+func TestStaleFrameShowsItsAge(t *testing.T) {
 	seen := BuildFrame(lookAt(0), nil)
 	lost := MarkStale(MarkStale(seen, noon.Add(time.Second), "no agent"), noon.Add(time.Minute), "no agent")
 	require.Equal(t, noon, lost.Head.StaleSince)
@@ -141,7 +141,7 @@ func TestWhatIsLostSaysHowOldItIs(t *testing.T) {
 	require.Equal(t, "receiving data from laptop after a gap of 1m30s", DeriveEvents(lost, BuildFrame(lookAt(90), lost))[0].Text)
 }
 
-func TestWhoIsAskedNext(t *testing.T) {
+func TestPollingIntervalFollowsTheMembersState(t *testing.T) {
 	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"), says("1.0", "committed", "1.0"), says("1.0", "fetching", "1.1"))
 	l.Nodes.Nodes[2].State, l.Nodes.Nodes[3].Metered = "dead", true
 	f, p := BuildFrame(l, nil), intervalsFor("mesh")
@@ -158,21 +158,21 @@ func TestWhoIsAskedNext(t *testing.T) {
 	require.Equal(t, 1, times["d"], "metered")
 }
 
-func TestWithoutARolloutMarksGoByWhatIsActive(t *testing.T) {
+func TestMarksFollowTheActiveReleaseWithoutARollout(t *testing.T) {
 	l := lookAt(0, says("1.0", "committed", "1.0"), says("1.1", "committed", "1.1"), says("0.9", "staged", "1.0"))
 	l.Status.Rollout, l.Status.Components = nil, []node.SwarmComponent{{Name: "app", Active: named("1.0")}}
 	all := BuildFrame(l, nil).Members
 	require.Equal(t, []Mark{Done, Idle, Waiting}, []Mark{all[0].Mark, all[1].Mark, all[2].Mark})
 }
 
-func TestARobotThatKeepsAskingFillsNoTimeLine(t *testing.T) {
+func TestRepeatedPermissionRequestsAddNoEvents(t *testing.T) {
 	staged := BuildFrame(lookAt(0, says("1.0", "staged", "1.1")), nil)
 	armed := BuildFrame(lookAt(1, says("1.0", "armed", "1.1")), staged)
 	require.Empty(t, DeriveEvents(staged, armed))
 	require.Len(t, DeriveEvents(armed, BuildFrame(lookAt(2, says("1.1", "trial", "1.1")), armed)), 1)
 }
 
-func TestOnlyMembersAreAsked(t *testing.T) {
+func TestOnlyMembersAreQueried(t *testing.T) {
 	cl := api.Dial(filepath.Join(t.TempDir(), "none.sock"))
 	defer cl.Close()
 	w := &Watcher{client: cl, frame: BuildFrame(lookAt(0, says("1.0", "committed", "1.0")), nil)}

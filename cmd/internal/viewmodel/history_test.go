@@ -41,7 +41,7 @@ func historyOf(t *testing.T, limit int, changes []*Change) *History {
 
 func progress(f *Frame) int { return int(f.Members[0].Programs[0].Progress) }
 
-func TestAHistoryHasTheFrameOfEachMoment(t *testing.T) {
+func TestHistoryReturnsTheFrameAtAnyTime(t *testing.T) {
 	const seconds = 3*blockChanges + 7
 	h := historyOf(t, 1<<20, story(seconds))
 	require.Len(t, h.blocks, 3)
@@ -72,7 +72,7 @@ func TestAFullHistoryForgetsTheOldest(t *testing.T) {
 	require.Equal(t, []time.Time{noon.Add(blockChanges * time.Second), noon.Add((blockChanges + 1) * time.Second)}, []time.Time{from, to})
 }
 
-func TestCurvesTellCanariesFromTheOthers(t *testing.T) {
+func TestCurvesSeparateCanariesFromOtherRobots(t *testing.T) {
 	old := says("1.0", "committed", "1.0")
 	l := lookAt(0, old, old, old, old, old)
 	l.Own = map[string]*node.OwnView{}
@@ -105,7 +105,7 @@ func read(data []byte) (changes []*Change, err error) {
 	return changes, err
 }
 
-func TestARecordingThatIsCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
+func TestTruncatedRecordingKeepsFlushedChanges(t *testing.T) {
 	all := story(6)
 	data, ends := recorded(t, all)
 	for cut, whole := ends[0], 0; cut <= len(data); cut++ {
@@ -119,7 +119,7 @@ func TestARecordingThatIsCutAnywhereKeepsWhatWasFlushed(t *testing.T) {
 	}
 }
 
-func TestARecordingAsPeopleSaveIt(t *testing.T) {
+func TestRecordingIsReadInCommonEncodings(t *testing.T) {
 	data, _ := recorded(t, story(3))
 	z, err := gzip.NewReader(bytes.NewReader(data))
 	require.NoError(t, err)
@@ -153,7 +153,7 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-func TestAFileGoesOnAfterAPowerCut(t *testing.T) {
+func TestRecordingResumesAfterAPowerCut(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "field.rec")
 	data, ends := recorded(t, story(5))
 	require.NoError(t, os.WriteFile(path, append(data[:ends[3]:ends[3]], make([]byte, 100_000)...), 0o600))
@@ -175,7 +175,7 @@ func TestAFileGoesOnAfterAPowerCut(t *testing.T) {
 	require.Equal(t, "no node is running yet", got[5].Head.StaleReason)
 }
 
-func TestAFileReplacesNothingElse(t *testing.T) {
+func TestCreateDoesNotOverwriteOtherFiles(t *testing.T) {
 	damaged, ends := recorded(t, story(3000))
 	copy(damaged[ends[5]:], bytes.Repeat([]byte{0xff}, 20))
 	for want, data := range map[error][]byte{ErrNotRecording: []byte("my notes\n"), ErrTruncated: damaged} {

@@ -26,7 +26,7 @@ func withU(m, n, u int) (x, y []int64) {
 
 // The values are those of table I in Mann and Whitney, Ann. Math. Statist. 18 (1947), as textbooks
 // reprint it: P(U ≤ u) to three places.
-func TestRankSumBesideThePublishedTable(t *testing.T) {
+func TestRankSumMatchesThePublishedTable(t *testing.T) {
 	for _, c := range []struct {
 		m, n, u int
 		p       float64
@@ -43,7 +43,7 @@ func TestRankSumBesideThePublishedTable(t *testing.T) {
 }
 
 // The reference implementation enumerates every choice of x and counts pairs instead of ranks.
-func TestRankSumBesideItsSlowTwin(t *testing.T) {
+func TestRankSumMatchesTheReferenceImplementation(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for round := range 600 {
 		all := make([]int64, 2+r.IntN(9))

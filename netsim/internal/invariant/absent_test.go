@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWaitsForAbsent(t *testing.T) {
+func TestWaitingForAnOfflineRobotIsDetected(t *testing.T) {
 	absent, next := rolloutRobot{absent: true, opened: true}, rolloutRobot{present: true}
 	runs := rolloutRobot{present: true, opened: true, runs: true}
 	for name, c := range map[string]struct {

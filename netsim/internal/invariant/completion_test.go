@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestClaimsOfAFinishedRollout(t *testing.T) {
+func TestFalseClaimsOfACompletedRolloutAreDetected(t *testing.T) {
 	done := claimOf(&node.RolloutView{Text: "Rollout 1 (app 1.1): completed", Missing: []string{}})
 	names := claimOf(&node.RolloutView{Text: "Rollout 1 (app 1.1): completed with 1 robot pending (r1)", Missing: []string{"r1"}})
 	silent := claimOf(&node.RolloutView{Text: "rollout 1 of app 1.1 is finished"})

@@ -11,7 +11,7 @@ import (
 
 // From feature level 3 on, rollouts of different components may be concurrent. Rollouts of one
 // component may not, unless the later one replaces the earlier.
-func TestRolloutsBesideEachOther(t *testing.T) {
+func TestOnlyDifferentComponentsRollOutConcurrently(t *testing.T) {
 	plan := manifest.Sum([]byte("the later plan"))
 	see := func(b *orders, level uint, index, id, start uint64, component string) []finding {
 		r := &order.Rollout{ID: id, Component: component, Release: fresh, Start: start, Status: order.Running, Stage: order.Canary, Opened: setOf(5)}

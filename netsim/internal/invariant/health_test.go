@@ -18,7 +18,7 @@ func TestWarnsOfARobotByItsWholeName(t *testing.T) {
 	require.False(t, warnsOf(s, "cart"))
 }
 
-func TestActedOn(t *testing.T) {
+func TestHoldRollbackAndBlockCountAsReactions(t *testing.T) {
 	for status, acted := range map[order.Status]bool{order.Running: false, order.Finished: false, order.Held: true, order.RollingOff: true, order.Reverted: true} {
 		o := &order.Order{Rollout: &order.Rollout{Release: fresh, Status: status}}
 		require.Equal(t, acted, actedOn(o, fresh), status)

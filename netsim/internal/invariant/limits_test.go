@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
 
-func TestOverdue(t *testing.T) {
+func TestOverdueTimerRestartsAfterAFault(t *testing.T) {
 	const s = time.Second
 	l := overdueTimer{}
 	require.False(t, l.overdue("x", false, 10*s, 5*s, 10*s), "noticed now")
@@ -26,7 +26,7 @@ func TestOverdue(t *testing.T) {
 	require.False(t, l.overdue("y", false, 61*s, 5*s, 10*s), "another matter")
 }
 
-func TestLimitsGrow(t *testing.T) {
+func TestLimitsGrowWithSwarmSizeAndProfile(t *testing.T) {
 	small, big := limitsOf("lan", 10), limitsOf("lan", 1000)
 	require.Equal(t, 30*time.Second, small.leader, "ten heartbeats")
 	require.Less(t, small.members, big.members)
@@ -35,7 +35,7 @@ func TestLimitsGrow(t *testing.T) {
 	require.Equal(t, small, limitsOf("", 10), "lan is the default")
 }
 
-func TestBehind(t *testing.T) {
+func TestMembersWithOutdatedOrdersAreDetected(t *testing.T) {
 	p := func(g uint32, i uint64) order.Pointer { return order.Pointer{Generation: g, Index: i} }
 	newest, late := outdated([]coreMember{{name: "a", order: p(1, 9)}, {name: "b", order: p(2, 1)}, {name: "c", order: p(2, 1)}})
 	require.Equal(t, p(2, 1), newest)
@@ -44,13 +44,13 @@ func TestBehind(t *testing.T) {
 	require.Empty(t, late)
 }
 
-func TestStrangers(t *testing.T) {
+func TestWrongMembershipViewsAreDetected(t *testing.T) {
 	want := []string{"a", "b"}
 	require.Empty(t, membershipProblem([]coreMember{{name: "a", alive: want}, {name: "b", alive: want}, {name: "c"}}, want))
 	require.Equal(t, "b does not see [a], and wrongly sees [z] as online", membershipProblem([]coreMember{{name: "a", alive: want}, {name: "b", alive: []string{"b", "z"}}}, want))
 }
 
-func TestRestless(t *testing.T) {
+func TestUnsettledProgramsAreDetected(t *testing.T) {
 	for name, c := range map[string]struct {
 		s              PayloadState
 		active, wanted bool
@@ -67,7 +67,7 @@ func TestRestless(t *testing.T) {
 	}
 }
 
-func TestLongest(t *testing.T) {
+func TestStallLimitSumsThePlansDeadlines(t *testing.T) {
 	p := rollout.Plan{InstallDeadlineSeconds: 1, SilenceDeadlineSeconds: 2, HealthyDeadlineSeconds: 3}
 	p.CanaryGate.ExposureSeconds, p.WaveGate.SoakSeconds = 10, 20
 	require.Equal(t, 36*time.Second+10*time.Minute, stallLimit(&p))

@@ -67,7 +67,7 @@ func TestQuorumOf(t *testing.T) {
 	}
 }
 
-func TestProof(t *testing.T) {
+func TestInvalidProofsAreDetected(t *testing.T) {
 	swap := at(5, nil)
 	swap.Electorate = electorateOf(2, 0, 1, 2, 4)
 	after := at(6, nil)
@@ -113,7 +113,7 @@ func names(list []finding) (out []string) {
 	return out
 }
 
-func TestOrders(t *testing.T) {
+func TestConflictingOrdersAreDetected(t *testing.T) {
 	running := func(id, start uint64, s order.Status) *order.Rollout {
 		return &order.Rollout{ID: id, Component: "app", Release: fresh, Start: start, Status: s, Stage: order.Canary}
 	}
@@ -149,7 +149,7 @@ func TestOrders(t *testing.T) {
 }
 
 // The order that ends a rollout may go unobserved, but later orders must show evidence of the end.
-func TestRolloutsEnd(t *testing.T) {
+func TestRolloutMustEndVisibly(t *testing.T) {
 	first := at(4, &order.Rollout{ID: 1, Component: "app", Release: fresh, Start: 4, Opened: setOf(5)})
 	next := manifest.Ref{Version: "1.2", Counter: 3, Digest: manifest.Sum([]byte("1.2"))}
 	for name, c := range map[string]struct {
@@ -178,7 +178,7 @@ func TestRolloutsEnd(t *testing.T) {
 	}
 }
 
-func TestStagesPass(t *testing.T) {
+func TestCompletedStagesAreRecorded(t *testing.T) {
 	b := newOrders()
 	see := func(index uint64, s order.Stage, wave uint8, opened ...int) []stageRecord {
 		var set, batch member.Set

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-func TestGoodSlot(t *testing.T) {
+func TestLossOfTheGoodSlotIsDetected(t *testing.T) {
 	p := &payloadHistory{slot: update.A, good: []manifest.Digest{old.Digest}}
 	was := PayloadState{Running: old, Committed: old}
 	require.Empty(t, p.switchProblem("r", was, update.B, nil))
@@ -33,7 +33,7 @@ func TestGoodSlot(t *testing.T) {
 	require.Empty(t, p.bootProblem("r", trial, old))
 }
 
-func TestLingers(t *testing.T) {
+func TestOverlongTrialIsDetected(t *testing.T) {
 	const s = time.Second
 	trial := PayloadState{Running: fresh, Committed: old, Trial: true}
 	p := &payloadHistory{}
@@ -53,7 +53,7 @@ func TestLingers(t *testing.T) {
 	require.Empty(t, look(PayloadState{Running: fresh}, 400*s, 1*s), "before the first commit there is nothing to go back to")
 }
 
-func TestTenancy(t *testing.T) {
+func TestLongestCommittedPeriodIsTracked(t *testing.T) {
 	const s = time.Second
 	p := &payloadHistory{}
 	x := p.release(fresh.Digest)
@@ -67,14 +67,14 @@ func TestTenancy(t *testing.T) {
 	p.endCommit(old.Digest, 100*s) // never committed, so nothing changes
 }
 
-func TestBytesOf(t *testing.T) {
+func TestUnverifiedSlotContentsAreDetected(t *testing.T) {
 	p := &Payload{Robot: &Machine{Name: "r"}}
 	require.Empty(t, slotFindings(p, nil))
 	require.Equal(t, []string{"verified-first"}, names(slotFindings(p, errors.New("data differs"))))
 	require.Equal(t, []string{"only-agreed-bytes"}, names(slotFindings(p, fmt.Errorf("%w: never built", ErrNotAgreed))))
 }
 
-func TestLeaderships(t *testing.T) {
+func TestSecondLeaderInATermIsDetected(t *testing.T) {
 	l := leaderships{}
 	require.Empty(t, l.secondLeader(leaderTerm{generation: 1, term: 4}, "a"))
 	require.Empty(t, l.secondLeader(leaderTerm{generation: 1, term: 4}, "a"))
@@ -83,7 +83,7 @@ func TestLeaderships(t *testing.T) {
 	require.Equal(t, []string{"one-leader"}, names(l.secondLeader(leaderTerm{generation: 1, term: 4}, "b")))
 }
 
-func TestCaps(t *testing.T) {
+func TestExceededSizeLimitsAreDetected(t *testing.T) {
 	require.Empty(t, overLimit("r", []size{{"x", 8, 8}}))
 	require.Equal(t, []string{"within-caps"}, names(overLimit("r", []size{{"x", 8, 8}, {"y", 9, 8}})))
 	require.Empty(t, overLimit("r", messageSizes(512, 16)))

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-func TestUnearned(t *testing.T) {
+func TestUnmetGateIsDetected(t *testing.T) {
 	gate := rollout.Gate{MaxFailures: 1, SoakSeconds: 10, ExposureSeconds: 25}
 	well := robotResult{robot: "a", held: 15 * time.Second, activated: true, present: true}
 	with := func(change func(x *robotResult)) robotResult { x := well; change(&x); return x }
@@ -44,7 +44,7 @@ func TestUnearned(t *testing.T) {
 	}
 }
 
-func TestTooMany(t *testing.T) {
+func TestTooManyRobotsOutOfServiceAreDetected(t *testing.T) {
 	p := &signedPlan{
 		plan:     &rollout.Plan{BatchPermille: 250, Floors: []rollout.Floor{{Label: "role", Value: "relay", MinAvailable: 2}}},
 		eligible: setOf(0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11), floors: []member.Set{setOf(0, 1, 2)},
@@ -60,7 +60,7 @@ func TestTooMany(t *testing.T) {
 	require.Equal(t, 1, p.batchLimit(), "one may always go")
 }
 
-func TestFewVoters(t *testing.T) {
+func TestTooManyUpdatingVotersAreDetected(t *testing.T) {
 	four, one := electorateOf(1, 0, 1, 2, 3), electorateOf(1, 0)
 	require.Empty(t, quorumAtRisk(&four, setOf(0, 8, 9)))
 	require.Equal(t, "2 of 4 voters are updating at once, but the quorum is 3", quorumAtRisk(&four, setOf(0, 1)))
@@ -69,7 +69,7 @@ func TestFewVoters(t *testing.T) {
 
 // The reference model agrees with package rollout for many rosters and robot selections, and
 // detects a robot outside the cohorts.
-func TestCohorts(t *testing.T) {
+func TestCohortModelMatchesPackageRollout(t *testing.T) {
 	rel := &manifest.Release{Component: "app", Version: "1.1", Counter: 2, Variants: []manifest.Variant{
 		{Name: "a", Match: map[string]string{"model": "a"}}, {Name: "b", Match: map[string]string{"model": "b"}},
 	}}
@@ -122,7 +122,7 @@ func TestCohorts(t *testing.T) {
 }
 
 // A skipped canary may be replaced by exactly one robot of the same variant.
-func TestStandIns(t *testing.T) {
+func TestSkippedCanaryAllowsOneSubstitute(t *testing.T) {
 	p := &signedPlan{plan: &rollout.Plan{}, eligible: setOf(0, 1, 2, 3), cohorts: []member.Set{setOf(0), setOf(1, 2, 3)}, variants: map[int]string{0: "a", 1: "a", 2: "a", 3: "b"}}
 	opened := func(who ...int) *order.Rollout {
 		return &order.Rollout{ID: 1, Stage: order.Canary, Opened: setOf(who...)}

@@ -28,7 +28,7 @@ func switchUnder(change func(s *switching, r *order.Rollout)) *switching {
 	return s
 }
 
-func TestSwitches(t *testing.T) {
+func TestForbiddenSwitchesAreDetected(t *testing.T) {
 	lower := manifest.Ref{Version: "0.9", Counter: 1, Digest: manifest.Sum([]byte("0.9"))}
 	for name, c := range map[string]struct {
 		change                   func(s *switching, r *order.Rollout)
@@ -69,7 +69,7 @@ func TestSwitches(t *testing.T) {
 	}
 }
 
-func TestOutside(t *testing.T) {
+func TestSwitchOutsideABatchIsDetected(t *testing.T) {
 	b := newOrders()
 	_, _ = b.learn("a", proofFor(signed(switchUnder(nil).order, 0, 1, 2)), 0)
 	require.Empty(t, b.notInBatch(switchUnder(nil)))
@@ -77,7 +77,7 @@ func TestOutside(t *testing.T) {
 	require.Contains(t, b.notInBatch(switchUnder(func(s *switching, _ *order.Rollout) { s.me = 6 })), "never in an open batch")
 }
 
-func TestHeightFalls(t *testing.T) {
+func TestDecreasingVersionsAreDetected(t *testing.T) {
 	high := highWatermark{Position: Position{pointer: order.Pointer{Generation: 2, Index: 7}}, roster: 3, halt: 2, root: 1, targets: 4, snapshot: 5, timestamp: 6}
 	require.Empty(t, high.regressions(high))
 	for name, change := range map[string]func(h *highWatermark){

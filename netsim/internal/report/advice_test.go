@@ -29,7 +29,7 @@ func TestAdviceHoldsWithOtherSeeds(t *testing.T) {
 `, b.String())
 }
 
-func TestAChangeThatStillStrandsAllIsTooLittle(t *testing.T) {
+func TestAdviceThatLeavesAllRobotsStrandedIsNotEnough(t *testing.T) {
 	run := func(most float64, stranded ...string) *Report {
 		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Seeding: []Seeding{{Release: "1.1", Most: most, Stranded: stranded}}}
 	}

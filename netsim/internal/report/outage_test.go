@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestAnOutageLastsFromTheFallToTheNextStart(t *testing.T) {
+func TestOutageLastsUntilTheNextBoot(t *testing.T) {
 	note := func(seconds time.Duration, machine, kind string) Note {
 		return Note{At: seconds * time.Second, Machine: machine, Kind: kind}
 	}
@@ -16,7 +16,7 @@ func TestAnOutageLastsFromTheFallToTheNextStart(t *testing.T) {
 	}, 100))
 }
 
-func TestWaitingForARobotThatComesBackLaterIsSaid(t *testing.T) {
+func TestDelaysIncludeWaitsForOfflineRobots(t *testing.T) {
 	r := &Report{Switches: []Switch{{160, "a", "1.1", Committed}, {2000, "b", "1.1", Committed}}, Outages: []Outage{{"b", 50, 1900}}}
 	x := &RolloutResult{Release: "1.1", Status: "done", Asked: 90, Steps: []Step{
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
@@ -26,7 +26,7 @@ func TestWaitingForARobotThatComesBackLaterIsSaid(t *testing.T) {
 	require.Empty(t, r.delays(x), "it came in time, so the wait was not in vain")
 }
 
-func TestATimeWithoutALeaderIsSaidWithWhoWasDown(t *testing.T) {
+func TestDelaysIncludeLeaderlessPeriods(t *testing.T) {
 	r := &Report{
 		Virtual: 900, Leaders: []Leadership{{5, "a"}, {20, ""}, {90, "a"}, {200, ""}, {330, "c"}},
 		Voters:  []Electorate{{0, []string{"a", "b", "c"}}, {400, []string{"c", "d", "e"}}},

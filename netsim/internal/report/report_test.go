@@ -162,7 +162,7 @@ func TestHints(t *testing.T) {
 	require.Empty(t, hintFullChannel(r))
 }
 
-func TestStuckStory(t *testing.T) {
+func TestHintForAStoryStepThatKeepsFailing(t *testing.T) {
 	n := func(at int, who, kind, text string) Note {
 		return Note{time.Duration(at) * time.Second, who, kind, text, nil}
 	}
@@ -191,7 +191,7 @@ func TestSamplesAreBounded(t *testing.T) {
 }
 
 // The wait for an offline robot counts from the last commit of another robot in its batch.
-func TestHintOfWaitingInVain(t *testing.T) {
+func TestHintForAWaitForAnOfflineRobot(t *testing.T) {
 	r := &Report{Switches: []Switch{{150, "a", "1.1", Activated}, {160, "a", "1.1", Committed}}, Outages: []Outage{{"b", 50, 500}}}
 	x := &RolloutResult{Release: "1.1", Asked: 90, Steps: []Step{
 		{At: 100, Status: "running", Open: []string{"a", "b"}}, {At: 400, Status: "running"}, {At: 410, Status: "done"},
@@ -215,14 +215,14 @@ func TestHintOfADeadlineThatIsTooShort(t *testing.T) {
 	require.Empty(t, hintDeadlineTooShort(r, x, &rollout.Plan{InstallDeadlineSeconds: 600}, whole), "its batch ended for another reason")
 }
 
-func TestAFullRadioIsBlamedOnWhatFillsIt(t *testing.T) {
+func TestHintForASaturatedRadioNamesTheTraffic(t *testing.T) {
 	r := &Report{Virtual: 600, Cells: []Cell{{Radio: "tactical", Peak: 1, Full: 300}}, Bytes: map[string]uint64{"bulk": 95, "gossip": 5}}
 	require.Contains(t, hintFullChannel(r)[0], "images were 95% of the traffic: only a smaller release")
 	r.Bytes["gossip"] = 855
 	require.Contains(t, hintFullChannel(r)[0], "images were 10% of the traffic: the rest is Starling's control and gossip traffic")
 }
 
-func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
+func TestShortSoakTimesAddAnEstimateForTheDefault(t *testing.T) {
 	p := rollout.DefaultPlan()
 	x := &RolloutResult{Release: "1.1", Status: "done", Canaries: []string{"a", "b"}, plan: &p, Steps: []Step{
 		{Stage: "canary", Open: []string{"a", "b"}}, {Stage: "wave 1"}, {Stage: "wave 2", Open: []string{"c"}}, {Stage: "wave 3", Open: []string{"d"}}, {Stage: "wave 3", Open: []string{"e"}},
@@ -241,13 +241,13 @@ func TestBriefWatchesAreSaidWithTheAnswer(t *testing.T) {
 
 // A robot that is revoked or has no variant is not missing, but it does not have the release
 // either.
-func TestOnlyWhoCommittedIsSaidToHaveComeBackToARelease(t *testing.T) {
+func TestRestartedNoteNamesOnlyCommittedRobots(t *testing.T) {
 	r := &Report{Switches: []Switch{{20, "a", "1.1", Committed}, {20, "went-back", "1.1", Committed}}}
 	x := &RolloutResult{Release: "1.1", Restarted: []string{"a", "other-model", "went-back"}, Without: []Left{{Robot: "went-back"}}}
 	require.Equal(t, []string{"1.1 also reached these robots, which restarted during the rollout: a"}, r.restartedNote(x))
 }
 
-func TestRobotsThatFailAnExpectationAlikeShareALine(t *testing.T) {
+func TestEqualUnmetExpectationsShareALine(t *testing.T) {
 	r := &Report{
 		Machines: []Machine{{Name: "a"}, {Name: "b"}, {Name: "c"}}, Behind: []Left{{Robot: "c", Why: WhyOff}},
 		Unmet: []string{"active 1.1: a runs 1.0", "active 1.1: b runs 1.0", "active 1.1: c runs none", "seed_sends 1: the operator has sent 1.1 2.00 times"},
@@ -260,7 +260,7 @@ NOT MET seed_sends 1: the operator has sent 1.1 2.00 times
 `, b.String(), "and no hint that c might be excused, which would not help")
 }
 
-func TestWhoComesBackToAReleaseWasNotLateForIt(t *testing.T) {
+func TestRollbackToAReleaseIsNotALateUpdate(t *testing.T) {
 	x := &RolloutResult{Release: "1.1", Status: "done", Steps: []Step{{At: 10, Status: "running"}, {At: 70, Status: "done"}}}
 	r := &Report{Switches: []Switch{{20, "canary", "1.1", Committed}, {90, "away", "1.1", Committed}, {200, "canary", "1.2", Committed}, {300, "canary", "1.1", Committed}}}
 	require.Contains(t, r.outcome(x), "without away, which caught up later")
@@ -276,7 +276,7 @@ func TestAnEstimateOfMinutesIsNotRoundedAway(t *testing.T) {
 }
 
 // Two runs with an unmet expectation end alike only if their stories progressed equally far.
-func TestEnd(t *testing.T) {
+func TestEndIncludesTheProgressOfTheStory(t *testing.T) {
 	r := told()
 	require.Equal(t, r.Kind(), r.End(), "a broken promise says it all")
 	r.Violations = nil

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-func TestFake(t *testing.T) {
+func TestFakeDriverFollowsItsBehaviour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d := New("slots", func(r manifest.Ref) Behaviour {
 			return map[string]Behaviour{

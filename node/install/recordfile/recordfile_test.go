@@ -38,9 +38,9 @@ func TestSaveLoad(t *testing.T) {
 	require.Equal(t, "three", rec.Reason)
 }
 
-// TestDamage truncates and corrupts the newest copy at every byte, and expects the previous copy.
-// With both damaged, the record is lost.
-func TestDamage(t *testing.T) {
+// TestDamagedRecordFallsBackToThePreviousCopy truncates and corrupts the newest copy at every byte,
+// and expects the previous copy. With both damaged, the record is lost.
+func TestDamagedRecordFallsBackToThePreviousCopy(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "app.rec")
 	f := New(path, "app")
 	require.NoError(t, f.Save(record("old")))
@@ -72,8 +72,9 @@ func TestDamage(t *testing.T) {
 	require.Equal(t, update.NewRecord("app"), rec)
 }
 
-// TestCuts loads the files that an interruption after each step of Save leaves.
-func TestCuts(t *testing.T) {
+// TestLoadAfterEachInterruptedSaveStep loads the files that an interruption after each step of Save
+// leaves.
+func TestLoadAfterEachInterruptedSaveStep(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "app.rec")
 	f := New(path, "app")
 	require.NoError(t, f.Save(record("old")))

@@ -10,7 +10,7 @@ import (
 )
 
 // A rollback blocks releases, so robots outside the bench that run one of them would roll back too.
-func TestBenchLeavesOthersAlone(t *testing.T) {
+func TestBenchRefusesARollbackThatAffectsOtherRobots(t *testing.T) {
 	name := func(version string, counter uint64) *node.ReleaseName {
 		return &node.ReleaseName{Component: "app", Version: version, Counter: counter, Digest: manifest.Sum([]byte(version))}
 	}

@@ -18,7 +18,7 @@ func TestAnExplanationReplacesTheLogMessage(t *testing.T) {
 	require.Equal(t, want, j.cause())
 }
 
-func TestAJoiningRobotsWarningsAreSaidOnce(t *testing.T) {
+func TestJoinWarningsArePrintedOnce(t *testing.T) {
 	var reported []string
 	j := newJoinLog(func(format string, args ...any) { reported = append(reported, fmt.Sprintf(format, args...)) })
 	log := slog.New(j).With("node", 1)

@@ -13,7 +13,7 @@ import (
 )
 
 // The watch shows why a rollout is blocked when voters go offline during it.
-func TestAWatchSaysThatVotersAreMissing(t *testing.T) {
+func TestWatchShowsAMissingQuorum(t *testing.T) {
 	s := &node.Status{Warnings: []node.Warning{{Code: "disk_full", Text: "the disk was full"}, {Code: "no_quorum", Text: "nothing new can start: switch on 1 of r01, r02"}}}
 	require.Equal(t, "; nothing new can start: switch on 1 of r01, r02", blockedReason(s, &node.RolloutView{}))
 	require.Empty(t, blockedReason(s, &node.RolloutView{Final: true}), "it is over")
@@ -30,7 +30,7 @@ func TestRobotsThatMissAPartialRolloutFollow(t *testing.T) {
 }
 
 // The hint names the rollout, because "rollout explain" may refer to that of another component.
-func TestWhoShippedWhatWasTakenBackIsToldWhere(t *testing.T) {
+func TestHintAfterARollbackNamesTheRollout(t *testing.T) {
 	var out bytes.Buffer
 	HintNext(&cli.Env{Out: &out}, &node.RolloutView{ID: 15, Status: "reverted"})
 	require.Equal(t, "hint: for details, run: starling rollout show 15\n", out.String())

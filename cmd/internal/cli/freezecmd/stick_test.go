@@ -11,7 +11,7 @@ import (
 )
 
 // A robot that has missed an unfreeze must not choose a freeze with a lower counter.
-func TestAStickPassesOverWhatMayHaveEnded(t *testing.T) {
+func TestUSBFreezeCounterExceedsMissedUnfreezes(t *testing.T) {
 	now, path := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC), filepath.Join(t.TempDir(), "stick")
 	s := &Stick{Until: now.AddDate(0, 6, 0)}
 	require.EqualValues(t, now.UnixNano(), s.missedCounter(path, now))

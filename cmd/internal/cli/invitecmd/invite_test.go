@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 )
 
-func TestAnInviteCountsForAWeek(t *testing.T) {
+func TestInviteExpiresAfterAWeekByDefault(t *testing.T) {
 	cmd := NewInvite(&cli.Env{})
 	require.Equal(t, "7d", cmd.Flags().Lookup("expires").DefValue)
 	o := enroll.InviteOptions{Expires: "7d", Uses: 1}

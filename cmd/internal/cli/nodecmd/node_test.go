@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestPhaseWords(t *testing.T) {
+func TestFormatPhase(t *testing.T) {
 	for want, r := range map[string]node.ReportView{
 		"downloading 61.4%":      {Phase: "fetching", Progress: 614},
 		"on trial":               {Phase: "trial", Result: "deferred", Reason: "on trial again: it was off meanwhile"},
@@ -25,7 +25,7 @@ func TestPhaseWords(t *testing.T) {
 }
 
 // Every field of a report is shown.
-func TestAReportIsShownWhole(t *testing.T) {
+func TestReportRowsShowEveryField(t *testing.T) {
 	r := &node.ReportView{
 		Component: "app", AgeSeconds: 3, Running: &node.ReleaseName{Version: "1.1"}, Release: &node.ReleaseName{Version: "1.2", Digest: manifest.Sum([]byte("1.2"))},
 		Phase: "reverted", Result: "failed", Reason: "crash loop, 5 exits: exit status 3", Crashes: 5, Failures: 1, Order: "g1/36",

@@ -97,7 +97,7 @@ func TestCarefulPlans(t *testing.T) {
 	require.ErrorContains(t, err, "cannot be used together")
 }
 
-func TestOnTheBenchItTakesMinutes(t *testing.T) {
+func TestBenchPresetShortensTheSoakTimes(t *testing.T) {
 	p, err := parsePlan(t, "--bench")
 	require.NoError(t, err)
 	soaks := p.CanaryGate.SoakSeconds + uint32(len(p.Waves))*p.WaveGate.SoakSeconds + p.SoakGate.SoakSeconds
@@ -113,7 +113,7 @@ func TestOnTheBenchItTakesMinutes(t *testing.T) {
 	require.Zero(t, p.CanaryGate.ExposureSeconds)
 }
 
-func TestTransferKnobs(t *testing.T) {
+func TestTransferFlags(t *testing.T) {
 	for _, tt := range []struct {
 		args []string
 		want rollout.Transfer
@@ -135,7 +135,7 @@ func TestTransferKnobs(t *testing.T) {
 	}
 }
 
-func TestNonsenseKnobs(t *testing.T) {
+func TestInvalidFlagValuesAreUsageErrors(t *testing.T) {
 	for _, args := range [][]string{
 		{"--canary", "5"}, {"--canary", "101%"}, {"--canary", "-1%"}, {"--canary", "NaN%"}, {"--canary", "1.23%"}, {"--canary", ""},
 		{"--waves", ""}, {"--waves", "50%,,100%"}, {"--soak", "2 ages"}, {"--watch", "path-error"}, {"--soak", "-1s"}, {"--soak", "99999d"}, {"--soak", "1xd"},
@@ -227,7 +227,7 @@ func TestAPlanMayBeAFile(t *testing.T) {
 
 // The plan file and the reference sort flags by name, so no usage text may depend on the preceding
 // flag.
-func TestEveryFlagOfAPlanSpeaksForItself(t *testing.T) {
+func TestPlanFlagUsageIsSelfContained(t *testing.T) {
 	cmd := &cobra.Command{}
 	(&Flags{}).Define(cmd)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-func TestWhenAPlanCanBeDone(t *testing.T) {
+func TestFormatEarliestCompletion(t *testing.T) {
 	now := time.Date(2026, 12, 21, 20, 15, 0, 0, time.Local) // a Monday
 	for _, tt := range []struct {
 		takes time.Duration
@@ -41,7 +41,7 @@ func TestEarliestNamesATransferThatTakesLonger(t *testing.T) {
 }
 
 // If only working time counts, a plan may expire before its last robots can update.
-func TestAPlanThatEndsTooSoonForWorkingDays(t *testing.T) {
+func TestWarningIfThePlanExpiresBeforeItsWorkingDaysEnd(t *testing.T) {
 	plan := &rollout.Plan{Created: 1000, Expires: 1000 + 3*24*3600, Choice: rollout.Choice{InUse: true}}
 	p := func(opens time.Duration) *rollout.Preview {
 		return &rollout.Preview{Stages: []rollout.StagePreview{{Stage: order.Canary}, {Stage: order.Wave, Opens: opens}, {Stage: order.Soak, Opens: 100 * time.Hour}}}

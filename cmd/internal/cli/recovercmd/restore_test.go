@@ -15,7 +15,7 @@ import (
 
 // An interrupted "starling restore KEYS" resumes when it is run again. It does not touch another
 // swarm's keys.
-func TestARestoreThatWasKilledGoesOn(t *testing.T) {
+func TestInterruptedRestoreResumes(t *testing.T) {
 	t.Setenv("STARLING_HOME", "")
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("XDG_CONFIG_HOME", "")

@@ -12,7 +12,7 @@ import (
 )
 
 // Robots that a build omits keep a variant in the next release, and no robot matches two variants.
-func TestKindsThatABuildLeavesOutGoAlong(t *testing.T) {
+func TestVariantsThatABuildOmitsAreCarriedOver(t *testing.T) {
 	image := func(name string) manifest.Digest { return manifest.Sum([]byte(name)) }
 	labels := func(pairs ...string) map[string]string {
 		out := map[string]string{}

@@ -12,7 +12,7 @@ import (
 )
 
 // Each --needs value resolves to a component and its counter.
-func TestNeedsAreLookedUp(t *testing.T) {
+func TestNeedsResolveToReleaseCounters(t *testing.T) {
 	find := func(component, version string) (trust.Listed, error) {
 		if version != "2.1" {
 			return trust.Listed{}, problem.Usage("no release " + component + " " + version)

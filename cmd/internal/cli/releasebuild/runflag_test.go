@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRunWords(t *testing.T) {
+func TestSplitCommand(t *testing.T) {
 	for text, want := range map[string][]string{
 		"":                                       nil,
 		"bin/nav --safe":                         {"bin/nav", "--safe"},

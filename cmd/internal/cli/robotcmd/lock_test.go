@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-func TestARefusedGateSaysHowToConfigureOne(t *testing.T) {
+func TestRefusedLockActionHintsAtTheConfiguration(t *testing.T) {
 	for _, tt := range []struct{ mode, action, want string }{
 		{"", "hold", "no update lock is configured"}, {"", "release", "no update lock is configured"}, {"permit", "hold", "is in mode permit"}, {"hold", "permit", "is in mode hold"},
 		{"hold", "hold", ""}, {"permit", "permit", ""}, {"hold", "release", ""},

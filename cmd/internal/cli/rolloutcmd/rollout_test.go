@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 )
 
-func TestTheHistoryDoesNotTellWhatWasBefore(t *testing.T) {
+func TestPastRolloutOmitsThePreviousRelease(t *testing.T) {
 	r := &node.RolloutView{Component: "arm", Release: node.ReleaseName{Version: "2.0"}}
 	require.Equal(t, "arm 2.0", formatRelease(r))
 	r.Counts = &node.RolloutCounts{}
@@ -20,7 +20,7 @@ func TestStatusAndStageHaveDisplayNames(t *testing.T) {
 	require.Equal(t, "rolled back (stage: wave 2)", formatStatus(&node.RolloutView{Status: "reverted", Stage: "wave", Wave: 2}))
 }
 
-func TestWhyOfARolloutIsNeverEmpty(t *testing.T) {
+func TestRolloutReasonIsNeverEmpty(t *testing.T) {
 	require.Equal(t, "every stage passed", formatReason(&node.RolloutView{Status: "done"}))
 	require.Equal(t, "-", formatReason(&node.RolloutView{Status: "running"}))
 	require.Equal(t, "canary failed", formatReason(&node.RolloutView{Status: "reverted", Reason: "canary failed"}))

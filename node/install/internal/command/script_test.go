@@ -37,8 +37,8 @@ func TestScriptExitCodes(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 }
 
-// TestScriptGroupDies checks that a script's children are killed with it.
-func TestScriptGroupDies(t *testing.T) {
+// TestScriptChildrenAreKilledWithIt checks that a script's children are killed with it.
+func TestScriptChildrenAreKilledWithIt(t *testing.T) {
 	dir := t.TempDir()
 	path := writeExecutable(t, filepath.Join(dir, "s"), `sleep 60 & echo $! > `+dir+`/pid; wait`)
 	var pid int

@@ -18,7 +18,7 @@ import (
 
 // An ordinary release may contain an unrelated compose.yaml or manifest.json. It is still a
 // program.
-func TestAProgramWithAComposeFile(t *testing.T) {
+func TestUnrelatedComposeFileIsIgnored(t *testing.T) {
 	dir := t.TempDir()
 	write := func(name, text string) {
 		path := filepath.Join(dir, name)
@@ -34,7 +34,7 @@ func TestAProgramWithAComposeFile(t *testing.T) {
 	require.Equal(t, "compose.yaml", ComposeFile(dir))
 }
 
-func TestHowServicesAre(t *testing.T) {
+func TestComposeWatchEvaluatesServiceStates(t *testing.T) {
 	now := time.Now()
 	watch := func() *composeWatch {
 		return &composeWatch{services: []string{"cam", "nav"}, restarts: map[string]int{}, due: now.Add(time.Minute)}

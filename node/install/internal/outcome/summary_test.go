@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestLastWords(t *testing.T) {
+func TestSummarizeLog(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log")
 	old := "said by the one before\n"
 	for _, c := range []struct{ name, log, want string }{

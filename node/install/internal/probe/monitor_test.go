@@ -59,8 +59,9 @@ func TestProbes(t *testing.T) {
 	}
 }
 
-// TestProbesFold makes one of two probes fail briefly. That is neither success nor failure.
-func TestProbesFold(t *testing.T) {
+// TestBriefProbeFailureIsInconclusive makes one of two probes fail briefly. That is neither success
+// nor failure.
+func TestBriefProbeFailureIsInconclusive(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		begin := time.Now()
 		limps := scripted(func(d time.Duration) error {

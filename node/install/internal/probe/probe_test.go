@@ -81,7 +81,7 @@ func TestFileProbeAfter2038(t *testing.T) {
 }
 
 // A payload cannot make the node reveal a file that only the node may read.
-func TestALinkToAPrivateFileTellsNothing(t *testing.T) {
+func TestFileProbeDoesNotRevealPrivateFiles(t *testing.T) {
 	dir := t.TempDir()
 	key, link := filepath.Join(dir, "key"), filepath.Join(dir, "health")
 	require.NoError(t, os.WriteFile(key, []byte("secret 1"), 0o600))

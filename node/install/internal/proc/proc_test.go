@@ -11,7 +11,7 @@ import (
 )
 
 // A process that has reused a PID is never signalled.
-func TestASignalIsNotForStrangers(t *testing.T) {
+func TestReusedPIDIsNeverSignalled(t *testing.T) {
 	for _, ours := range []bool{false, true} {
 		cat := exec.CommandContext(t.Context(), "cat")
 		in, err := cat.StdinPipe()

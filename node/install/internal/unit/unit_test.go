@@ -9,8 +9,9 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
 
-// TestSystemctlSays checks that only the relevant part of systemctl's message is kept.
-func TestSystemctlSays(t *testing.T) {
+// TestSystemctlErrorKeepsTheRelevantPart checks that only the relevant part of systemctl's message is
+// kept.
+func TestSystemctlErrorKeepsTheRelevantPart(t *testing.T) {
 	for stderr, want := range map[string]string{
 		"Failed to restart nav.service: Unit nav.service is masked.\n":                                     "Unit nav.service is masked.",
 		"Warning: The unit file changed on disk.\nJob for nav.service failed.\nSee \"systemctl status\"\n": "Job for nav.service failed.",
@@ -21,7 +22,7 @@ func TestSystemctlSays(t *testing.T) {
 }
 
 // In the middle of "systemctl restart" a unit is down, but has not exited on its own.
-func TestUnitAmidARestart(t *testing.T) {
+func TestUnitRestartIsNotAnExit(t *testing.T) {
 	was := observation{watched: true, up: true, invocation: "1"}
 	now, change := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
 	require.Zero(t, change)

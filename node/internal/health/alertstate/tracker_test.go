@@ -38,7 +38,7 @@ func play(story string, after time.Duration) string {
 	return strings.TrimRight(told, " ")
 }
 
-func TestStories(t *testing.T) {
+func TestNoticesForSequencesOfConditions(t *testing.T) {
 	for _, c := range []struct {
 		name        string
 		after       time.Duration
@@ -82,7 +82,7 @@ func TestStories(t *testing.T) {
 	}
 }
 
-func TestAHundredRobotsAreFewMessages(t *testing.T) {
+func TestAlertsOfAHundredRobotsAreGrouped(t *testing.T) {
 	tr := New(Timing{GroupWait: 15 * time.Second, MinInterval: 5 * time.Minute}, nil)
 	var holding []Condition
 	var counts []int
@@ -99,7 +99,7 @@ func TestAHundredRobotsAreFewMessages(t *testing.T) {
 	require.Equal(t, []int{6, 60, 34}, counts)
 }
 
-func TestBound(t *testing.T) {
+func TestActiveAlertsAreBounded(t *testing.T) {
 	tr := New(Timing{}, nil)
 	var holding []Condition
 	for i := range Max + 3 {
@@ -116,7 +116,7 @@ func TestBound(t *testing.T) {
 
 // For any input, including restarts, firing and resolved notices alternate, and the last notice
 // matches the final state.
-func TestBeginningsAndEndsAlternate(t *testing.T) {
+func TestFiringAndResolvedNoticesAlternate(t *testing.T) {
 	for seed := range uint64(50) {
 		r, pace := rand.New(rand.NewPCG(seed, 0)), Timing{GroupWait: time.Minute, MinInterval: 5 * time.Minute, ResolveAfter: time.Minute, FlapWindow: time.Hour}
 		tr, known, state := New(pace, nil), map[Key]bool{}, [6]int{}

@@ -97,7 +97,7 @@ func TestMessagesWaitForAWebhookOverARestart(t *testing.T) {
 }
 
 // Power is lost at the moment when a message is sent.
-func TestAPowerCutRepeatsNothingUnderAnotherID(t *testing.T) {
+func TestMessageResentAfterAPowerCutKeepsItsID(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		h, file := newHook(s, http.StatusOK), filepath.Join(s.dir, "alerts")
 		var disk []byte
@@ -116,7 +116,7 @@ func TestAPowerCutRepeatsNothingUnderAnotherID(t *testing.T) {
 	})
 }
 
-func TestMessagesAreGivenUp(t *testing.T) {
+func TestUndeliverableMessagesAreDropped(t *testing.T) {
 	for code, after := range map[int]time.Duration{http.StatusBadRequest: minute, http.StatusNotFound: 25 * hour} {
 		inSwarm(t, 1, func(s *swarm) {
 			newHook(s, code)
@@ -138,7 +138,7 @@ func TestTheOutboxKeepsTheNewest(t *testing.T) {
 	require.Equal(t, []api.AlertWay{{Way: "webhook", Lost: 2, Waiting: maxQueued}}, o.channelStatus())
 }
 
-func TestARobotWatchesItself(t *testing.T) {
+func TestRobotAlertsOnlyAboutItself(t *testing.T) {
 	inSwarm(t, 2, func(s *swarm) {
 		h, robot := newHook(s, http.StatusOK), func(c *Config) { c.Swarm = false }
 		s.status.Self.ID, s.nodes[0].Self, s.nodes[1].Self = "r01", false, true

@@ -20,7 +20,7 @@ const (
 	hour   = time.Hour
 )
 
-func TestSilence(t *testing.T) {
+func TestUnreachableRobotAlert(t *testing.T) {
 	inSwarm(t, 4, func(s *swarm) {
 		s.set("unheard", 4) // discovered some time after the start
 		s.start(config.Alerts{})
@@ -55,7 +55,7 @@ func TestAHundredSilentRobotsAreOneMessage(t *testing.T) {
 	})
 }
 
-func TestBattery(t *testing.T) {
+func TestLowBatteryAlert(t *testing.T) {
 	inSwarm(t, 2, func(s *swarm) {
 		s.measure("op", "battery_percent", 3)
 		s.measure("r01", "battery_percent", 15)
@@ -85,7 +85,7 @@ func TestBattery(t *testing.T) {
 	})
 }
 
-func TestDisk(t *testing.T) {
+func TestDiskAlert(t *testing.T) {
 	inSwarm(t, 2, func(s *swarm) {
 		s.measure("r01", "disk_percent", 96)
 		s.change(func() {
@@ -107,7 +107,7 @@ func TestDisk(t *testing.T) {
 	})
 }
 
-func TestThreshold(t *testing.T) {
+func TestThresholdAlert(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		hot := func() {
 			s.metrics["r01"] = node.MetricsView{Breached: []node.MetricTrouble{{Name: "motor", Words: "motor is 91, above 80"}}}
@@ -128,7 +128,7 @@ func TestThreshold(t *testing.T) {
 	})
 }
 
-func TestHeld(t *testing.T) {
+func TestHeldRolloutAlert(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		stands := func(status string) {
 			s.change(func() {
@@ -147,7 +147,7 @@ func TestHeld(t *testing.T) {
 	})
 }
 
-func TestQuorum(t *testing.T) {
+func TestQuorumAlerts(t *testing.T) {
 	inSwarm(t, 4, func(s *swarm) {
 		on := func(alive int) {
 			q := node.Quorum{Need: 3, Alive: alive, OK: alive >= 3}
@@ -181,7 +181,7 @@ func TestQuorum(t *testing.T) {
 	})
 }
 
-func TestLies(t *testing.T) {
+func TestMisbehavingMemberAlert(t *testing.T) {
 	inSwarm(t, 3, func(s *swarm) {
 		s.events = []node.Event{
 			{Time: time.Now(), Kind: "chunk-rejected", Member: "r01", Text: "r01 sent wrong bytes"},
@@ -199,7 +199,7 @@ func TestLies(t *testing.T) {
 	})
 }
 
-func TestTrust(t *testing.T) {
+func TestTrustExpiryAlerts(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		s.start(config.Alerts{})
 		s.warn(node.Warning{Code: "trust_expires", Text: "13 days"})
@@ -213,7 +213,7 @@ func TestTrust(t *testing.T) {
 	})
 }
 
-func TestTuning(t *testing.T) {
+func TestConfiguredLimitsAndExclusionsApply(t *testing.T) {
 	inSwarm(t, 3, func(s *swarm) {
 		s.set("dead", 1, 2)
 		s.measure("r03", "battery_percent", 25)
@@ -269,7 +269,7 @@ func TestRulesAreThoseOfTheConfiguration(t *testing.T) {
 	}
 }
 
-func TestQuestionsAreFewAndFair(t *testing.T) {
+func TestPollingIsRateLimitedAndFair(t *testing.T) {
 	for _, c := range []struct {
 		profile           string
 		robots, questions int // questions is per hour
@@ -290,7 +290,7 @@ func TestQuestionsAreFewAndFair(t *testing.T) {
 	}
 }
 
-func TestADiskThatFailsKeepsNobodyUntold(t *testing.T) {
+func TestAlertsAreSentDespiteAFailingDisk(t *testing.T) {
 	inSwarm(t, 1, func(s *swarm) {
 		file := filepath.Join(s.dir, "alerts")
 		require.NoError(t, os.MkdirAll(filepath.Join(file, "in the way"), 0o700))
@@ -313,7 +313,7 @@ func TestADiskThatFailsKeepsNobodyUntold(t *testing.T) {
 }
 
 // A delayed notification does not present a cleared condition as current.
-func TestWhatHasPassedIsToldAsSuch(t *testing.T) {
+func TestDelayedAlertIsMarkedResolved(t *testing.T) {
 	inSwarm(t, 2, func(s *swarm) {
 		s.measure("r01", "battery_percent", 10)
 		s.measure("r02", "battery_percent", 90)

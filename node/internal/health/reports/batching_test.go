@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-func TestAVoterHoldsBackOnlyWhatNobodyWaitsFor(t *testing.T) {
+func TestVoterDelaysOnlyRoutineReports(t *testing.T) {
 	const soon, later = 1875 * time.Millisecond, 15 * time.Second
 	for name, c := range map[string]struct {
 		change func(*member.Health, *rollout.Plan)
@@ -56,7 +56,7 @@ func TestAVoterHoldsBackOnlyWhatNobodyWaitsFor(t *testing.T) {
 
 // During a rollout, silence counts as a failure, so a robot must soon leave a voter that withholds
 // its reports.
-func TestTurnAfter(t *testing.T) {
+func TestRecipientRotatesFasterDuringARollout(t *testing.T) {
 	require.Equal(t, cluster.RecipientRounds, roundsPerRecipient(nil))
 	require.Equal(t, cluster.RecipientRounds, roundsPerRecipient(&order.Order{}))
 	require.Equal(t, cluster.RolloutRecipientRounds, roundsPerRecipient(&order.Order{Rollout: &order.Rollout{Status: order.Running}}))

@@ -12,7 +12,7 @@ import (
 
 // The relay keeps the newest report of each robot, and splits the reports into messages of a valid
 // size.
-func TestTheNewestOfEachRobotIsPassedOn(t *testing.T) {
+func TestRelayForwardsTheNewestReportOfEachRobot(t *testing.T) {
 	p := NewRelay()
 	add := func(robot, sequence int) {
 		p.Add(&member.Health{Robot: member.Index(robot), Component: "app"}, fmt.Appendf(nil, "%d of %d", sequence, robot), sequence != 1)

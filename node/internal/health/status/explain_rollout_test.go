@@ -38,7 +38,7 @@ func TestSoakIsCountedFromReports(t *testing.T) {
 	require.Empty(t, n.soakProgress(v, &order.Rollout{Stage: order.Sim}, p))
 }
 
-func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
+func TestBatchTimeoutForAnOfflineRobot(t *testing.T) {
 	p, away := rollout.DefaultPlan(), &model.NodeView{Index: 2}
 	p.Component, p.Release.Digest = "app", manifest.Sum([]byte("1.1"))
 	require.Equal(t, "; the batch waits up to 2h, then continues without this robot", describeBatchTimeout(&p, away))
@@ -49,7 +49,7 @@ func TestHowLongABatchWaitsForOneThatIsAway(t *testing.T) {
 	require.NotEmpty(t, describeBatchTimeout(nil, away))
 }
 
-func TestWhatStaysIsSaidOnce(t *testing.T) {
+func TestStayReasonIsNotRepeated(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1))
 	active, rolling := v.Order.Components[0].Active.Digest, v.Order.Rollout.Release.Digest
 	require.Equal(t, ", the active release", stayReason(v.Order, "app", active, "runs what is active"))

@@ -115,7 +115,7 @@ func TestExplainNamesEveryComponent(t *testing.T) {
 	require.Equal(t, []string{waiting + "; waiting until " + until}, x.Details)
 }
 
-func TestNextIsSaidForEveryStatus(t *testing.T) {
+func TestEveryRolloutStatusHasAHint(t *testing.T) {
 	for s := order.Running; s <= order.Superseded; s++ {
 		require.NotEmpty(t, rolloutHint(&order.Rollout{ID: 4, Status: s, Stage: order.Wave}), s.String())
 	}
@@ -126,14 +126,14 @@ func TestNextIsSaidForEveryStatus(t *testing.T) {
 	require.Empty(t, furtherRollbackHint(o))
 }
 
-func TestWhoMissedARolloutForSomeIsToldApart(t *testing.T) {
+func TestCatchUpHintAfterAPartialRollout(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Finished, order.Done, "", 1, 2))
 	missing := member.Set(nil).With(2)
 	require.Equal(t, "pending robots update automatically as soon as they can", catchUpHint(v, v.Order.Rollout, missing, nil))
 	require.Contains(t, catchUpHint(v, v.Order.Rollout, missing, member.Set(nil).With(1).With(2)), "to update them: starling rollout start app/1.1.0 --only r02")
 }
 
-func TestCountsSayWhoWasHeard(t *testing.T) {
+func TestRolloutCountsFollowTheReports(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1, 2))
 	n := snapshotOf(v)
 	say := func(i member.Index, phase member.Phase, result member.Result, running bool) {

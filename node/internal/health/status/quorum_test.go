@@ -16,7 +16,7 @@ import (
 
 // In its first seconds, a node has not contacted the other members yet. It must not report that
 // they are offline or that it was revoked.
-func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
+func TestStartingNodeReportsNoMemberOffline(t *testing.T) {
 	voters := []order.Voter{{Member: 1}, {Member: 2}, {Member: 3}, {Member: 4}}
 	v := &verified.View{Self: 5, Electorate: &order.Electorate{Version: 1, Voters: voters}}
 	heard := func(states ...gossip.State) map[member.Index]gossip.Member {
@@ -51,7 +51,7 @@ func TestANodeThatHasJustStartedBlamesNobody(t *testing.T) {
 }
 
 // A robot without a network connection does not suggest that it was revoked.
-func TestACutCableComesBeforeAQuorum(t *testing.T) {
+func TestMissingNetworkPrecedesTheQuorumHint(t *testing.T) {
 	alone := &model.Status{Members: model.MemberCounts{Alive: 1}}
 	require.Contains(t, noQuorumHint(alone, []model.Warning{{Code: "no_network"}}), "connect this machine to the network first")
 	require.Contains(t, noQuorumHint(alone, nil), "--rejoin")
@@ -59,7 +59,7 @@ func TestACutCableComesBeforeAQuorum(t *testing.T) {
 	require.Contains(t, noQuorumHint(alone, nil), "this laptop was revoked", "a laptop that is found again after starling restore")
 }
 
-func TestADroughtBeginsWithEachLossOfTheLead(t *testing.T) {
+func TestLeaderlessTimerRestartsAtEachLoss(t *testing.T) {
 	var d LeaderlessTimer
 	led, leaderless, few := &model.Quorum{OK: true, Leader: "r01"}, &model.Quorum{OK: true}, &model.Quorum{}
 	at := time.Unix(1_800_000_000, 0)

@@ -22,7 +22,7 @@ import (
 
 // A rollout is complete when every robot with a matching variant runs the release. Pending robots
 // are named, as are robots that still run a rolled-back release.
-func TestDoneMeansOnAllRobots(t *testing.T) {
+func TestCompletedRolloutNamesPendingRobots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		docs := verified.NewDocuments(t.TempDir())
 		rel := &manifest.Release{
@@ -107,7 +107,7 @@ func TestRunningRolloutShowsRobotsAndProgress(t *testing.T) {
 	require.Equal(t, "Rollout 4 (app 1.1.0): canary, soaking", f.rolloutText(f.View))
 }
 
-func TestAPastRolloutIsWhatItsLastEventSays(t *testing.T) {
+func TestPastRolloutFollowsItsLastEvent(t *testing.T) {
 	all := history.Changes(clustertest.View(1, nil), clustertest.View(2, clustertest.InStage(order.Reverted, order.Canary, "")))
 	r := pastRollout(all[len(all)-1])
 	require.Equal(t, uint64(4), r.ID)

@@ -49,7 +49,7 @@ func TestSettingsAreNotAProgram(t *testing.T) {
 	require.Contains(t, f.explain(t, "r01").Text, "a program that must restart is stopped or is being updated")
 }
 
-func TestARobotCannotWordTheCommandThatEndsAStop(t *testing.T) {
+func TestRobotCannotInjectTheStartHint(t *testing.T) {
 	for reason, want := range map[string]string{
 		"stopped remotely by al: starling program start r01":          "run: starling program start r01",
 		"stopped remotely by al: starling program start r02":          "run: starling program start r01 --component app",

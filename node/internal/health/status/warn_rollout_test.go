@@ -40,7 +40,7 @@ func reportsOf(runs, about string, phase, result, reason string) []model.ReportV
 	return []model.ReportView{{Component: "app", Running: model.ReleaseByRef("app", clustertest.Ref(runs, 1)), Release: model.ReleaseByRef("app", clustertest.Ref(about, 1)), Phase: phase, Result: result, Reason: reason}}
 }
 
-func TestWhoIsNotWellIsAWarning(t *testing.T) {
+func TestUnhealthyRobotIsAWarning(t *testing.T) {
 	ill := reportsOf("1.1.0", "1.1.0", "committed", "failed", "probe nav: no fix, since Jan 1 00:02 UTC")
 	all := []model.NodeView{
 		{ID: "r00", State: "dead", Reports: ill},
@@ -77,7 +77,7 @@ func TestWhoIsNotWellIsAWarning(t *testing.T) {
 
 // A robot that has rolled back from the active release causes a warning, even if no rollout is in
 // progress and the robot now runs a blocked release.
-func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
+func TestFailureOfTheActiveReleaseIsAWarning(t *testing.T) {
 	o := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("1.0.0", 1) }).Order
 	back := reportsOf("1.1.0", "1.0.0", "reverted", "failed", "probe nav: no fix")
 	all := []model.NodeView{
@@ -97,7 +97,7 @@ func TestWhoFailedWithWhatIsActiveIsAWarning(t *testing.T) {
 const repairR01 = "find the cause (starling logs r01) and repair the robot; if the release is at fault, "
 
 // Each failing component gets its own warning, because the causes are independent.
-func TestEachComponentIsWarnedOf(t *testing.T) {
+func TestEachComponentGetsItsOwnWarning(t *testing.T) {
 	both := func(reason string) []model.ReportView {
 		app := reportsOf("1.1.0", "1.1.0", "committed", "failed", reason)
 		maps := reportsOf("1.1.0", "1.1.0", "committed", "failed", "no map")
@@ -113,7 +113,7 @@ func TestEachComponentIsWarnedOf(t *testing.T) {
 }
 
 // The warning about a stalled rollout gives the cause, the duration and the next step.
-func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
+func TestStalledRolloutIsAWarning(t *testing.T) {
 	const (
 		stands = "rollout_stands: Rollout 4 (app 1.1.0): wave"
 		batch  = stands + ", updating r01, r02 (0 of 2 updated); no progress for "
@@ -175,7 +175,7 @@ func TestARolloutThatStandsStillIsAWarning(t *testing.T) {
 }
 
 // After a power cut the soak time restarts, so the time without progress is not a stall.
-func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
+func TestRestartedSoakTimeIsNoWarning(t *testing.T) {
 	v := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1, 2))
 	v.Order.Rollout.Open = nil
 	v.Learnt = time.Now().Add(-5 * time.Hour)
@@ -200,7 +200,7 @@ func TestASoakThatBeginsAnewIsNoWarning(t *testing.T) {
 }
 
 // Signing an order again, or receiving it late, does not count as progress.
-func TestWhenARolloutLastMoved(t *testing.T) {
+func TestLastProgressIgnoresResignedOrders(t *testing.T) {
 	n := snapshotOf(nil)
 	o := clustertest.View(2, clustertest.InStage(order.Running, order.Wave, "", 1)).Order
 	signed := time.Now().Add(time.Hour).Truncate(time.Second)

@@ -19,7 +19,7 @@ import (
 )
 
 // A disk that was read-only only briefly does not cause a warning for a whole hour.
-func TestAVoterThatVotesAgainIsNoWarning(t *testing.T) {
+func TestRecoveredVoterIsNoWarning(t *testing.T) {
 	n := snapshotOf(nil)
 	warns := func() (got warned) {
 		n.warnEvents(got.warn)
@@ -53,7 +53,7 @@ func TestAUsedReserveIsAWarning(t *testing.T) {
 }
 
 // The operator's node names robots that lack the disk space for a release, and gives the next step.
-func TestARobotWithoutRoomIsAWarning(t *testing.T) {
+func TestRobotWithoutDiskSpaceIsAWarning(t *testing.T) {
 	full := human.Clip((&store.SpaceError{Need: 300 << 20, Free: 24 << 20, Reserve: 64 << 20}).Error(), member.MaxReason)
 	n := snapshotOf(nil)
 	n.OperatorNode = true
@@ -74,7 +74,7 @@ func TestARobotWithoutRoomIsAWarning(t *testing.T) {
 	require.Empty(t, warns())
 }
 
-func TestANewComputerIsNotAccusedForTheOld(t *testing.T) {
+func TestReplacementDoesNotInheritAccusations(t *testing.T) {
 	old, fresh := member.Member{ID: "r07", Key: envelope.Key{1}}, member.Member{Index: 1, ID: "r07", Key: envelope.Key{2}}
 	before := &member.Roster{Members: []member.Member{old}}
 	after := &member.Roster{Members: []member.Member{{ID: "r07.old", Key: old.Key, Revoked: true}, fresh}}

@@ -9,7 +9,7 @@ import (
 )
 
 // An image is not removed while it is read, and readers wait for a removal in progress.
-func TestLent(t *testing.T) {
+func TestImageInUseIsNotRemoved(t *testing.T) {
 	var l References
 	d, removed := manifest.Sum([]byte("image")), 0
 	remove := func() error { removed++; return nil }

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWorksAreListedWhileTheyLast(t *testing.T) {
+func TestOperationsAreListedWhileTheyRun(t *testing.T) {
 	n := &Images{}
 	progress, end := n.operations.begin("import", "/a.star")
 	_, endPack := n.operations.begin("pack", "1.0 to 1.1")

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 )
 
-func TestTheReserveIsFilledWhereThereIsRoom(t *testing.T) {
+func TestReserveIsFilledOnlyWithEnoughDiskSpace(t *testing.T) {
 	dir, _ := durabletest.Disk(t, "6m")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "filler"), make([]byte, 3<<20), 0o600))
 	rv := &Reserve{Cluster: &cluster.State{Dir: statedir.Dir(dir)}, Log: clustertest.Log}

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 )
 
-func TestWhatConditionsLack(t *testing.T) {
+func TestUnmetConditionsAreListed(t *testing.T) {
 	now := time.Unix(1000, 0)
 	later := now.Add(time.Minute)
 	for name, tt := range map[string]struct {

@@ -10,7 +10,7 @@ import (
 )
 
 // Images use only the allowed interfaces, which are identified by the local address.
-func TestWays(t *testing.T) {
+func TestInterfaceFilterMatchesLocalAddresses(t *testing.T) {
 	w := &interfaceFilter{[]string{"wlan0", "mesh0"}, func(name string) ([]netip.Addr, error) {
 		if name == "wlan0" {
 			return []netip.Addr{netip.MustParseAddr("10.0.0.3"), netip.MustParseAddr("fe80::1")}, nil

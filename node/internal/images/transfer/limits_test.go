@@ -16,7 +16,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-func TestAPlanOnlyNarrows(t *testing.T) {
+func TestPlanOnlyLowersRateLimits(t *testing.T) {
 	own := artifacts.Limits{Up: 100, Down: 200}
 	require.Equal(t, own, lowerLimits(own, rollout.Transfer{}))
 	require.Equal(t, artifacts.Limits{Up: 50, Down: 200, Peer: 7}, lowerLimits(own, rollout.Transfer{UpBytesPerSec: 50, DownBytesPerSec: 300, PeerBytesPerSec: 7}))
@@ -24,7 +24,7 @@ func TestAPlanOnlyNarrows(t *testing.T) {
 
 // The release of a rollout needs the plan, and both the plan's and the configured conditions. Any
 // other release needs only the configured conditions.
-func TestWhatAPlanLacks(t *testing.T) {
+func TestPlanConditionsApplyOnlyToItsRelease(t *testing.T) {
 	c := clustertest.State(t, &verified.View{})
 	n := New(Config{Cluster: c, Plans: &plans.Tracker{Cluster: c}, Programs: &programs.Set{}, OnlyWhen: []model.Condition{model.Still}})
 	planned, other, plan := manifest.Sum([]byte("1.1.0")), manifest.Sum([]byte("1.0.0")), manifest.Sum([]byte("plan"))

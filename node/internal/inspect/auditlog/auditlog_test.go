@@ -109,7 +109,7 @@ func (b *bench) bytes() (sum int64) {
 	return sum
 }
 
-func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
+func TestOnlyChangesAreRecordedAcrossRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		observe := (&rollout.Decision{Format: 1, Kind: rollout.KindObserve}).Encode()
@@ -132,7 +132,7 @@ func TestOnlyNewsIsRecordedAcrossStarts(t *testing.T) {
 	})
 }
 
-func TestARobotIsSilentAcrossARestart(t *testing.T) {
+func TestRobotRestartIsRecordedAsSilence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		for b.boots = range 2 {
@@ -158,7 +158,7 @@ func TestARobotThatReportsRarelyIsSilentLater(t *testing.T) {
 	})
 }
 
-func TestARobotWithoutASeatWritesNothing(t *testing.T) {
+func TestNonVotingRobotWritesNoLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Robot, 1)
 		b.says(0, "1.0", member.Committed)
@@ -168,7 +168,7 @@ func TestARobotWithoutASeatWritesNothing(t *testing.T) {
 	})
 }
 
-func TestATornEndIsKeptAndTheAuditGoesOn(t *testing.T) {
+func TestTornSegmentIsKeptAndContinued(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		b.says(1, "1.0", member.Committed)
@@ -190,7 +190,7 @@ func TestATornEndIsKeptAndTheAuditGoesOn(t *testing.T) {
 	})
 }
 
-func TestWhatTheDiskRefusedIsSaidToBeMissing(t *testing.T) {
+func TestFailedWritesAreRecordedAsAGap(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		time.Sleep(time.Minute)
@@ -206,7 +206,7 @@ func TestWhatTheDiskRefusedIsSaidToBeMissing(t *testing.T) {
 	})
 }
 
-func TestTheOldestSegmentsGo(t *testing.T) {
+func TestOldestSegmentsAreDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const most = 64 << 10
 		b := newBench(t, member.Base, 2)
@@ -225,7 +225,7 @@ func TestTheOldestSegmentsGo(t *testing.T) {
 	})
 }
 
-func TestOneRobotCannotWashTheAuditOut(t *testing.T) {
+func TestOneRobotCannotFloodTheLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 2)
 		for i := range 3600 {
@@ -239,8 +239,8 @@ func TestOneRobotCannotWashTheAuditOut(t *testing.T) {
 	})
 }
 
-// TestSizes checks the sizes that the manual states.
-func TestSizes(t *testing.T) {
+// TestSizesMatchTheManual checks the sizes that the manual states.
+func TestSizesMatchTheManual(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1000)
 		time.Sleep(time.Minute)
@@ -258,7 +258,7 @@ func TestSizes(t *testing.T) {
 	})
 }
 
-func TestDecisionsAreRecordedAfterAThiefsLastStart(t *testing.T) {
+func TestDecisionsAreRecordedAfterAForgedGeneration(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBench(t, member.Base, 1)
 		observe := (&rollout.Decision{Format: 1, Kind: rollout.KindObserve}).Encode()

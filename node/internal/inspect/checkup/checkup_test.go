@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-func TestObstacle(t *testing.T) {
+func TestObstacleNamesTheCause(t *testing.T) {
 	for _, c := range []struct {
 		name              string
 		relayed, starting bool

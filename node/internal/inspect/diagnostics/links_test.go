@@ -59,7 +59,7 @@ func TestLinksToStrangersAreLeftOut(t *testing.T) {
 	require.Equal(t, []OwnLink{{Member: "op", Up: 3}}, o.Links)
 }
 
-func TestCoursesOfOthersAreNotBelieved(t *testing.T) {
+func TestReceivedCoursesAreValidated(t *testing.T) {
 	parse := func(id uint64, c *rollout.Course) (*rollout.Course, error) {
 		return c, (&courseMessage{courseFormat, id, c}).check(3)
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // A damaged history file is still loaded, and numbering continues after the last valid event.
-func TestADamagedHistoryGoesOn(t *testing.T) {
+func TestDamagedHistoryContinuesItsNumbering(t *testing.T) {
 	line := func(n uint64, text string) string {
 		data, err := json.Marshal(model.Event{Number: n, Kind: "order", Text: text})
 		require.NoError(t, err)
@@ -99,7 +99,7 @@ func TestTheHistoryIsBounded(t *testing.T) {
 }
 
 // Event texts are sanitised, so that no escape sequence reaches a terminal.
-func TestEventsAreText(t *testing.T) {
+func TestEventTextsAreSanitized(t *testing.T) {
 	e, err := openEvents(filepath.Join(t.TempDir(), "history"))
 	require.NoError(t, err)
 	require.NoError(t, e.Add(model.Event{Text: "a\x1b[2Jb\nc\td\u009b31m\xff", Reason: "\x07é"}))
@@ -114,7 +114,7 @@ func openEvents(path string) (*Log, error) {
 }
 
 // Watchers are notified of every new view.
-func TestChangedTellsOfEachView(t *testing.T) {
+func TestWatchersAreNotifiedOfEachView(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, k := New(nil), &verified.Keeper{}
 		k.SetView(verified.View{})

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-func TestHistoryTellsWhatTheSwarmDecides(t *testing.T) {
+func TestViewChangesBecomeEvents(t *testing.T) {
 	none := &verified.View{Swarm: "orchard-3", ID: "op", Roster: clustertest.Roster()}
 	quiet := clustertest.View(1, nil)
 	running := clustertest.View(2, clustertest.InStage(order.Running, order.Canary, "", 1))

@@ -37,7 +37,7 @@ func FuzzClean(f *testing.F) {
 	})
 }
 
-func TestAnotherMachinesAnswerIsTidied(t *testing.T) {
+func TestReceivedResponseIsSanitized(t *testing.T) {
 	a := &Answer{Refusal: "\a", Logs: []Log{{Name: "app", Where: "\a", Unread: "\a", Lines: []Line{{Text: "\a\n"}}}}}
 	require.NoError(t, a.Tidy())
 	require.Equal(t, &Answer{Refusal: `\x07`, Logs: []Log{{Name: "app", Where: `\x07`, Unread: `\x07`, Lines: []Line{{Text: `\x07\n`}}}}}, a)

@@ -118,7 +118,7 @@ func TestFollowingLosesNothingInARotation(t *testing.T) {
 
 // For any timing of writes and reads, lines arrive in order, and every skipped line is marked by a
 // gap.
-func TestFollowingSaysWhatItSkips(t *testing.T) {
+func TestFollowingMarksSkippedLines(t *testing.T) {
 	r, p := rand.New(rand.NewPCG(1, 2)), newPrinter(t)
 	f, next, told, gaps := follow(t, file(p.path), 0), 0, false, 0
 	f.page()
@@ -145,7 +145,7 @@ func TestFollowingSaysWhatItSkips(t *testing.T) {
 	require.Less(t, gaps, p.turns, "most rotations lose nothing")
 }
 
-func TestAProgramThatRepeatsItselfOrEmptiesItsLog(t *testing.T) {
+func TestFollowingRepeatedLinesAndATruncatedLog(t *testing.T) {
 	p := newPrinter(t)
 	p.print(strings.Repeat("again\n", 500))
 	f := follow(t, file(p.path), 0)
@@ -158,7 +158,7 @@ func TestAProgramThatRepeatsItselfOrEmptiesItsLog(t *testing.T) {
 	require.Equal(t, []string{"-- " + skipped, "anew"}, f.news())
 }
 
-func TestLinesWithoutAnEnd(t *testing.T) {
+func TestUnterminatedAndOverlongLines(t *testing.T) {
 	p := newPrinter(t)
 	touch := func(ago time.Duration) { require.NoError(t, os.Chtimes(p.path, time.Time{}, time.Now().Add(-ago))) }
 	p.print("first\nlast words")
@@ -183,7 +183,7 @@ func TestLinesWithoutAnEnd(t *testing.T) {
 	require.Contains(t, follow(t, file(p.path), 5).news()[0], "earlier lines are omitted")
 }
 
-func TestWhatCannotBeReadIsSaid(t *testing.T) {
+func TestUnreadableLogIsReported(t *testing.T) {
 	p := newPrinter(t)
 	require.NoError(t, syscall.Mkfifo(p.path, 0o600))
 	l := follow(t, file(p.path), 5).page()

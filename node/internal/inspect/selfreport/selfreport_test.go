@@ -21,7 +21,7 @@ func held(pieces, from, to int) Held {
 	return h
 }
 
-func TestParts(t *testing.T) {
+func TestPartsEncodeDownloadProgress(t *testing.T) {
 	rest := func(s string) string { return s + strings.Repeat("0", MaxParts-len(s)) }
 	for _, c := range []struct {
 		name, want  string
@@ -54,7 +54,7 @@ func excessive(long string) *View {
 	return v
 }
 
-func TestWhatMattersMostStaysAndFits(t *testing.T) {
+func TestBoundKeepsTheMostRelevantEntries(t *testing.T) {
 	v := excessive(strings.Repeat("x", 500))
 	v.Bound()
 	v, err := Parse(v.Encode())
@@ -64,7 +64,7 @@ func TestWhatMattersMostStaysAndFits(t *testing.T) {
 	require.Equal(t, "last", v.Programs[0].Probes[0].Name)
 }
 
-func TestNonsenseIsRefused(t *testing.T) {
+func TestInvalidViewsAreRefused(t *testing.T) {
 	for name, p := range map[string]Program{
 		"phase":        {Phase: 200},
 		"result":       {Probes: []Probe{{Result: 3}}},

@@ -48,7 +48,7 @@ func fetch(t *testing.T, dir string, fill Fill) map[string]*bytes.Buffer {
 	return files
 }
 
-func TestMoreThanMemoryHolds(t *testing.T) {
+func TestLargeResponseSpillsToDisk(t *testing.T) {
 	data := make([]byte, memoryBytes+1<<20)
 	_, err := rand.NewChaCha8([32]byte{}).Read(data)
 	require.NoError(t, err)
@@ -66,7 +66,7 @@ func TestMoreThanMemoryHolds(t *testing.T) {
 	require.Contains(t, files[evidence.GapsFile].String(), "log: incomplete: check the free disk space")
 }
 
-func TestASpoolIsHeldWhileSomebodyAsks(t *testing.T) {
+func TestSpoolExpiresWithoutRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Store
 		defer s.Close()

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestWhatAGroupHeldIsFreeWhenItHasEnded(t *testing.T) {
+func TestEndWaitsUntilTheGroupReleasesItsLocks(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "lock")
 	for range 30 {
 		lock, err := os.Create(path)
@@ -25,7 +25,7 @@ func TestWhatAGroupHeldIsFreeWhenItHasEnded(t *testing.T) {
 	}
 }
 
-func TestAnEntryInTheTableIsNoMember(t *testing.T) {
+func TestZombieDoesNotKeepAGroupAlive(t *testing.T) {
 	if _, err := os.Stat("/proc/self/stat"); err != nil {
 		t.Skip("only /proc tells")
 	}

@@ -19,7 +19,7 @@ func member3(t *testing.T) (Dir, Membership) {
 }
 
 // A damaged identity file is restored from its backup.
-func TestAMachineKnowsWhoItIs(t *testing.T) {
+func TestDamagedIdentityIsRestoredFromItsBackup(t *testing.T) {
 	for _, name := range []string{"key", "membership", "key.copy", "membership.copy"} {
 		for damage, do := range map[string]func(string) error{
 			"rotten": func(path string) error { return os.WriteFile(path, []byte("rotten"), 0o600) },
@@ -47,7 +47,7 @@ func TestAMachineKnowsWhoItIs(t *testing.T) {
 	}
 }
 
-func TestWhatHasNoCopyIsLost(t *testing.T) {
+func TestIdentityWithoutAValidCopyIsLost(t *testing.T) {
 	d, _ := member3(t)
 	for _, name := range []string{"key", "key.copy"} {
 		require.NoError(t, os.WriteFile(d.Path(name), []byte("rotten"), 0o600))
@@ -74,7 +74,7 @@ func TestWhatHasNoCopyIsLost(t *testing.T) {
 }
 
 // A temporarily wrong clock cannot exhaust the remaining boot numbers.
-func TestStartsAreCountedWhateverTheClockSays(t *testing.T) {
+func TestBootNumberIncreasesDespiteAWrongClock(t *testing.T) {
 	d := Dir(t.TempDir())
 	now := time.Date(2026, 12, 21, 0, 0, 0, 0, time.UTC)
 	last := uint64(0)

@@ -38,7 +38,7 @@ func TestLeavingSurvivesAPowerCut(t *testing.T) {
 
 // A machine that leaves repeatedly keeps only its most recent identities, even if its clock has
 // gone backwards.
-func TestTheOldestFormerSelvesAreRemoved(t *testing.T) {
+func TestOldestFormerIdentitiesAreRemoved(t *testing.T) {
 	d := Dir(t.TempDir())
 	require.NoError(t, os.WriteFile(d.Path("formerly"), nil, 0o600))
 	for i := range 3 * maxFormer {

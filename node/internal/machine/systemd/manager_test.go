@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Code that needs a real systemd is tested through its users; see TestSystemdCalls in node/install.
+// Code that needs a real systemd is tested through its users; see TestSystemdLauncherRunsAndSweepsCommands in node/install.
 
 func TestVersionsOfDistributions(t *testing.T) {
 	for text, want := range map[string]int{"252.39-1~deb12u1": 252, "v243.4-1.fc31": 243, "systemd 215": 215, "237": 237} {

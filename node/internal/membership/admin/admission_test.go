@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-func TestAJoinIsAnsweredWhenTheSwarmKnows(t *testing.T) {
+func TestJoinResponseWaitsForTheDecidedRoster(t *testing.T) {
 	robot, other := envelope.KeyOf(clustertest.Key(1)), envelope.KeyOf(clustertest.Key(2))
 	ref := func(epoch uint64, name string) order.RosterRef {
 		return order.RosterRef{Epoch: epoch, Digest: manifest.Sum([]byte(name))}

@@ -128,7 +128,7 @@ func TestFoundingRestartsTheWaitAfterAnAbsence(t *testing.T) {
 
 // A generation starts with online robots, because an offline voter would not contribute to the
 // quorum.
-func TestFoundersAreRobotsThatAreOn(t *testing.T) {
+func TestFoundingVotersAreOnlineRobots(t *testing.T) {
 	r := &member.Roster{Members: []member.Member{
 		{Index: 0, ID: "op", Role: member.Operator}, {Index: 1, ID: "off"}, {Index: 2, ID: "r02"}, {Index: 3, ID: "gone", Revoked: true},
 		{Index: 4, ID: "novote", NoVote: true}, {Index: 5, ID: "r05"}, {Index: 6, ID: "base", Role: member.Base}, {Index: 7, ID: "left"}, {Index: 8, ID: "r08"}, {Index: 9, ID: "r09"},
@@ -184,7 +184,7 @@ func TestARelayedRobotIsNoFounder(t *testing.T) {
 }
 
 // Two operators' nodes that are not connected yet must not both write a genesis.
-func TestOnlyTheFounderStartsUnasked(t *testing.T) {
+func TestOnlyTheFounderBootstrapsAutomatically(t *testing.T) {
 	require.True(t, BootstrapsAutomatically(&verified.View{Self: cluster.Founder}))
 	require.False(t, BootstrapsAutomatically(&verified.View{Self: 3}), "another operator's node")
 	require.False(t, BootstrapsAutomatically(&verified.View{Self: cluster.Founder, Order: &order.Order{}}), "there is one")

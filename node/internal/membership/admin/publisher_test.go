@@ -16,7 +16,7 @@ import (
 
 // In a large swarm, a roster that only adds robots waits for more joins. A roster with a revocation
 // does not wait, and neither do the rosters that follow it.
-func TestARosterOfJoinsWaitsInACrowd(t *testing.T) {
+func TestJoinsAreBatchedInALargeSwarm(t *testing.T) {
 	o := &publisher{Cluster: &cluster.State{LargeFrom: cluster.LargeSwarm}}
 	ref := func(epoch uint64) order.RosterRef {
 		return order.RosterRef{Epoch: epoch, Digest: manifest.Sum([]byte{byte(epoch)})}

@@ -14,7 +14,7 @@ import (
 
 // Each computer gets a new slot and all names stay unique, for any name length and whether or not
 // the old slot is free.
-func TestAReplacedComputerGivesUpItsName(t *testing.T) {
+func TestReplacedComputerReleasesItsName(t *testing.T) {
 	for _, id := range []member.ID{"r07", member.ID(strings.Repeat("r", 32))} {
 		r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{{ID: id, Key: envelope.Key{1}}}}
 		for i := range 12 {

@@ -197,7 +197,7 @@ func (d *longRun) measure() sizes {
 }
 
 // RenewalReason warns before a generation's limits are reached.
-func TestRenewSoon(t *testing.T) {
+func TestRenewalReasonWarnsBeforeTheLimits(t *testing.T) {
 	const day = 24 * time.Hour
 	v := &verified.View{Order: &order.Order{Generation: 3}, Genesis: &order.Genesis{}, Roster: &member.Roster{Members: make([]member.Member, 20)}, Learnt: time.Now()}
 	changes := func(n int, every time.Duration) {

@@ -75,7 +75,7 @@ func TestSettingsHaveNoProgramMetrics(t *testing.T) {
 	}, regexp.MustCompile(`.*fleet-config.*`).FindAllString(string(v.page()), -1))
 }
 
-func TestRulesAndManualNameWhatThereIs(t *testing.T) {
+func TestRulesAndManualMatchTheMetrics(t *testing.T) {
 	page := string(full().page())
 	rules, err := os.ReadFile("../../../../cmd/starling/prometheus-rules.yml")
 	require.NoError(t, err)
@@ -89,7 +89,7 @@ func TestRulesAndManualNameWhatThereIs(t *testing.T) {
 	}
 }
 
-func TestPromtoolFindsNothing(t *testing.T) {
+func TestPagePassesPromtool(t *testing.T) {
 	if _, err := exec.LookPath("promtool"); err != nil {
 		t.Skip("needs promtool: apt install prometheus")
 	}

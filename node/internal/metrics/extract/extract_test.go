@@ -68,7 +68,7 @@ func TestPrometheusText(t *testing.T) {
 	}
 }
 
-func TestACounterThatBeginsAnewHasNoRateOnce(t *testing.T) {
+func TestCounterResetSkipsOneRate(t *testing.T) {
 	p, err := New("nav", map[string]string{"m": "sum(replans_total)"})
 	require.NoError(t, err)
 	for i, step := range []struct {
@@ -81,7 +81,7 @@ func TestACounterThatBeginsAnewHasNoRateOnce(t *testing.T) {
 	}
 }
 
-func TestWithoutPicks(t *testing.T) {
+func TestAllNumbersAreReadWithoutPicks(t *testing.T) {
 	for text, want := range map[string]values{
 		"61.5\n":                 {"motor_left": 61.5},
 		"a 1\r\nb{c=\"d\"} 2":    {"a": 1, "b": 2},
@@ -98,7 +98,7 @@ func TestWithoutPicks(t *testing.T) {
 	}
 }
 
-func TestWhatIsGoodIsKeptBesideWhatIsNot(t *testing.T) {
+func TestFailedPickKeepsTheOtherValues(t *testing.T) {
 	p, err := New("nav", map[string]string{"hottest": "max(motors.*.celsius)", "volts": "volts", "gone": "pose.x", "which": "motors.*.celsius"})
 	require.NoError(t, err)
 	got, err := p.Read(noon, []byte(`{"motors": {"left": {"celsius": 60}, "right": {"celsius": 70}}, "volts": "24.1"}`))
@@ -153,7 +153,7 @@ func TestAggregatesAndRatesOfNonFiniteValues(t *testing.T) {
 	require.Equal(t, []string{"avg", "max", "min", "rate", "sum"}, p.Null())
 }
 
-func TestWhatCannotBeRead(t *testing.T) {
+func TestUnparsableOutputIsAnError(t *testing.T) {
 	for text, want := range map[string]string{
 		" \n":                               "the output is empty",
 		`{"a": 1`:                           "not a single JSON document",
@@ -175,7 +175,7 @@ func TestWhatCannotBeRead(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBePicked(t *testing.T) {
+func TestInvalidPicksAreRejected(t *testing.T) {
 	for what, want := range map[string]string{
 		"": "missing metric name", "rate(a[5m])": "a [range] is not supported", "sum(a": "missing closing parenthesis", "rate(sum(a))": "sum() is not allowed",
 		"a{b=c}": "labels must have the form", `a{b=~"c"}`: "labels must have the form", "a / 0": "the divisor must be", "a + b": `unexpected "+ b"`, "a{": "labels must",

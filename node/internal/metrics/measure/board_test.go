@@ -106,7 +106,7 @@ func thresholds(all ...manifest.Threshold) install.Measures { return install.Mea
 
 var hot = manifest.Threshold{Metric: "motor", Above: new(80.0), For: 3 * time.Second}
 
-func TestAThresholdIsToldOnceAndWhenItIsOver(t *testing.T) {
+func TestThresholdBreachAndRecoveryAreReportedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, Config{Machine: thresholds(hot)})
 		m.feed("motor", 90, 90, 90, 80, 90)
@@ -122,7 +122,7 @@ func TestAThresholdIsToldOnceAndWhenItIsOver(t *testing.T) {
 	})
 }
 
-func TestAThresholdWithoutValuesIsTold(t *testing.T) {
+func TestThresholdWithoutValuesIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, Config{Machine: thresholds(hot)})
 		require.Empty(t, m.report(Now).Faults)
@@ -173,7 +173,7 @@ func TestAGuardedMetricThatLosesItsValueIsReported(t *testing.T) {
 	})
 }
 
-func TestATrialGoesByItsOwnValues(t *testing.T) {
+func TestTrialIgnoresValuesOfThePreviousRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fails := hot
 		fails.Fails = true
@@ -197,7 +197,7 @@ func TestATrialGoesByItsOwnValues(t *testing.T) {
 	})
 }
 
-func TestThresholdsGoWithTheirRelease(t *testing.T) {
+func TestThresholdsEndWithTheirRelease(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, Config{})
 		low := func() release { return release{m: thresholds(manifest.Threshold{Metric: "fix", Below: new(3.0)})} }
@@ -241,7 +241,7 @@ func (f *file) release() release {
 	}}}}
 }
 
-func TestAFileCountsOnceForEachWriting(t *testing.T) {
+func TestFileIsSampledOncePerWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t, Config{}), &file{}
 		f.set(`{"error": 9}`, time.Now().Add(-time.Second), nil)
@@ -260,7 +260,7 @@ func TestAFileCountsOnceForEachWriting(t *testing.T) {
 	})
 }
 
-func TestASourceThatFailsIsTold(t *testing.T) {
+func TestFailingSourceIsReported(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m, f := start(t, Config{}), &file{err: errors.New("connection\x1b refused")}
 		_, stop := m.program(f.release())
@@ -280,7 +280,7 @@ func TestASourceThatFailsIsTold(t *testing.T) {
 	})
 }
 
-func TestASourceThatHangsIsTold(t *testing.T) {
+func TestHangingSourceTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		hangs := func(ctx context.Context) ([]byte, time.Time, error) { <-ctx.Done(); return nil, time.Time{}, ctx.Err() }
 		m := start(t, Config{Machine: install.Measures{Sources: []install.Source{{Source: manifest.Source{Name: "slow"}, Read: hangs}}}})

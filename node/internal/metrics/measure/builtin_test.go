@@ -50,7 +50,7 @@ var board = map[string]string{
 	"sys/class/power_supply/pad/type": "Battery", "sys/class/power_supply/pad/scope": "Device", "sys/class/power_supply/pad/capacity": "1",
 }
 
-func TestAMachineMeasuresItself(t *testing.T) {
+func TestBuiltInMachineMetrics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		root := write(t, t.TempDir(), board)
 		m := start(t, Config{Root: root}, "app")
@@ -81,7 +81,7 @@ func TestAMachineMeasuresItself(t *testing.T) {
 	})
 }
 
-func TestWhatLinuxDoesNotTellIsLeftOut(t *testing.T) {
+func TestUnavailableLinuxValuesAreOmitted(t *testing.T) {
 	l := &linux{root: write(t, t.TempDir(), map[string]string{"proc/stat": "cpu x", "proc/meminfo": "MemTotal: 0 kB", "sys/class/power_supply/B/type": "Battery"})}
 	require.Empty(t, l.values())
 	require.Empty(t, l.facts())
@@ -92,7 +92,7 @@ func TestWhatLinuxDoesNotTellIsLeftOut(t *testing.T) {
 	require.Len(t, truncateFact(long), maxFactBytes)
 }
 
-func TestRestartsAreThoseOfTheLastHourAndOfThisRelease(t *testing.T) {
+func TestRestartsCountPerReleaseForAnHour(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, Config{Root: t.TempDir()}, "app", "nav-2")
 		restarts := func(after time.Duration) []float64 {
@@ -110,7 +110,7 @@ func TestRestartsAreThoseOfTheLastHourAndOfThisRelease(t *testing.T) {
 	})
 }
 
-func TestADayHasItsHours(t *testing.T) {
+func TestLastDayHasHourlyValues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		m := start(t, Config{})
 		m.feed("m", 100)
@@ -145,7 +145,7 @@ func TestAnotherMembersReportIsNotTrusted(t *testing.T) {
 }
 
 // These bytes are the released wire format, and must always remain readable.
-func TestTheProtocolAsSpoken(t *testing.T) {
+func TestReleasedWireFormatStaysReadable(t *testing.T) {
 	require.Equal(t, "\xa2\x00\x01\x01\x02", string(EncodeRequest(LastDay)))
 	r, err := ParseReport([]byte("\xa4\x00\x01\x01\xa1\x61k\x61v\x02\x81\x84\x61m\xf9\x3c\x00\x05\xf6\x03\x81\x83\x61n\x61w\x07"))
 	require.NoError(t, err)

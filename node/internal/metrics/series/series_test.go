@@ -41,7 +41,7 @@ func TestMedian(t *testing.T) {
 	require.False(t, ok)
 }
 
-func TestAMonthStaysWithinItsBoundsAndTheReleasesApart(t *testing.T) {
+func TestMonthOfValuesIsBoundedAndSplitByRelease(t *testing.T) {
 	s, now := open(t), noon
 	switched := noon.Add(28*24*time.Hour + 1234*time.Second)
 	for ; now.Before(noon.Add(30 * 24 * time.Hour)); now = now.Add(10 * time.Second) {
@@ -93,7 +93,7 @@ func TestAFloodStaysWithinTheBound(t *testing.T) {
 	require.Equal(t, 3.0, median(t, s, "m", noon, noon.Add(time.Hour)))
 }
 
-func TestWhatIsRefused(t *testing.T) {
+func TestInvalidValuesAndExcessSeriesAreRefused(t *testing.T) {
 	s := open(t)
 	require.ErrorIs(t, s.Add(noon, "m", math.NaN()), ErrRefused)
 	require.ErrorIs(t, s.Add(noon, "m", math.Inf(-1)), ErrRefused)
@@ -121,7 +121,7 @@ func TestABootIn1970KeepsTheHistory(t *testing.T) {
 	require.Equal(t, []Reading{{"m", 5, boot.Add(time.Second)}}, s.Latest())
 }
 
-func TestADamagedFileIsSaidAndReplaced(t *testing.T) {
+func TestDamagedFileIsReportedAndReplaced(t *testing.T) {
 	s := open(t)
 	require.NoError(t, s.Add(noon, "m", 1))
 	require.NoError(t, s.Save(noon))

@@ -15,7 +15,7 @@ import (
 
 // Absences persist across restarts. A wrong clock, or the node's own time offline, does not make
 // another member count as long offline.
-func TestWhoWasNotHeardOfForAMonth(t *testing.T) {
+func TestLongOfflineSurvivesRestartsAndWrongClocks(t *testing.T) {
 	const day = 24 * time.Hour
 	type look struct {
 		days  int    // since the previous observation
@@ -79,7 +79,7 @@ func TestWhoWasNotHeardOfForAMonth(t *testing.T) {
 
 // A short absence is not recorded, and a member does not inherit the absence of the previous owner
 // of its index.
-func TestAnAbsenceIsThatOfOneMember(t *testing.T) {
+func TestAbsenceIsNotInheritedWithAnIndex(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		v := &verified.View{Roster: &member.Roster{Members: []member.Member{{Index: 0}, {Index: 1, JoinedAt: 1}, {Index: 2}}}}
 		there := map[member.Index]gossip.Member{1: {State: gossip.Dead, Since: time.Now()}, 2: {State: gossip.Alive}}

@@ -59,7 +59,7 @@ func (h hosts) ask(ctx context.Context) (got byte, asked, most int, took time.Du
 	return got, asked, most, took, err
 }
 
-func TestDocumentsDoNotWaitForTheSlow(t *testing.T) {
+func TestDocumentRequestsAreHedged(t *testing.T) {
 	const s = time.Second
 	for _, c := range []struct {
 		name  string

@@ -13,7 +13,7 @@ import (
 
 // With a rate limit, a request waits for earlier ones or fails with a reason. Without one, it never
 // waits.
-func TestTalkKeepsToItsRate(t *testing.T) {
+func TestRequestsRespectTheControlRateLimit(t *testing.T) {
 	for limit, want := range map[int64]time.Duration{0: 0, 1000: 24 * time.Second} {
 		synctest.Test(t, func(t *testing.T) {
 			n := &Client{}

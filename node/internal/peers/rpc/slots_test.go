@@ -10,7 +10,7 @@ import (
 )
 
 // The requests of one member are handled one at a time, and do not delay other members.
-func TestAsking(t *testing.T) {
+func TestRequestsOfOneMemberAreSerialized(t *testing.T) {
 	var a Slots
 	greedy, other := envelope.Key{1}, envelope.Key{2}
 	done, err := a.Acquire(t.Context(), greedy)

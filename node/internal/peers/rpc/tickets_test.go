@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
-func TestTicketsAreBoundInTimeHolderAndNumber(t *testing.T) {
+func TestTicketsAreBoundedByTimeHolderAndCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var all Tickets
 		north, south := envelope.Key{1}, envelope.Key{2}
@@ -31,7 +31,7 @@ func TestTicketsAreBoundInTimeHolderAndNumber(t *testing.T) {
 }
 
 // A replayed command must not use up the ticket that its sender has requested since.
-func TestAnOldTicketDoesNotStandForANewOne(t *testing.T) {
+func TestReplayedTicketDoesNotConsumeANewOne(t *testing.T) {
 	var tickets Tickets
 	holder := envelope.Key{1}
 	old := tickets.Issue(holder, time.Hour)

@@ -15,7 +15,7 @@ import (
 
 // The robot reports after a delay that no member has the missing pieces, and clears the report when
 // such a member appears.
-func TestNobodyHasTheImage(t *testing.T) {
+func TestUnavailableImageIsReported(t *testing.T) {
 	r, n := newLone(t)
 	m := storetest.NewSample(1).Manifest
 	img, err := store.Open(store.Config{Dir: t.TempDir(), Journal: filepath.Join(t.TempDir(), "journal"), Manifest: m})

@@ -17,7 +17,7 @@ import (
 
 // A program that keeps failing its probes after the commit is reported as failed, until it has been
 // healthy for equally long. A brief failure is not reported.
-func TestACommittedReleaseThatIsIllHasFailed(t *testing.T) {
+func TestUnhealthyCommittedReleaseIsReportedAsFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
 		release := func(version string, counter uint64) manifest.Ref {

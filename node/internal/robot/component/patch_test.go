@@ -16,7 +16,7 @@ import (
 )
 
 // The download of an announced pack that no member has times out.
-func TestAPackThatNobodyHasIsGivenUp(t *testing.T) {
+func TestUnavailablePackTimesOut(t *testing.T) {
 	r, n := newLone(t)
 	random := make([]byte, 300<<10)
 	rand.Read(random)

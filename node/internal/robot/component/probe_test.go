@@ -53,7 +53,7 @@ func runFor(t *testing.T, r *Runner, d time.Duration) {
 
 // The start completes while the event loop is blocked. A probe result that the state machine
 // received before the start event would be lost.
-func TestProbesAskOnceTheMachineKnowsOfTheStart(t *testing.T) {
+func TestProbesBeginAfterTheStartEvent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, lone := newLone(t)
 		n := &slowNode{loneNode: lone}
@@ -84,7 +84,7 @@ func (d *unwilling) Activate(context.Context, install.Payload, bool) error {
 	return install.ErrLater
 }
 
-func TestWhatRunsOnAfterASwitchWasPutOffIsProbed(t *testing.T) {
+func TestProgramIsProbedWhileARollbackIsDeferred(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newLone(t)
 		driver := &unwilling{Driver: installtest.New(t.TempDir(), nil)}

@@ -14,7 +14,7 @@ import (
 
 // A frozen robot cancels all pending work, including retries. A trial or rollback in progress
 // continues.
-func TestUnderHaltNothingIsWanted(t *testing.T) {
+func TestFreezeCancelsPendingWork(t *testing.T) {
 	r, _ := newLone(t)
 	for p := member.Idle; int(p) < member.Phases; p++ {
 		r.current.Store(&Snapshot{Status: update.Status{Phase: p}})
@@ -31,7 +31,7 @@ func TestUnderHaltNothingIsWanted(t *testing.T) {
 
 // A frozen robot leaves a release only if the swarm has rolled it back, and only while there is no
 // alarm.
-func TestOnlyWhatIsTakenBackIsLeftUnderAHalt(t *testing.T) {
+func TestFrozenRobotLeavesOnlyARolledBackRelease(t *testing.T) {
 	good, bad := manifest.Ref{Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}, manifest.Ref{Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
 	v := &verified.View{Halted: true, HaltReason: "fire", Order: &order.Order{Components: []order.Component{{Name: "app", Active: good}}, Quarantine: []manifest.Digest{bad.Digest}}}
 	r, _ := newLone(t)

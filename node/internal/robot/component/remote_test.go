@@ -220,7 +220,7 @@ func TestOnlyARemoteStartNeedsNoPermit(t *testing.T) {
 	})
 }
 
-func TestReportsTellAMissingPermitFromAHold(t *testing.T) {
+func TestReportsDistinguishAMissingPermitFromAHold(t *testing.T) {
 	for _, mode := range []install.GateMode{install.GatePermit, install.GateHold} {
 		controlTest(t, mode, func(t *testing.T, c *controlled) {
 			if mode == install.GateHold {

@@ -12,7 +12,7 @@ import (
 )
 
 // Changes of progress alone are rate-limited. All other changes are reported immediately.
-func TestProgressAloneIsToldNowAndThen(t *testing.T) {
+func TestProgressReportsAreRateLimited(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
 		r.env.ProgressInterval = time.Second

@@ -21,7 +21,7 @@ func (queuedNode) Arm(context.Context, string, manifest.Ref, bool) error {
 }
 func (queuedNode) AwaitTurnEnd(context.Context) bool { return true }
 
-func TestEndOfTurnFollowsTheRefusal(t *testing.T) {
+func TestTurnEndedEventFollowsTheRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, n := newLone(t)
 		r.node.Permits = queuedNode{n}

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 )
 
-func TestARobotCannotWordTheHintOfItsReceipt(t *testing.T) {
+func TestRobotCannotInjectTheHintOfItsReceipt(t *testing.T) {
 	const start, other = "starling program start r07", "starling node revoke r08"
 	v, locked := viewWith(t, operatorKey), "try again when the robot has released its update lock"
 	c := clustertest.State(t, v)

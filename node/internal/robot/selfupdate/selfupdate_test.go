@@ -67,7 +67,7 @@ func (r *robot) found() install.Found {
 	return f
 }
 
-func TestAnAgentThatNeverLasts(t *testing.T) {
+func TestCrashingAgentOnTrialFallsBackToTheRescue(t *testing.T) {
 	r := newRobot(t)
 	next := r.write(r.path("b/starlingd"), "")
 	for tries := 1; tries <= 2; tries++ {
@@ -85,7 +85,7 @@ func TestAnAgentThatNeverLasts(t *testing.T) {
 	}
 }
 
-func TestTheRescueStandsInForACommittedAgent(t *testing.T) {
+func TestRescueReplacesACrashingCommittedAgent(t *testing.T) {
 	r := newRobot(t)
 	next := r.write(r.path("b/starlingd"), "")
 	require.NoError(t, errors.Join(r.d.Activate(r.ctx, b, false), r.d.Commit(r.ctx, b)))
@@ -104,7 +104,7 @@ func TestTheRescueStandsInForACommittedAgent(t *testing.T) {
 	require.False(t, r.found().Running, "an empty slot is not the one that was installed")
 }
 
-func TestAStartThatCannotBeCounted(t *testing.T) {
+func TestUnwritableBootCounterFailsOnlyATrial(t *testing.T) {
 	r := newRobot(t)
 	next := r.write(r.path("b/starlingd"), "")
 	require.NoError(t, errors.Join(r.d.Activate(r.ctx, b, false), os.MkdirAll(r.path("starts-b/x"), 0o755)))
@@ -113,7 +113,7 @@ func TestAStartThatCannotBeCounted(t *testing.T) {
 	require.Equal(t, next, r.start())
 }
 
-func TestBothMustAcceptTheConfiguration(t *testing.T) {
+func TestNewAndRescueAgentsMustAcceptTheConfiguration(t *testing.T) {
 	r := newRobot(t)
 	r.write(r.path("b/starlingd"), "echo flag provided but not defined: -started-by >&2; exit 2")
 	err := r.d.Activate(r.ctx, b, false)
@@ -128,7 +128,7 @@ func TestBothMustAcceptTheConfiguration(t *testing.T) {
 	require.Zero(t, r.restarts)
 }
 
-func TestAStartThatLastsIsForgiven(t *testing.T) {
+func TestStableStartResetsTheBootCounter(t *testing.T) {
 	r := newRobot(t)
 	r.write(r.path("b/starlingd"), "")
 	require.NoError(t, r.d.Activate(r.ctx, b, false))

@@ -144,7 +144,7 @@ func TestPinsAndUpgradePaths(t *testing.T) {
 	}
 }
 
-func TestWhatARobotMayDoWithItsTarget(t *testing.T) {
+func TestTargetAllowsDownloadOrSwitch(t *testing.T) {
 	keys := []ed25519.PrivateKey{clustertest.Key(1)}
 	public, signers := []envelope.Key{envelope.KeyOf(keys[0])}, trust.Signers{Owner: keys, Operator: keys}
 	open := func(b *trust.Bundle, err error) *trust.Set {

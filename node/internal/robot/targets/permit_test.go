@@ -69,7 +69,7 @@ func TestVoterRollsBackWithoutTheLockOnlyWithoutAQuorum(t *testing.T) {
 }
 
 // A voter needs a quorum of acknowledgements, whichever voters lie or are unreachable.
-func TestATurnNeedsAQuorum(t *testing.T) {
+func TestVoterLockNeedsAQuorum(t *testing.T) {
 	away, no := errors.New("out of reach"), fmt.Errorf("%w: another is first", errSwitchRefused)
 	for _, c := range []struct {
 		name    string
@@ -134,7 +134,7 @@ func TestRefusalsOfVotersHaveCodes(t *testing.T) {
 }
 
 // An unreachable voter causes a delay, so the earlier acknowledgements are requested again.
-func TestATurnNeedsFreshWords(t *testing.T) {
+func TestVoterLockRenewsStaleAcknowledgements(t *testing.T) {
 	for _, parted := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			n, v := newPermits(t), clustertest.FourVoters(2)
@@ -158,7 +158,7 @@ func TestATurnNeedsFreshWords(t *testing.T) {
 }
 
 // If a newer order arrives while the robot acquires the lock, it must retry with that order.
-func TestATurnIsForOneOrder(t *testing.T) {
+func TestVoterLockIsRetriedAfterANewerOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newPermits(t), clustertest.FourVoters(2)
 		n.Cluster.Keeper.SetView(*v)

@@ -15,7 +15,7 @@ import (
 
 // A machine whose build is too old for the swarm's feature level keeps its releases, but still
 // receives a newer agent.
-func TestAMachineLeftBehindIsGivenANewerStarling(t *testing.T) {
+func TestOutdatedBuildStillReceivesANewerAgent(t *testing.T) {
 	n := &Host{Cluster: &cluster.State{MaxLevel: 1}, Selections: func() rollout.Selections { return nil }}
 	v := clustertest.View(3, func(o *order.Order) {
 		o.Level = 2

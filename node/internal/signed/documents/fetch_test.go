@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-func TestDocumentThatIsComingIsWaitedFor(t *testing.T) {
+func TestAwaitWaitsForAPendingDocument(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var c pendingDocuments
 		waited := func(d manifest.Digest) time.Duration {

@@ -115,7 +115,7 @@ func (r *robot) tell(t *testing.T, sealed []byte, answers int) (told []string, e
 	return told, err
 }
 
-func TestAHaltSpreadsWithoutNodes(t *testing.T) {
+func TestFreezeSpreadsWithoutNodes(t *testing.T) {
 	t.Parallel()
 	all := row(t, 5)
 	for _, r := range all[1:4] {
@@ -176,7 +176,7 @@ func TestOnlyTheStopKeyCounts(t *testing.T) {
 	}
 }
 
-func TestAHaltThatCannotBeWritten(t *testing.T) {
+func TestUnwrittenFreezeAppliesAndIsWrittenLater(t *testing.T) {
 	r := row(t, 1)[0]
 	require.NoError(t, os.Mkdir(r.dir.Path(fileName), 0o700))
 	s := r.open(t)
@@ -192,7 +192,7 @@ func TestAHaltThatCannotBeWritten(t *testing.T) {
 	require.Equal(t, token(7, true, operator), kept)
 }
 
-func TestACutLeavesOneToken(t *testing.T) {
+func TestPowerCutLeavesOneValidToken(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
 	before, after := token(1, false, operator), token(2, true, operator)
 	for cut := 0; cut <= 2*blockBytes; cut += 64 {
@@ -217,7 +217,7 @@ func TestATornBlockIsWrittenFirst(t *testing.T) {
 
 // All components of a node call ServiceRunning at once during a freeze, and must not mistake each other for
 // the service.
-func TestWhoAsksIsNoService(t *testing.T) {
+func TestConcurrentCallersAreNotMistakenForTheService(t *testing.T) {
 	d := statedir.Dir(t.TempDir())
 	require.NoError(t, os.WriteFile(d.Path(fileName), nil, 0o600))
 	var all sync.WaitGroup

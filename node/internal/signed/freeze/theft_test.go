@@ -17,7 +17,7 @@ import (
 )
 
 // The node stored the new keys and then died, with the thief's token still in its file.
-func TestAThiefsLastWordEndsWithHisKey(t *testing.T) {
+func TestTokenOfAStolenKeyExpiresWithTheKey(t *testing.T) {
 	t.Parallel()
 	r, next := row(t, 1)[0], keyOf(202)
 	his := &halt.Token{Format: halt.Format, Swarm: "hall", Counter: math.MaxUint64, Reason: "smoke"}

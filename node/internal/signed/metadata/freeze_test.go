@@ -12,7 +12,7 @@ import (
 )
 
 // An old token of the freeze service must not replace a freeze token that the node's disk has lost.
-func TestALostHaltIsNotReplacedByAnOldToken(t *testing.T) {
+func TestLostFreezeIsNotReplacedByAnOldToken(t *testing.T) {
 	n := &Freezes{Cluster: clustertest.State(t, &verified.View{}), Log: clustertest.Log}
 	body := make([]byte, 4096-32)
 	copy(body, "\x00\x05token")

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
-func TestOnlyLastingRefusalsTurnAway(t *testing.T) {
+func TestOnlyRepeatedRefusalsArePersistent(t *testing.T) {
 	var away Refusals
 	start := time.Unix(1e9, 0)
 	for _, at := range []time.Time{start, start.Add(time.Second)} {

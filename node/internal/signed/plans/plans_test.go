@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-func TestARobotTellsOnceOfItsWatchTimeAndOnceOfItsHours(t *testing.T) {
+func TestSoakAndExposureEachTriggerOneReport(t *testing.T) {
 	var told []uint32
 	for healthy := uint32(0); healthy < 1000; healthy += 2 {
 		if CompletesSoak(&rollout.Gate{SoakSeconds: 61, ExposureSeconds: 601}, 3, healthy, healthy+2) {
@@ -24,7 +24,7 @@ func TestARobotTellsOnceOfItsWatchTimeAndOnceOfItsHours(t *testing.T) {
 
 // A plan's limits apply while its rollout is running or held, but not after it has ended or during
 // a rollback.
-func TestWhenAPlanCounts(t *testing.T) {
+func TestPlanAppliesOnlyWhileItsRolloutIsOpen(t *testing.T) {
 	for status, want := range map[order.Status]bool{
 		order.Running: true, order.Held: true, order.RollingOff: false, order.Finished: false, order.Reverted: false, order.Expired: false, order.Aborted: false,
 	} {

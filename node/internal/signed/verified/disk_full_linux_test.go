@@ -18,7 +18,7 @@ import (
 
 // On a full disk, a robot still stores the newest order, a halt token and its update record.
 // Documents that other members also have may not use the reserved space.
-func TestAFullDiskKeepsWhatMatters(t *testing.T) {
+func TestFullDiskStillStoresOrderFreezeAndRecord(t *testing.T) {
 	const reserveBytes = 1 << 20
 	dir, fill := durabletest.Disk(t, "8m")
 	k, operator, reopen := openTestKeeperAt(t, dir)

@@ -13,7 +13,7 @@ import (
 )
 
 // The most recently used documents of each kind are kept, even if the clock was temporarily wrong.
-func TestDocumentsThatNobodyUsesGoFirst(t *testing.T) {
+func TestLeastRecentlyUsedDocumentsAreEvicted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const kind = join.TrustDocument
 		d := NewDocuments(t.TempDir())

@@ -13,7 +13,7 @@ import (
 )
 
 // Forked follows a roster's ancestors through the stored documents, and afterwards uses its cache.
-func TestForkedFollowsTheWayBack(t *testing.T) {
+func TestForkedFollowsTheRostersAncestors(t *testing.T) {
 	dir := t.TempDir()
 	d := NewDocuments(dir)
 	line := func(swarm string, length int, after order.RosterRef) (all []order.RosterRef, last *member.Roster) {

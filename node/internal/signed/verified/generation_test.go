@@ -12,7 +12,7 @@ import (
 
 // A swarm's decisions carry over into the next generation. A rollout in progress and the operator's
 // commands for it do not.
-func TestAGenerationGoesOnWhereTheLastOneStood(t *testing.T) {
+func TestNewGenerationKeepsEarlierDecisions(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
 	bad := manifest.Sum([]byte("bad"))

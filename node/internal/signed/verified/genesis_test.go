@@ -12,7 +12,7 @@ import (
 
 // If the genesis or its backup is lost or damaged, or an older build wrote no backup, the genesis
 // is still loaded and both copies are restored.
-func TestTheBeginningIsKeptTwice(t *testing.T) {
+func TestGenesisIsRestoredFromItsBackup(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	h := begin(k.View(), operator, 1, "start")
 	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode()}, true))

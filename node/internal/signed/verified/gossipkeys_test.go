@@ -46,7 +46,7 @@ func newTurning(keys ...byte) *turning {
 	return t
 }
 
-func TestKeyTurn(t *testing.T) {
+func TestGossipKeyRotationTiming(t *testing.T) {
 	is := func(x *turning, after time.Duration, sends byte, hears int) {
 		t.Helper()
 		gotSends, gotHears := x.after(after)
@@ -87,7 +87,7 @@ func TestKeyTurn(t *testing.T) {
 }
 
 // The keys that a late member receives determine whether it waits before it switches.
-func TestKeysForALateMember(t *testing.T) {
+func TestGossipKeysOfALateMember(t *testing.T) {
 	old, fresh := []byte{1}, []byte{2}
 	goesRound := View{GossipKeys: [][]byte{fresh, old}, KeysInUse: [][]byte{old, fresh}}
 	inUse := View{GossipKeys: [][]byte{fresh, old}, KeysInUse: [][]byte{fresh, old}}
@@ -127,7 +127,7 @@ func TestGossipKeysAfterASplit(t *testing.T) {
 }
 
 // A node does not fall back to an older key just because the roster's key has not arrived yet.
-func TestRestartBeforeTheNewKeyIsHere(t *testing.T) {
+func TestRestartBeforeTheNewGossipKeyArrives(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	second, third := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
 	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, second), GossipKeys: [][]byte{second}, GossipKey: 2}, true))

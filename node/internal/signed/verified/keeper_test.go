@@ -57,7 +57,7 @@ func rotated(k *Keeper, operator ed25519.PrivateKey, key []byte) []byte {
 
 // Only the gossip key that the roster authenticates is accepted. Extra keys in a member's response
 // are neither used nor stored.
-func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
+func TestGossipKeyNeedsTheRostersProof(t *testing.T) {
 	k, operator, reopen := openTestKeeper(t)
 	old := k.View().GossipKeys[0]
 	fresh := bytes.Repeat([]byte{7}, gossip.KeyBytes)
@@ -74,7 +74,7 @@ func TestGossipKeysAreBelievedOnlyWithProof(t *testing.T) {
 }
 
 // A stored key is dropped if power was lost before its roster was stored.
-func TestGossipKeyWithoutItsRosterIsSetAside(t *testing.T) {
+func TestGossipKeyWithoutItsRosterIsDropped(t *testing.T) {
 	k, _, reopen := openTestKeeper(t)
 	m, err := k.dir.Membership()
 	require.NoError(t, err)

@@ -64,7 +64,7 @@ func token(counter uint64, halted bool, by ...ed25519.PrivateKey) *join.MetaRepl
 
 // This node has seen a thief's genesis that the operator has not. Its generation is the operator's
 // next, a later one, or the highest possible.
-func TestAThiefsStartEndsWithHisKey(t *testing.T) {
+func TestGenesisOfAStolenKeyExpiresWithTheKey(t *testing.T) {
 	for _, generation := range []uint32{2, 9, math.MaxUint32} {
 		x := newTheft(t)
 		his := begin(x.View(), x.thief, generation, "mine")
@@ -84,7 +84,7 @@ func TestAThiefsStartEndsWithHisKey(t *testing.T) {
 	}
 }
 
-func TestAThiefsEndIsNoWayBackToAnEarlierStart(t *testing.T) {
+func TestKeyRotationDoesNotRestoreAnEarlierGenesis(t *testing.T) {
 	x := newTheft(t)
 	first := x.View().SealedGenesis
 	x.hears(&join.MetaReply{Genesis: begin(x.View(), x.thief, 9, "mine").Sealed.Encode()})
@@ -94,7 +94,7 @@ func TestAThiefsEndIsNoWayBackToAnEarlierStart(t *testing.T) {
 	x.goesBy(x.without)
 }
 
-func TestAThiefsFreezeEndsWithHisKey(t *testing.T) {
+func TestFreezeOfAStolenKeyCanBeClearedAfterRotation(t *testing.T) {
 	for _, counter := range []uint64{math.MaxUint64, 1 << 62} {
 		x := newTheft(t)
 		earlier := token(halt.CounterAt(time.Now().Add(-time.Hour)), false, x.key, x.thief)
@@ -113,7 +113,7 @@ func TestAThiefsFreezeEndsWithHisKey(t *testing.T) {
 	}
 }
 
-func TestAThiefCannotKeepOthersFromFreezing(t *testing.T) {
+func TestStolenKeyCannotPreventLaterFreezes(t *testing.T) {
 	x := newTheft(t)
 	x.hears(token(math.MaxUint64, false, x.thief, x.key))
 	key := makeKey(t)
@@ -130,7 +130,7 @@ func TestAThiefCannotKeepOthersFromFreezing(t *testing.T) {
 	require.True(t, x.View().Halted)
 }
 
-func TestAThiefsRosterAndGossipKeyEndWithHisKey(t *testing.T) {
+func TestRosterAndGossipKeyOfAStolenKeyExpireWithIt(t *testing.T) {
 	x := newTheft(t)
 	honest, key := x.View().GossipKeys[0], bytes.Repeat([]byte{6}, gossip.KeyBytes)
 	his := *x.View().Roster

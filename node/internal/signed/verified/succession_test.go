@@ -47,7 +47,7 @@ func (l *laptop) goesBy(r *join.MetaReply) {
 	require.NoFileExists(l.t, l.dir.Path(successionFile))
 }
 
-func TestWhoWasAwayFollowsRotations(t *testing.T) {
+func TestOfflineNodeFollowsSeveralKeyRotations(t *testing.T) {
 	l := newLaptop(t)
 	before := &join.MetaReply{Trust: l.start.Encode(), Roster: l.View().SealedRoster, Genesis: l.View().SealedGenesis}
 	thief := begin(l.View(), l.key, 9, "mine").Sealed.Encode()
@@ -61,7 +61,7 @@ func TestWhoWasAwayFollowsRotations(t *testing.T) {
 	}
 }
 
-func TestNewRootAloneIsNoSuccession(t *testing.T) {
+func TestKeyRotationNeedsRootRosterAndGenesis(t *testing.T) {
 	l := newLaptop(t)
 	r, other := l.succession(1), l.succession(1)
 	for _, part := range []*join.MetaReply{
@@ -78,7 +78,7 @@ func TestNewRootAloneIsNoSuccession(t *testing.T) {
 }
 
 // Power is lost after the new trust metadata is stored, but before its roster and genesis are.
-func TestSuccessionSurvivesAPowerCut(t *testing.T) {
+func TestKeyRotationSurvivesAPowerCut(t *testing.T) {
 	for _, written := range []bool{false, true} {
 		l := newLaptop(t)
 		r := l.succession(1)
@@ -94,7 +94,7 @@ func TestSuccessionSurvivesAPowerCut(t *testing.T) {
 }
 
 // No key changes, and only this node has the roster that the genesis refers to.
-func TestNewStartWithItsRosterIsWrittenWhole(t *testing.T) {
+func TestGenesisAndItsRosterAreStoredAtomically(t *testing.T) {
 	l := newLaptop(t)
 	v := *l.View()
 	_, e := l.relabelled(v.Roster, v.RosterRef.Digest, "moved")

@@ -106,7 +106,7 @@ func metadata(b *trust.Bundle) *join.MetaReply { return &join.MetaReply{Trust: b
 
 // If two laptops publish at once, the second adopts the first's metadata, reports what was lost,
 // and can publish it again. This also holds if it is two versions ahead, and after a restart.
-func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
+func TestDecidedTrustSupersedesUnpublishedTrust(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		ours    func(l *laptop) *trust.Bundle
@@ -158,7 +158,7 @@ func TestUnpublishedTrustGivesWayToWhatTheOrderNames(t *testing.T) {
 
 // Local metadata is kept if it extends what another laptop published. It is not reported as lost if
 // another laptop published on top of it.
-func TestTrustThatGoesOnIsNotLost(t *testing.T) {
+func TestTrustThatExtendsTheDecidedVersionIsKept(t *testing.T) {
 	l := newLaptop(t)
 	theirs := l.lists(l.start, "1.1", 1)
 	ours := l.lists(theirs, "1.2", 2) // obtained from a USB stick, for example; this laptop has not received theirs
@@ -179,7 +179,7 @@ func TestTrustThatGoesOnIsNotLost(t *testing.T) {
 }
 
 // Decided metadata is never replaced by an older version, even if an order refers to one.
-func TestDecidedTrustDoesNotGoBack(t *testing.T) {
+func TestDecidedTrustIsNeverReplacedByAnOlderVersion(t *testing.T) {
 	l := newLaptop(t)
 	first, other := l.lists(l.lists(l.start, "1.1", 1), "1.2", 2), l.lists(l.start, "6.6", 1)
 	l.signs(metadata(first))
@@ -204,7 +204,7 @@ func (l *laptop) relabelled(r *member.Roster, previous manifest.Digest, label st
 
 // An unpublished roster is superseded too, even if its epoch is higher. It is not accepted again
 // from a member that has it.
-func TestUnpublishedRosterGivesWayToWhatTheOrderNames(t *testing.T) {
+func TestDecidedRosterSupersedesAnUnpublishedRoster(t *testing.T) {
 	l := newLaptop(t)
 	v := l.View()
 	theirs, sealed := l.relabelled(v.Roster, v.RosterRef.Digest, "north")

@@ -11,7 +11,7 @@ import (
 )
 
 // A voter counts as unreachable only for probes to which its replica did not respond.
-func TestRoll(t *testing.T) {
+func TestVoterIsUnreachableOnlyAfterFailedProbes(t *testing.T) {
 	seat := func(i int, server string) order.Voter {
 		return order.Voter{Key: envelope.KeyOf(testKey(byte(i))), Server: server}
 	}

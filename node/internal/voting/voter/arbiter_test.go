@@ -17,7 +17,7 @@ import (
 
 // A new robot does not get a release that most robots have rolled back from. It does get a release
 // that some robot runs, or that only a few have tried.
-func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
+func TestNoCatchUpToAReleaseThatFailedEverywhere(t *testing.T) {
 	n, v, bad := newVoter(t).arbiter, clustertest.FourVoters(1), manifest.Sum([]byte("1.1")) // six robots
 	sequence := uint64(0)
 	says := func(robot member.Index, runs manifest.Digest, result member.Result) {
@@ -38,7 +38,7 @@ func TestWhatAllThrewOutIsGivenToNobody(t *testing.T) {
 	require.Empty(t, ask(), "it is good for somebody")
 }
 
-func TestAFewCatchUpAtATime(t *testing.T) {
+func TestConcurrentCatchUpsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
 		ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}, false) }
@@ -59,7 +59,7 @@ func TestAFewCatchUpAtATime(t *testing.T) {
 	})
 }
 
-func TestRobotsThatWereSwitchedOffKeepNoPlace(t *testing.T) {
+func TestSwitchedOffRobotsReleaseTheirCatchUpSlots(t *testing.T) {
 	n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
 	ask := func(i member.Index) string { return n.grantCatchUp(v, &order.Armed{Robot: i, Component: "app"}, false) }
 	require.Empty(t, ask(0))
@@ -72,7 +72,7 @@ func TestRobotsThatWereSwitchedOffKeepNoPlace(t *testing.T) {
 	require.NotEmpty(t, ask(1), "the limit still applies to online robots")
 }
 
-func TestFreePlacesGoToTheLongestWaiting(t *testing.T) {
+func TestCatchUpSlotsAreGrantedInOrder(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newVoter(t).arbiter
 		ask := func(i member.Index, queue bool) string {
@@ -107,7 +107,7 @@ func (n *arbiter) receiveReport(robot member.Index, sequence uint64, component s
 	n.catchups.observe(h)
 }
 
-func TestVotersTakeTurns(t *testing.T) {
+func TestVotersUpdateOneAtATime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n, v := newVoter(t).arbiter, clustertest.FourVoters(3)
 		ask := func(robot member.Index, component string, sequence uint64) string {

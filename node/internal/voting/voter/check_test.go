@@ -91,7 +91,7 @@ func (b *fixture) rollout() *rollout.Rollout {
 
 // A start is checked against the documents that it names. Otherwise a voter that already has newer
 // documents would refuse it for ever, which would block all later decisions.
-func TestStartIsJudgedByWhatItNames(t *testing.T) {
+func TestStartIsCheckedAgainstTheDocumentsItNames(t *testing.T) {
 	b := newFixture(t)
 	r := b.rollout()
 	require.ErrorIs(t, b.checkStart(b.view, r), verified.ErrNoDocument)
@@ -138,7 +138,7 @@ func TestVotersComeFromTheRoster(t *testing.T) {
 	require.Error(t, checkVoters(b.roster(0), state(seat(0, 10)), state(seat(0, 10), seat(2, 12))), "NoVote")
 }
 
-func TestTimeOfAnOrder(t *testing.T) {
+func TestOrderTimeMustBePlausible(t *testing.T) {
 	now := time.Now()
 	v := &verified.View{Learnt: now, Order: &order.Order{Generation: 1, Index: 7, Time: now.Unix() - 3600}}
 	for _, c := range []struct {

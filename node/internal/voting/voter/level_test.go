@@ -112,7 +112,7 @@ func TestWhenTheFeatureLevelRises(t *testing.T) {
 
 // From level 3 on, the leader waits for an operator's request. The request in turn waits for all
 // members that were online recently.
-func TestALevelThatTheOperatorAsksFor(t *testing.T) {
+func TestLevelThatNeedsAnOperatorsRequest(t *testing.T) {
 	const stands = "the swarm is at feature level 2, and this node supports level 3; level 3 can be enabled "
 	const waits = stands + "when all members support it; waiting for "
 	const offer = "the swarm can be upgraded to feature level 3, which adds concurrent rollouts of several components, --only, --replace, --together and rollout skip"
@@ -185,7 +185,7 @@ func TestFirstLevel(t *testing.T) {
 	require.EqualValues(t, 2, FirstLevel(3, map[member.Index]gossip.Member{1: reads(3, gossip.Alive), 2: reads(2, gossip.Alive), 3: reads(1, gossip.Dead), 4: reads(0, gossip.Alive)}))
 }
 
-func TestALevelIsOfferedAWeekAfterAnAgent(t *testing.T) {
+func TestLevelIsOfferedAWeekAfterAnAgentRollout(t *testing.T) {
 	rolled := time.Date(2027, 3, 1, 12, 0, 0, 0, time.UTC)
 	history := []model.Event{{Time: rolled, Kind: model.OrderEvent, Component: "agent"}, {Time: rolled.AddDate(0, 0, 5), Kind: model.OrderEvent, Component: "app"}}
 	for days, want := range map[int]string{6: "first, wait until 2027-03-08", 7: "starling swarm upgrade"} {

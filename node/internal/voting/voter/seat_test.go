@@ -17,7 +17,7 @@ import (
 )
 
 // A node runs a replica under its server ID in the electorate, or under the ID of its invitation.
-func TestPlace(t *testing.T) {
+func TestServerIDComesFromElectorateOrInvitation(t *testing.T) {
 	me := order.Voter{Member: 3, Key: envelope.KeyOf(clustertest.Key(3)), Server: "me"}
 	other := order.Voter{Member: 1, Key: envelope.KeyOf(clustertest.Key(1)), Server: "other"}
 	view := func(version uint32, voters ...order.Voter) *verified.View {
@@ -104,7 +104,7 @@ func TestOnlyANodeFromAnEarlierGenerationIsKnownNotToHaveVoted(t *testing.T) {
 
 // A directory that is repeatedly unreadable is renamed, and the log then counts as lost. A single
 // failure, or a failure for another reason, does not have that effect.
-func TestADamagedSeatIsGivenUpSlowly(t *testing.T) {
+func TestRepeatedlyUnreadableLogCountsAsLost(t *testing.T) {
 	w := newVoter(t)
 	v := &verified.View{Genesis: &order.Genesis{Order: order.Order{Generation: 1}}, Proven: order.Proven{Certificate: &order.Certificate{}}}
 	require.NoError(t, os.MkdirAll(w.LogDir(v), 0o700))
@@ -134,7 +134,7 @@ func TestADamagedSeatIsGivenUpSlowly(t *testing.T) {
 }
 
 // Repeated renewal requests pause a voter for at most half of the time.
-func TestARenewalPausesForAWhile(t *testing.T) {
+func TestRenewalPausesAVoterAtMostHalfTheTime(t *testing.T) {
 	w, now, paused := &Renewal{}, time.Now(), 0
 	for range 1000 {
 		now = now.Add(time.Second)
