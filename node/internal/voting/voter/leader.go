@@ -128,10 +128,11 @@ func (vt *Voter) Leader(v *verified.View, members map[member.Index]gossip.Member
 }
 
 // Leads returns the replica's Raft term, and reports whether it is the leader in that term. The
-// result comes from the replica, not from gossip.
+// result comes from the replica, not from gossip. The replica of an earlier generation, which is still
+// stopping, does not count, because terms restart with each generation.
 func (vt *Voter) Leads() (term uint64, leads bool) {
 	r := vt.Replica()
-	if r == nil {
+	if r == nil || *vt.genesis.Load() != vt.Cluster.View().GenesisRef {
 		return 0, false
 	}
 	term = r.Term()

@@ -103,6 +103,7 @@ type Voter struct {
 	arbiter     *arbiter
 	accusations *accusations
 	replica     atomic.Pointer[consensus.Replica]
+	genesis     atomic.Pointer[manifest.Digest] // of the replica; stored before it
 	streams     atomic.Pointer[raftStreams]
 	reports     chan rollout.Reported // for the leader's controller; robots resend dropped reports
 	seatChanged *async.Broadcast      // Serving or seating has changed
@@ -249,6 +250,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 		return err
 	}
 	vt.streams.Store(streams)
+	vt.genesis.Store(&v.GenesisRef)
 	vt.replica.Store(r)
 	vt.Liveness.Reset()
 	vt.Serving.Store(&server)
