@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 )
@@ -49,7 +50,7 @@ func (ws *withdrawals) lackedQuorum(now time.Duration) bool {
 }
 
 // check records a switch of robot m. It describes a return to a withdrawn release, or returns "".
-func (ws *withdrawals) check(m *Machine, s *switching) string {
+func (ws *withdrawals) check(m *Machine, s *switching, history []*order.Order) string {
 	if ws.lists(s.from.Digest) && s.leavesBlocked() {
 		if ws.followed == nil {
 			ws.followed = map[*Machine][]manifest.Digest{}
@@ -58,10 +59,21 @@ func (ws *withdrawals) check(m *Machine, s *switching) string {
 	}
 	// An outdated rollback never blocks the way back from a newer release.
 	overtaken := s.leavesBlocked() && s.from.Counter > s.to.Counter && !ws.listsTogether(s.from.Digest, s.to.Digest)
-	if !overtaken && ws.lists(s.to.Digest) && slices.Contains(ws.followed[m], s.to.Digest) {
+	if !overtaken && slices.Contains(ws.followed[m], s.to.Digest) && ws.blocks(s.to, history) {
 		return "the release was rolled back without a quorum, and the robot had already left it"
 	}
 	return ""
+}
+
+// blocks reports whether a rollback of a release is in force. A rollback is discarded if a rollout that
+// its operator did not know has made a newer release active.
+func (ws *withdrawals) blocks(release manifest.Ref, history []*order.Order) bool {
+	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool {
+		return w.Lists(release.Digest) && !slices.ContainsFunc(history, func(o *order.Order) bool {
+			c := o.Component(w.Component)
+			return o.Rollouts > w.Rollouts && c != nil && c.Active.Counter > release.Counter
+		})
+	})
 }
 
 // connectedSeats counts the running voters that the voter m can reach, including m. The caller holds

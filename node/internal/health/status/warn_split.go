@@ -63,6 +63,9 @@ func DescribeDiscarded(d verified.Discarded) string {
 	case verified.RosterDecision:
 		return "two operators have made conflicting changes to the member list; discarded: " + human.Printable(d.Detail)
 	case verified.OutdatedRollback:
+		if d.Active == d.Release.Counter {
+			return fmt.Sprintf("the rollback of %s %s was discarded, because another operator has shipped a newer release and rolled back to %[2]s", d.Component, release)
+		}
 		return fmt.Sprintf("the rollback of %s %s was discarded, because a newer release was already active", d.Component, release)
 	}
 	return fmt.Sprintf("the %s of %s %s was discarded, because an operator who did not know of it has changed the voters or the keys", d.Kind, d.Component, release)
@@ -114,6 +117,9 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 	case verified.PauseDecision:
 		return "to pause it again, run: starling rollout pause" + expiry
 	case verified.OutdatedRollback:
+		if c.Active == d.Release {
+			return fmt.Sprintf("to repeat it, choose an earlier version from starling release ls, and run: starling rollback --to %s/VERSION", c.Name) + expiry
+		}
 		return fmt.Sprintf("to roll back %s, run: starling rollback", c.Active.Version) + expiry
 	case verified.RollbackDecision:
 		next := "starling rollback"

@@ -56,6 +56,8 @@ type Discarded struct {
 	Noticed int64 `cbor:"6,keyasint"`
 	// Detail describes a RosterDecision. Its Members are the laptops that have made the merge.
 	Detail string `cbor:"7,keyasint,omitempty"`
+	// Active is the counter of the release that was active when an OutdatedRollback was noticed.
+	Active uint64 `cbor:"8,keyasint,omitempty"`
 
 	fresh bool // not reported to OnDiscarded yet
 }
@@ -162,7 +164,7 @@ func (t *splitTable) discard(v *View, all ...Discarded) {
 				}
 				list = slices.Delete(list, old, old+1)
 			}
-			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Detail: d.Detail, Rollouts: d.Rollouts, Noticed: v.Now().Unix(), fresh: true})
+			i, list = len(list), append(list, Discarded{Kind: d.Kind, Component: d.Component, Release: d.Release, Detail: d.Detail, Rollouts: d.Rollouts, Active: d.Active, Noticed: v.Now().Unix(), fresh: true})
 		}
 		have := &list[i]
 		members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Members, d.Members))))
@@ -209,7 +211,7 @@ func (d Discarded) isRepeated(v *View) bool {
 	case VotersDecision:
 		return !slices.ContainsFunc(o.Electorate.Voters, func(s order.Voter) bool { return !slices.Contains(d.Members, member.ID(v.NameOf(s.Member))) })
 	}
-	return blocked || c.Previous != d.Release
+	return blocked || c.Active.Counter != d.Active
 }
 
 // isObsolete reports whether a newer release has made the decision irrelevant, or it was shown long enough.

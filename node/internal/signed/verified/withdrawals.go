@@ -154,8 +154,14 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 	}
 	all = k.prune(all)
 	for _, w := range t.Pending {
-		if o := k.newestOrder(); o != nil && w.Settled(o) && !o.Quarantined(w.Releases[0].Digest) {
-			k.split.discard(&k.state, w.discarded(OutdatedRollback, &k.state))
+		o := k.newestOrder()
+		if o == nil || !w.Settled(o) || o.Quarantined(w.Releases[0].Digest) {
+			continue
+		}
+		if c := o.Component(w.Component); c != nil && c.Active.Counter >= w.Releases[0].Counter {
+			d := w.discarded(OutdatedRollback, &k.state)
+			d.Active = c.Active.Counter
+			k.split.discard(&k.state, d)
 		}
 	}
 	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool {

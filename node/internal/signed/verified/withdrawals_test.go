@@ -92,3 +92,29 @@ func TestWithdrawalsAreBounded(t *testing.T) {
 	require.ErrorContains(t, l.receives(rollout.Withdrawal{Releases: []manifest.Ref{appRelease(98)}, Rollouts: 9}, l.key), "must first record")
 	require.Len(t, l.View().Withdrawals.Pending, maxWithdrawals)
 }
+
+func TestOutdatedRollbackIsReportedUntilTheActiveReleaseChanges(t *testing.T) {
+	for name, c := range map[string]order.Component{
+		"a newer release is active":         {Name: "app", Active: appRelease(3), Previous: appRelease(2)},
+		"two newer releases were shipped":   {Name: "app", Active: appRelease(4), Previous: appRelease(3)},
+		"the newer release was rolled back": {Name: "app", Active: appRelease(2)},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := newLaptop(t)
+			require.NoError(t, l.pulls(l.activates(1)))
+			require.NoError(t, l.receives(secondWithdrawn, l.key))
+			decide := func(c order.Component, rollouts uint64) {
+				require.NoError(t, l.pulls(l.ordered(func(o *order.Order) {
+					o.Components, o.Quarantine, o.Rollouts = []order.Component{c}, nil, rollouts
+				})))
+			}
+			decide(c, 3)
+			l.open(l.dir)
+			require.Equal(t, c.Active.Version, l.active())
+			require.Len(t, l.View().Split.Discarded, 1)
+			require.Equal(t, OutdatedRollback, l.View().Split.Discarded[0].Kind)
+			decide(order.Component{Name: "app", Active: appRelease(5), Previous: c.Active}, 4)
+			require.Empty(t, l.View().Split.Discarded)
+		})
+	}
+}
