@@ -13,8 +13,6 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-
-	"github.com/starling-swarm/starling/artifacts/planted"
 )
 
 const (
@@ -50,9 +48,6 @@ func openDisk(dir string, log *slog.Logger, fail func(error)) (*disk, error) {
 	j, err := openJournal(filepath.Join(dir, logFile))
 	if err != nil {
 		return nil, err
-	}
-	if planted.Is("forget-votes") {
-		clear(j.stable)
 	}
 	return &disk{journal: j, fail: fail, log: log}, nil
 }

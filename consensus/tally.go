@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -277,9 +276,6 @@ func (t *tally) quorum(s order.Statement, e *order.Electorate) bool {
 		if _, ok := t.signatureOf(v.Key, s); ok {
 			n++
 		}
-	}
-	if planted.Is("quorum-of-one") {
-		return n > 0
 	}
 	return n >= order.Quorum(len(e.Voters))
 }

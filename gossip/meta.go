@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -78,10 +76,6 @@ func (m Meta) Encode() []byte {
 	b[7] = m.Health
 	b[8] = m.Flags & allFlags
 	b[9] = m.Level
-	if planted.Is("wide-meta") {
-		sum := manifest.Sum(b)
-		b = append(b, sum[:]...)
-	}
 	return b
 }
 
@@ -96,7 +90,7 @@ func DecodeMeta(b []byte) (Meta, error) {
 	if b[0] > MetaFormat {
 		return m, nil
 	}
-	if len(b) != metaBytes && !planted.Is("wide-meta") {
+	if len(b) != metaBytes {
 		return Meta{}, fmt.Errorf("%w: %d bytes, but format 1 requires %d bytes", ErrMeta, len(b), metaBytes)
 	}
 	m.Release, m.Phase, m.Progress = b[5], member.Phase(b[6]>>4), b[6]&0x0f

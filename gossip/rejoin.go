@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -41,7 +40,7 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 	tried := map[string]bool{} // during the current pass over all candidates
 	doublings := isolatedDoublings
 	for round := 1; ; round++ {
-		if !m.left.Load() && !(planted.Is("no-rejoin") && m.table.alive() > 1) {
+		if !m.left.Load() {
 			m.sweep()
 			m.join(ctx, list, tried, round > 2)
 			if round == 2 { // an isolated node has tried everyone after two rounds

@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 )
 
 // contents maps a manifest onto a directory tree.
@@ -92,7 +91,7 @@ func (b *contents) readChunk(t *tree, n int, buf []byte, fromDisk bool) error {
 
 // differs reports whether got differs from the digest of chunk n.
 func (b *contents) differs(n int, got manifest.Digest) bool {
-	return got != b.m.Chunks[n].Digest && !planted.Is("wrong-bytes")
+	return got != b.m.Chunks[n].Digest
 }
 
 // transient reports whether err is caused by a shortage of process or system resources rather than

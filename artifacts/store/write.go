@@ -7,7 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
 
@@ -94,7 +93,7 @@ func (i *Image) journalIsStale(first, end int) bool {
 func (i *Image) verify(first int, parts [][]byte) (right int, err error) {
 	for k, got := range sums.Of(parts) {
 		want := i.m.Chunks[first+k]
-		if (got != want.Digest || len(parts[k]) != int(want.Bytes)) && !planted.Is("wrong-bytes") {
+		if got != want.Digest || len(parts[k]) != int(want.Bytes) {
 			return k, &DigestError{Chunk: first + k, Want: want.Digest, Got: got}
 		}
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 )
 
 const (
@@ -85,9 +84,6 @@ func (c *Certificate) By(e *Electorate) bool {
 		if e.Seat(s.Key) >= 0 && !good[s.Key] && c.Statement.Verify(s) {
 			good[s.Key] = true
 		}
-	}
-	if planted.Is("quorum-of-one") {
-		return len(good) > 0
 	}
 	return len(good) >= Quorum(len(e.Voters))
 }

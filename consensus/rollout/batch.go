@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -14,9 +13,6 @@ func (p *Plan) batchSize(n int) int {
 	}
 	if p.BatchMax > 0 {
 		size = min(size, int(p.BatchMax))
-	}
-	if planted.Is("batch-plus-one") {
-		size++
 	}
 	return max(size, 1)
 }
@@ -46,7 +42,7 @@ func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Elector
 		}
 		switch {
 		case switching.Has(i) || !r.floorsAllow(away, i):
-		case e.Has(member.Index(i)) && !planted.Is("voters-together"):
+		case e.Has(member.Index(i)):
 			if voter < 0 {
 				voter = i
 			}

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -37,7 +36,7 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 			together = together.With(n)
 		default:
 			c := candidate{i, st.Variant, e.Has(i), 0, rank(plan, p.Seed, x.Key(i))}
-			if p.Choice.Last.Has(n) && !planted.Is("draw-the-absent") {
+			if p.Choice.Last.Has(n) {
 				c.late = 1
 			}
 			field = append(field, c)
@@ -78,9 +77,6 @@ func Canaries(p *Plan, x Extract, e order.Electorate) member.Set {
 }
 
 func rank(plan manifest.Digest, seed [16]byte, key [32]byte) manifest.Digest {
-	if planted.Is("other-cohorts") {
-		return manifest.Sum(key[:])
-	}
 	return manifest.Sum(slices.Concat(plan[:], seed[:], key[:]))
 }
 

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -167,7 +166,6 @@ func (s *State) passBlocker(g gate) cause.Reason {
 	}
 	missing := r.unprovenVariant(g.cohort, soaked)
 	switch {
-	case planted.Is("skip-gate") && g.canary:
 	case len(s.interruptedRobots()) > 0:
 		return s.interruptionReason()
 	case g.canary && len(s.awaitedOffline()) > 0:

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -213,7 +212,7 @@ func (s *State) skip(set member.Set) error {
 	r.Deferred, r.Excused, r.Skipped = minus(r.Deferred, set), minus(r.Excused, set), union(r.Skipped, set)
 	r.Recalled = minus(r.Recalled, set)
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return set.Has(int(rec.Robot)) })
-	if r.Stage <= order.Canary && !planted.Is("skip-the-canaries") {
+	if r.Stage <= order.Canary {
 		r.replaceCanaries(canaries, union(s.Offline, r.Plan.Choice.Fixed), &s.Electorate)
 	}
 	return nil

@@ -9,7 +9,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -349,7 +348,7 @@ func (s *State) notArmed(i member.Index) robotStatus {
 	if d := &r.Deferrals; d.Extra.Has(int(i)) && (d.Locked.Has(int(i)) || s.Clock-r.BatchAt >= extraTurnSeconds) {
 		return deferred
 	}
-	if r.Open.Has(int(i)) && (s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) || planted.Is("wait-for-all")) {
+	if r.Open.Has(int(i)) && s.Clock-r.BatchAt < int64(r.Plan.InstallDeadlineSeconds) {
 		return waiting
 	}
 	return deferred

@@ -7,7 +7,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -37,9 +36,6 @@ func (s *State) setOffline(offline member.Set) bool {
 // bypassed returns the offline robots that batches leave out. Benches and robots that switch
 // together are exempt, because no other robot can do their part.
 func (s *State) bypassed() member.Set {
-	if planted.Is("wait-for-all") || planted.Is("draw-the-absent") || planted.Is("plan-the-absent") {
-		return nil
-	}
 	return minus(s.Offline, union(s.Rollout.Bench, s.Rollout.Plan.Choice.Together))
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -71,7 +70,7 @@ func decodeAs(data []byte, ref manifest.Ref, component string) (*manifest.Releas
 
 // mayStart returns an error that names the rule which prevents p from starting, or nil.
 func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
-	if err := s.mayStartConcurrently(p); err != nil && !planted.Is("two-rollouts") {
+	if err := s.mayStartConcurrently(p); err != nil {
 		return err
 	}
 	if !p.Transfer.IsZero() && s.Level < TransferLevel {

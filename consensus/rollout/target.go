@@ -5,7 +5,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -79,7 +78,7 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 		r = nil
 	}
 	reverting := r != nil && r.Status == order.RollingOff
-	if !planted.Is("keep-quarantined") && !running.IsZero() && (o.Quarantined(running) || (r != nil && running == r.Release.Digest && (reverting || r.Status == order.Reverted))) {
+	if !running.IsZero() && (o.Quarantined(running) || (r != nil && running == r.Release.Digest && (reverting || r.Status == order.Reverted))) {
 		if c.Active.Digest == running {
 			return Target{Reason: "the active release is blocked; waiting for an operator"}
 		}
@@ -143,7 +142,7 @@ func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Targ
 	}
 	t := Target{Cause: InRollout, Release: r.Release}
 	switch {
-	case r.Status == order.Running && (r.Open.Has(int(me)) || (planted.Is("any-batch") && r.Fetch.Has(int(me)))):
+	case r.Status == order.Running && r.Open.Has(int(me)):
 		t.May, t.Reason = MayArm, "its batch has started"
 	case r.Status == order.Held && r.Open.Has(int(me)):
 		t.May, t.Reason = MayFetch, human.WithCause("the rollout is held", r.Why(nil).String())

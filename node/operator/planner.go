@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -145,7 +144,7 @@ func (p *Planner) checkConflicts(c *rollout.Choice) error {
 func (p *Planner) unavailable(component string) (set member.Set) {
 	for i := range p.Nodes {
 		n := &p.Nodes[i]
-		offline := !n.Online() && !planted.Is("plan-the-absent")
+		offline := !n.Online()
 		keepsSettings := !p.Selection.Settings.IsZero() && n.Labels[member.PinLabel(fleetconfig.Component)] != ""
 		if offline || keepsSettings || n.Labels[member.PinLabel(component)] != "" {
 			set = set.With(int(n.Index))

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -115,7 +114,6 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 	}
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
-		case planted.Is("two-rollouts"):
 		case level < rollout.ChoiceLevel && replace && r.Component == component && r.StatusValue() != order.RollingOff: // see rollBackReplaced
 		case level < rollout.ChoiceLevel:
 			return problem(api.Refused, fmt.Sprintf("roll back with starling rollback, or wait for the rollout to end: starling rollout wait %d", r.ID),

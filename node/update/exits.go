@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -31,7 +30,7 @@ func (u *Updater) onExited(e PayloadExited) {
 
 // processExit counts a pending exit as a crash once exitGrace has passed.
 func (u *Updater) processExit() {
-	if u.ended == nil || u.now.Before(u.endedAt.Add(exitGrace)) && !planted.Is("blame-the-reboot") {
+	if u.ended == nil || u.now.Before(u.endedAt.Add(exitGrace)) {
 		return
 	}
 	e := *u.ended

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -32,12 +31,12 @@ func (u *Updater) checkTrial() {
 		u.restartTrial()
 		return
 	}
-	healthy := !u.healthyAt.IsZero() && (!u.now.Before(u.commitTime()) || planted.Is("commit-early"))
+	healthy := !u.healthyAt.IsZero() && !u.now.Before(u.commitTime())
 	switch {
 	case healthy && u.now.Before(u.saveRetryAt): // keep running, and commit once the record can be saved
 	case healthy:
 		u.commit()
-	case !u.now.Before(u.trialEnd) && !planted.Is("no-revert"):
+	case !u.now.Before(u.trialEnd):
 		u.revert(textf("did not stay healthy for %v within the deadline of %v", u.minHealthy(),
 			time.Duration(u.rec.HealthyDeadline)*time.Second), member.Failed)
 	}
@@ -99,7 +98,7 @@ func (u *Updater) onProbe(e Probe) {
 	default:
 		u.healthyAt, u.healthyFor = time.Time{}, 0
 		u.failures = bump(u.failures)
-		if u.rec.Phase == member.Trial && !planted.Is("no-revert") {
+		if u.rec.Phase == member.Trial {
 			u.revert(cause.Text(e.Reason), member.Failed)
 		}
 	}

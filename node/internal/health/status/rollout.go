@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -108,9 +107,6 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 	finished := r.Status == order.Finished
 	if !(finished || r.Status == order.Reverted) || rel == nil {
 		return nil, false
-	}
-	if planted.Is("done-too-soon") {
-		return nil, true
 	}
 	only, known := sn.participants(v, r)
 	if !known && finished {

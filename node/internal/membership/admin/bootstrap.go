@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -136,8 +135,7 @@ func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, vote
 // generation without a command. Only the node that created the swarm does so. If that node's clock
 // is implausible, it waits for the operator instead, and "starling status" shows the reason.
 func BootstrapsAutomatically(v *verified.View) bool {
-	none := v.Order == nil || (planted.Is("second-genesis") && v.Order.Index == 0)
-	return none && v.Self == cluster.Founder && v.CheckClock() == nil
+	return v.Order == nil && v.Self == cluster.Founder && v.CheckClock() == nil
 }
 
 // probeFounder checks that a robot is online and ready to vote.

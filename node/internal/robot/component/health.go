@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -34,7 +33,7 @@ type probeFailure struct {
 }
 
 func (i *probeFailure) unhealthy() bool {
-	return i != nil && i.last.Sub(i.first) >= i.after && !planted.Is("ignore-illness")
+	return i != nil && i.last.Sub(i.first) >= i.after
 }
 
 // trackHealth uses a probe result to update the record of how long the running program has been

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
@@ -60,7 +59,7 @@ func (pg *Pairing) Wanted(ctx context.Context, v *verified.View, name string, ru
 		return pg.targets.Assigned(ctx, v, name, running, 0)
 	case own == nil: // the component is being created, and then wakes the programs
 		e, err := pg.targets.Assigned(ctx, v, name, running, 0)
-		if w, ok := e.(update.Wanted); ok && w.Kind != update.Revert && !planted.Is("start-without-settings") {
+		if w, ok := e.(update.Wanted); ok && w.Kind != update.Revert {
 			e = awaitingSettings(w)
 		}
 		return e, err
@@ -211,8 +210,6 @@ func (pg *Pairing) decide(ctx context.Context, v *verified.View, own, r *compone
 	}
 	s := r.Status()
 	switch {
-	case planted.Is("release-alone") && s.Installed(), planted.Is("start-without-settings") && !s.Installed():
-		return d, nil
 	case s.Switching(): // its values must not change now
 		_, joint := pg.sv.pairs.get(r.Name()).Overrides.Lookup(s.Release.Digest, pg.sv.linkedDocument())
 		if joint && s.Installed() || !s.Installed() && d.goal.due && d.goal.kind == update.Rollout {

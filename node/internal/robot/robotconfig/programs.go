@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -35,7 +34,7 @@ func canRestart(r *component.Runner) bool {
 // unknown, and affects all programs.
 func (sv *Service) affected(to *version) []*component.Runner {
 	return slices.DeleteFunc(sv.restartable(), func(r *component.Runner) bool {
-		if to == nil || planted.Is("restart-all") && to != sv.current() {
+		if to == nil {
 			return false
 		}
 		has, want := sv.started.get(r.Name()).Values, sv.valuesOf(r, to)
@@ -94,7 +93,6 @@ func lockOf(programs []*component.Runner) install.GateState {
 	all := install.GateState{Open: true}
 	for _, r := range programs {
 		switch s, g := r.Status(), r.Lock(); {
-		case planted.Is("settings-ignore-lock"):
 		case s.Switching():
 			return install.GateState{Mode: install.GateHold, Reason: r.Name() + " is being updated"}
 		case !g.Open && g.Mode == install.GateHold && s.Up:

@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
@@ -88,7 +87,7 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 
 // checkFreeze returns an error if a freeze prevents the component from switching.
 func (pm *Permits) checkFreeze(v *verified.View, component string) error {
-	if v.Halted && !planted.Is("ignore-halt") && !pm.Programs.MustRollBack(v, component) {
+	if v.Halted && !pm.Programs.MustRollBack(v, component) {
 		return fmt.Errorf("frozen: %s", v.HaltReason)
 	}
 	return nil
@@ -106,8 +105,6 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 		return errors.New(v.Alarm)
 	case v.Order == nil:
 		return model.ErrNoVoters
-	case planted.Is("arm-alone"):
-		return nil
 	}
 	sealed, err := pm.armRequest(v, component, release, empty)
 	if err != nil {

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
@@ -112,7 +111,7 @@ func (ho *Host) Towards(ctx context.Context, v *verified.View, component string,
 		}
 		t.Release = rel.Ref()
 	}
-	w := update.Wanted{Release: t.Release, MayArm: t.May == rollout.MayArm && (!v.Halted || t.Cause == rollout.GoingBack || planted.Is("ignore-halt")) && v.Alarm == ""}
+	w := update.Wanted{Release: t.Release, MayArm: t.May == rollout.MayArm && (!v.Halted || t.Cause == rollout.GoingBack) && v.Alarm == ""}
 	if me := v.Me(); me != nil {
 		w.Variant = rel.For(model.LabelsWithPlatform(me))
 	}

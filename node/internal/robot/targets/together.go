@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -42,7 +41,7 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 // switchesTogether reports whether this robot is in a group of the open batch that switches
 // together.
 func (pm *Permits) switchesTogether(v *verified.View, release manifest.Ref) bool {
-	if v.Order == nil || v.Halted || v.Alarm != "" || pm.Cluster.Leaving.Load() || planted.Is("out-of-step") || !plans.InOpenBatch(v, release) || v.Order.Rollout.Open.Count() < 2 {
+	if v.Order == nil || v.Halted || v.Alarm != "" || pm.Cluster.Leaving.Load() || !plans.InOpenBatch(v, release) || v.Order.Rollout.Open.Count() < 2 {
 		return false
 	}
 	p := pm.Plans.Plan(v, v.Order.Rollout)

@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -155,9 +154,6 @@ func AddOrders(v *verified.View, q *join.MetaRequest, r *join.MetaReply) {
 	r.Chain = verified.EncodeProofs(lacks[:min(len(lacks), order.MaxChain)]...)
 	if len(lacks) > order.MaxChain {
 		return // the requester cannot verify the newest order yet, and requests the next changes
-	}
-	if planted.Is("far-behind") && v.Pointer().Index > q.Order.Index+8 {
-		return
 	}
 	if v.Proven.Certificate != nil && (q.Order.Before(v.Pointer()) || v.GenesisRef != q.Genesis) {
 		r.Order = verified.EncodeProofs(v.Proven)

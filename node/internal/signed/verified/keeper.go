@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -102,7 +101,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	if reply.Genesis, err = d.Genesis(); err != nil {
 		log.Error("cannot save a second copy of the bootstrap document", "err", err)
 	}
-	if len(orders) > 0 && !planted.Is("forget-orders") {
+	if len(orders) > 0 {
 		var s storedOrders
 		if err := canonical.DecodeFormat(orders, 64<<20, "orders", 1, &s); err != nil {
 			log.Error("cannot read the swarm state; requesting it from other members", "err", err)

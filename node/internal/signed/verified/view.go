@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -133,7 +132,7 @@ func (v *View) NameOf(i member.Index) string {
 func (v *View) IsVoter() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
 
 // Frozen reports whether a freeze or an alarm keeps this robot from starting updates.
-func (v *View) Frozen() bool { return (v.Halted && !planted.Is("ignore-halt")) || v.Alarm != "" }
+func (v *View) Frozen() bool { return v.Halted || v.Alarm != "" }
 
 // RolledBack reports whether the newest order rolls back the release that a robot runs for a
 // component. A rollback also proceeds while updates are frozen, because the user who froze them

@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -93,7 +92,7 @@ const (
 func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, needs grant) {
 	at := order.Pointer{Generation: a.Generation, Index: a.Index}
 	switch {
-	case v.Halted && !planted.Is("ignore-halt") && !ab.rollsBack(v, a.Robot, a.Component):
+	case v.Halted && !ab.rollsBack(v, a.Robot, a.Component):
 		return "frozen: " + v.HaltReason, noGrant
 	case v.Alarm != "":
 		return "updates are suspended: conflicting swarm states", noGrant
@@ -107,7 +106,7 @@ func (ab *arbiter) armRefusal(v *verified.View, a *order.Armed) (why string, nee
 		return "the release is blocked", noGrant
 	}
 	if r := v.Order.Rollout; r != nil && r.Release.Digest == a.Release && !r.Status.Final() {
-		if r.Status != order.Running || (!r.Open.Has(int(a.Robot)) && !planted.Is("any-batch")) {
+		if r.Status != order.Running || !r.Open.Has(int(a.Robot)) {
 			return "the robot's batch is not in progress", noGrant
 		}
 		if why := ab.groupRefusal(v, a.Robot); why != "" {
@@ -166,7 +165,7 @@ func (ab *arbiter) rollsBack(v *verified.View, robot member.Index, component str
 // it, or "" if it need not wait.
 func (ab *arbiter) groupRefusal(v *verified.View, robot member.Index) string {
 	r, replica := v.Order.Rollout, ab.Voter.Replica()
-	if p := ab.Plans.Plan(v, r); replica == nil || p != nil && !p.Choice.Together.Has(int(robot)) || planted.Is("out-of-step") {
+	if p := ab.Plans.Plan(v, r); replica == nil || p != nil && !p.Choice.Together.Has(int(robot)) {
 		return ""
 	}
 	s := replica.State()

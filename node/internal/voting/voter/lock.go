@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/legacy"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -95,7 +94,7 @@ func isBetweenReleases(h *member.Health) bool {
 // if it is a voter and the swarm has several voters. The parameter empty is true if the component
 // runs no release yet; no lock is needed in that case.
 func NeedsLock(v *verified.View, robot member.Index, empty bool) bool {
-	return len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot) && !empty && !planted.Is("voters-together")
+	return len(v.Electorate.Voters) > 1 && v.Electorate.Has(robot) && !empty
 }
 
 // grantLock grants the voter lock to the requesting robot, unless another voter holds the lock. It

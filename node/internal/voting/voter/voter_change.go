@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/planted"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -141,7 +140,7 @@ func (vt *Voter) leaderSnapshot(ctx context.Context, r *consensus.Replica, memor
 
 // maintainVotersOnce makes one change of voters, if any is needed.
 func (vt *Voter) maintainVotersOnce(ctx context.Context, r *consensus.Replica, memory *leaderMemory) {
-	if r.Certified().Order.Electorate.Version != r.State().Electorate.Version || planted.Is("dead-voters-stay") {
+	if r.Certified().Order.Electorate.Version != r.State().Electorate.Version {
 		return // the previous change is not certified yet
 	}
 	s, err := vt.leaderSnapshot(ctx, r, memory)
