@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 const (
@@ -40,7 +41,7 @@ const (
 // ChainLimit returns how often the voters can change in one generation at a feature level. At the
 // limit Propose rejects further changes, and a new genesis is needed.
 func ChainLimit(level uint) int {
-	if level >= rollout.IntermittentLevel {
+	if level >= feature.LongVoterChain {
 		return maxLongChain
 	}
 	return MaxChain
@@ -73,7 +74,7 @@ type snapshot struct {
 
 func newProof(chain []order.Proven, newest order.Proven) proof {
 	p := proof{Format: SnapshotFormat}
-	if newest.Order.Level >= rollout.IntermittentLevel {
+	if newest.Order.Level >= feature.LongVoterChain {
 		chain = chain[max(0, len(chain)-proofLinks):]
 	}
 	for _, c := range chain {

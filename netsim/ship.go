@@ -10,8 +10,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	planning "github.com/starling-swarm/starling/node/operator"
@@ -147,9 +147,9 @@ func (c *command) planRequest(r *release, s *scenario.Ship) (q planning.PlanRequ
 		q.Signed = q.Plan.Seal().Sign(c.o.key)
 		return q, nil
 	}
-	if level := c.Status.Order.Level; level < rollout.ChoiceLevel && (s.First != nil || s.Replace) {
+	if level := c.Status.Order.Level; level < feature.RobotSelection && (s.First != nil || s.Replace) {
 		// The command emulates the selection by a search that is bounded by real time.
-		return q, fmt.Errorf("selecting robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, level)
+		return q, fmt.Errorf("selecting robots requires feature level %d, but the swarm is at level %d", feature.RobotSelection, level)
 	}
 	selector := func(pick *scenario.Pick) planning.Selector {
 		return planning.Selector{Names: c.Roster.Names(w.membersOf(c.Roster, pick))}

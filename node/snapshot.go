@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
@@ -57,7 +58,7 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 			continue
 		}
 		r := v.Order.Rollout
-		if s.Plans[r.Plan] = n.transfer.Plans.Plan(v, r); s.Plans[r.Plan] == nil && v.Order.Level >= rollout.ChoiceLevel {
+		if s.Plans[r.Plan] = n.transfer.Plans.Plan(v, r); s.Plans[r.Plan] == nil && v.Order.Level >= feature.RobotSelection {
 			n.documents.Want(join.PlanDocument, r.Plan) // it lists the robots that take part
 		}
 		if n.cluster.OperatorNode && s.Release(r.Release.Digest) == nil {

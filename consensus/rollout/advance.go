@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // RetrySeconds is the delay before a stage retries its deferred robots, counted from the opening of
@@ -120,7 +121,7 @@ func (s *State) updateDeferred() {
 // nextBatch closed the batch of another rollout to let this rollout go next.
 func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	r := s.Rollout
-	if (r.Stage == order.Soak && s.Level < RecoveryLevel) || s.Time > r.Plan.Expires || s.windowClosed() {
+	if (r.Stage == order.Soak && s.Level < feature.ExtraTurns) || s.Time > r.Plan.Expires || s.windowClosed() {
 		return nil, "", false
 	}
 	if len(r.Recalled) > 0 {
@@ -161,7 +162,7 @@ func (s *State) retryCandidates() member.Set {
 func (s *State) openBatch(batch member.Set) {
 	r := s.Rollout
 	extra := intersect(batch, s.dueForExtraTurn())
-	if s.Level >= IntermittentLevel {
+	if s.Level >= excusalEndsWithBatch {
 		r.Excused = minus(r.Excused, minus(batch, r.Opened)) // they were excused for being offline
 	}
 	r.Open, r.Opened, r.Deferred = batch, union(r.Opened, batch), minus(r.Deferred, batch)
@@ -216,7 +217,7 @@ func (s *State) passStage() (wait string) {
 // enterStage starts a stage. Entering order.Done completes the rollout.
 func (s *State) enterStage(stage order.Stage, wave uint8) {
 	r := s.Rollout
-	if s.Level >= IntermittentLevel && (r.Stage == order.Canary || r.Stage == order.Wave) {
+	if s.Level >= defersOfflineAtStageEnd && (r.Stage == order.Canary || r.Stage == order.Wave) {
 		r.Opened = union(r.Opened, r.cohort()) // its offline robots are deferred, and get extra turns
 		s.updateDeferred()
 	}
@@ -250,7 +251,7 @@ func (r *Rollout) proceed() { r.Status, r.Held, r.Reason, r.Code = order.Running
 // any robot may have installed it.
 func (s *State) startRollback(why cause.Reason) {
 	r := s.Rollout
-	if len(r.Opened) > 0 || (s.Level >= ChoiceLevel && r.Batch > 0) { // a robot of a recalled batch may have it
+	if len(r.Opened) > 0 || (s.Level >= blocksAfterRecall && r.Batch > 0) { // a robot of a recalled batch may have it
 		s.quarantine(r.Plan.Component, r.Plan.Release)
 	}
 	r.Status, r.Held, r.Open, r.StageAt = order.RollingOff, Nobody, nil, s.Clock
@@ -261,7 +262,7 @@ func (s *State) startRollback(why cause.Reason) {
 // the first fleet configuration, they return to having no settings.
 func (s *State) hasRollbackTarget() bool {
 	p := &s.Rollout.Plan
-	return !p.From.IsZero() || s.Level >= WindowLevel && p.Component == fleetconfig.Component
+	return !p.From.IsZero() || s.Level >= rollsBackFirstSettings && p.Component == fleetconfig.Component
 }
 
 // finishRollback ends the rollback once no reachable robot runs the release. The release stays
@@ -281,7 +282,7 @@ func (s *State) finishRollback(moved bool) error {
 		}
 	}
 	waits := len(left) > 0
-	if s.Level >= RecoveryLevel { // do not wait a second silence deadline for robots that are lost
+	if s.Level >= rollbackIgnoresLost { // do not wait a second silence deadline for robots that are lost
 		waits = slices.ContainsFunc(members(left), func(i member.Index) bool { return s.onlineRecord(i) != nil })
 	}
 	if waits && s.Clock-r.StageAt < int64(r.Plan.SilenceDeadlineSeconds) {
@@ -318,7 +319,7 @@ func (s *State) end(status order.Status, why cause.Reason) {
 	r := s.Rollout
 	r.Status, r.Held, r.Open = status, Nobody, nil
 	s.setReason(why)
-	if s.Level >= ChoiceLevel {
+	if s.Level >= feature.ConcurrentRollouts {
 		r.BatchAt = s.Clock // see showSeconds
 	}
 	if status == order.Expired {

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // maxTime is the end of the year 9999, in Unix seconds. Later timestamps are invalid.
@@ -60,17 +61,17 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if err := d.checkForm(); err != nil {
 		return err
 	}
-	if d.Kind == KindSample && s.Level < MetricsLevel { // reject before stamping, as older builds do
-		return fmt.Errorf("%w: metric samples require feature level %d, but the swarm is at level %d", ErrDecision, MetricsLevel, s.Level)
+	if d.Kind == KindSample && s.Level < feature.MetricComparisons { // reject before stamping, as older builds do
+		return fmt.Errorf("%w: metric samples require feature level %d, but the swarm is at level %d", ErrDecision, feature.MetricComparisons, s.Level)
 	}
-	if d.Kind == KindCarry && s.Level < IntermittentLevel { // likewise
-		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
+	if d.Kind == KindCarry && s.Level < feature.CarriedState { // likewise
+		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, feature.CarriedState, s.Level)
 	}
-	if d.Kind == KindWithdraw && s.Level < IntermittentLevel { // likewise
-		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, IntermittentLevel, s.Level)
+	if d.Kind == KindWithdraw && s.Level < feature.Withdrawals { // likewise
+		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, feature.Withdrawals, s.Level)
 	}
-	if len(d.Offline)+len(d.Witnesses) > 0 && (s.Level < IntermittentLevel || d.Kind != KindAdvance || !isNormalized(d.Offline) || len(d.Witnesses) > order.MaxVoters) { // older builds cannot decode it
-		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, IntermittentLevel)
+	if len(d.Offline)+len(d.Witnesses) > 0 && (s.Level < feature.BypassOffline || d.Kind != KindAdvance || !isNormalized(d.Offline) || len(d.Witnesses) > order.MaxVoters) { // older builds cannot decode it
+		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, feature.BypassOffline)
 	}
 	s.stamp(d.Time)
 	next := s.Clone()
@@ -178,7 +179,7 @@ func (d *Decision) checkForm() error {
 func (s *State) orderContent() manifest.Digest {
 	o := s.Order()
 	o.Index, o.Time, o.Parent = 0, 0, manifest.Digest{}
-	if s.Level >= RecoveryLevel && len(s.Beside) > 0 {
+	if s.Level >= feature.OrdersCoverConcurrent && len(s.Beside) > 0 {
 		if hidden := slices.DeleteFunc(s.OpenRollouts(), func(r *order.Rollout) bool { return r.ID == s.Rollout.ID }); len(hidden) > 0 {
 			return manifest.Sum(canonical.Encode([]any{o, hidden}))
 		}

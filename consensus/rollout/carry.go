@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // CarryFormat is the newest format of a Carry that this build reads and writes.
@@ -59,7 +60,7 @@ type Inheritance struct {
 
 // inheritanceOf returns the Inheritance that the genesis with the given digest announces, or nil.
 func inheritanceOf(g *order.Genesis, digest manifest.Digest) *Inheritance {
-	if g.Order.Level < IntermittentLevel || g.Order.Rollout == nil {
+	if g.Order.Level < feature.CarriedState || g.Order.Rollout == nil {
 		return nil
 	}
 	return &Inheritance{Genesis: digest, Rollout: *g.Order.Rollout}

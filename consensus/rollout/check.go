@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // check verifies the invariants of a state. Tests call it after each decision, and DecodeState
@@ -71,7 +72,7 @@ func (s *State) check() error {
 		return nil
 	}
 	for i, r := range s.Beside {
-		if r.ended() || (i > 0 && s.Beside[i-1].ID >= r.ID) || r.ID == s.Rollout.ID || s.Level < ChoiceLevel {
+		if r.ended() || (i > 0 && s.Beside[i-1].ID >= r.ID) || r.ID == s.Rollout.ID || s.Level < feature.ConcurrentRollouts {
 			return fmt.Errorf("invalid concurrent rollout %d (status %s)", r.ID, r.Status)
 		}
 		if err := s.withRollout(r).checkRollout(); err != nil {
@@ -112,7 +113,7 @@ func (r *Rollout) checkForm() error {
 // checkRollout verifies the invariants of s.Rollout.
 func (s *State) checkRollout() error {
 	r := s.Rollout
-	if s.component(r.Plan.Component) == nil || len(r.Fallbacks) > manifest.MaxFrom || r.ID > s.Rollouts || (r.ID != s.Rollouts && s.Level < ChoiceLevel) {
+	if s.component(r.Plan.Component) == nil || len(r.Fallbacks) > manifest.MaxFrom || r.ID > s.Rollouts || (r.ID != s.Rollouts && s.Level < feature.ConcurrentRollouts) {
 		return fmt.Errorf("rollout %d has an unknown component, too many fallback releases or an invalid number (the latest rollout is %d)", r.ID, s.Rollouts)
 	}
 	if !r.Plan.Settings.IsZero() && s.component(fleetconfig.Component) == nil {
@@ -147,7 +148,7 @@ func (s *State) checkRollout() error {
 		return fmt.Errorf("a batch is in progress while the rollout is %s", r.Status)
 	case (r.Held != Nobody) != (r.Status == order.Held):
 		return fmt.Errorf("hold cause %d does not match status %s", r.Held, r.Status)
-	case r.Batch == 0 && len(r.Opened) > 0 && s.Level < IntermittentLevel: // see enterStage
+	case r.Batch == 0 && len(r.Opened) > 0 && s.Level < defersOfflineAtStageEnd: // see enterStage
 		return errors.New("robots are recorded as allowed to update before the first batch")
 	case r.violatesVoterRule(r.Open, &s.Electorate):
 		return errors.New("a voter shares its batch with other robots")

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From ChoiceLevel on, different components can roll out concurrently. State.Rollout is the rollout
@@ -263,7 +264,7 @@ func (s *State) mayStartConcurrently(p *Plan) error {
 		if r.ID == p.Choice.Replaces && r.Plan.Component == p.Component && r.Status != order.RollingOff {
 			continue
 		}
-		if s.Level < ChoiceLevel || r.Plan.Component == p.Component || r.Plan.isDowngrade() || p.isDowngrade() {
+		if s.Level < feature.ConcurrentRollouts || r.Plan.Component == p.Component || r.Plan.isDowngrade() || p.isDowngrade() {
 			return fmt.Errorf("%w: rollout %d (%s %s) is %s; wait for it to end, or roll it back", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version, terms.Status(r.Status.String()))
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 const (
@@ -231,7 +232,7 @@ func (c *Controller) advance(now time.Time, changed bool) (Decision, bool) {
 	}
 	c.lastAdvance = now
 	d := Decision{Format: DecisionFormat, Kind: KindAdvance, Time: c.clock(now)}
-	if c.state.Level >= IntermittentLevel {
+	if c.state.Level >= feature.BypassOffline {
 		d.Offline, d.Witnesses = c.offline, c.witnesses
 	}
 	quiet := now.Sub(c.lastChange) >= c.pulse() && c.ticking()

@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From RecoveryLevel on, a deferred robot gets an extra turn (a place in a new batch) when it
@@ -79,7 +80,7 @@ func withMember(set member.Set, i member.Index, in bool) member.Set {
 // required component, runs a build that is too old, or still cannot download although the plan
 // already put it last, as a plan does with robots that lack disk space.
 func (s *State) noteReadiness(h *member.Health) {
-	if s.Level < RecoveryLevel {
+	if s.Level < feature.ExtraTurns {
 		return
 	}
 	r := s.Rollout
@@ -99,7 +100,7 @@ func (s *State) noteReadiness(h *member.Health) {
 // switched is online, or that its readiness has changed. t is the time of the decision.
 func (s *State) showsReadiness(h *member.Health, t int64) bool {
 	r, st := s.Rollout, s.statusOf(h.Robot)
-	if s.Level < RecoveryLevel || (st != waiting && st != deferred) {
+	if s.Level < feature.ExtraTurns || (st != waiting && st != deferred) {
 		return false
 	}
 	at, found := r.record(h.Robot)
@@ -134,7 +135,7 @@ func (s *State) isReady(i member.Index) bool {
 // RecoveryLevel on, it omits robots that are downloading or have staged the release, because they
 // report when they are ready. It also omits offline robots if their batch would only be in the way.
 func (s *State) needTimedRetry(candidates member.Set) member.Set {
-	if s.Level < RecoveryLevel {
+	if s.Level < feature.ExtraTurns {
 		return candidates
 	}
 	var offline, preparing member.Set
@@ -155,7 +156,7 @@ func (s *State) needTimedRetry(candidates member.Set) member.Set {
 // backoff has passed. An excused robot must wait for the end of its own stage.
 func (s *State) dueForExtraTurn() (out member.Set) {
 	r := s.Rollout
-	if s.Level < RecoveryLevel || r.Stage < order.Canary {
+	if s.Level < feature.ExtraTurns || r.Stage < order.Canary {
 		return nil
 	}
 	var own, needed member.Set
@@ -205,7 +206,7 @@ func (r *Rollout) startExtraTurns(extra member.Set) {
 // counts twice if the robot kept the batch waiting instead of reporting a deferral.
 func (s *State) closeMissedBatch() (closed bool) {
 	r := s.Rollout
-	if s.Level < RecoveryLevel {
+	if s.Level < feature.ExtraTurns {
 		return false
 	}
 	for _, i := range members(s.robotsWith(r.Open, deferred)) {
@@ -233,7 +234,7 @@ func (s *State) closeMissedBatch() (closed bool) {
 // result. A fleet with absent robots therefore completes its rollouts.
 func (s *State) awaited() (all, busy member.Set) {
 	r := s.Rollout
-	if s.Level < RecoveryLevel || (r.Stage != order.Canary && r.Stage != order.Wave) {
+	if s.Level < wavesNeedEvidence || (r.Stage != order.Canary && r.Stage != order.Wave) {
 		return nil, nil
 	}
 	opened := intersect(r.cohort(), r.Opened)
@@ -284,7 +285,7 @@ func (s *State) deferralReason() cause.Reason {
 // publishWaits copies the reason for waiting into the Reason of each running rollout that has
 // no open batch, so that orders show it.
 func (s *State) publishWaits() {
-	if s.Level < RecoveryLevel {
+	if s.Level < publishesWaits {
 		return
 	}
 	for _, r := range s.openRollouts() {

@@ -123,7 +123,7 @@ func (s *State) mayRevert(bad member.Set) bool {
 	r := s.Rollout
 	touched := minus(r.Opened, r.Bench)
 	failures := s.robotsWith(touched, failed)
-	if s.Level >= IntermittentLevel {
+	if s.Level >= holdsInFinalSoak {
 		if failures = minus(failures, r.Excused); r.Stage == order.Soak {
 			return failures.Count() >= 2 || touched.Count() == 1 && r.Plan.SoakGate.OnFail == Revert
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // MaxIntentReason is the maximum length of Intent.Reason, in bytes.
@@ -24,9 +25,9 @@ func (s *State) openIntent(data []byte) (*Intent, []envelope.Key, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	if (in.Format == SkipIntentFormat) != (in.Verb == VerbSkip) || (in.Format == SkipIntentFormat && s.Level < ChoiceLevel) {
+	if (in.Format == SkipIntentFormat) != (in.Verb == VerbSkip) || (in.Format == SkipIntentFormat && s.Level < feature.SkipRobots) {
 		return nil, nil, fmt.Errorf("%w: command of format %d to %s: skipping robots requires format %d and feature level %d, but the swarm is at level %d",
-			ErrImpossible, in.Format, in.Verb, SkipIntentFormat, ChoiceLevel, s.Level)
+			ErrImpossible, in.Format, in.Verb, SkipIntentFormat, feature.SkipRobots, s.Level)
 	}
 	if in.Format != e.Format || (in.Format != IntentFormat && in.Format != SkipIntentFormat) || in.Swarm != s.Swarm || len(in.Reason) > MaxIntentReason || in.Counter == 0 {
 		return nil, nil, fmt.Errorf("%w: invalid command (format %d, swarm %q, counter %d)", ErrDecision, in.Format, in.Swarm, in.Counter)

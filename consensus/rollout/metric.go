@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// MetricsLevel is the feature level that enables Plan.Metrics.
-	MetricsLevel = 4
 	// MaxMetricName bounds the name of a metric, and MaxWatched the metrics of a plan.
 	MaxMetricName = 64
 	MaxWatched    = 8

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From RecoveryLevel on, the state records the dependencies (manifest.Need) of releases, so that no
@@ -38,7 +39,7 @@ func (s *State) needsOf(release manifest.Digest) []manifest.Need {
 // recordNeeds stores the dependencies of the release of s.Rollout, which has just started. It drops
 // the entries of releases that are not active, previous, rolling out or kept.
 func (s *State) recordNeeds(needs []manifest.Need) {
-	if s.Level < RecoveryLevel {
+	if s.Level < recordsDependencies {
 		return
 	}
 	all, release := s.Needs, s.Rollout.Plan.Release.Digest
@@ -97,7 +98,7 @@ func (s *State) installing(component string) (*Rollout, manifest.Ref) {
 func (s *State) awaitNeeds(needs []manifest.Need) {
 	for _, n := range needs {
 		active, _ := s.provided(n.Component)
-		if by, release := s.installing(n.Component); s.Level >= IntermittentLevel && by != s.Rollout && active < n.Counter && n.Counter <= release.Counter {
+		if by, release := s.installing(n.Component); s.Level >= feature.AwaitDependencies && by != s.Rollout && active < n.Counter && n.Counter <= release.Counter {
 			s.Rollout.Awaited = append(s.Rollout.Awaited, n)
 		}
 	}

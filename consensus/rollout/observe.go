@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // errNotOurs marks a report that does not apply to this rollout.
@@ -87,7 +88,7 @@ func (s *State) concerns(h *member.Health) error {
 // isEarlierAttempt reports whether h is about a rollback of the release that belongs to an earlier rollout
 // than s.Rollout. A robot repeats that report, with the newest order, until it tries the release again.
 func (s *State) isEarlierAttempt(h *member.Health, release manifest.Digest) bool {
-	return s.Level >= IntermittentLevel && h.Release == release && h.RolledBackBefore(s.Rollout.ID)
+	return s.Level >= ignoresEarlierAttempts && h.Release == release && h.RolledBackBefore(s.Rollout.ID)
 }
 
 // Lacks reports whether the verified report h contains evidence that is missing from the state: a
@@ -159,7 +160,7 @@ func (s *State) merged(h *member.Health) Record {
 		rec.ArmedAt = s.Clock
 	}
 	rec.mergeHealthy(h)
-	if s.Level >= IntermittentLevel && rec.committed() {
+	if s.Level >= feature.SoakAcrossBoots && rec.committed() {
 		rec.Before = max(rec.Before, h.HealthyBefore())
 	}
 	s.mergeResult(&rec, &was, h, about)
@@ -312,7 +313,7 @@ func (s *State) statusOf(i member.Index) robotStatus {
 // log a robot's last report up to a quarter of the silence deadline after it was sent.
 func (s *State) armedTooLong(rec *Record) bool {
 	p := &s.Rollout.Plan
-	if s.Level < RecoveryLevel {
+	if s.Level < feature.ArmedUntilLost {
 		return s.Clock-rec.ArmedAt >= int64(p.InstallDeadlineSeconds)
 	}
 	return rec.SeenAt-rec.ArmedAt >= int64(p.InstallDeadlineSeconds)+int64(p.SilenceDeadlineSeconds)/2

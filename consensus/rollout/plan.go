@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 const (
@@ -305,10 +306,6 @@ func open(data []byte, k envelope.Kind, swarm string, keys envelope.Keys, newest
 	return e, e.Open(newest, v)
 }
 
-// ChoiceLevel is the feature level that enables a plan's Choice, concurrent rollouts, and skipping
-// robots. Below it, voters may run builds without these features.
-const ChoiceLevel = 3
-
 // A Choice holds the operator's manual selections for a rollout, whose cohorts are otherwise
 // random. The zero value selects nothing.
 type Choice struct {
@@ -392,8 +389,8 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 	switch {
 	case c.IsZero():
 		return nil
-	case s.Level < ChoiceLevel:
-		return fmt.Errorf("%w: selecting robots or replacing a rollout requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
+	case s.Level < feature.RobotSelection:
+		return fmt.Errorf("%w: selecting robots or replacing a rollout requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.RobotSelection, s.Level)
 	case c.Generation != s.Generation:
 		return fmt.Errorf("%w: the plan selects robots of generation %d, but the swarm is at generation %d; create a new plan", ErrStale, c.Generation, s.Generation)
 	}

@@ -50,7 +50,7 @@ func formatTime(t int64) string { return time.Unix(t, 0).UTC().Format("2006-01-0
 // setReason stores the reason for the status of s.Rollout.
 func (s *State) setReason(why cause.Reason) {
 	s.Rollout.Reason = storedText(why)
-	if s.Level >= IntermittentLevel {
+	if s.Level >= storesReasonCodes {
 		s.Rollout.Code = why.Code()
 	}
 }

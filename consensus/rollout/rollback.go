@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // rollback rolls an unfinished rollout back to the previously active release. Ended rollouts are
@@ -19,7 +20,7 @@ func (s *State) rollback(in *Intent) error {
 	why := legacy.CommandReason(cause.RolloutRolledBack, in.Reason)
 	c := s.componentListing(in.To)
 	switch {
-	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= ChoiceLevel: // targets an ended concurrent rollout
+	case r != nil && c != nil && c.Name != r.Plan.Component && s.Level >= feature.ConcurrentRollouts: // targets an ended concurrent rollout
 		if o := s.unfinishedOf(c.Name); o != nil {
 			return fmt.Errorf("%w: roll back rollout %d (%s) first", ErrBusy, o.ID, c.Name)
 		}
@@ -84,7 +85,7 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 	case r == nil:
 	case last:
 		r.Status = order.Reverted
-		if s.setReason(why); s.Level < IntermittentLevel {
+		if s.setReason(why); s.Level < storesReasonCodes {
 			r.Reason = legacy.FormatRolloutReason(why) // released builds keep control characters here
 		}
 	case !r.ended(): // keep its own reason
@@ -97,7 +98,7 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 // blockAbandoned blocks the replaced and expired releases that robots would keep after a rollback.
 // It does nothing below RecoveryLevel.
 func (s *State) blockAbandoned(component string) {
-	if s.Level >= RecoveryLevel {
+	if s.Level >= blocksAbandoned {
 		s.blockKept(component, false)
 	}
 }
@@ -163,9 +164,9 @@ func (s *State) quarantine(component string, r manifest.Ref) {
 	if s.quarantined(r.Digest) {
 		return
 	}
-	if s.Level >= ChoiceLevel {
+	if s.Level >= longBlockList {
 		s.Blocked = append(s.Blocked, Blocked{Component: component, Counter: r.Counter, Digest: r.Digest})
-		if len(s.Blocked) > maxBlocked && s.Level >= IntermittentLevel {
+		if len(s.Blocked) > maxBlocked && s.Level >= dropsObsoleteBlocksFirst {
 			if i := slices.IndexFunc(s.Blocked, s.isObsolete); i >= 0 {
 				s.Blocked = slices.Delete(slices.Clone(s.Blocked), i, i+1)
 			}
@@ -200,10 +201,10 @@ type Kept struct {
 // become the active release. This happens if rollout r targeted only some robots, was replaced, or
 // expired.
 func (s *State) keep(r *Rollout) {
-	if s.Level < ChoiceLevel || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
+	if s.Level < feature.KeptReleases || r.Batch == 0 || s.quarantined(r.Plan.Release.Digest) {
 		return
 	}
-	meant := r.Status == order.Running && len(r.Plan.Choice.Only) > 0 && (s.Level < RecoveryLevel || r.Stage == order.Done)
+	meant := r.Status == order.Running && len(r.Plan.Choice.Only) > 0 && (s.Level < partialMustComplete || r.Stage == order.Done)
 	s.Kept = append(s.Kept, Kept{Component: r.Plan.Component, Counter: r.Plan.Release.Counter, Digest: r.Plan.Release.Digest, Meant: meant})
 	if settings := r.Plan.Settings; !settings.IsZero() {
 		s.Kept = append(s.Kept, Kept{Component: fleetconfig.Component, Counter: settings.Counter, Digest: settings.Digest})
@@ -218,7 +219,7 @@ func (s *State) keep(r *Rollout) {
 // robot may still run such a release, and would keep it after a rollback.
 func (s *State) dropKept(c *order.Component) {
 	limit := c.Active.Counter
-	if s.Level >= RecoveryLevel {
+	if s.Level >= keepsAbovePrevious {
 		limit = min(limit, c.Previous.Counter)
 	}
 	s.Kept = slices.DeleteFunc(s.Kept, func(k Kept) bool { return k.Component == c.Name && k.Counter <= limit })
@@ -228,7 +229,7 @@ func (s *State) dropKept(c *order.Component) {
 // State.Kept counts as newer than the active release.
 func (s *State) aboveActive(k Kept) bool {
 	c := s.component(k.Component)
-	return s.Level < RecoveryLevel || c == nil || k.Counter > c.Active.Counter
+	return s.Level < keepsAbovePrevious || c == nil || k.Counter > c.Active.Counter
 }
 
 // blockKept blocks a component's releases that are listed in State.Kept, so that their robots

@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // maxSelections bounds State.Selections. At the bound the oldest entry is dropped.
@@ -28,7 +29,7 @@ type Selections []Selection
 // for a newer release keeps that selection, as it would keep the release.
 func (s *State) recordSelection(r *Rollout) {
 	p := &r.Plan
-	if s.Level < IntermittentLevel || p.isDowngrade() {
+	if s.Level < feature.StoredSelections || p.isDowngrade() {
 		return
 	}
 	added := Selection{Component: p.Component, Release: p.Release, Robots: intersect(p.Choice.Only, r.Extract.Robots)}

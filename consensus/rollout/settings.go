@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From IntermittentLevel on, the rollout of a program can carry a release of the fleet configuration
@@ -201,7 +202,7 @@ func leaveSettings(c *order.Component, settings manifest.Ref, blocked func(manif
 // or builds on. The argument was is the active settings before the rollback.
 func (s *State) checkSettingsInUse(was manifest.Ref) error {
 	r := s.settingsRollout()
-	if s.Level >= IntermittentLevel && r != nil && (s.activeSettings() != was || s.carriesBlocked(r)) {
+	if s.Level >= feature.CarriedSettings && r != nil && (s.activeSettings() != was || s.carriesBlocked(r)) {
 		return fmt.Errorf("%w: this would also roll back settings that rollout %d (%s %s) builds on; roll back rollout %[2]d first", ErrBusy, r.ID, r.Plan.Component, r.Plan.Release.Version)
 	}
 	return nil
@@ -233,5 +234,5 @@ func (s *State) mergeSettingsFailure(h *member.Health) {
 // needsExplicitFailure reports whether a robot of s.Rollout counts as failed only if it reports a failure.
 // A robot also leaves new settings if its program may have crashed for another reason.
 func (s *State) needsExplicitFailure() bool {
-	return s.Level >= IntermittentLevel && s.Rollout.Plan.Component == fleetconfig.Component
+	return s.Level >= settingsNeedExplicitFailure && s.Rollout.Plan.Component == fleetconfig.Component
 }

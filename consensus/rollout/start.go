@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // start begins a rollout if the operator's plan and intent are valid in the current state.
@@ -25,11 +26,11 @@ func (s *State) start(d *Start) error {
 	if err != nil {
 		return err
 	}
-	if !plan.Settings.IsZero() && s.Level < IntermittentLevel {
-		return fmt.Errorf("%w: rolling out a release together with settings requires feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
+	if !plan.Settings.IsZero() && s.Level < feature.CarriedSettings {
+		return fmt.Errorf("%w: rolling out a release together with settings requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.CarriedSettings, s.Level)
 	}
-	if plan.Format >= IntermittentPlanFormat && s.Level < IntermittentLevel {
-		return fmt.Errorf("%w: the plan's rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, IntermittentLevel, s.Level)
+	if plan.Format >= IntermittentPlanFormat && s.Level < feature.OfflinePlanRules {
+		return fmt.Errorf("%w: the plan's rules for offline robots require feature level %d, but the swarm is at level %d", ErrImpossible, feature.OfflinePlanRules, s.Level)
 	}
 	if in.Verb != VerbStart || in.Plan != env.Digest() {
 		return fmt.Errorf("%w: the %s command does not refer to plan %s", ErrDecision, in.Verb, env.Digest().Short())
@@ -73,17 +74,17 @@ func (s *State) mayStart(p *Plan, rel *manifest.Release, from []byte) error {
 	if err := s.mayStartConcurrently(p); err != nil {
 		return err
 	}
-	if !p.Transfer.IsZero() && s.Level < TransferLevel {
-		return fmt.Errorf("%w: transfer limits require feature level %d, but the swarm is at level %d; remove --max-rate and --only-when", ErrImpossible, TransferLevel, s.Level)
+	if !p.Transfer.IsZero() && s.Level < feature.TransferLimits {
+		return fmt.Errorf("%w: transfer limits require feature level %d, but the swarm is at level %d; remove --max-rate and --only-when", ErrImpossible, feature.TransferLimits, s.Level)
 	}
-	if len(p.Metrics) > 0 && s.Level < MetricsLevel {
-		return fmt.Errorf("%w: comparing metrics requires feature level %d, but the swarm is at level %d", ErrImpossible, MetricsLevel, s.Level)
+	if len(p.Metrics) > 0 && s.Level < feature.MetricComparisons {
+		return fmt.Errorf("%w: comparing metrics requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.MetricComparisons, s.Level)
 	}
-	if !p.Window.IsZero() && s.Level < WindowLevel {
-		return fmt.Errorf("%w: an update window requires feature level %d, but the swarm is at level %d", ErrImpossible, WindowLevel, s.Level)
+	if !p.Window.IsZero() && s.Level < feature.UpdateWindows {
+		return fmt.Errorf("%w: an update window requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.UpdateWindows, s.Level)
 	}
-	if rel.Format > manifest.PlainReleaseFormat && s.Level < ChoiceLevel {
-		return fmt.Errorf("%w: a release that depends on other components requires feature level %d, but the swarm is at level %d", ErrImpossible, ChoiceLevel, s.Level)
+	if rel.Format > manifest.PlainReleaseFormat && s.Level < feature.Dependencies {
+		return fmt.Errorf("%w: a release that depends on other components requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.Dependencies, s.Level)
 	}
 	if s.Time > p.Expires {
 		return fmt.Errorf("%w %s ago; create a new plan", ErrExpired, human.FormatDuration(time.Duration(s.Time-p.Expires)*time.Second))

@@ -24,18 +24,8 @@ import (
 )
 
 const (
-	// StateFormat is the newest state format this build reads and writes. States below
-	// ChoiceLevel are of format 1, those below MetricsLevel of format 2, those below
-	// RecoveryLevel of format 3, those below WindowLevel of format 4, and those below
-	// IntermittentLevel of format 5.
+	// StateFormat is the newest state format this build reads and writes.
 	StateFormat = 6
-	// RecoveryLevel is the feature level at which waves wait for busy robots, deferred robots
-	// switch as soon as they are ready, and rollbacks respect dependencies and replaced releases.
-	RecoveryLevel = 5
-	// IntermittentLevel is the feature level with the rules for fleets that are mostly switched off.
-	IntermittentLevel = 7
-	// ApartLevel is the feature level with the rules for operators who act on outdated knowledge.
-	ApartLevel = 8
 	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
 	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10
@@ -244,23 +234,6 @@ func NewState(g *order.Genesis, digest, trustRoot manifest.Digest) *State {
 		Electorate: o.Electorate, Parent: digest, Roles: g.Roles, TrustRoot: trustRoot, Trust: o.Trust, Roster: o.Roster,
 		Components: o.Components, Quarantine: o.Quarantine, Counters: g.Counters, Halt: o.Halt, Rollouts: o.Rollouts,
 	}
-}
-
-// stateFormat returns the state format for a feature level.
-func stateFormat(level uint) uint {
-	switch {
-	case level < ChoiceLevel:
-		return 1
-	case level < MetricsLevel:
-		return 2
-	case level < RecoveryLevel:
-		return 3
-	case level < WindowLevel:
-		return 4
-	case level < IntermittentLevel:
-		return 5
-	}
-	return StateFormat
 }
 
 // Encode returns the state's bytes: a snapshot.

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // A May is the furthest step that a robot may take towards its target.
@@ -100,8 +101,8 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 		return Target{Reason: "no release is active"}
 	case c.Active.Digest == running:
 		return Target{Reason: "the active release is installed"}
-	case o.Level >= ChoiceLevel && runs.Counter > c.Active.Counter && !o.Quarantined(manifest.Digest{}):
-		if o.Level >= RecoveryLevel && r != nil && r.Opened.Has(int(me)) { // deferred, so it must be able to report that it is ready
+	case o.Level >= feature.KeptReleases && runs.Counter > c.Active.Counter && !o.Quarantined(manifest.Digest{}):
+		if o.Level >= feature.ExtraTurns && r != nil && r.Opened.Has(int(me)) { // deferred, so it must be able to report that it is ready
 			if t, decided := inRollout(r, me, r.From.Digest); decided {
 				return t
 			}
@@ -131,7 +132,7 @@ func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 // another component's rollout. The robot does not start a switch during that time.
 func GoesOn(o *order.Order, component string, to manifest.Ref) bool {
 	c := o.Component(component)
-	return o.Level >= ChoiceLevel && c != nil && o.Rollout != nil && o.Rollout.Component != component &&
+	return o.Level >= feature.ConcurrentRollouts && c != nil && o.Rollout != nil && o.Rollout.Component != component &&
 		to.Counter > c.Active.Counter && !o.Quarantined(to.Digest) && !o.Quarantined(manifest.Digest{})
 }
 

@@ -10,10 +10,6 @@ import (
 )
 
 const (
-	// TransferLevel is the feature level that enables Plan.Transfer. Below it, some voters may be
-	// unable to decode such a plan. They would reject a start that the others accept, and the
-	// replicas would diverge.
-	TransferLevel = 2
 	// MinRateBytesPerSec is the lowest rate limit that a plan may set. Below it, a node that
 	// uploads to many peers would exceed their timeouts, and no download would progress.
 	MinRateBytesPerSec = 4 << 10

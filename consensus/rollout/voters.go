@@ -138,7 +138,7 @@ func (s *State) changeVoters(d *SetVoters) error {
 		slices.SortStableFunc(voters, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	}
 	fewest := minVoters
-	if s.Level >= IntermittentLevel {
+	if s.Level >= singleVoter {
 		fewest = 1
 	}
 	if len(voters) > order.MaxVoters || len(voters) < min(fewest, len(old)) {

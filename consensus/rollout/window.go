@@ -8,11 +8,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
-
-// WindowLevel is the feature level that enables Plan.Window, and at which a stage waits for robots
-// that have an update window of their own.
-const WindowLevel = 6
 
 // The beginnings of the reasons that a staged robot reports while an update window keeps it from
 // switching. Apply matches them, so they never change.
@@ -50,10 +47,10 @@ func (s *State) windowClosed() bool { return !s.Rollout.Plan.Window.Contains(tim
 // windowState reports whether h shows a robot that cannot switch because of a window, and whether
 // that ends when the window opens.
 func (s *State) windowState(h *member.Health) (blocked, opensLater bool) {
-	if s.Level < WindowLevel || h.Phase != member.Staged || h.Release != s.Rollout.Plan.Release.Digest {
+	if s.Level < feature.UpdateWindows || h.Phase != member.Staged || h.Release != s.Rollout.Plan.Release.Digest {
 		return false, false
 	}
-	if s.Level < IntermittentLevel { // released voters read the text
+	if s.Level < readsWindowCodes { // released voters read the text
 		return legacy.ReportedWindow(h.Reason)
 	}
 	code := h.Cause().Code

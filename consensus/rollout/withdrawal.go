@@ -101,7 +101,7 @@ func (w *Withdrawal) Settled(o *order.Order) bool {
 	case r != nil && r.Release.Digest == release.Digest: // a release that no robot received is not blocked
 		return r.Status == order.RollingOff || r.Status == order.Reverted
 	}
-	return release.Counter < c.Active.Counter && (o.Level < IntermittentLevel || c.Previous.Digest != release.Digest)
+	return release.Counter < c.Active.Counter && (o.Level < withdrawsPrevious || c.Previous.Digest != release.Digest)
 }
 
 // Overtaken reports whether w has no effect, because a rollout that the operator did not know has made a
@@ -195,7 +195,7 @@ func (s *State) recordWithdrawal(w *Withdrawal, active []byte) error {
 		return fmt.Errorf("%w: %s was rolled out again after this rollback", ErrReplay, release)
 	case s.quarantined(release.Digest):
 		return fmt.Errorf("%w: %s is blocked: %w", ErrReplay, release, ErrSeen)
-	case s.Level >= ApartLevel && w.Overtaken(s.Order()):
+	case s.Level >= rejectsOvertaken && w.Overtaken(s.Order()):
 		return fmt.Errorf("%w: a later rollout has replaced %s", ErrStale, release)
 	}
 	earlier, why := s.Clone(), legacy.CommandReason(cause.RolloutRolledBack, w.Reason)
@@ -228,7 +228,7 @@ func (s *State) recordWithdrawal(w *Withdrawal, active []byte) error {
 // reinstate records that s.Rollout overrides the block of its release.
 func (s *State) reinstate() {
 	r := s.Rollout
-	if s.Level < IntermittentLevel || !r.Plan.DespiteQuarantine {
+	if s.Level < recordsReinstatement || !r.Plan.DespiteQuarantine {
 		return
 	}
 	all := slices.DeleteFunc(slices.Clone(s.Reinstated), func(x Reinstated) bool { return x.Digest == r.Plan.Release.Digest })

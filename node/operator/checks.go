@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	robot "github.com/starling-swarm/starling/node/update"
@@ -126,9 +127,9 @@ func checkFallback(active, to *manifest.Release) error {
 
 // checkTransferLevel rejects transfer limits if the swarm's feature level does not support them.
 func checkTransferLevel(v *Operator, p *rollout.Plan) error {
-	if o := v.Status.Order; !p.Transfer.IsZero() && o != nil && o.Level < rollout.TransferLevel {
+	if o := v.Status.Order; !p.Transfer.IsZero() && o != nil && o.Level < feature.TransferLimits {
 		return problem(api.Refused, "omit --max-rate and --only-when, or set transfer in each robot's configuration, or "+UpgradeHint,
-			"transfer limits require feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", rollout.TransferLevel, v.Status.Swarm, o.Level)
+			"transfer limits require feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", feature.TransferLimits, v.Status.Swarm, o.Level)
 	}
 	return nil
 }
@@ -143,18 +144,18 @@ func (v *Operator) CheckLevel(s Selection, watchesMetrics bool) error {
 // CheckWindow returns an error if the plan has an update window that some members may be too old to
 // read. [Operator.Plan] makes the same check; call CheckWindow to fail early, before a long build.
 func (v *Operator) CheckWindow(p *rollout.Plan) error {
-	if o := v.Status.Order; !p.Window.IsZero() && o != nil && o.Level < rollout.WindowLevel {
-		return problem(api.Refused, UpgradeHint, "--window requires feature level %d, but the swarm is at level %d", rollout.WindowLevel, o.Level)
+	if o := v.Status.Order; !p.Window.IsZero() && o != nil && o.Level < feature.UpdateWindows {
+		return problem(api.Refused, UpgradeHint, "--window requires feature level %d, but the swarm is at level %d", feature.UpdateWindows, o.Level)
 	}
 	return nil
 }
 
 // checkMetricsLevel rejects a plan that watches metrics if some members may be too old to read it.
 func checkMetricsLevel(watches bool, s *node.Status) error {
-	if !watches || s.Order == nil || s.Order.Level >= rollout.MetricsLevel {
+	if !watches || s.Order == nil || s.Order.Level >= feature.MetricComparisons {
 		return nil
 	}
-	return problem(api.Refused, UpgradeHint, "--metrics requires feature level %d, but the swarm is at level %d", rollout.MetricsLevel, s.Order.Level)
+	return problem(api.Refused, UpgradeHint, "--metrics requires feature level %d, but the swarm is at level %d", feature.MetricComparisons, s.Order.Level)
 }
 
 // isAgent reports whether a release updates Starling itself.
@@ -175,7 +176,7 @@ func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}
 	for i, n := range out.Nodes {
-		tooOld := fleetconfig.IsRelease(p.Release) && n.Level > 0 && n.Level < rollout.WindowLevel
+		tooOld := fleetconfig.IsRelease(p.Release) && n.Level > 0 && n.Level < feature.FleetSettings
 		if n.StateValue() != gossip.Alive && !tooOld || slices.ContainsFunc(p.diskSpace.Robots, func(r node.RobotRoom) bool { return r.ID == n.ID }) {
 			out.Nodes[i].Reports = append(slices.Clip(n.Reports), node.ReportView{Component: p.Release.Component})
 		}

@@ -14,14 +14,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
-
-// needsLevel is the lowest feature level at which all members can read releases with dependencies.
-const needsLevel = rollout.ChoiceLevel
 
 // DescribeNeed formats a dependency, such as "models 2.1". It shows the counter instead of the
 // version if t is nil or does not list the release.
@@ -50,7 +47,7 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 	if needs == 0 {
 		return nil
 	}
-	s, level := v.Status, uint(needsLevel)
+	s, level := v.Status, uint(feature.Dependencies)
 	if s.Order != nil {
 		level = s.Order.Level
 	} else {
@@ -64,11 +61,11 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 			}
 		}
 	}
-	if level >= needsLevel {
+	if level >= feature.Dependencies {
 		return nil
 	}
 	return problem(api.Refused, "ship the required component first and omit --needs, or "+UpgradeHint,
-		"--needs requires feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", needsLevel, s.Swarm, level)
+		"--needs requires feature level %d, but swarm %s is at level %d: some members may run an older version of Starling", feature.Dependencies, s.Swarm, level)
 }
 
 // An unmetNeed is a dependency of a release, with the robots that do not currently satisfy it. The
@@ -137,7 +134,7 @@ func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings ma
 // awaits reports whether a rollout that starts now waits for the open rollout r, which may be nil, to
 // deliver a dependency.
 func (s Swarm) awaits(n manifest.Need, r *node.RolloutView) bool {
-	return r != nil && s.Status.Order.Level >= rollout.IntermittentLevel && r.StatusValue() != order.RollingOff &&
+	return r != nil && s.Status.Order.Level >= feature.AwaitDependencies && r.StatusValue() != order.RollingOff &&
 		s.Active(n.Component).Counter < n.Counter && n.Counter <= r.Release.Counter
 }
 
@@ -275,7 +272,7 @@ func (w withdrawal) breaks(ctx context.Context, v *Operator, r *node.ReleaseName
 // dependency, and names the command to run first. The voters enforce this too, but only for
 // releases that were rolled out at feature level 5 or above in the current generation.
 func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
-	if v.Status.Order == nil || v.Status.Order.Level < needsLevel {
+	if v.Status.Order == nil || v.Status.Order.Level < feature.Dependencies {
 		return nil
 	}
 	refuse := func(component string, r *node.ReleaseName, next string) error {

@@ -101,7 +101,7 @@ func TestPlanNamesRobotsWithoutTheComponent(t *testing.T) {
 
 // Older versions of Starling cannot read a release with dependencies.
 func TestNeedsTakeAFeatureLevel(t *testing.T) {
-	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: needsLevel - 1}}
+	s := &node.Status{Swarm: "orchard", Order: &node.OrderView{Level: rollout.ChoiceLevel - 1}}
 	require.NoError(t, (&Operator{Status: s}).CheckNeeds(t.Context(), 0))
 	err := (&Operator{Status: s}).CheckNeeds(t.Context(), 1)
 	require.ErrorContains(t, err, "requires feature level 3, but swarm orchard is at level 2")

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -23,7 +24,7 @@ const (
 
 // handlesOffline reports whether the swarm's feature level lets rollouts bypass offline robots.
 func (p *Planner) handlesOffline() bool {
-	return p.Swarm.Status.Order.Level >= rollout.IntermittentLevel
+	return p.Swarm.Status.Order.Level >= feature.BypassOffline
 }
 
 // chooseOnSilence sets the plan's OnSilence from the selection and the swarm.
@@ -32,7 +33,7 @@ func (p *Planner) chooseOnSilence(plan *rollout.Plan) error {
 	switch {
 	case choice == SilenceHolds && !p.handlesOffline():
 		return problem(api.Refused, UpgradeHint, "--on-silence hold requires feature level %d, but the swarm is at level %d",
-			rollout.IntermittentLevel, p.Swarm.Status.Order.Level)
+			feature.OfflinePlanRules, p.Swarm.Status.Order.Level)
 	case choice == SilenceHolds, choice == SilenceDefault && p.Swarm.Status.IntermittentPower && p.handlesOffline():
 		plan.HoldOnSilence()
 	}
@@ -73,9 +74,9 @@ func (p *Draft) offlineWarnings(v *Operator) (out []string) {
 	}
 	deadline := human.FormatDuration(time.Duration(p.Plan.SilenceDeadlineSeconds) * time.Second)
 	switch {
-	case intermittent && level < rollout.IntermittentLevel:
+	case intermittent && level < feature.OfflinePlanRules:
 		out = append(out, fmt.Sprintf("below feature level %d, keep each robot on until it has completed its trial and the soak time of its stage: an offline canary is not replaced, and a robot that loses power during its trial counts as failed after %s; %s",
-			rollout.IntermittentLevel, deadline, UpgradeHint))
+			feature.OfflinePlanRules, deadline, UpgradeHint))
 	case !intermittent && !p.Plan.HoldsOnSilence() && 2*len(p.offline) > p.Preview.Robots:
 		out = append(out, fmt.Sprintf("most robots are offline: soak times count only while a robot is on, and a robot that loses power during its trial counts as failed after %s; if robots are switched off routinely, run: starling swarm power intermittent (or use --on-silence hold with a short --soak, --wave-soak and --final-soak)", deadline))
 	}
@@ -88,7 +89,7 @@ func (p *Draft) describeOfflineWait(roster *member.Roster, level uint) string {
 	for _, name := range p.offline {
 		switch m := roster.ByID(member.ID(name)); {
 		case m == nil:
-		case level < rollout.IntermittentLevel || p.Plan.Choice.Together.Has(int(m.Index)):
+		case level < feature.BypassOffline || p.Plan.Choice.Together.Has(int(m.Index)):
 			waits = max(waits, p.Plan.SecondsWaitedFor(m.Index))
 		case p.Plan.Choice.First.Has(int(m.Index)) && len(p.Plan.Choice.Substitutes) == 0:
 			return fmt.Sprintf("the canary stage may wait for %s, because --canary names it", name)

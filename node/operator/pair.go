@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -51,9 +52,9 @@ func (s Swarm) CheckCanCarry(component string, selection Selection) error {
 			"a rollout that includes settings cannot be limited with --only, because every robot gets each version of the settings")
 	case o == nil:
 		return problem(api.Refused, "run starling bootstrap, then run this command again", "--with-config needs a bootstrapped swarm")
-	case o.Level < rollout.IntermittentLevel:
+	case o.Level < feature.CarriedSettings:
 		return problem(api.Refused, separately+", with settings that suit both releases; or "+UpgradeHint,
-			"--with-config requires feature level %d, but the swarm is at level %d", rollout.IntermittentLevel, o.Level)
+			"--with-config requires feature level %d, but the swarm is at level %d", feature.CarriedSettings, o.Level)
 	}
 	if r, own := s.SettingsRollout(), s.OpenRollout(component); r != nil && (own == nil || own.ID != r.ID) {
 		return problem(api.Refused, fmt.Sprintf("roll it back with starling rollback %d, or wait for it to end: starling rollout wait %[1]d", r.ID),

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -40,11 +41,11 @@ const UpgradeHint = "update Starling on all members and raise the feature level 
 
 // CheckLevel returns an error if some members may be too old to read a plan with this selection.
 func (s Selection) CheckLevel(status *node.Status) error {
-	if status.Order == nil || status.Order.Level >= rollout.ChoiceLevel || s.Only.IsZero() && s.Together.IsZero() && !s.InUse {
+	if status.Order == nil || status.Order.Level >= feature.RobotSelection || s.Only.IsZero() && s.Together.IsZero() && !s.InUse {
 		return nil
 	}
 	return problem(api.Refused, UpgradeHint, "--only, --together and --soak-in-use require feature level %d, but the swarm is at level %d",
-		rollout.ChoiceLevel, status.Order.Level)
+		feature.RobotSelection, status.Order.Level)
 }
 
 // A Planner assigns robots to the stages of a plan. The swarm must have been bootstrapped. Call
@@ -102,7 +103,7 @@ func (p *Planner) Choose(plan *rollout.Plan) error {
 }
 
 // namesRobots reports whether the swarm's feature level lets a plan name robots.
-func (p *Planner) namesRobots() bool { return p.Swarm.Status.Order.Level >= rollout.ChoiceLevel }
+func (p *Planner) namesRobots() bool { return p.Swarm.Status.Order.Level >= feature.RobotSelection }
 
 // selected resolves the Only and Together selectors into a Choice.
 func (p *Planner) selected(component string) (c rollout.Choice, err error) {
@@ -171,7 +172,7 @@ func (s Swarm) CheckCanReplace(component string, release manifest.Digest) error 
 	switch {
 	case r == nil || r.Release.Digest != release:
 		return nil
-	case s.Status.Order.Level < rollout.ChoiceLevel: // the rollback that precedes the start would block the release
+	case s.Status.Order.Level < feature.Replacement: // the rollback that precedes the start would block the release
 		return s.CheckNotRollingOut(component, release)
 	case r.Batch == 0:
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -48,7 +49,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 	if q.Component != "" && to == "" {
 		return nil, problem(api.Usage, "starling release ls", "no rollback target is specified for component %s", q.Component)
 	}
-	if p := v.Status.PendingRollbacks; len(p) > 0 && id == 0 && to == "" && v.Status.Quorum.OK && v.Status.Order.Level < rollout.IntermittentLevel {
+	if p := v.Status.PendingRollbacks; len(p) > 0 && id == 0 && to == "" && v.Status.Quorum.OK && v.Status.Order.Level < feature.Withdrawals {
 		if q.Confirm != nil {
 			if err := q.Confirm(fmt.Sprintf("Record the rollback of %s %s?", p[0].Release.Component, p[0].Release.Version)); err != nil {
 				return nil, err
@@ -124,7 +125,7 @@ func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackRe
 		}
 		switch w.newer = aboveActive(all, comp, was); {
 		case !beyond:
-		case len(w.newer) == 0 || v.Status.Order.Level < rollout.ChoiceLevel:
+		case len(w.newer) == 0 || v.Status.Order.Level < feature.KeptReleases:
 			return nil, problem(api.Refused, "starling status", "%s %s is already the active release", comp, in.To.Version)
 		case (v.Status.Rollout == nil || installedActive) && !v.recordsWithdrawals():
 			return nil, rebootstrapError(all, comp, w.newer[0])

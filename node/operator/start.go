@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -114,8 +115,8 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 	}
 	for _, r := range v.Status.Open() {
 		switch level := v.Status.Order.Level; {
-		case level < rollout.ChoiceLevel && replace && r.Component == component && r.StatusValue() != order.RollingOff: // see rollBackReplaced
-		case level < rollout.ChoiceLevel:
+		case level < feature.Replacement && replace && r.Component == component && r.StatusValue() != order.RollingOff: // see rollBackReplaced
+		case level < feature.ConcurrentRollouts:
 			return problem(api.Refused, fmt.Sprintf("roll back with starling rollback, or wait for the rollout to end: starling rollout wait %d", r.ID),
 				"%srollout %d (%s %s) has not ended, and feature level %d allows only one rollout at a time", v.starterPrefix(r.ID), r.ID, r.Component, &r.Release, level)
 		case component == fleetconfig.Component && r.Settings != nil:
@@ -133,7 +134,7 @@ func (v *Operator) CheckCanStart(component string, replace bool) error {
 // mustRollBack returns the open rollout that must be rolled back before the draft can start, or
 // nil. This is necessary if the swarm's feature level does not support replacing a rollout.
 func (p *Draft) mustRollBack(v *Operator) *node.RolloutView {
-	if !p.selection.Replace || v.Status.Order.Level >= rollout.ChoiceLevel {
+	if !p.selection.Replace || v.Status.Order.Level >= feature.Replacement {
 		return nil
 	}
 	return v.Swarm().OpenRollout(p.Plan.Component)

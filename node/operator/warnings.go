@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -31,7 +32,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 
 	if r := p.mustRollBack(v); r != nil {
 		out = append(out, fmt.Sprintf("rollout %d will be rolled back first, which blocks %s %s: replacing a rollout directly requires feature level %d, but the swarm is at level %d",
-			r.ID, r.Component, &r.Release, rollout.ChoiceLevel, v.Status.Order.Level))
+			r.ID, r.Component, &r.Release, feature.Replacement, v.Status.Order.Level))
 	}
 	for _, w := range p.Preview.Warnings {
 		out = append(out, order.NameRobots(w, v.Roster))
@@ -109,12 +110,8 @@ func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 	return out
 }
 
-// pinLevel is the lowest feature level that guarantees support for pins. Robots at a lower level
-// may ignore their pin and update with the others.
-const pinLevel = 3
-
 // MayIgnorePins reports whether a robot's version of Starling may be too old to respect pins.
-func MayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < pinLevel }
+func MayIgnorePins(w *node.NodeView) bool { return w.Level > 0 && w.Level < feature.Pins }
 
 // robotsIgnoringPins returns the pinned robots that may be too old to respect pins.
 func robotsIgnoringPins(pinned member.Set, all *node.Nodes) (out member.Set) {

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -23,12 +24,12 @@ const rollbackProposalTimeout = 10 * time.Second
 
 // hasWithdrawals reports whether the local node's build supports rollbacks without a quorum.
 func (v *Operator) hasWithdrawals() bool {
-	return v.Status.Order != nil && v.Status.Order.BuildLevel >= rollout.IntermittentLevel
+	return v.Status.Order != nil && v.Status.Order.BuildLevel >= feature.Withdrawals
 }
 
 // recordsWithdrawals reports whether the voters accept a rollout.Withdrawal.
 func (v *Operator) recordsWithdrawals() bool {
-	return v.hasWithdrawals() && v.Status.Order.Level >= rollout.IntermittentLevel
+	return v.hasWithdrawals() && v.Status.Order.Level >= feature.Withdrawals
 }
 
 // blockNewer blocks the releases in w.newer by name, because their rollouts may belong to a history

@@ -6,8 +6,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -17,7 +17,7 @@ import (
 
 // mutuallyExclusive reports whether two rollouts must not run concurrently.
 func mutuallyExclusive(o *order.Order, a, b *rolloutHistory) bool {
-	return a != b && a.genesis == b.genesis && (o.Level < rollout.ChoiceLevel || a.component == b.component)
+	return a != b && a.genesis == b.genesis && (o.Level < feature.ConcurrentRollouts || a.component == b.component)
 }
 
 // startedDuring reports whether rollout c started while an earlier rollout, given as the argument,
@@ -33,7 +33,7 @@ func (c *rolloutHistory) startedDuring(was *rolloutHistory) bool {
 // predecessor returns the latest earlier rollout that must not run concurrently with c, or nil.
 func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHistory) {
 	for _, x := range b.rollouts {
-		if x.id < c.id && mutuallyExclusive(o, c, x) && (last == nil || last.id < x.id) && (o.Level >= rollout.ChoiceLevel || x.id == c.id-1) {
+		if x.id < c.id && mutuallyExclusive(o, c, x) && (last == nil || last.id < x.id) && (o.Level >= feature.ConcurrentRollouts || x.id == c.id-1) {
 			last = x
 		}
 	}
@@ -62,7 +62,7 @@ func (b *orders) wasReplaced(c *rolloutHistory) bool {
 // underWay returns the rollouts that have not ended as of o, oldest first.
 func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 	for _, c := range b.rollouts {
-		if shown := o.Rollout != nil && keyOf(o.Rollout) == keyOf(c.last.Rollout); shown && !o.Rollout.Status.Final() || !shown && o.Level >= rollout.ChoiceLevel && !b.ended(c, o) {
+		if shown := o.Rollout != nil && keyOf(o.Rollout) == keyOf(c.last.Rollout); shown && !o.Rollout.Status.Final() || !shown && o.Level >= feature.ConcurrentRollouts && !b.ended(c, o) {
 			list = append(list, c)
 		}
 	}
@@ -83,7 +83,7 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	if isPinned(v.Me(), p.Component, runs) {
 		return true
 	}
-	if o.Level < rollout.ChoiceLevel {
+	if o.Level < feature.KeptReleases {
 		return false
 	}
 	var completed, source uint64 // the IDs of the last completed rollout, and of the last one of the release

@@ -6,8 +6,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -94,7 +94,7 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.historyOf(p)
-	if v := p.Robot.LastView(); v != nil && v.Me() != nil && o.Level >= rollout.IntermittentLevel && v.Me().Labels[member.PinLabel(p.Component)] == "" {
+	if v := p.Robot.LastView(); v != nil && v.Me() != nil && o.Level >= feature.StoredSelections && v.Me().Labels[member.PinLabel(p.Component)] == "" {
 		for _, x := range c.selections(p.Component, v.Self) {
 			r := x.last.Rollout
 			if x.id == o.Rollouts && o.Rollout != nil && r.Release.Counter > max(a.Active.Counter, s.Committed.Counter) && !o.Quarantined(r.Release.Digest) && !h.release(r.Release.Digest).reverted {

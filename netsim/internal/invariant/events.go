@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
@@ -104,7 +105,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	c.reachIf(r.Opened.Count() > 0, "same-cohort")
 	c.reachIf(!r.Status.Final() && r.Open.Count() > 0 && (v.Halted || r.Status == order.Held), "stop-stops")
 	var away member.Set
-	if v.Order.Level >= rollout.IntermittentLevel && plan.outsideCohorts(r, c.skipped[keyOf(r)], nil) != "" {
+	if v.Order.Level >= feature.BypassOffline && plan.outsideCohorts(r, c.skipped[keyOf(r)], nil) != "" {
 		away = c.wasAway(plan)
 	}
 	if text := plan.outsideCohorts(r, c.skipped[keyOf(r)], away); text != "" && c.orders.rollouts[keyOf(r)].voters == plan.voters {

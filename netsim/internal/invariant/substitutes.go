@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From rollout.IntermittentLevel on, an online robot may take the place of an offline robot of an
@@ -83,7 +83,7 @@ type activation struct {
 func (c *Checker) tooManyCanaries(o *order.Order, at Position, robot member.Index) string {
 	r := o.Rollout
 	p := c.plans[r.Plan]
-	if p == nil || o.Level < rollout.IntermittentLevel || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[keyOf(r)].voters != p.voters {
+	if p == nil || o.Level < feature.BypassOffline || r.Stage != order.Canary || !p.eligible.Has(int(robot)) || c.orders.rollouts[keyOf(r)].voters != p.voters {
 		return ""
 	}
 	p.tested = append(p.tested, activation{robot, at})

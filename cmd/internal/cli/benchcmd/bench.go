@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -370,7 +371,7 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, 
 	}
 	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)
 	if err == nil && !sameCanaries && second {
-		b.c.Note("warning: new canaries were selected, because keeping them requires feature level %d; %s", rollout.ChoiceLevel, operator.UpgradeHint)
+		b.c.Note("warning: new canaries were selected, because keeping them requires feature level %d; %s", feature.RobotSelection, operator.UpgradeHint)
 	}
 
 	return p, err

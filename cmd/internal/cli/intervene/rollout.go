@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -58,9 +59,9 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 
 // Skip excludes robots from an open rollout.
 func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
-	if level := v.Status.Order.Level; level < rollout.ChoiceLevel {
+	if level := v.Status.Order.Level; level < feature.SkipRobots {
 		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
-			"skipping robots requires feature level %d, but the swarm is at level %d", rollout.ChoiceLevel, level)
+			"skipping robots requires feature level %d, but the swarm is at level %d", feature.SkipRobots, level)
 	}
 	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
 }

@@ -24,7 +24,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -185,7 +185,7 @@ func (a *Change) confirm(r *cosign.Review) error {
 
 // DescribeEnd explains what a re-bootstrap does to an open rollout.
 func DescribeEnd(v *operator.Operator, r *node.RolloutView) string {
-	if v.Status.Order.Level < rollout.ChoiceLevel {
+	if v.Status.Order.Level < feature.KeptReleases {
 		return fmt.Sprintf("end rollout %d: robots that have installed %s roll back", r.ID, &r.Release)
 	}
 	return fmt.Sprintf("end rollout %d: robots that have installed %s keep it until the next rollout", r.ID, &r.Release)

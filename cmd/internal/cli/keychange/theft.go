@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -21,7 +21,7 @@ import (
 func (a *Change) restoreRoles() {
 	v := a.Operator
 	saved := keystore.PeopleOf(v.Trust, v.Roster)
-	if set, err := a.Home.Trust(); err == nil && (v.Status.Order == nil || v.Status.Order.Level < rollout.IntermittentLevel) { // the directory may hold only keys
+	if set, err := a.Home.Trust(); err == nil && (v.Status.Order == nil || v.Status.Order.Level < feature.GuardedRoles) { // the directory may hold only keys
 		saved = keystore.PeopleOf(set, v.Roster)
 	}
 	var jobs []string

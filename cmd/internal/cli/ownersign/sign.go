@@ -12,8 +12,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -37,8 +37,8 @@ func Sign(ctx context.Context, c *cli.Env, base *trust.Bundle, keys trust.Signer
 	case all == nil:
 	case all.Signing == nil:
 		obstacle, remedy = "the agent runs an older version of Starling", "restart the agent"
-	case all.Signing.Level < rollout.IntermittentLevel:
-		obstacle = fmt.Sprintf("a shorter message requires feature level %d", rollout.IntermittentLevel)
+	case all.Signing.Level < feature.DigestSignatures:
+		obstacle = fmt.Sprintf("a shorter message requires feature level %d", feature.DigestSignatures)
 	case len(all.Signing.Older) > 0:
 		obstacle, remedy = "members with an older version of Starling cannot verify a shorter message: "+names(all.Signing.Older), "update or revoke those members"
 	default:

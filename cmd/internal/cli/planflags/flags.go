@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/planopts"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -291,7 +292,7 @@ func (k *Flags) preset() error {
 	}
 	// Below IntermittentLevel, only deadlines keep a batch from waiting for an offline robot. From
 	// RecoveryLevel on, a short install deadline is harmless, because a slow robot gets an extra turn.
-	byDeadlines := k.isIntermittent() && k.swarm.Order.Level < rollout.IntermittentLevel && k.swarm.Order.Level >= rollout.RecoveryLevel
+	byDeadlines := k.isIntermittent() && k.swarm.Order.Level < feature.BypassOffline && k.swarm.Order.Level >= feature.ExtraTurns
 	if byDeadlines {
 		defaults["soak"], defaults["final-soak"], defaults["silence-deadline"] = "5m", "3m", "2h"
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -103,7 +104,7 @@ func formatConcurrency(p *rollout.Preview) string {
 // continue without that robot.
 // From rollout.RecoveryLevel on, the rollout waits for it.
 func deadlineWarning(p *rollout.Plan, o *node.OrderView) string {
-	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds || o == nil || o.Level >= rollout.RecoveryLevel {
+	if p.InstallDeadlineSeconds >= p.SilenceDeadlineSeconds || o == nil || o.Level >= feature.ArmedUntilLost {
 		return ""
 	}
 	return fmt.Sprintf("a robot that stops responding during its update may be deferred after %s (--install-deadline), before it counts as failed after %s (--silence-deadline); to catch this failure, set --install-deadline to at least --silence-deadline",

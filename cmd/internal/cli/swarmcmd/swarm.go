@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -227,8 +227,8 @@ func power(ctx context.Context, c *cli.Env, cl *api.Client, args []string) (*api
 		c.Note("warning: power stays intermittent while only laptops are voters; see: starling voters")
 	}
 	text := "power is intermittent: a robot that is offline raises no alert"
-	if s.Order != nil && s.Order.Level < rollout.IntermittentLevel {
-		c.Note("warning: a power cut still fails a trial until the swarm has feature level %d; see: starling swarm upgrade", rollout.IntermittentLevel)
+	if s.Order != nil && s.Order.Level < feature.OfflinePlanRules {
+		c.Note("warning: a power cut still fails a trial until the swarm has feature level %d; see: starling swarm upgrade", feature.OfflinePlanRules)
 	} else {
 		text += ", and does not fail its trial"
 	}

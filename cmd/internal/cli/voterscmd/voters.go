@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -205,7 +205,7 @@ func describeRisks(out *node.VotersChange, s *node.Status) (risks []string) {
 	if !quorum {
 		risks = append(risks, fmt.Sprintf("the new voters have no quorum (offline: %s); keep this laptop on until they have one", cli.JoinIDs(out.Offline)))
 	}
-	if !out.Carried && s.Rollout != nil && s.Order.Level >= rollout.IntermittentLevel {
+	if !out.Carried && s.Rollout != nil && s.Order.Level >= feature.CarriedState {
 		risks = append(risks, "no online member has the voters' whole state; partial rollouts and fallback releases that this laptop has missed are dropped")
 	}
 	if len(out.Outdated) > 0 {

@@ -6,6 +6,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -35,7 +36,7 @@ type soakCounter struct {
 // countSoak adds the healthy time of earlier boots to report h, and saves the total when that is due.
 func (rs *Service) countSoak(v *verified.View, h *member.Health) {
 	r := rs.Plans.RolloutFor(h.Running)
-	if r == nil || r.Component != h.Component || v.Order.Level < rollout.IntermittentLevel || h.Phase == member.Trial {
+	if r == nil || r.Component != h.Component || v.Order.Level < feature.SoakAcrossBoots || h.Phase == member.Trial {
 		return
 	}
 	path := rs.Cluster.Dir.Path("state", h.Component, "soak")
@@ -108,7 +109,7 @@ func (rs *Service) countInUse(v *verified.View, h *member.Health) {
 	}
 	seconds := rs.inUse.add(h, rs.isInUse(h.Component, time.Now()))
 	r := rs.Plans.RolloutFor(h.Running)
-	if r == nil || v.Order.Level < rollout.ChoiceLevel {
+	if r == nil || v.Order.Level < feature.RobotSelection {
 		return
 	}
 	if p := rs.Plans.Plan(v, r); p != nil && p.Choice.InUse {

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -290,7 +291,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "deferred", quorumHint, "%s is ready and %s", w.ID, rep.Why())
 	case rep.ResultValue() == member.Deferred:
 		again := "within ten minutes"
-		if v.Order.Level >= rollout.RecoveryLevel {
+		if v.Order.Level >= feature.ExtraTurns {
 			again = "as soon as it is ready"
 		}
 		explainAs(x, "deferred", fmt.Sprintf("if the problem persists, fix it on the robot, which retries %s; to continue without this robot, run: starling rollout skip %s", again, w.ID), "%s is deferred%s", w.ID, because)

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -145,7 +146,7 @@ func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *m
 // participants returns the robots that take part in a rollout; an empty set means all robots. known
 // is false while this node does not have the plan.
 func (sn *Snapshot) participants(v *verified.View, r *order.Rollout) (only member.Set, known bool) {
-	if v.Order.Level < rollout.ChoiceLevel {
+	if v.Order.Level < feature.RobotSelection {
 		return nil, true
 	}
 	p := sn.Plans[r.Plan]

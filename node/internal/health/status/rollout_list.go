@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -98,7 +99,7 @@ func inferOutcome(e *model.RolloutView, v *verified.View, later bool) {
 	if e.Final || v == nil || v.Order == nil {
 		return
 	}
-	if v.Order.Level < rollout.ChoiceLevel {
+	if v.Order.Level < feature.ConcurrentRollouts {
 		e.Final = true // at this level, a later rollout implies that this one has ended
 		return
 	}

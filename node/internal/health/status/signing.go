@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -43,7 +43,7 @@ func (sn *Snapshot) signing(v *verified.View) *model.SigningView {
 		switch {
 		case level == 0:
 			out.Unknown = append(out.Unknown, m.ID)
-		case level < rollout.IntermittentLevel:
+		case level < feature.DigestSignatures:
 			out.Older = append(out.Older, m.ID)
 		}
 	}
@@ -53,7 +53,7 @@ func (sn *Snapshot) signing(v *verified.View) *model.SigningView {
 	}
 	out.Level, out.Complete = o.Level, out.Complete && o.Trust == v.Trust.Ref() && len(v.Withdrawals.Pending) == 0 && sn.Quorum().OK
 	s := sn.StateCopy
-	out.SelectionsKnown = o.Level < rollout.IntermittentLevel || o.Rollouts == 0 || s != nil && s.Generation == o.Generation && s.OrderIndex == o.Index
+	out.SelectionsKnown = o.Level < feature.StoredSelections || o.Rollouts == 0 || s != nil && s.Generation == o.Generation && s.OrderIndex == o.Index
 	if s != nil {
 		for _, k := range s.Kept {
 			add(&out.Targets, k.Digest)

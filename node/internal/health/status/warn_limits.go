@@ -2,7 +2,7 @@ package status
 
 import (
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/health/forecast"
 )
 
@@ -12,7 +12,7 @@ const upgradeHint = "update Starling on all members, and run: starling swarm upg
 
 func warnRenewal(c *localCheck) {
 	next := "on the operator's laptop, run: starling bootstrap --renew"
-	if levelOf(c.View) < rollout.IntermittentLevel { // a renewal would forget older blocked releases and the fallbacks
+	if levelOf(c.View) < feature.CarriedState { // a renewal would forget older blocked releases and the fallbacks
 		next = upgradeHint + "; if this warning stays, run: starling bootstrap --renew"
 	}
 	c.warn(c.machine.RenewalDue != "", "renew", next, "%s", c.machine.RenewalDue)
@@ -31,7 +31,7 @@ func warnRootVersions(c *localCheck) {
 		Added: int64(added), Period: now.Sub(since),
 	}
 	next := "change keys less often: each change of an owner, operator or release key adds a version"
-	if levelOf(c.View) < rollout.IntermittentLevel {
+	if levelOf(c.View) < feature.NewTrustFormats {
 		u.Limit, next = int64(set.RootCapacity()), upgradeHint
 	}
 	if !u.Due() {

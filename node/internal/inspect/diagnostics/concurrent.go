@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -55,10 +55,10 @@ func (ro *Rollouts) TrackConcurrent(ctx context.Context, changed func()) error {
 				changed()
 			}
 			switch {
-			case err != nil && (v.Order.Level >= rollout.RecoveryLevel || !errors.Is(err, p2p.ErrRefused)):
+			case err != nil && (v.Order.Level >= feature.OrdersCoverConcurrent || !errors.Is(err, p2p.ErrRefused)):
 				ro.Log.Debug("open rollouts not received", "err", err)
 				again, failures = time.After(min(ro.Cluster.Timing.Retry<<min(failures, 10), ro.Cluster.Timing.Pull)), failures+1
-			case err == nil && len(open) > 1 && v.Order.Level < rollout.RecoveryLevel && (ro.Cluster.OperatorNode || v.IsVoter()):
+			case err == nil && len(open) > 1 && v.Order.Level < feature.OrdersCoverConcurrent && (ro.Cluster.OperatorNode || v.IsVoter()):
 				again = time.After(ro.Cluster.Timing.Report) // at this level they can change without a new order
 			default:
 				known, failures = v.Pointer(), 0
@@ -78,7 +78,7 @@ func (ro *Rollouts) TrackConcurrent(ctx context.Context, changed func()) error {
 // only if it knows of a concurrent rollout or the order's rollout is held.
 func (ro *Rollouts) needsConcurrent(v *verified.View, first bool) bool {
 	o := v.Order
-	if o == nil || o.Rollout == nil || o.Level < rollout.ChoiceLevel || len(o.Components) < 2 {
+	if o == nil || o.Rollout == nil || o.Level < feature.ConcurrentRollouts || len(o.Components) < 2 {
 		return false
 	}
 	return first || ro.Cluster.OperatorNode || v.IsVoter() ||

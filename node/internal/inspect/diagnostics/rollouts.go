@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -235,7 +236,7 @@ func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, m *compa
 // comparison from a voter, and returns a note if no voter responds.
 func (ro *Rollouts) ExplainMetrics(ctx context.Context) []string {
 	v := ro.Cluster.ReadyView()
-	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < rollout.MetricsLevel {
+	if v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Level < feature.MetricComparisons {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, comparisonTimeout)

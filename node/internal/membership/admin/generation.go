@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -175,7 +176,7 @@ func (ad *Service) rebuildState(ctx context.Context, v *verified.View, older *ro
 
 // canCarry reports whether v's generation has a state that the next one can continue from.
 func canCarry(v *verified.View) bool {
-	return v.Order.Level >= rollout.IntermittentLevel && v.Order.Rollout != nil && v.Alarm == ""
+	return v.Order.Level >= feature.CarriedState && v.Order.Rollout != nil && v.Alarm == ""
 }
 
 // announceCarry changes the genesis g so that its generation continues from the state s.

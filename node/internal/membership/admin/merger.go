@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -110,7 +111,7 @@ func mergeEvent(r *rostermerge.Result) model.Event {
 // another history.
 func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
 	o := v.Order
-	if o == nil || o.Level < rollout.IntermittentLevel {
+	if o == nil || o.Level < feature.Withdrawals {
 		return nil
 	}
 	for _, c := range o.Components {
@@ -135,7 +136,7 @@ func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
 // Such a build accepts only higher versions.
 func (mg *merger) outdateRivals(ctx context.Context, v *verified.View) error {
 	if v.Split.RivalVersion < v.Trust.Ref().Timestamp || !slices.ContainsFunc(mg.ad.Cluster.Gossip.Members(), func(m gossip.Member) bool {
-		return m.State <= gossip.Suspect && m.Meta.Level <= rollout.IntermittentLevel
+		return m.State <= gossip.Suspect && m.Meta.Level < feature.TrustMerging
 	}) {
 		return nil
 	}

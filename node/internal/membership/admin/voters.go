@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -262,7 +263,7 @@ func describeVoters(v *verified.View, members map[member.Index]gossip.Member, se
 		if m := v.Roster.At(s.Member); m != nil && m.Role == member.Operator {
 			out.Laptops = append(out.Laptops, id)
 		}
-		if level := uint(g.Meta.Level); fixed && level > 0 && level < rollout.IntermittentLevel {
+		if level := uint(g.Meta.Level); fixed && level > 0 && level < feature.FixedVoters {
 			out.Outdated = append(out.Outdated, id)
 		}
 	}

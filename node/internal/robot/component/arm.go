@@ -7,8 +7,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -84,5 +84,5 @@ func (r *Runner) reportsWindowAsLock(s *Snapshot) bool {
 		return false
 	}
 	v := r.node.Swarm.View()
-	return v != nil && v.Order != nil && v.Order.Level < rollout.WindowLevel
+	return v != nil && v.Order != nil && v.Order.Level < feature.UpdateWindows
 }

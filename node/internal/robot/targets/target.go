@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -72,7 +73,7 @@ func (ho *Host) needsNewRelease(v *verified.View, component string, running mani
 // Carried returns the settings that the rollout in the order carries with a release, or zero.
 func (ho *Host) Carried(ctx context.Context, v *verified.View, release manifest.Ref) (manifest.Ref, error) {
 	r := v.Order.Rollout
-	if r == nil || r.Release != release || v.Order.Level < rollout.IntermittentLevel || v.Order.Level > ho.Cluster.Level() {
+	if r == nil || r.Release != release || v.Order.Level < feature.CarriedSettings || v.Order.Level > ho.Cluster.Level() {
 		return manifest.Ref{}, nil
 	}
 	p, err := ho.Documents.Plan(ctx, v, r.Plan)

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/window"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
@@ -160,7 +161,7 @@ func (ws *Windows) remember(name string, w window.Window) {
 // the component to the given release. A robot that catches up during a rollout keeps to its window too.
 func (ho *Host) learnWindow(ctx context.Context, v *verified.View, name string, to manifest.Ref) error {
 	r := v.Order.Rollout
-	if v.Order.Level < rollout.WindowLevel || r == nil || r.Component != name || r.Status.Final() && r.Release.Digest != to.Digest {
+	if v.Order.Level < feature.UpdateWindows || r == nil || r.Component != name || r.Status.Final() && r.Release.Digest != to.Digest {
 		return nil
 	}
 	p := ho.Plans.Plan(v, r)
@@ -181,7 +182,7 @@ func (ho *Host) windowAhead(v *verified.View) bool {
 		return true
 	}
 	r := plans.OpenRollout(v)
-	if r == nil || v.Order.Level < rollout.WindowLevel {
+	if r == nil || v.Order.Level < feature.UpdateWindows {
 		return false
 	}
 	p, c := ho.Plans.Plan(v, r), ho.Programs.Named(r.Component)

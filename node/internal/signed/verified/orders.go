@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -125,7 +125,7 @@ func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
 	if k.saved == newest.Order.Pointer() || newest.Certificate == nil { // the genesis order has no certificate and is stored with the genesis
 		return refused
 	}
-	if newest.Order.Level >= rollout.IntermittentLevel { // older builds do not read pages
+	if newest.Order.Level >= feature.LongVoterChain { // older builds do not read pages
 		if err := k.pages.save(k.ledger); err != nil {
 			k.log.Warn("cannot archive older voter changes; retrying with the next swarm state", "err", err)
 		}

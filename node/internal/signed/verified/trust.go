@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -27,7 +27,7 @@ var ErrOvertaken = cause.New(cause.Overtaken, legacy.OvertakenText)
 
 // CheckTrustFormat refuses to publish trust metadata that some members may be unable to read.
 func (v *View) CheckTrustFormat(data []byte) error {
-	if v.Order == nil || v.Order.Level >= rollout.IntermittentLevel {
+	if v.Order == nil || v.Order.Level >= feature.NewTrustFormats {
 		return nil
 	}
 	if b, err := trust.DecodeBundle(data); err == nil && b.Format >= trust.ShortenedFormat { // acceptTrust reports any error
@@ -36,7 +36,7 @@ func (v *View) CheckTrustFormat(data []byte) error {
 			why = "an external key has signed a digest, which"
 		}
 		return fmt.Errorf("%w: %s requires feature level %d; update Starling on all members, then run: starling swarm upgrade",
-			trust.ErrInvalid, why, rollout.IntermittentLevel)
+			trust.ErrInvalid, why, feature.NewTrustFormats)
 	}
 	return nil
 }

@@ -41,6 +41,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 )
 
@@ -239,7 +240,7 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 			return 0, errFixed
 		case len(seats) >= InitialVoters:
 			return 0, fmt.Errorf("the swarm already has %d voters", len(seats))
-		case s.rolloutActive() && s.State.Level < rollout.IntermittentLevel: // no hand-over has reduced the voters
+		case s.rolloutActive() && s.State.Level < feature.VoterHandOver: // no hand-over has reduced the voters
 			return 0, fmt.Errorf("no voter is added until rollout %d has ended", s.State.Rollout.ID)
 		case len(seats) < 3:
 			return becauseTooFew, nil

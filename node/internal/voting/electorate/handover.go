@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // A hand-over lasts while a voter is shutting down and has resigned its seat. Members that are online
@@ -18,7 +18,7 @@ import (
 // HandingOver reports whether a hand-over is in progress. A lower feature level allows too few
 // changes for hand-overs.
 func (s *Snapshot) HandingOver() bool {
-	return s.State.Level >= rollout.IntermittentLevel && len(s.State.Electorate.Voters) > 1 && !s.Fixed() &&
+	return s.State.Level >= feature.VoterHandOver && len(s.State.Electorate.Voters) > 1 && !s.Fixed() &&
 		slices.ContainsFunc(s.State.Electorate.Voters, func(v order.Voter) bool { return s.Members[v.Member].Resigned })
 }
 
@@ -88,7 +88,7 @@ func (s *Snapshot) checkShrink(remove member.Index) error {
 // yieldsToBase reports whether the voter is the one whose seat a base station may take. That is the
 // robot with the lowest rank, so that the leader cannot choose.
 func (s *Snapshot) yieldsToBase(i member.Index) bool {
-	if s.State.Level < rollout.IntermittentLevel || s.rolloutActive() || len(s.State.Electorate.Voters) < InitialVoters {
+	if s.State.Level < feature.BaseStationSeat || s.rolloutActive() || len(s.State.Electorate.Voters) < InitialVoters {
 		return false
 	}
 	m := s.Roster.At(i)

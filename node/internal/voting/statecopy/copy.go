@@ -27,6 +27,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -130,7 +131,7 @@ func (c *Copy) keepsForTakeover(v *verified.View) bool {
 // isCurrent reports whether there is no newer state to copy.
 func (c *Copy) isCurrent(v *verified.View) bool {
 	s := c.State()
-	return v.Proven.Certificate == nil || v.Order.Level < rollout.IntermittentLevel ||
+	return v.Proven.Certificate == nil || v.Order.Level < feature.CarriedState ||
 		isAt(s, v.Pointer()) && s.Parent == v.Order.Parent // split histories differ in Parent
 }
 

@@ -10,8 +10,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -116,7 +116,7 @@ func (vt *Voter) Resign(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, resignAttempts*vt.handOver.changeTimeout())
 	defer cancel()
 	r, v := vt.Replica(), vt.Cluster.View()
-	if r == nil || v.Order.Level < rollout.IntermittentLevel || policy.Of(v.Roster).FixedVoters {
+	if r == nil || v.Order.Level < feature.VoterHandOver || policy.Of(v.Roster).FixedVoters {
 		return nil
 	}
 	if !v.IsVoter() { // the node was invited, and the change may be about to complete

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -151,7 +152,7 @@ type presence struct {
 
 // scan returns the robots that are offline. It reports false if no scan is due.
 func (p *presence) scan(s *rollout.State) (e rollout.Presence, ok bool) {
-	if s.Level < rollout.IntermittentLevel || time.Since(p.scannedAt) < presenceInterval || len(s.OpenRollouts()) == 0 {
+	if s.Level < feature.BypassOffline || time.Since(p.scannedAt) < presenceInterval || len(s.OpenRollouts()) == 0 {
 		return e, false
 	}
 	p.scannedAt = time.Now()
@@ -179,7 +180,7 @@ func (p *presence) offline(known member.Set) (out member.Set) {
 // shows its request. The voters can then give the place of any other robot away, without the risk
 // that both robots install the release.
 func (ab *arbiter) isUnlogged(v *verified.View, a *order.Armed) bool {
-	if v.Order == nil || v.Order.Level < rollout.IntermittentLevel {
+	if v.Order == nil || v.Order.Level < feature.LoggedArming {
 		return false
 	}
 	r, replica := v.Order.Rollout, ab.Voter.Replica()

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/internal/feature"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -58,12 +59,12 @@ func (vt *Voter) shouldRecord(v *verified.View) bool {
 	}
 	members := vt.Cluster.Members()
 	leader, known := vt.Leader(v, members)
-	return known && members[leader].Meta.Level < rollout.IntermittentLevel
+	return known && members[leader].Meta.Level < feature.Withdrawals
 }
 
 // recording returns the decision that records w at the swarm's feature level.
 func recording(level uint, w verified.Withdrawal) *rollout.Decision {
-	if level < rollout.IntermittentLevel {
+	if level < feature.Withdrawals {
 		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: w.Intent}
 	}
 	return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindWithdraw, Withdrawal: w.Sealed}
