@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From ChoiceLevel on, different components can roll out concurrently. State.Rollout is the rollout

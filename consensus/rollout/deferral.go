@@ -4,9 +4,9 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From RecoveryLevel on, a deferred robot gets an extra turn (a place in a new batch) when it

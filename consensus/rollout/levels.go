@@ -4,7 +4,7 @@ package rollout
 // some voters would reject a decision that the others accept, and their states would diverge.
 //
 // Each level enables several rules. Code in this module compares a level with the constant of one
-// rule, from the list below or from package internal/feature.
+// rule, from the list below or from package consensus/feature.
 const (
 	// TransferLevel enables Plan.Transfer.
 	TransferLevel = 2

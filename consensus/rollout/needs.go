@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From RecoveryLevel on, the state records the dependencies (manifest.Need) of releases, so that no

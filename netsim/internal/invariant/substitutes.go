@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // From rollout.IntermittentLevel on, an online robot may take the place of an offline robot of an

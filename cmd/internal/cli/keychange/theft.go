@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
-	"github.com/starling-swarm/starling/internal/feature"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
 )

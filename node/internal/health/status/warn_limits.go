@@ -2,7 +2,7 @@ package status
 
 import (
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/internal/feature"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/node/internal/health/forecast"
 )
 

@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/internal/feature"
 )
 
 // A hand-over lasts while a voter is shutting down and has resigned its seat. Members that are online
