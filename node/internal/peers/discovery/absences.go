@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -36,17 +35,16 @@ type absence struct {
 
 // Absences records which members are offline and since when. It persists across restarts.
 type Absences struct {
-	path string // if empty, nothing is saved
+	file savedTable[absence]
 
 	mu       sync.Mutex // guards the fields below; never held across I/O
 	byMember map[member.Index]absence
-	dirty    bool
 }
 
 // Open loads the absences that an earlier run saved at path.
 func (a *Absences) Open(path string) error {
-	list, _, err := statedir.Load[[]absence](path)
-	a.path, a.byMember = path, map[member.Index]absence{}
+	list, err := a.file.open(path)
+	a.byMember = map[member.Index]absence{}
 	for _, one := range list {
 		a.byMember[one.Member] = one
 	}
@@ -69,7 +67,8 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 		one, known := a.byMember[m.Index]
 		if known && (one.Joined != m.JoinedAt || day < one.Since) { // the index was reused, or the clock was wrong
 			delete(a.byMember, m.Index)
-			known, a.dirty = false, true
+			a.file.changed()
+			known = false
 		}
 		g, heard := there[m.Index]
 		left := began
@@ -80,7 +79,7 @@ func (a *Absences) Observe(now, began time.Time, v *verified.View, there map[mem
 		case m.Index == v.Self || m.Revoked || g.State == gossip.Alive && heard:
 			if known {
 				delete(a.byMember, m.Index)
-				a.dirty = true
+				a.file.changed()
 			}
 		case !known:
 			if time.Since(left) >= minAbsence {
@@ -98,7 +97,8 @@ func (a *Absences) put(one absence) {
 	if a.byMember == nil {
 		a.byMember = map[member.Index]absence{}
 	}
-	a.byMember[one.Member], a.dirty = one, true
+	a.byMember[one.Member] = one
+	a.file.changed()
 }
 
 // LongOffline returns the members that have been offline for at least longOfflineDays.
@@ -115,16 +115,11 @@ func (a *Absences) LongOffline(now time.Time) (out member.Set) {
 
 // Save writes the absences to disk if they have changed.
 func (a *Absences) Save() error {
-	a.mu.Lock()
-	dirty := a.dirty
-	a.dirty = false
-	list := slices.Collect(maps.Values(a.byMember))
-	slices.SortStableFunc(list, func(x, y absence) int { return cmp.Compare(x.Member, y.Member) })
-	a.mu.Unlock()
-	if !dirty || a.path == "" {
-		return nil
-	}
-	return statedir.Save(a.path, list)
+	return a.file.save(func() []absence {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		return slices.SortedFunc(maps.Values(a.byMember), func(x, y absence) int { return cmp.Compare(x.Member, y.Member) })
+	})
 }
 
 func anyAlive(v *verified.View, there map[member.Index]gossip.Member) bool {

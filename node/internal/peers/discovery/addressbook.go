@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
-	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -22,19 +21,18 @@ import (
 // AddressBook stores the last known address of each member. An address is only a hint: the peer at
 // that address must still prove its key.
 type AddressBook struct {
-	path  string
+	file  savedTable[join.Address]
 	isOwn func(addr string) bool // reports whether addr leads to this node; may be nil
 
 	mu    sync.Mutex     // guards the fields below; never held across I/O
 	addrs []join.Address // ordered by member
-	dirty bool
 }
 
 // OpenAddressBook loads the address book at path. After an error it still returns a usable, empty
 // book.
 func OpenAddressBook(path string) (*AddressBook, error) {
-	list, _, err := statedir.Load[[]join.Address](path)
-	b := &AddressBook{path: path}
+	b := &AddressBook{}
+	list, err := b.file.open(path)
 	for _, a := range list {
 		b.put(a)
 	}
@@ -59,7 +57,7 @@ func (b *AddressBook) Learn(a join.Address, first bool) {
 		return
 	}
 	b.put(a)
-	b.dirty = true
+	b.file.changed()
 }
 
 // find returns the position of a member's address, or the position at which to insert it. Callers
@@ -96,16 +94,7 @@ func (b *AddressBook) upTo(n int) []join.Address {
 }
 
 // Save writes the book to disk if it has changed.
-func (b *AddressBook) Save() error {
-	b.mu.Lock()
-	dirty := b.dirty
-	b.dirty = false
-	b.mu.Unlock()
-	if !dirty {
-		return nil
-	}
-	return statedir.Save(b.path, b.All())
-}
+func (b *AddressBook) Save() error { return b.file.save(b.All) }
 
 // largeSwarmScanInterval is the minimum time between two scans of the gossip members in a large
 // swarm.

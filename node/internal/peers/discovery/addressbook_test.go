@@ -23,7 +23,7 @@ func TestAddressBookHasEachMemberOnceAndInOrder(t *testing.T) {
 	clear(b.All()) // All returns a copy
 	require.NoError(t, b.Save())
 
-	b, err = OpenAddressBook(b.path)
+	b, err = OpenAddressBook(b.file.path)
 	require.NoError(t, err)
 	want := []join.Address{at(0, here), at(2, there), at(7, here), at(9, here)}
 	require.Equal(t, want, b.All())

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -13,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
-	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -25,11 +25,10 @@ type directory struct {
 	own     func() *description
 	changed func(envelope.Key) // called when an exchange has an outcome
 	queue   *taskQueue
-	path    string
+	file    savedTable[savedEntry]
 
 	mu      sync.Mutex                      // guards the fields below; never held across I/O or callbacks
 	entries map[envelope.Key]directoryEntry // one per member; save removes former members
-	dirty   bool
 }
 
 // A directoryEntry is the knowledge about one member. Only the first two fields are saved.
@@ -51,34 +50,31 @@ type savedEntry struct {
 
 // open loads the descriptions that an earlier run saved at path.
 func (d *directory) open(path string) error {
-	list, _, err := statedir.Load[[]savedEntry](path)
-	d.path = path
+	list, err := d.file.open(path)
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	for _, s := range list {
-		d.update(s.Key, func(e *directoryEntry) { e.description, e.given = s.Description, s.Given })
+		d.entries[s.Key] = directoryEntry{description: s.Description, given: s.Given}
 	}
-	d.dirty = false
 	return err
 }
 
 // save forgets former members, and writes the descriptions to disk if they have changed.
 func (d *directory) save(v *verified.View) error {
 	d.mu.Lock()
-	dirty := d.dirty
-	d.dirty = false
-	var list []savedEntry
-	for key, e := range d.entries {
-		if v.Member(key) == nil {
-			delete(d.entries, key)
-		} else if dirty && (e.description != nil || e.given != "") {
-			list = append(list, savedEntry{key, e.description, e.given})
-		}
-	}
+	maps.DeleteFunc(d.entries, func(key envelope.Key, _ directoryEntry) bool { return v.Member(key) == nil })
 	d.mu.Unlock()
-	if !dirty {
-		return nil
-	}
-	slices.SortFunc(list, func(a, b savedEntry) int { return bytes.Compare(a.Key[:], b.Key[:]) })
-	return statedir.Save(d.path, list)
+	return d.file.save(func() (list []savedEntry) {
+		d.mu.Lock()
+		defer d.mu.Unlock()
+		for key, e := range d.entries {
+			if e.description != nil || e.given != "" {
+				list = append(list, savedEntry{key, e.description, e.given})
+			}
+		}
+		slices.SortFunc(list, func(a, b savedEntry) int { return bytes.Compare(a.Key[:], b.Key[:]) })
+		return list
+	})
 }
 
 func (d *directory) lookup(key envelope.Key) directoryEntry {
@@ -93,7 +89,9 @@ func (d *directory) update(key envelope.Key, change func(*directoryEntry)) {
 	old := d.entries[key]
 	e := old
 	change(&e)
-	d.dirty = d.dirty || e.given != old.given || !e.description.equal(old.description)
+	if e.given != old.given || !e.description.equal(old.description) {
+		d.file.changed()
+	}
 	if e != (directoryEntry{}) {
 		d.entries[key] = e
 	} else {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 )
 
@@ -17,11 +16,10 @@ import (
 // member off. Gossip loses that knowledge when this node restarts. It is safe for concurrent use.
 type LastRelays struct {
 	cluster *cluster.State
-	path    string
+	file    savedTable[lastRelays]
 
 	mu       sync.Mutex // guards the fields below; never held across I/O
 	byMember map[member.Index]lastRelays
-	dirty    bool
 }
 
 type lastRelays struct {
@@ -33,10 +31,9 @@ type lastRelays struct {
 
 // open loads what an earlier run has saved at path.
 func (l *LastRelays) open(path string) error {
-	list, _, err := statedir.Load[[]lastRelays](path)
+	list, err := l.file.open(path)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.path = path
 	for _, e := range list {
 		l.byMember[e.Member] = e
 	}
@@ -69,7 +66,9 @@ func (l *LastRelays) observe(i member.Index) lastRelays {
 
 // set stores an entry, or removes it if it has no relays. The caller must hold l.mu.
 func (l *LastRelays) set(e lastRelays) {
-	l.dirty = l.dirty || l.isSaved(e) && !slices.Equal(e.Relays, l.byMember[e.Member].Relays)
+	if l.isSaved(e) && !slices.Equal(e.Relays, l.byMember[e.Member].Relays) {
+		l.file.changed()
+	}
 	if l.byMember[e.Member] = e; len(e.Relays) == 0 {
 		delete(l.byMember, e.Member)
 	}
@@ -95,22 +94,12 @@ func (l *LastRelays) save() error {
 	for _, i := range members { // a change of relays alone is no change of the member's row
 		l.observe(i)
 	}
-	l.mu.Lock()
-	dirty := l.dirty
-	l.dirty = false
-	list := slices.DeleteFunc(slices.Collect(maps.Values(l.byMember)), func(e lastRelays) bool { return !l.isSaved(e) })
-	l.mu.Unlock()
-	if !dirty {
-		return nil
-	}
-	slices.SortFunc(list, func(a, b lastRelays) int { return cmp.Compare(a.Member, b.Member) })
-	err := statedir.Save(l.path, list)
-	if err != nil { // the next call tries again
+	return l.file.save(func() []lastRelays {
 		l.mu.Lock()
-		l.dirty = true
-		l.mu.Unlock()
-	}
-	return err
+		defer l.mu.Unlock()
+		list := slices.SortedFunc(maps.Values(l.byMember), func(a, b lastRelays) int { return cmp.Compare(a.Member, b.Member) })
+		return slices.DeleteFunc(list, func(e lastRelays) bool { return !l.isSaved(e) })
+	})
 }
 
 // Lost returns the relays whose failure separates this node from member i: all those of the member, or
