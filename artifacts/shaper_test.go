@@ -72,3 +72,38 @@ func TestQueueingDelayPacesImagesOnly(t *testing.T) {
 		require.Zero(t, time.Since(began))
 	})
 }
+
+// A measuredStream records its writes, and reports the given state of its link.
+type measuredStream struct {
+	corkingStream
+	link tcp.Stats
+}
+
+func (s *measuredStream) Link() tcp.Stats { return s.link }
+
+func TestFullWindowDelaysChunksButNotAnnouncements(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		shape := newShaper(func() pace.Look { return pace.Look{} }, Limits{})
+		s := &measuredStream{link: tcp.Stats{RTT: time.Second, MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}}
+		for range 10 {
+			s.link.RTT++ // an unchanged value is no new measurement
+			shape.observe("peer", s.link, false)
+			time.Sleep(200 * time.Millisecond)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		w := &pacedWriter{ctx: ctx, s: s, shape: shape, peer: "peer"}
+
+		_, err := w.Write(make([]byte, shortFrameBytes))
+		require.NoError(t, err)
+		chunk := make([]byte, 2*shortFrameBytes)
+		_, err = w.Write(chunk)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+		require.Equal(t, shortFrameBytes, s.left.Len())
+
+		w.ctx, s.link.Unacked = t.Context(), 0
+		_, err = w.Write(chunk)
+		require.NoError(t, err)
+		require.Equal(t, shortFrameBytes+len(chunk), s.left.Len())
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -43,4 +44,17 @@ func TestSelectedRobotsCatchUp(t *testing.T) {
 	require.Equal(t, "all", outdated.Target(g.state.Order(), 4, "app", g.releases["1"].Ref()).Release.Version)
 	rollBack()
 	require.Empty(t, target(4), "the selection ended when a newer release became active")
+}
+
+// A robot may hold selections from before a rollback, so only the order shows that the release is blocked.
+func TestSelectedRobotDoesNotCatchUpWithABlockedRelease(t *testing.T) {
+	active, partial := ref("1", 1), ref("2", 2)
+	selections := Selections{{Component: "app", Release: partial, Robots: setOf(4)}}
+	o := &order.Order{Components: []order.Component{{Name: "app", Active: active}}}
+	require.Equal(t, partial, selections.Target(o, 4, "app", active).Release)
+
+	o.Quarantine = []manifest.Digest{partial.Digest}
+	_, selected := selections.For(o, 4, "app")
+	require.False(t, selected)
+	require.Equal(t, Stay, selections.Target(o, 4, "app", active).Cause)
 }

@@ -320,3 +320,10 @@ func TestSettingsDoNotConfigureTheComposeTool(t *testing.T) {
 		}
 	}
 }
+
+func TestReloadErrorContainsNoSecret(t *testing.T) {
+	d, err := NewData(DataConfig{Root: t.TempDir(), Component: "maps", Reload: []string{"sh", "-c", `echo "no $PASSWORD" >&2; exit 1`}})
+	require.NoError(t, err)
+	p := Payload{Slot: update.A, Config: r07(map[string]string{"PASSWORD": password}, "PASSWORD")}
+	require.EqualError(t, d.Activate(bounded(t), p, false), "reload sh: exit status 1: no [redacted]")
+}

@@ -136,3 +136,25 @@ func TestDataBackupUsesReflinks(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 2*int64(disk.Bavail)*int64(disk.Bsize), info.Size())
 }
+
+// Release 1 takes the slot of release 2 in a downgrade. It must not get the data that release 2 has left.
+func TestDataBackupIsRestoredOnlyForItsRelease(t *testing.T) {
+	r := robot{t: t, root: t.TempDir()}
+	d := r.driver()
+	d.cfg.RestoreData = true
+	install := func(slot update.Slot, counter uint64) {
+		p := r.write(slot, ready)
+		p.Release.Version, p.Release.Counter = strconv.FormatUint(counter, 10), counter
+		p.Manifest = manifest.Sum([]byte(p.Release.Version))
+		require.NoError(t, d.Install(bounded(t), p))
+		require.NoError(t, d.Activate(bounded(t), p, false))
+		r.up()
+	}
+	install(update.A, 2)
+	install(update.B, 3)
+	install(update.A, 1)
+	require.NoError(t, d.Stop(bounded(t)))
+	db, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
+	require.NoError(t, err)
+	require.Equal(t, "2\n3\n1\n", string(db))
+}

@@ -24,3 +24,15 @@ func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
 		require.Equal(t, spare == "", err == nil, "chosen by another laptop, spare=%s: %v", spare, err)
 	}
 }
+
+func TestRobotThatJoinedWithNoVoteCannotBeChosenAsVoter(t *testing.T) {
+	v := &verified.View{ID: "op", Roster: &member.Roster{Members: []member.Member{
+		{ID: "op", Role: member.Operator},
+		{ID: "r01", Index: 1, Role: member.Robot},
+		{ID: "r02", Index: 2, Role: member.Robot, NoVote: true},
+	}}}
+	_, err := requestedVoters(v, nil, []member.ID{"r01"})
+	require.NoError(t, err)
+	_, err = requestedVoters(v, nil, []member.ID{"r01", "r02"})
+	require.ErrorContains(t, err, "r02 cannot be a voter: it has joined without the right to vote")
+}
