@@ -130,7 +130,7 @@ func (w *wiring) decisions() {
 	})
 	n.reports = reports.New(reports.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Plans: w.plans, Programs: n.programs, Health: w.health, History: n.history,
-		Voter: n.voter, IsCharging: n.transfer.IsCharging, Log: log,
+		Voter: n.voter, Selections: n.stateCopy.Selections, IsCharging: n.transfer.IsCharging, Log: log,
 	})
 	n.admin = admin.New(admin.Config{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
@@ -175,16 +175,18 @@ func (w *wiring) diagnostics() {
 // updates connects the components to the swarm.
 func (w *wiring) updates() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
+	windows := &targets.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log}
 	n.host = &targets.Host{
 		Cluster: c, Documents: n.documents, Syncer: n.syncer, Plans: w.plans, Programs: n.programs, Transfer: n.transfer,
-		Reports: n.reports, History: n.history, Metrics: n.metrics, Selections: n.stateCopy.Selections,
-		Windows: targets.Windows{Dir: c.Dir, Programs: n.programs, Own: cfg.Window, ClockSynchronized: cfg.ClockSynchronized, Log: log},
+		Reports: n.reports, History: n.history, Metrics: n.metrics, Windows: windows,
+		Driver: targets.NewDriver(targets.DriverConfig{
+			Cluster: c, Documents: n.documents, Programs: n.programs, Settings: n.settings, Windows: windows, Selections: n.stateCopy.Selections, Log: log,
+		}),
 		Permits: &targets.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: w.plans, Programs: n.programs, Reports: n.reports,
 			Withdrawals: n.rollbacks, Log: log,
 		},
 	}
-	n.host.Combine = n.settings.Pair(n.host).Wanted
 	n.retrier = &targets.Retrier{Host: n.host, RPC: n.rpc}
 }
 
@@ -200,7 +202,7 @@ func (w *wiring) remoteControl() {
 func (w *wiring) callbacks() {
 	n := w.n
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
-	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.OnCommit("") }
+	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.Driver.OnCommit("") }
 	n.discovery.Contact, n.rpc.LostRelays = n.syncer.Pull, n.discovery.LastRelays.Lost
 	n.syncer.OnRenumbered = func(i member.Index) {
 		w.health.ForgetOthers(i, n.cluster.View().KeyOf(i))

@@ -21,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -58,7 +59,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		h.Leaving = rs.Cluster.Leaving.Load()
 		rs.countInUse(v, h)
 		rs.countSoak(v, h)
-		why := rs.deferUnable(v, h, deferPinned(v, h, status.Cause))
+		why := rs.deferUnable(v, h, &status)
 		h.SetCause(why)
 		rs.Causes.attach(h, why, status.ProgramCause)
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
@@ -233,22 +234,6 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 	}
 }
 
-// deferPinned marks a report as deferred if its robot is in the open batch but pinned to another
-// release. Otherwise the batch would wait for the robot. It returns the report's cause, which was c.
-func deferPinned(v *verified.View, h *member.Health, c cause.Cause) cause.Cause {
-	if v.Order == nil || v.Order.Rollout == nil {
-		return c
-	}
-	r := v.Order.Rollout
-	if r.Component != h.Component || r.Status != order.Running || !r.Open.Has(int(v.Self)) || h.Result == member.Failed && !h.RolledBackBefore(r.ID) {
-		return c
-	}
-	if p, ok := plans.Pinned(v, v.Me(), h.Component, h.Running); ok && h.Running != r.Release.Digest {
-		h.Release, h.Phase, h.Result, c = r.Release.Digest, member.Idle, member.Deferred, cause.Text(p.String())
-	}
-	return c
-}
-
 // reportsLevel reports whether this node must send a separate report to announce the feature level
 // that it supports. That is the case if the node has no components and supports a higher level than
 // the swarm uses. A node with components includes its level in its regular reports. A robot
@@ -268,25 +253,27 @@ func levelReport() (*member.Health, component.Snapshot) {
 	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}, component.Snapshot{}
 }
 
-// deferUnable marks a report as deferred if its robot can never install the target release, because
-// it lacks a required component. Otherwise the batch would wait for the robot, and the cause would
-// not be recorded. It returns the report's cause, which was c.
-func (rs *Service) deferUnable(v *verified.View, h *member.Health, c cause.Cause) cause.Cause {
-	if v.Order == nil || h.Result == member.Failed {
-		return c
+// deferUnable marks a report as deferred if its robot is pinned although its batch is open, or if it can never
+// install its target because it lacks a component. Otherwise the batch would wait for the robot, and the cause
+// would not be recorded. It returns the report's cause.
+func (rs *Service) deferUnable(v *verified.View, h *member.Health, s *component.Snapshot) cause.Cause {
+	swarm := plans.SwarmOf(v, rs.Selections())
+	c := swarm.Course(plans.StandingOf(v, v.Me(), h.Component, s.Running, plans.Reverted(h.Phase, h.Result, h.Release)))
+	var why cause.Cause
+	switch failed := h.Result == member.Failed; {
+	case c.May != rollout.MayArm || c.Cause == rollout.GoingBack:
+	case c.Rule == assign.Pinned && c.Cause == rollout.InRollout && (!failed || h.RolledBackBefore(v.Order.Rollout.ID)):
+		why = cause.Text(c.Reason)
+	case c.Moves() && !failed && h.Release != c.Release.Digest:
+		if rel := rs.Cluster.Releases.Get(c.Release.Digest); rel != nil {
+			why = swarm.MissingComponent(rel, func(name string) bool { return rs.Programs.Named(name) != nil })
+		}
 	}
-	t := rollout.TargetOf(v.Order, v.Self, h.Component, h.Running)
-	if t.May != rollout.MayArm || t.Cause == rollout.GoingBack || h.Release == t.Release.Digest {
-		return c
+	if why.Code == "" {
+		return s.Cause
 	}
-	rel := rs.Cluster.Releases.Get(t.Release.Digest)
-	if rel == nil {
-		return c
-	}
-	if why := rs.Programs.UnmetNeed(v, rel, 0); why.Code == cause.MissingComponent {
-		h.Release, h.Phase, h.Result, c = t.Release.Digest, member.Idle, member.Deferred, why
-	}
-	return c
+	h.Release, h.Phase, h.Result = c.Release.Digest, member.Idle, member.Deferred
+	return why
 }
 
 // idleRelayDivisor sets how long a voter collects reports while the swarm is idle: Timing.IdleReport

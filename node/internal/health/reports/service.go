@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -55,6 +56,8 @@ type Config struct {
 	Health    *Table
 	History   *history.Log
 	Voter     Voter
+	// Selections returns the partial rollouts with which this robot may catch up.
+	Selections func() rollout.Selections
 	// IsCharging reports whether the robot is charging.
 	IsCharging func(now time.Time) bool
 	Log        *slog.Logger

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 )
 
 // A Severity is the urgency of a condition. The values are those that Prometheus users route by.
@@ -117,7 +117,7 @@ var Conditions = []Condition{
 		Cause:  "Updates are frozen.",
 		Remedy: "When it is safe, run `starling freeze --clear`.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Halted, "halted", unfreezeHint, component.FrozenPrefix+"%s (programs keep running, and starling rollback still works)", c.View.HaltReason)
+			c.warn(c.View.Halted, "halted", unfreezeHint, assign.FrozenPrefix+"%s (programs keep running, and starling rollback still works)", c.View.HaltReason)
 		},
 	},
 	{

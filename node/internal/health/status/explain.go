@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -187,7 +188,6 @@ const oneAtATime = "voters update one at a time"
 // explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
 	rep := model.ReportOf(w, name)
-	t := sn.Selections.Target(v.Order, w.Index, name, sn.refOf(running(rep)))
 	if rep == nil && w.Self && !sn.HasComponents {
 		explainAs(x, "no_payload", "add the robot's components to its robot.yaml", "%s runs no program", w.ID)
 		return
@@ -211,11 +211,12 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "unknown", next, "the state of %s is unknown: %s has not received a report from it yet", w.ID, x.SeenBy)
 		return
 	}
-	if p, ok := plans.Pinned(v, v.Roster.At(w.Index), name, running(rep)); ok && t.Cause != rollout.Stay && t.Cause != rollout.GoingBack {
-		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, rep.Running.Describe(name), p)
+	t := sn.course(v, w.Index, name, running(rep), plans.Reverted(rep.PhaseValue(), rep.ResultValue(), rep.Release.Ref().Digest))
+	if t.Rule == assign.Pinned {
+		explainAs(x, "pinned", fmt.Sprintf("to let the robot update, run: starling pin %s --clear", w.ID), "%s stays on %s because it is %s", w.ID, rep.Running.Describe(name), t.Reason)
 		return
 	}
-	if why := sn.noVariant(w, name, t); why != "" {
+	if why := sn.noVariant(w, name, t.Target); why != "" {
 		explainAs(x, "no_variant", "build the release with a variant for this robot", "%s", why)
 		return
 	}
@@ -311,7 +312,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "armed", wait, "%s is waiting for a voter's permission to activate %s%s", w.ID, release, because)
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", model.NoNextStep, "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
-	case v.Withdrawn(t.Release.Digest):
+	case t.Rule == assign.Withdrawn:
 		explainAs(x, "stays", model.FixHint(name), "%s cannot switch to %s, because the owners have withdrawn that release", w.ID, to)
 	case t.May == rollout.MayFetch:
 		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, order.NameRobots(t.Reason, v.Roster))
@@ -320,6 +321,12 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	default:
 		explainAs(x, "moving", wait, "%s is updating to %s (phase %s, %s)%s", w.ID, to, rep.Phase, order.NameRobots(t.Reason, v.Roster), because)
 	}
+}
+
+// course returns where a component of a robot heads, given the release that it runs. See assign.Standing.
+func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs, reverted manifest.Digest) assign.Course {
+	swarm := plans.SwarmOf(v, sn.Selections)
+	return swarm.Course(plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(runs), reverted))
 }
 
 func describeUnhealthy(r *model.ReportView) string {

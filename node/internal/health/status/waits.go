@@ -159,7 +159,7 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 			continue
 		}
 		name, voter := string(m.ID), takesTurns(v, h.Robot)
-		t := sn.Selections.Target(v.Order, h.Robot, component, sn.refOf(h.Running))
+		t := sn.course(v, h.Robot, component, h.Running, plans.Reverted(h.Phase, h.Result, h.Health.Release))
 		rollingBack[name] = rollback || h.Phase == member.Reverting || t.Cause == rollout.GoingBack
 		if h.Phase == member.Trial || h.Phase == member.Reverting && !h.Held {
 			if voter {
@@ -170,9 +170,8 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 			continue
 		}
 		switch rel := sn.Release(t.Release.Digest); {
-		case t.May != rollout.MayArm || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
+		case !t.Switches() || h.Running.IsZero() || rel != nil && rel.For(m.Labels) == nil:
 		case h.Result == member.Failed && h.Health.Release == t.Release.Digest: // it has a warning
-		case t.Cause != rollout.GoingBack && (v.Halted || isPinned(v, m, component, h.Running)):
 		case h.Program() == member.ProgramStopped:
 			stopped = append(stopped, name)
 		case h.Cause().Code.UnusableWindow(): // it has a warning

@@ -151,18 +151,20 @@ func (sw Swarm) waitingRobots(v *verified.View, t target, rel *manifest.Release)
 			only = p.Choice.Only
 		}
 	}
-	reporting := sw.reporting()
+	reporting, swarm := sw.reporting(), plans.SwarmOf(v, nil)
 	for _, m := range v.Roster.Robots() {
 		if variant := rel.For(m.Labels); variant == nil || variant.Name != t.variant || len(only) > 0 && !only.Has(int(m.Index)) {
 			continue
 		}
 		runs, known := sw.running(v, m.Index, t.component)
-		_, pinned := plans.Pinned(v, &m, t.component, runs.Digest)
+		st := plans.StandingOf(v, &m, t.component, runs, manifest.Digest{})
+		if t.purpose == rollingOut { // a rollout also replaces newer releases
+			st.Runs.Counter = 0
+		}
 		switch {
-		case pinned, runs.Digest == t.release.Digest:
+		case !swarm.WouldInstall(st, t.release):
 		case !known && reporting.Has(int(m.Index)) && t.component != fleetconfig.Component: // it lacks the component
 		case t.purpose == intermediate && runs.IsZero():
-		case t.purpose != rollingOut && runs.Counter > t.release.Counter && !v.Order.Quarantined(runs.Digest):
 		default:
 			names = append(names, string(m.ID))
 		}

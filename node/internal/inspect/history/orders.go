@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -67,7 +67,7 @@ func Changes(was, v *verified.View) []model.Event {
 	}
 	if v.Halted != was.Halted || (v.Halted && v.HaltCounter != was.HaltCounter) {
 		if v.Halted {
-			out = append(out, model.Event{Kind: "halt", Text: component.FrozenPrefix + v.HaltReason, Frozen: true, Reason: v.HaltReason})
+			out = append(out, model.Event{Kind: "halt", Text: assign.FrozenPrefix + v.HaltReason, Frozen: true, Reason: v.HaltReason})
 		} else {
 			say("halt", "the freeze was cleared and updates resume")
 		}

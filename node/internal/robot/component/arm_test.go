@@ -77,14 +77,6 @@ func TestASwitchWaitsForOtherChangesOfTheProgram(t *testing.T) {
 	}
 }
 
-func TestAFrozenRobotDownloadsNothing(t *testing.T) {
-	r, n := newLone(t)
-	n.view = &verified.View{Halted: true, HaltReason: "fire"}
-	e, err := r.desired(t.Context(), n.view)
-	require.NoError(t, err)
-	require.Equal(t, update.Unwanted{Reason: FrozenPrefix + "fire"}, e)
-}
-
 // downloaded puts an image with one file into slot A, and returns the action that stages it.
 func downloaded(t *testing.T, r *Runner, n *loneNode, name string, data []byte) update.Stage {
 	n.manifest = &manifest.Manifest{

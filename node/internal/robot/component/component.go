@@ -205,9 +205,8 @@ type Swarm interface {
 
 // Targets derives the release that a component should run.
 type Targets interface {
-	// Wanted returns the event that the order in v implies for a component that runs the given
-	// release. It returns nil if nothing changes.
-	Wanted(ctx context.Context, v *verified.View, component string, runs manifest.Ref) (update.Event, error)
+	// Wanted returns the event that the order in v implies for a component, or nil if nothing changes.
+	Wanted(ctx context.Context, v *verified.View, component string) (update.Event, error)
 	// OnCommit reports that a component has committed a different release. Other components may depend
 	// on it.
 	OnCommit(component string)

@@ -70,14 +70,23 @@ func (s *Snapshot) MayFallBack() bool { return s.Phase == member.Trial || s.reco
 // CommittedSlot returns the slot that may always run.
 func (s Snapshot) CommittedSlot() update.Slot { return s.record.Committed }
 
-// SlotOf returns the slot that holds a release, if it is verified.
-func (s Snapshot) SlotOf(release manifest.Ref) (update.Slot, bool) {
-	for _, slot := range []update.Slot{s.record.Committed, s.record.Committed.Other()} {
-		if in := &s.record.Slots[slot]; in.Release == release && in.State == update.Whole {
-			return slot, true
+// Staged returns the verified slots by their releases. If both hold one release, it names the committed slot.
+func (s Snapshot) Staged() map[manifest.Ref]update.Slot {
+	all := map[manifest.Ref]update.Slot{}
+	for _, slot := range []update.Slot{s.record.Committed.Other(), s.record.Committed} {
+		if in := &s.record.Slots[slot]; in.State == update.Whole {
+			all[in.Release] = slot
 		}
 	}
-	return update.A, false
+	return all
+}
+
+// Failed returns the releases for which HasFailed is true.
+func (s Snapshot) Failed() (all []manifest.Digest) {
+	for _, f := range s.record.Failed {
+		all = append(all, f.Release)
+	}
+	return all
 }
 
 // RolledBackByHand reports whether the last update ended with a manual rollback.

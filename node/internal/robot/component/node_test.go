@@ -33,7 +33,7 @@ type loneNode struct {
 func (n *loneNode) View() *verified.View    { return n.view }
 func (n *loneNode) Joined() <-chan struct{} { return nil }
 func (n *loneNode) Leaving() bool           { return false }
-func (n *loneNode) Wanted(context.Context, *verified.View, string, manifest.Ref) (update.Event, error) {
+func (n *loneNode) Wanted(context.Context, *verified.View, string) (update.Event, error) {
 	return nil, nil
 }
 func (n *loneNode) OnCommit(string)                                        {}

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
@@ -44,16 +43,12 @@ func (r *Runner) reconcile(ctx context.Context) error {
 }
 
 // desired returns the event that passes the component's desired state, according to v, to the state
-// machine. It may have to wait for documents to be fetched. A freeze of updates takes effect at
-// once, and cancels that wait.
+// machine. It may have to wait for documents to be fetched. A freeze or a rollback cancels that wait.
 func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, error) {
-	if v.Frozen() && !r.MustRollBack(v) {
-		return r.desiredWhileFrozen(v), nil
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // exits when this call returns
-		for w := v; !w.Frozen() || r.MustRollBack(w); w = r.node.Swarm.View() {
+		for w := v; w.Frozen() == v.Frozen() && r.MustRollBack(w) == r.MustRollBack(v); w = r.node.Swarm.View() {
 			select {
 			case <-w.Superseded:
 			case <-ctx.Done():
@@ -62,34 +57,11 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 		}
 		cancel()
 	}()
-	e, err := r.node.Targets.Wanted(ctx, v, r.cfg.Name, r.current.Load().Released())
+	e, err := r.node.Targets.Wanted(ctx, v, r.cfg.Name)
 	if back, ok := e.(update.Back); ok {
 		return e, r.awaitRollbackTurn(ctx, v, back)
 	}
-	return r.keepConcurrentRollout(v, r.withDefaultHealthTimes(e)), err
-}
-
-// keepConcurrentRollout keeps this component's download or trial going during concurrent rollouts.
-// An order names only one rollout. While the order names another component's rollout, the event e
-// may wrongly cancel this component's update. If e would do so, keepConcurrentRollout returns a
-// replacement event or nil. Otherwise it returns e.
-func (r *Runner) keepConcurrentRollout(v *verified.View, e update.Event) update.Event {
-	if w, ok := e.(update.Wanted); ok {
-		r.lastWanted = w
-	}
-	s := r.Status()
-	if _, off := e.(update.Unwanted); !off || !rollout.GoesOn(v.Order, r.cfg.Name, s.Release) {
-		return e
-	}
-	switch {
-	case s.Phase == member.Trial || s.Phase == member.Reverting:
-		return nil
-	case s.Phase >= member.Fetching && s.Phase <= member.Armed && r.lastWanted.Release == s.Release:
-		w := r.lastWanted
-		w.MayArm = false
-		return w
-	}
-	return e
+	return r.withDefaultHealthTimes(e), err
 }
 
 // withDefaultHealthTimes returns e with default health check durations. If no rollout plan sets the
@@ -100,22 +72,6 @@ func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
 		return w
 	}
 	return e
-}
-
-// FrozenPrefix is the prefix of the reported reason while updates are frozen.
-const FrozenPrefix = "updates are frozen: "
-
-// desiredWhileFrozen returns the event for the state machine while updates are frozen. The event
-// keeps the robot from preparing a release or retrying an earlier update. A trial in progress
-// continues, unless the swarm has rolled back its release.
-func (r *Runner) desiredWhileFrozen(v *verified.View) update.Event {
-	switch s := r.Status(); {
-	case s.Phase == member.Trial && v.RolledBack(v.Self, r.cfg.Name, s.Release.Digest):
-		return update.Unwanted{Reason: "the release on trial was rolled back"}
-	case s.Phase == member.Trial, s.Phase == member.Reverting:
-		return nil
-	}
-	return update.Unwanted{Reason: FrozenPrefix + v.HaltReason + v.Alarm}
 }
 
 // awaitRollbackTurn waits for permission to roll back to the software that ran before the swarm's

@@ -51,8 +51,6 @@ type Runner struct {
 	ready        chan struct{} // closed when the event loop starts to accept events
 	started      chan struct{} // closed after the first start attempt, or if no program is installed
 
-	lastWanted update.Wanted // the latest Wanted event; owned by reconcile
-
 	// The fields below are owned by the event loop.
 	u           *update.Updater
 	program     programHistory

@@ -78,3 +78,18 @@ func (t Table) Prepare(from, to Pair) (_ Table, joint bool) {
 func (t Table) without(release, linked manifest.Digest) Table {
 	return slices.DeleteFunc(slices.Clone(t), func(o Override) bool { return o.Release == release && o.Linked == linked })
 }
+
+// A State is what a robot stores about the pairs of one program.
+type State struct {
+	Overrides Table `json:"overrides,omitempty"`
+	// Offered is the last pair that the program was allowed to switch to. A failure of its release is a
+	// failure with these values.
+	Offered Pair `json:"offered,omitzero"`
+	// Failed holds the digests of the last few values with which that release has failed.
+	Failed []string `json:"failed,omitempty"`
+}
+
+// Equal reports whether s and other have the same content.
+func (s State) Equal(other State) bool {
+	return s.Offered == other.Offered && slices.Equal(s.Failed, other.Failed) && slices.Equal(s.Overrides, other.Overrides)
+}

@@ -15,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -203,17 +202,6 @@ func (ps *Set) MustRollBack(v *verified.View, component string) bool {
 	return err == nil && r.MustRollBack(v)
 }
 
-// FailedWith reports whether the given release failed on this robot and was rolled back, and the
-// component has not tried another release since.
-func (ps *Set) FailedWith(component string, release manifest.Digest) bool {
-	for _, r := range ps.All() {
-		if s := r.Status(); r.Name() == component {
-			return s.Phase == member.Reverted && s.Result == member.Failed && s.Release.Digest == release
-		}
-	}
-	return false
-}
-
 // Views returns the status of this robot's visible components.
 func (ps *Set) Views() []model.ComponentView {
 	out := []model.ComponentView{}
@@ -240,40 +228,4 @@ func viewGate(g install.GateState) model.GateView {
 		out.Leases = append(out.Leases, model.LeaseView{Owner: l.Owner, Reason: l.Reason, LeftSeconds: l.Left.Seconds()})
 	}
 	return out
-}
-
-// UnmetNeed describes the dependencies of a release that the committed releases on this robot do
-// not satisfy. The code is cause.MissingComponent or cause.AwaitsComponent, or empty if all
-// dependencies are satisfied. The robot is about to have the settings with the counter settings.
-func (ps *Set) UnmetNeed(v *verified.View, rel *manifest.Release, settings uint64) cause.Cause {
-	var waits, components []string
-	for _, need := range rel.Needs {
-		if need.Component == fleetconfig.Component && need.Counter <= settings {
-			continue
-		}
-		r := ps.Named(need.Component)
-		if r == nil {
-			return cause.Cause{Code: cause.MissingComponent, Detail: fmt.Sprintf("%s, and %s %s needs %s", need.Component, rel.Component, rel.Version, describeNeed(v, need))}
-		}
-		if has := r.Status().Committed; has.Counter < need.Counter {
-			waits = append(waits, fmt.Sprintf("%s, runs %s", describeNeed(v, need), model.ReleaseByRef(need.Component, has)))
-			components = append(components, need.Component)
-		}
-	}
-	if len(waits) == 0 {
-		return cause.Cause{}
-	}
-	return cause.Cause{Code: cause.AwaitsComponent, Components: components, Detail: strings.Join(waits, "; ")}
-}
-
-// describeNeed formats a dependency as "models 2.1", using the version from the trust metadata.
-func describeNeed(v *verified.View, need manifest.Need) string {
-	if v.Trust != nil {
-		for _, l := range v.Trust.Releases() {
-			if l.Component == need.Component && l.Ref.Counter == need.Counter {
-				return need.Component + " " + l.Ref.Version
-			}
-		}
-	}
-	return fmt.Sprintf("%s (release counter %d)", need.Component, need.Counter)
 }

@@ -239,7 +239,7 @@ func (d *driver) Run(ctx context.Context) error {
 			}
 			progress = now
 		}
-		if s := own.Status(); !s.Switching() && lockOf(sv.affected(sv.current())).Open && sv.pairing.unmasked.Swap(false) {
+		if s := own.Status(); !s.Switching() && lockOf(sv.affected(sv.current())).Open && sv.unmasked.Swap(false) {
 			if own.Dispatch(ctx, update.RestartAsked{}) != nil { // Start restarts the programs that lack their values
 				return nil // ctx has ended
 			}

@@ -19,25 +19,13 @@ import (
 // pairsFormat is the format of the file of pairs.
 const pairsFormat = 1
 
-// maxFailedValues bounds programPairs.Failed. A release is tried once more with older values.
-const maxFailedValues = 8
-
 type pairsFile struct {
-	Format   uint                    `json:"format"`
-	Programs map[string]programPairs `json:"programs"`
+	Format   uint                  `json:"format"`
+	Programs map[string]pair.State `json:"programs"`
 	// Values holds the values of the overrides by their digests, because a download may overwrite their slots.
 	Values map[string]sealedValues `json:"values,omitempty"`
 
 	opened map[string]*values // Values, decrypted
-}
-
-type programPairs struct {
-	Overrides pair.Table `json:"overrides,omitempty"`
-	// Offered is the last pair that the program was allowed to switch to. A failure of its release is a
-	// failure with these values.
-	Offered pair.Pair `json:"offered,omitzero"`
-	// Failed holds the digests of the last maxFailedValues values with which that release has failed.
-	Failed []string `json:"failed,omitempty"`
 }
 
 // sealedValues are a program's values, with the secrets encrypted to the robot's own key.
@@ -87,11 +75,11 @@ func (ps *pairStore) load() error {
 	return nil
 }
 
-func (ps *pairStore) get(program string) programPairs {
+func (ps *pairStore) get(program string) pair.State {
 	if f := ps.file.Load(); f != nil {
 		return f.Programs[program]
 	}
-	return programPairs{}
+	return pair.State{}
 }
 
 // all returns the stored values by their digests.
@@ -103,15 +91,15 @@ func (ps *pairStore) all() map[string]*values {
 }
 
 // set replaces a program's entry, and returns when it is on disk. The values of each new override must be in known.
-func (ps *pairStore) set(program string, p programPairs, known ...*values) error {
-	if old := ps.get(program); old.Offered == p.Offered && slices.Equal(old.Failed, p.Failed) && slices.Equal(old.Overrides, p.Overrides) {
+func (ps *pairStore) set(program string, p pair.State, known ...*values) error {
+	if p.Equal(ps.get(program)) {
 		return nil
 	}
 	key, err := ps.readKey()
 	if err != nil {
 		return err
 	}
-	f := &pairsFile{Format: pairsFormat, Programs: map[string]programPairs{}, Values: map[string]sealedValues{}, opened: map[string]*values{}}
+	f := &pairsFile{Format: pairsFormat, Programs: map[string]pair.State{}, Values: map[string]sealedValues{}, opened: map[string]*values{}}
 	if old := ps.file.Load(); old != nil {
 		maps.Copy(f.Programs, old.Programs)
 		known = slices.AppendSeq(known, maps.Values(old.opened))

@@ -62,11 +62,12 @@ type Service struct {
 	active  atomic.Uint32              // the update.Slot whose values apply
 	started *startLog
 	pairs   pairStore
-	pairing Pairing
-	storing chan struct{}     // semaphore that guards stored
-	stored  []storedSecret    // the entries of the file of secrets, most recently used first
-	exited  chan install.Exit // capacity 1; an exit is dropped while another is pending
-	changed chan struct{}     // capacity 1; signals a change of a program
+	// unmasked is set when an override of a running program was removed, until the program is restarted.
+	unmasked atomic.Bool
+	storing  chan struct{}     // semaphore that guards stored
+	stored   []storedSecret    // the entries of the file of secrets, most recently used first
+	exited   chan install.Exit // capacity 1; an exit is dropped while another is pending
+	changed  chan struct{}     // capacity 1; signals a change of a program
 }
 
 // New returns a Service without any values. Call Open once the robot's components exist.
@@ -74,12 +75,6 @@ func New(c Config) *Service {
 	sv := &Service{Config: c, started: &startLog{}, storing: make(chan struct{}, 1), exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1)}
 	sv.slots[update.A].Store(&version{})
 	return sv
-}
-
-// Pair returns the Pairing that combines the given targets. Call it once, before any component runs.
-func (sv *Service) Pair(t Targets) *Pairing {
-	sv.pairing.sv, sv.pairing.targets, sv.pairing.turn = sv, t, make(chan struct{}, 1)
-	return &sv.pairing
 }
 
 // Open reads the stored values, so that programs get them without the swarm. It does nothing on a
@@ -164,7 +159,7 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 
 // window applies the update windows, unless the settings only follow a program and restart nothing.
 func (sv *Service) window(v *verified.View, name string) (cause.Cause, time.Duration) {
-	if sv.pairing.completes(sv.Programs.Config.Load().Status().Release) {
+	if sv.follows(sv.Programs.Config.Load().Status().Release) && len(sv.affectedBySwitch()) == 0 {
 		return cause.Cause{}, 0
 	}
 	return sv.env.Window(v, name)
@@ -191,7 +186,7 @@ type permits struct {
 // nothing, so new robots need not take turns like robots that catch up. Settings that follow a program need
 // no permission outside their own batch, because the permission for that program has covered them.
 func (p permits) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) error {
-	if v := p.sv.Cluster.View(); p.sv.pairing.follows(to) && !v.Frozen() && !plans.InOpenBatch(v, to) {
+	if v := p.sv.Cluster.View(); p.sv.follows(to) && !v.Frozen() && !plans.InOpenBatch(v, to) {
 		return nil
 	}
 	installed := slices.ContainsFunc(p.sv.Programs.Components, func(r *component.Runner) bool {

@@ -1,5 +1,5 @@
-// Package targets connects a robot's components to the swarm. Host derives each component's target
-// release from the newest order, and Permits obtains the voters' permission before a switch.
+// Package targets connects a robot's components to the swarm. Driver carries out the decision
+// about each component's target release, and Permits obtains the voters' permission before a switch.
 package targets
 
 import (
@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
@@ -50,18 +49,15 @@ type Host struct {
 	Transfer  *transfer.Service
 	Reports   *reports.Service
 	Permits   *Permits
-	Windows   Windows
+	Windows   *Windows
+	Driver    *Driver
 	History   *history.Log
 	Metrics   Metrics
-	// Selections returns the partial rollouts with which this robot may catch up.
-	Selections func() rollout.Selections
-	// Combine derives a component's target from the results of Assigned for the programs and their settings.
-	Combine func(ctx context.Context, v *verified.View, component string, running manifest.Ref) (update.Event, error)
 }
 
 // Node returns the parts of the node that a component uses.
 func (ho *Host) Node() component.Node {
-	return component.Node{Swarm: ho, Targets: ho, Permits: ho, Documents: ho.Documents, Packs: ho.Transfer, Downloads: ho, History: ho, Reporter: ho}
+	return component.Node{Swarm: ho, Targets: ho.Driver, Permits: ho, Documents: ho.Documents, Packs: ho.Transfer, Downloads: ho, History: ho, Reporter: ho}
 }
 
 func (ho *Host) View() *verified.View { return ho.Cluster.LoadedView() }
@@ -69,14 +65,6 @@ func (ho *Host) View() *verified.View { return ho.Cluster.LoadedView() }
 func (ho *Host) Joined() <-chan struct{} { return ho.Cluster.Loaded() }
 
 func (ho *Host) Leaving() bool { return ho.Cluster.Leaving.Load() }
-
-func (ho *Host) OnCommit(component string) {
-	for _, r := range ho.Programs.All() {
-		if r.Name() != component {
-			r.Reconcile()
-		}
-	}
-}
 
 func (ho *Host) AwaitGroup(ctx context.Context, component string, to manifest.Ref) error {
 	return ho.Permits.AwaitGroup(ctx, component, to)

@@ -15,8 +15,8 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
-	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -190,12 +190,14 @@ func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.Retr
 		q.rollout = open.ID
 	}
 	var err error
-	if q.target, err = ho.Wanted(ctx, v, r.Name(), s.Released()); err != nil {
-		q.target = update.Unwanted{Reason: err.Error()}
+	if q.target, err = ho.Driver.Preview(ctx, v, r.Name()); err != nil {
+		q.target.Reason = err.Error()
+	} else if u, ok := q.target.Event.(update.Unwanted); ok {
+		q.target.Reason = u.Reason
 	}
 	c := q.state()
 	c.Component, c.Phase = r.Name(), s.Phase.String()
-	w, _ := q.target.(update.Wanted)
+	w, _ := q.target.Event.(update.Wanted)
 	return c, w.Release.Digest
 }
 
@@ -203,10 +205,10 @@ func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.Retr
 type retryQuery struct {
 	v       *verified.View
 	s       *component.Snapshot
-	target  update.Event // what the order implies, regardless of a freeze
-	frozen  bool         // a freeze prevents the switch
-	lock    string       // why the update lock is closed; empty if it is open
-	rollout uint64       // the open rollout of the release that the robot reports on, or 0
+	target  assign.Assignment // what the order implies, regardless of a freeze
+	frozen  bool              // a freeze prevents the switch
+	lock    string            // why the update lock is closed; empty if it is open
+	rollout uint64            // the open rollout of the release that the robot reports on, or 0
 }
 
 func refuse(release manifest.Ref, next, format string, args ...any) model.RetryComponent {
@@ -215,7 +217,7 @@ func refuse(release manifest.Ref, next, format string, args ...any) model.RetryC
 
 func (q *retryQuery) state() model.RetryComponent {
 	s := q.s
-	w, wanted := q.target.(update.Wanted)
+	w, wanted := q.target.Event.(update.Wanted)
 	if q.v.Order == nil {
 		return refuse(manifest.Ref{}, "starling status", "the swarm has not been bootstrapped")
 	}
@@ -234,7 +236,7 @@ func (q *retryQuery) state() model.RetryComponent {
 	case s.Phase == member.Trial && s.Stopped == "":
 		return model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	case q.frozen:
-		return refuse(w.Release, "when it is safe, run: starling freeze --clear", "%s%s%s", component.FrozenPrefix, q.v.HaltReason, q.v.Alarm)
+		return refuse(w.Release, "when it is safe, run: starling freeze --clear", "%s%s%s", assign.FrozenPrefix, q.v.HaltReason, q.v.Alarm)
 	}
 	c := model.RetryComponent{State: model.RetryUpdating, Release: w.Release.Version}
 	if updating := s.Phase >= member.Fetching && s.Phase <= member.Trial; !updating && s.HasFailed(w.Release.Digest) {
@@ -283,11 +285,10 @@ func (q *retryQuery) withoutTarget() model.RetryComponent {
 		}
 		return c
 	}
-	if p, ok := plans.Pinned(v, v.Me(), s.Component, s.Released().Digest); ok {
-		return refuse(active, fmt.Sprintf("starling pin %s --component %s --clear", v.ID, s.Component), "the robot is %s", p)
+	if q.target.Rule == assign.Pinned {
+		return refuse(active, fmt.Sprintf("starling pin %s --component %s --clear", v.ID, s.Component), "the robot is %s", q.target.Reason)
 	}
-	u, _ := q.target.(update.Unwanted)
-	return refuse(active, "starling rollout explain "+string(v.ID), "the robot keeps %s: %s", s.Committed.Version, cmp.Or(u.Reason, "it is rolling back"))
+	return refuse(active, "starling rollout explain "+string(v.ID), "the robot keeps %s: %s", s.Committed.Version, cmp.Or(q.target.Reason, "it is rolling back"))
 }
 
 // waitReason returns why the update to w cannot proceed without a change from outside, or "".

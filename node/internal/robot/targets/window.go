@@ -1,9 +1,7 @@
 package targets
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"slices"
 	"sync"
@@ -14,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/window"
@@ -155,24 +152,6 @@ func (ws *Windows) remember(name string, w window.Window) {
 	if err != nil {
 		ws.Log.Warn("cannot save the plan's update window; it applies until the node restarts", "component", name, "err", err)
 	}
-}
-
-// learnWindow passes the window of the order's rollout to Windows, if that rollout concerns a switch of
-// the component to the given release. A robot that catches up during a rollout keeps to its window too.
-func (ho *Host) learnWindow(ctx context.Context, v *verified.View, name string, to manifest.Ref) error {
-	r := v.Order.Rollout
-	if v.Order.Level < feature.UpdateWindows || r == nil || r.Component != name || r.Status.Final() && r.Release.Digest != to.Digest {
-		return nil
-	}
-	p := ho.Plans.Plan(v, r)
-	if p == nil {
-		var err error
-		if p, err = ho.Documents.Plan(ctx, v, r.Plan); err != nil {
-			return fmt.Errorf("read the update window of rollout %d: %w", r.ID, err)
-		}
-	}
-	ho.Windows.remember(name, p.Window)
-	return nil
 }
 
 // windowAhead reports whether this robot will need its clock for an update window: it has its own

@@ -1,0 +1,113 @@
+package assign
+
+import (
+	"fmt"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
+)
+
+// Swarm holds the facts that every member has.
+type Swarm struct {
+	// Order includes the rollbacks that the voters have not recorded. It is nil before the bootstrap.
+	Order      *order.Order
+	Selections rollout.Selections
+	Catalog    Catalog
+	Halted     bool
+	HaltReason string
+	// Alarm is set if the node has seen conflicting orders. It then trusts none, not even a rollback.
+	Alarm string
+}
+
+// A Catalog is an immutable list of the signed releases.
+type Catalog interface {
+	Withdrawn(manifest.Digest) bool
+	ByVersion(component, version string) (manifest.Ref, bool)
+	ByCounter(component string, counter uint64) (manifest.Ref, bool)
+}
+
+// A Standing describes one component of a robot, as far as its health report and labels show it.
+type Standing struct {
+	Robot member.Index
+	Name  string
+	// Runs is the committed release. It is zero if the software was installed before any release.
+	Runs manifest.Ref
+	// Reverted is the release of the last update, if that has failed and the robot has rolled it back.
+	Reverted manifest.Digest
+	// Pin is nil unless a valid pin names Runs.
+	Pin *member.Pin
+	// Outdated is true if the robot's build does not support the feature level of the order.
+	Outdated bool
+}
+
+// A Course is the result of the rules that need only the swarm's state. Target is the release that the
+// order names, even if Rule or Frozen keeps the robot from it.
+type Course struct {
+	rollout.Target
+	Rule   Rule // never Frozen
+	Frozen bool
+}
+
+// Moves reports whether the robot heads for Target, at least once updates are not frozen.
+func (c Course) Moves() bool {
+	return c.Rule == ReplacesBlocked || c.Rule == Rollback || c.Rule == InRollout || c.Rule == CatchUp
+}
+
+// Switches reports whether the robot may switch to Target now.
+func (c Course) Switches() bool { return c.Moves() && c.May == rollout.MayArm && !c.Frozen }
+
+// Course returns the course of one component.
+func (s *Swarm) Course(st Standing) (c Course) {
+	if s.Order == nil {
+		return Course{Rule: NoOrder, Frozen: s.Halted || s.Alarm != ""}
+	}
+	c.Target = s.Selections.Target(s.Order, st.Robot, st.Name, st.Runs)
+	c.Frozen = s.Alarm != "" || s.Halted && c.Cause != rollout.GoingBack
+	turn, open := rollout.Turn(s.Order, st.Robot, st.Name)
+	replaces := open && !s.Halted && turn.Release != st.Runs && s.cannotRollBack(st, c.Target)
+	if replaces {
+		c.Target = turn
+	}
+	switch {
+	case st.Outdated && st.Name != manifest.AgentComponent: // the agent must still update, or it would never catch up
+		c.Rule = OutdatedBuild
+	case c.Cause == rollout.Stay:
+		c.Rule = Stays
+	case st.Pin != nil && c.Cause != rollout.GoingBack:
+		c.Rule, c.Reason = Pinned, st.Pin.String()
+	case s.Catalog.Withdrawn(c.Release.Digest):
+		c.Rule, c.Reason = Withdrawn, withdrawnReason(c.Release)
+	case replaces:
+		c.Rule = ReplacesBlocked
+	case c.Cause == rollout.GoingBack:
+		c.Rule = Rollback
+	case c.Cause == rollout.InRollout:
+		c.Rule = InRollout
+	default:
+		c.Rule = CatchUp
+	}
+	return c
+}
+
+func withdrawnReason(r manifest.Ref) string {
+	return fmt.Sprintf("release %s was withdrawn", r.Version)
+}
+
+// cannotRollBack reports whether the robot runs a blocked release, and may be unable to roll back to t.
+func (s *Swarm) cannotRollBack(st Standing, t rollout.Target) bool {
+	if t.Cause != rollout.GoingBack {
+		return t.Cause == rollout.Stay && !st.Runs.IsZero() && s.Order.Quarantined(st.Runs.Digest)
+	}
+	failed := !st.Reverted.IsZero() && st.Reverted == t.Release.Digest
+	// After a withdrawal of the running release, no member may have the target's image any more.
+	return failed || s.Catalog.Withdrawn(t.Release.Digest) || s.Catalog.Withdrawn(st.Runs.Digest)
+}
+
+// WouldInstall reports whether a robot would switch to a release if that were the active one.
+func (s *Swarm) WouldInstall(st Standing, release manifest.Ref) bool {
+	o := *s.Order
+	o.Components, o.Rollout = []order.Component{{Name: st.Name, Active: release}}, nil
+	return (&Swarm{Order: &o, Catalog: s.Catalog}).Course(st).Moves()
+}

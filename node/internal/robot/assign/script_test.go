@@ -1,0 +1,82 @@
+package assign
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/datadriven"
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/node/update"
+)
+
+// Each case of the scripts describes a world, and shows the driver's steps and each component's rule and event.
+func TestScripts(t *testing.T) {
+	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
+			w := newWorld(t, d.Input)
+			var out strings.Builder
+			for _, c := range w.components() {
+				a := w.settle(c.Name)
+				for _, step := range w.steps {
+					fmt.Fprintf(&out, "(%s)\n", step)
+				}
+				w.steps = nil
+				fmt.Fprintf(&out, "%s: %s: %s\n", c.Name, a.Rule, describeEvent(a))
+			}
+			return out.String()
+		})
+	})
+}
+
+func describeEvent(a Assignment) string {
+	switch e := a.Event.(type) {
+	case update.Unwanted:
+		return "no target (" + e.Reason + ")"
+	case update.Back:
+		return "return to the previous slot"
+	case update.Wanted:
+		text := "download " + e.Release.Version
+		if _, now := switches(e); now && a.Rule == FailedHere {
+			text = "offer " + e.Release.Version
+		} else if now {
+			text = "switch to " + e.Release.Version
+		} else if e.Variant == nil {
+			text = "cannot install " + e.Release.Version
+		}
+		if e.Paired {
+			text += " with other values"
+		}
+		if e.MinHealthy > 0 {
+			text += ", trial " + e.MinHealthy.String()
+		}
+		if e.Waits != "" {
+			text += " (" + cause.DescribeRobot(e.WaitCause()) + ")"
+		}
+		return text
+	}
+	return cmp.Or(a.Reason, "no event")
+}
+
+func TestEveryRuleHasAScriptAndIsDocumented(t *testing.T) {
+	read := func(paths ...string) (all string) {
+		for _, path := range paths {
+			data, err := os.ReadFile(path)
+			require.NoError(t, err)
+			all += string(data)
+		}
+		return all
+	}
+	scripts, design := read("testdata/releases", "testdata/settings"), read("../../../ARCHITECTURE.md")
+	rules := regexp.MustCompile(`Rule = "(\w+)"`).FindAllStringSubmatch(read("doc.go"), -1)
+	require.NotEmpty(t, rules)
+	for _, rule := range rules {
+		require.True(t, strings.Contains(scripts, ": "+rule[1]+": "), "no script shows %s", rule[1])
+		require.True(t, strings.Contains(design, "`"+rule[1]+"`"), "ARCHITECTURE.md does not list %s", rule[1])
+	}
+}
