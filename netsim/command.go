@@ -77,7 +77,7 @@ func (c *command) ownKey() envelope.Keys {
 func (c *command) onWithdrawal(body []byte) error {
 	d, err := rollout.OpenWithdrawal(body, c.o.w.swarm, c.ownKey())
 	if err == nil {
-		c.o.w.checks.OnWithdraw(d)
+		c.o.w.checks.OnWithdraw(d, envelope.KeyOf(c.o.key))
 	}
 	return err
 }

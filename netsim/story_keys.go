@@ -32,7 +32,12 @@ func (c *command) changeKeys(ctx context.Context, change trust.Change, now time.
 	if err != nil {
 		return nil, fmt.Errorf("sign the change: %w", err)
 	}
-	return k.Apply(ctx, draft, append(newKeys, c.o.key), now)
+	before := c.node.View()
+	effects, err := k.Apply(ctx, draft, append(newKeys, c.o.key), now)
+	if err == nil && before.Order != nil {
+		c.o.w.checks.OnKeysChanged(before, change.Keyring.Roles.Plan.Keys)
+	}
+	return effects, err
 }
 
 // keyring returns the swarm's keys. The first change records the founder as the holder of its keys.

@@ -274,7 +274,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if text := s.downgrade(); text != "" {
 		list = append(list, newFinding("never-backwards", "%s: %s", p.Robot.Name, text))
 	}
-	if text := c.withdrawals.check(p.Robot, s, c.orders.history); text != "" {
+	if text := c.withdrawals.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history); text != "" {
 		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
 	}
 	if text := c.orders.notInBatch(s); text != "" && !c.withdrawals.isTarget(to) {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -16,41 +17,59 @@ const locklessWindow = 2 * time.Minute
 
 // withdrawals tracks the rollbacks that operators have signed without a quorum.
 type withdrawals struct {
-	signed     []*rollout.Withdrawal          // those that were not cancelled
+	signed     []*signedRollback              // those that were not cancelled
 	followed   map[*Machine][]manifest.Digest // the withdrawn releases that each robot has left
 	noQuorumAt time.Duration                  // when a voter that requested a switch last lacked a quorum; 0 is never
 }
 
-// OnWithdraw records a withdrawal or a reinstatement that an operator has signed.
-func (c *Checker) OnWithdraw(d *rollout.Withdrawal) {
+type signedRollback struct {
+	*rollout.Withdrawal
+	key envelope.Key
+	// outlastsKey is true if the owner who has removed the key knew of the rollback.
+	outlastsKey bool
+}
+
+// OnKeysChanged records that an owner with view v has changed the keys that may sign rollbacks.
+func (c *Checker) OnKeysChanged(v *node.View, keys []envelope.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, w := range c.withdrawals.signed {
+		removed := slices.Contains(v.Trust.Roles().Plan.Keys, w.key) && !slices.Contains(keys, w.key)
+		w.outlastsKey = w.outlastsKey || removed && v.Effective().Quarantined(w.Releases[0].Digest)
+	}
+}
+
+// OnWithdraw records a withdrawal or a reinstatement that an operator has signed with a key.
+func (c *Checker) OnWithdraw(d *rollout.Withdrawal, key envelope.Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	ws := &c.withdrawals
 	if d.Reinstate {
-		ws.signed = slices.DeleteFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.Lists(d.Releases[0].Digest) })
+		ws.signed = slices.DeleteFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(d.Releases[0].Digest) })
 	} else {
-		ws.signed = append(ws.signed, d)
+		ws.signed = append(ws.signed, &signedRollback{Withdrawal: d, key: key})
 	}
 }
 
 func (ws *withdrawals) lists(release manifest.Digest) bool {
-	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.Lists(release) })
+	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(release) })
 }
 
 func (ws *withdrawals) listsTogether(a, b manifest.Digest) bool {
-	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.Lists(a) && w.Lists(b) })
+	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(a) && w.Lists(b) })
 }
 
 func (ws *withdrawals) isTarget(release manifest.Ref) bool {
-	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool { return w.To == release })
+	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.To == release })
 }
 
 func (ws *withdrawals) lackedQuorum(now time.Duration) bool {
 	return ws.noQuorumAt > 0 && now-ws.noQuorumAt < locklessWindow
 }
 
-// check records a switch of robot m. It describes a return to a withdrawn release, or returns "".
-func (ws *withdrawals) check(m *Machine, s *switching, history []*order.Order) string {
+// check records a switch of robot m, which trusts the given keys. It describes a return to a withdrawn
+// release, or returns "".
+func (ws *withdrawals) check(m *Machine, s *switching, keys []envelope.Key, history []*order.Order) string {
 	if ws.lists(s.from.Digest) && s.leavesBlocked() {
 		if ws.followed == nil {
 			ws.followed = map[*Machine][]manifest.Digest{}
@@ -59,17 +78,17 @@ func (ws *withdrawals) check(m *Machine, s *switching, history []*order.Order) s
 	}
 	// An outdated rollback never blocks the way back from a newer release.
 	overtaken := s.leavesBlocked() && s.from.Counter > s.to.Counter && !ws.listsTogether(s.from.Digest, s.to.Digest)
-	if !overtaken && slices.Contains(ws.followed[m], s.to.Digest) && ws.blocks(s.to, history) {
+	if !overtaken && slices.Contains(ws.followed[m], s.to.Digest) && ws.blocks(s.to, keys, history) {
 		return "the release was rolled back without a quorum, and the robot had already left it"
 	}
 	return ""
 }
 
 // blocks reports whether a rollback of a release is in force. A rollback is discarded if a rollout that
-// its operator did not know has made a newer release active.
-func (ws *withdrawals) blocks(release manifest.Ref, history []*order.Order) bool {
-	return slices.ContainsFunc(ws.signed, func(w *rollout.Withdrawal) bool {
-		return w.Lists(release.Digest) && !slices.ContainsFunc(history, func(o *order.Order) bool {
+// its operator did not know has made a newer release active, or if an owner who did not know it has removed its key.
+func (ws *withdrawals) blocks(release manifest.Ref, keys []envelope.Key, history []*order.Order) bool {
+	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool {
+		return w.Lists(release.Digest) && (w.outlastsKey || slices.Contains(keys, w.key)) && !slices.ContainsFunc(history, func(o *order.Order) bool {
 			c := o.Component(w.Component)
 			return o.Rollouts > w.Rollouts && c != nil && c.Active.Counter > release.Counter
 		})
