@@ -68,10 +68,11 @@ func TestPlantedBugsAreFound(t *testing.T) {
 	if os.Getenv("NETSIM_PLANTED") == "" {
 		t.Skip("runs the simulator for minutes: NETSIM_PLANTED=1 go test -timeout 30m -run TestPlanted ./netsim")
 	}
-	source := exact.Source{Package: ".", Dir: filepath.Join("..", "cmd", "netsim"), Flags: []string{"-tags=planted"}}
-	built, err := exact.Build(t.Context(), source, filepath.Join(t.TempDir(), "netsim"))
-	require.NoError(t, err)
-	exact.Need(t, built.Why)
+	_, _, unfit := exact.Overlay("")
+	exact.Need(t, unfit)
+	program := filepath.Join(t.TempDir(), "netsim")
+	out, err := exec.CommandContext(t.Context(), "go", "-C", "..", "run", "./.ci/mutants", "-plant", program).CombinedOutput()
+	require.NoError(t, err, "%s", out)
 	for _, bug := range planted.Bugs() {
 		t.Run(bug.Name, func(t *testing.T) {
 			at := slices.IndexFunc(plantedRuns, func(h plantedRun) bool { return h.bug == bug.Name })
@@ -81,7 +82,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 			if h.seed == 0 {
 				h.seed = s.Seed
 			}
-			r := runPlanted(t, built.Path, s, h.seed, bug.Name)
+			r := runPlanted(t, program, s, h.seed, bug.Name)
 			var broken []string
 			for _, v := range r.Violations {
 				broken = append(broken, v.Invariant)
@@ -97,7 +98,7 @@ func TestPlantedBugsAreFound(t *testing.T) {
 		slices.Sort(names)
 		for _, name := range slices.Compact(names) {
 			s := aScenario(t, name)
-			require.Empty(t, runPlanted(t, built.Path, s, s.Seed, "none").Violations, "without a bug, on %s", name)
+			require.Empty(t, runPlanted(t, program, s, s.Seed, "none").Violations, "without a bug, on %s", name)
 		}
 	})
 }

@@ -39,7 +39,7 @@ func load(dir string) ([]mutant, error) {
 			return nil, err
 		}
 		for entry := range strings.SplitSeq(strings.TrimSpace(string(data)), "\n\n") {
-			m, ok := parse(entry)
+			m, ok := parse(entry, "#", "name", "file", "test")
 			if !ok || slices.ContainsFunc(all, func(o mutant) bool { return o.name == m.name }) {
 				return nil, fmt.Errorf("%s: %w, or its name is in use:\n%s", f.Name(), errFormat, entry)
 			}
@@ -50,7 +50,8 @@ func load(dir string) ([]mutant, error) {
 	return all, nil
 }
 
-func parse(entry string) (m mutant, ok bool) {
+// parse reads one entry. Each of the required keys must occur once.
+func parse(entry string, required ...string) (m mutant, ok bool) {
 	lines := map[string][]string{}
 	for line := range strings.SplitSeq(entry, "\n") {
 		key, value, _ := strings.Cut(line, " ")
@@ -59,17 +60,15 @@ func parse(entry string) (m mutant, ok bool) {
 		}
 		lines[key] = append(lines[key], value)
 	}
-	for _, key := range []string{"#", "name", "file", "test"} {
+	for _, key := range required {
 		if len(lines[key]) != 1 || lines[key][0] == "" {
 			return m, false
 		}
 	}
-	m = mutant{
-		promise: lines["#"][0], name: lines["name"][0], file: lines["file"][0],
-		old: strings.Join(lines["-"], "\n"), new: strings.Join(lines["+"], "\n"), imports: lines["import"],
-	}
-	m.pkg, m.test, ok = strings.Cut(lines["test"][0], " ")
-	return m, ok && m.old != ""
+	text := func(key string) string { return strings.Join(lines[key], "\n") }
+	m = mutant{promise: text("#"), name: text("name"), file: text("file"), old: text("-"), new: text("+"), imports: lines["import"]}
+	m.pkg, m.test, ok = strings.Cut(text("test"), " ")
+	return m, (ok || len(lines["test"]) == 0) && m.old != ""
 }
 
 // apply returns the contents of the mutant's file with the edit.
@@ -78,6 +77,11 @@ func (m mutant) apply(root string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return m.edit(source)
+}
+
+// edit returns source with the edit.
+func (m mutant) edit(source []byte) ([]byte, error) {
 	if n := strings.Count(string(source), m.old); n != 1 {
 		return nil, fmt.Errorf("%w, but occurs %d times in %s", errNotOnce, n, m.file)
 	}
@@ -86,7 +90,9 @@ func (m mutant) apply(root string) ([]byte, error) {
 	}
 	edited := strings.Replace(string(source), m.old, m.new, 1)
 	for _, path := range m.imports {
-		edited = strings.Replace(edited, "\nimport ", fmt.Sprintf("\nimport %q\nimport ", path), 1)
+		if line := fmt.Sprintf("\nimport %q\n", path); !strings.Contains(edited, line) {
+			edited = strings.Replace(edited, "\nimport ", line+"import ", 1)
+		}
 	}
 	return []byte(edited), nil
 }

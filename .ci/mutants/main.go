@@ -4,7 +4,8 @@
 //
 //	go run ./.ci/mutants            run all mutants
 //	go run ./.ci/mutants NAME...    run the mutants with these names, or from these list files
-//	go run ./.ci/mutants -check     only check that the list matches the source
+//	go run ./.ci/mutants -check     only check that the lists match the source
+//	go run ./.ci/mutants -plant OUT build the simulator with the planted bugs, as the program OUT
 //
 // The files in the directory list hold the mutants, separated by blank lines:
 //
@@ -16,8 +17,12 @@
 //	+ its replacement
 //
 // Repeat "-" or "+" for a text of several lines. Without "+", the text is deleted. A line
-// "import PATH" adds an import to the file. The test must be part of a plain "go test ./...". Bugs
-// that only a whole swarm reveals belong in package planted.
+// "import PATH" adds an import to the file. The test must be part of a plain "go test ./...".
+//
+// A bug that only a whole swarm reveals belongs in planted.txt and in planted.Bugs. That list has
+// the same format without the lines "#" and "test". A bug may have several entries, and an entry may
+// name several bugs. All entries are applied together, so that one build serves all bugs. Each
+// replacement therefore guards its bug with planted.Is, whose import is added automatically.
 package main
 
 import (
@@ -34,10 +39,19 @@ import (
 )
 
 func main() {
-	checkOnly := flag.Bool("check", false, "only check that each mutant applies and names an existing test")
+	checkOnly := flag.Bool("check", false, "only check that each mutant and planted bug applies, and that the tests exist")
+	program := flag.String("plant", "", "build the simulator with the planted bugs, and write it to this `file`")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	err := run(ctx, os.Stdout, ".", *checkOnly, flag.Args())
+	var err error
+	switch {
+	case *program != "":
+		err = buildPlanted(ctx, ".", *program)
+	case *checkOnly:
+		err = errors.Join(run(ctx, os.Stdout, ".", true, flag.Args()), checkPlanted(".", bugNames()))
+	default:
+		err = run(ctx, os.Stdout, ".", false, flag.Args())
+	}
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)

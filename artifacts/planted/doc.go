@@ -1,11 +1,14 @@
-// Package planted injects deliberate bugs, to show that the simulator's invariant checks detect
-// them. A build with the tag "planted" enables the one bug that the environment variable
-// STARLING_PLANT names. In any other build, Is always returns false, and the compiler removes the
-// code that it guards.
+// Package planted lists deliberate bugs, which show that the simulator's invariant checks work.
+//
+// Product code contains none of them. Tests build the simulator with the edits in
+// .ci/mutants/planted.txt and the tag "planted". Each edit guards its bug with Is:
 //
 //	if planted.Is("arm-alone") {
 //		return nil // skip the voter's acknowledgement
 //	}
+//
+// The environment variable STARLING_PLANT then names the one bug that is enabled. Without the tag,
+// Is always returns false.
 package planted
 
 // Env is the environment variable that names the bug.

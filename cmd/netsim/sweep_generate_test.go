@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -78,11 +79,13 @@ func TestGeneratedScenariosFindPlantedBugs(t *testing.T) {
 	if os.Getenv("NETSIM_PLANTED") == "" {
 		t.Skip("runs the simulator for an hour: NETSIM_PLANTED=1 go test -v -timeout 3h -run TestGeneratedScenariosFindPlantedBugs ./cmd/netsim")
 	}
-	built, err := exact.Build(t.Context(), exact.Source{Package: ".", Flags: []string{"-tags=planted"}}, filepath.Join(t.TempDir(), "netsim"))
-	require.NoError(t, err)
-	exact.Need(t, built.Why)
+	_, _, unfit := exact.Overlay("")
+	exact.Need(t, unfit)
+	program := filepath.Join(t.TempDir(), "netsim")
+	out, err := exec.CommandContext(t.Context(), "go", "-C", "../..", "run", "./.ci/mutants", "-plant", program).CombinedOutput()
+	require.NoError(t, err, "%s", out)
 	violation := func(t *testing.T, bug string, s *scenario.Scenario) string {
-		e := &engine{program: built.Path, slots: slots(1), env: []string{planted.Env + "=" + bug}}
+		e := &engine{program: program, slots: slots(1), env: []string{planted.Env + "=" + bug}}
 		r, err := e.run(t.Context(), source{Scenario: s}, runOptions{seed: s.Seed, budget: 10 * time.Minute})
 		if _, crashed := errors.AsType[*crashError](err); crashed {
 			return ""

@@ -18,8 +18,8 @@ type Source struct {
 	// Dir is the working directory of the go command, inside the package's module. Empty means the
 	// current directory.
 	Dir string
-	// Flags are additional flags for go build, such as -tags. Build sets -overlay, -o and -ldflags
-	// itself.
+	// Flags are additional flags for go build, such as -tags. Build sets -o and -ldflags itself. An
+	// -overlay here replaces that of Build, so it must include the files that Overlay lists.
 	Flags []string
 }
 
