@@ -62,7 +62,7 @@ const (
 	settingsNeedExplicitFailure = 7
 	// storesReasonCodes stores a code with each reason, and removes control characters from its text.
 	storesReasonCodes = 7
-	// readsWindowCodes recognises a closed window by the report's code instead of its text.
+	// readsWindowCodes recognizes a closed window by the report's code instead of its text.
 	readsWindowCodes = 7
 	// dropsObsoleteBlocksFirst drops obsolete entries first when State.Blocked is full.
 	dropsObsoleteBlocksFirst = 7
