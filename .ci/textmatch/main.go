@@ -6,7 +6,8 @@
 // builds. The output of another program or library sometimes has no code. Such a line, or the line
 // above it, needs a comment that starts with "// external text: " and names the source. A search
 // for words that a user has entered needs "// search by a user: ". An invariant of the simulator that
-// checks what people read needs "// wording under test: ".
+// checks what people read needs "// wording under test: ". Display code that works with every
+// wording, such as the removal of a repeated line, needs "// any wording: ".
 //
 // The check reads syntax only. It recognizes a message by the name of its field, method or variable,
 // and follows assignments within a function.
@@ -29,11 +30,13 @@ import (
 const legacyPackage = "artifacts/legacy"
 
 var (
-	exemption = regexp.MustCompile(`// (external text|search by a user|wording under test): \S`)
+	exemption = regexp.MustCompile(`// (external text|search by a user|wording under test|any wording): \S`)
 
 	// messageField matches the fields and methods that hold a message, and messageVariable the variables.
-	messageField    = regexp.MustCompile(`(Reason|Hint|Message|Cause)$|^(Text|Next|Error|Summary|Detail|Problem|Why|Explain|Change|reason|hint|cause|why)$`)
+	messageField    = regexp.MustCompile(`(Reason|Hint|Message|Cause|Words)$|^(Text|Next|Error|Summary|Detail|Problem|Why|Explain|Change|reason|hint|cause|why)$`)
 	messageVariable = regexp.MustCompile(`^(reason|hint|cause|why|sentence|warning|note)$`)
+	// fixedName matches error variables and constant phrases.
+	fixedName = regexp.MustCompile(`^[Ee]rr[A-Z]|Words$`)
 
 	// matchers are the functions of package strings, and the methods of a regexp, that search a text.
 	matchers = regexp.MustCompile(`^(Contains|Has(Pre|Suf)fix|Cut(Prefix|Suffix)?|(Last)?Index|Count|Trim(Pre|Suf)fix|Replace(All)?|Split\w*|EqualFold)$`)
@@ -115,19 +118,20 @@ func (m messages) visit(n ast.Node) bool {
 			}
 		}
 	case *ast.BinaryExpr:
-		return (n.Op == token.EQL || n.Op == token.NEQ) && (m.has(n.X) && isWording(n.Y) || m.has(n.Y) && isWording(n.X))
+		return (n.Op == token.EQL || n.Op == token.NEQ) &&
+			(m.has(n.X) && isWording(n.Y) || m.has(n.Y) && isWording(n.X) || m.has(n.X) && m.has(n.Y) && (isFixed(n.X) || isFixed(n.Y)))
 	case *ast.SwitchStmt:
 		return m.has(n.Tag) && slices.ContainsFunc(n.Body.List, func(c ast.Stmt) bool { return slices.ContainsFunc(c.(*ast.CaseClause).List, isWording) })
 	case *ast.CallExpr:
 		function, ok := n.Fun.(*ast.SelectorExpr)
-		if !ok || len(n.Args) == 0 || !m.has(n.Args[0]) {
+		if !ok || len(n.Args) == 0 {
 			return false
 		}
 		if isStrings(function) && matchers.MatchString(function.Sel.Name) {
 			_, literal := n.Args[1].(*ast.BasicLit)
-			return !literal || isWording(n.Args[1]) // punctuation and line breaks are layout
+			return m.has(n.Args[1]) || m.has(n.Args[0]) && (!literal || isWording(n.Args[1])) // punctuation and line breaks are layout
 		}
-		return regexps.MatchString(function.Sel.Name) || function.Sel.Name == "Sscanf"
+		return m.has(n.Args[0]) && (regexps.MatchString(function.Sel.Name) || function.Sel.Name == "Sscanf")
 	}
 	return false
 }
@@ -151,6 +155,17 @@ func (m messages) has(e ast.Expr) bool {
 func isStrings(function *ast.SelectorExpr) bool {
 	pkg, ok := function.X.(*ast.Ident)
 	return ok && pkg.Name == "strings"
+}
+
+// isFixed reports whether the message e is derived from an error variable or a constant phrase. A
+// comparison of two other messages only detects a change.
+func isFixed(e ast.Expr) (fixed bool) {
+	ast.Inspect(e, func(n ast.Node) bool {
+		name, ok := n.(*ast.Ident)
+		fixed = fixed || ok && fixedName.MatchString(name.Name)
+		return !fixed
+	})
+	return fixed
 }
 
 // isWording reports whether e is a string literal with a letter.

@@ -102,13 +102,14 @@ func Of(err error) *api.Problem {
 	if errors.As(err, &faulty) {
 		return faultsProblem(faulty)
 	}
+	p = api.ProblemOf(err)           // wraps err, so that callers can still match it
 	var damaged *bundle.DamagedError // it may wrap one of the causes, whose hint would be misleading
 	for _, c := range causes {
 		if errors.Is(err, c.err) && !errors.As(err, &damaged) {
-			return &api.Problem{Schema: api.ProblemSchema, Code: c.code, Reason: err.Error(), Next: c.next}
+			p.Code, p.Next, p.Cause = c.code, c.next, nil
+			return p
 		}
 	}
-	p = api.ProblemOf(err)
 	if err == context.DeadlineExceeded { // nothing has added to its text
 		p.Reason = timedOut
 	}

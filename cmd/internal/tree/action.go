@@ -110,6 +110,7 @@ func (m *model) finish(msg taskResult) {
 // dropRedundantOutput clears the output of a pause or resume once the status line shows the same
 // text. The status line stays current, whereas the output would become stale.
 func (m *model) dropRedundantOutput() {
+	// any wording: the rollout's line is not shown twice
 	if a := m.control; a != nil && m.rollout != nil && strings.HasPrefix(a.output, m.rollout.Text+"\n") {
 		a.output = ""
 	}

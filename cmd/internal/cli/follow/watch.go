@@ -156,6 +156,7 @@ func (w *Watcher) printf(format string, args ...any) {
 
 // showResult makes sure that the output ends with the rollout's result.
 func (w *Watcher) showResult(r *node.RolloutView) {
+	// any wording: the result is not printed twice
 	if !w.c.JSON && (!w.lineLast || !strings.Contains(w.line, r.Text)) {
 		w.printRollout(time.Now().Format(time.TimeOnly), r, r.Text)
 	}

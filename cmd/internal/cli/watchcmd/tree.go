@@ -62,7 +62,7 @@ func withTreeErrors(act action.Func) action.Func {
 		result, err := act(ctx, passphrase, q)
 		switch {
 		case err == nil:
-		case errors.Is(err, ui.ErrPassphrase), problem.Of(err).Next == problem.Of(trust.ErrPassphrase).Next: // a wrong passphrase, typed or supplied in advance
+		case errors.Is(err, ui.ErrPassphrase), errors.Is(err, trust.ErrPassphrase): // a wrong passphrase, typed or supplied in advance
 			return action.Result{}, tree.ErrPassphrase
 		case errors.Is(err, cli.ErrNoTerminal):
 			return action.Result{}, tree.ErrLocked

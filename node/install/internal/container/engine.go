@@ -67,6 +67,7 @@ func (e *Engine) run(ctx context.Context, timeout time.Duration, in io.Reader, a
 	stderr := &command.Tail{Max: command.MaxStderr}
 	if err := e.stream(ctx, in, &out, stderr, args...); err != nil {
 		output := string(stderr.Data)
+		// external text: the container engine's output
 		if strings.Contains(output, syscall.ENOSPC.Error()) {
 			err = syscall.ENOSPC
 		}

@@ -215,5 +215,6 @@ func (sn *Snapshot) withFullQuote(v *verified.View, component string, c *cause.C
 		}
 		full = c.Detail + " [shortened; when the robot is online, run on the operator's laptop: starling logs ROBOT]"
 	}
+	// any wording: the history stores rendered texts, and the cause states which part is the quote
 	return strings.Replace(text, c.Detail, full, 1)
 }

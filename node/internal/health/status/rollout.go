@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -163,13 +162,19 @@ func (sn *Snapshot) rolloutText(v *verified.View) string {
 	if r == nil {
 		return rollout.ExplainNamed(v.Order, v.Roster)
 	}
-	text := sn.withFullQuote(v, r.Component, r.Why(v.Roster).Cause(), rollout.ExplainPlanned(v.Order, v.Roster, sn.Plans[r.Plan]))
+	why, plan := r.Why(v.Roster), sn.Plans[r.Plan]
+	text := sn.withFullQuote(v, r.Component, why.Cause(), rollout.ExplainPlanned(v.Order, v.Roster, plan))
 	pending, known := sn.pendingRobots(v, r)
 	switch {
 	case !known:
 		return text + sn.describeOpening(v, r) + sn.describeProgress(v, r)
 	case r.Status == order.Finished:
-		return strings.Replace(text, rollout.FinishedWords, sn.describeCompleted(v, pending), 1)
+		view := model.RolloutView{Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release)}
+		if plan != nil {
+			view.Settings = model.ReleaseByRef(fleetconfig.Component, plan.Settings)
+		}
+		reason := sn.withFullQuote(v, r.Component, why.Cause(), why.String())
+		return fmt.Sprintf("Rollout %d (%s): %s", r.ID, view.Subject(), human.WithCause(sn.describeCompleted(v, pending), reason))
 	}
 	return text + sn.describeNotRolledBack(v, r, pending)
 }
