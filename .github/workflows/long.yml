@@ -1,0 +1,59 @@
+name: Long checks
+
+on:
+  schedule:
+    - cron: "17 2 * * 6"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}
+
+jobs:
+  list:
+    runs-on: ubuntu-latest
+    timeout-minutes: 5
+    outputs:
+      steps: ${{ steps.list.outputs.steps }}
+    steps:
+      - uses: actions/checkout@v5
+      - id: list
+        shell: bash
+        env:
+          # A standard runner has too little memory for a thousand simulated robots.
+          OMIT: ${{ !vars.LARGE_RUNNER && 'library_thousand' || '' }}
+        run: |
+          names=$(bash .ci/long --list | jq -Rnc '[inputs] - [env.OMIT]')
+          echo "steps=$names" >>"$GITHUB_OUTPUT"
+
+  step:
+    needs: list
+    strategy:
+      fail-fast: false
+      matrix:
+        step: ${{ fromJSON(needs.list.outputs.steps) }}
+    runs-on: ${{ matrix.step == 'library_thousand' && vars.LARGE_RUNNER || 'ubuntu-latest' }}
+    timeout-minutes: 355 # GitHub ends a job after six hours
+    container:
+      # The steps need root on Debian. They mount file systems and create network namespaces.
+      image: buildpack-deps:bookworm
+      options: --privileged --init
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the compatibility checks build released commits
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - run: bash .ci/long "$STEP"
+        env:
+          STEP: ${{ matrix.step }}
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: netsim-failures-${{ matrix.step }}
+          path: /tmp/netsim-failures
+          if-no-files-found: ignore
