@@ -64,7 +64,7 @@ func (r Refusal) Text() string {
 	case Unknown:
 		return "the operator's node does not recognize the invite"
 	case ExpiredAt, Withdrawn:
-		return "the invite has expired or was withdrawn"
+		return "the invite has expired or was canceled"
 	case UsedUp:
 		return "the invite has been used up"
 	case KeyInUse:

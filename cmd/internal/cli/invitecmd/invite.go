@@ -94,7 +94,7 @@ type listedInvite struct {
 	Uses     int               `json:"uses"`
 	Left     int               `json:"left"`
 	UsedBy   []invitedRobot    `json:"used_by"`
-	Expires  time.Time         `json:"expires"` // the time of expiry or withdrawal
+	Expires  time.Time         `json:"expires"` // the time of expiry or cancellation
 }
 
 // An invitedRobot is a robot that has used an invite. Node is empty if the robot is not in the
@@ -163,7 +163,7 @@ joined with each. Secrets are not shown. The agent does not need to be running.`
 		Args: cobra.NoArgs,
 		RunE: func(*cobra.Command, []string) error { return listInvites(c, all) },
 	}
-	cmd.Flags().BoolVar(&all, "all", false, "also list expired, used-up and withdrawn invites")
+	cmd.Flags().BoolVar(&all, "all", false, "also list expired, used-up and canceled invites")
 	return cmd
 }
 
@@ -234,8 +234,8 @@ func printInvites(c *cli.Env, all []listedInvite) {
 func inviteRm(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "rm INVITE…",
-		Short: "Withdraw invites, so that they can no longer be used",
-		Long: `Withdraw invites that this laptop has created. Specify each by its ID from
+		Short: "Cancel invites, so that they can no longer be used",
+		Long: `Cancel invites that this laptop has created. Specify each by its ID from
 "starling invite ls", its file, or its line of text. This takes effect
 immediately, whether or not the agent is running.
 
@@ -265,7 +265,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 	for _, arg := range args {
 		id, err := inviteID(arg, ids)
 		if err != nil {
-			return problem.New(api.Usage, "on the laptop that created the invite, run: starling invite ls --all", "%v; nothing was withdrawn", err)
+			return problem.New(api.Usage, "on the laptop that created the invite, run: starling invite ls --all", "%v; nothing was canceled", err)
 		}
 		if !slices.Contains(wanted, id) {
 			wanted = append(wanted, id)
@@ -277,7 +277,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 		e, err := b.Withdraw(ctx, id, time.Now())
 		switch {
 		case err != nil:
-			return fmt.Errorf("invite %s and the following invites were not withdrawn: %w", id, err)
+			return fmt.Errorf("invite %s and the following invites were not canceled: %w", id, err)
 		case e == nil:
 			out.Damaged = append(out.Damaged, id)
 		default:
@@ -286,7 +286,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 	}
 	roster, err := node.RosterOf(dir) // read last, to include robots that joined just before the withdrawal
 	if err != nil {
-		return fmt.Errorf("withdrew the invites, but cannot list the robots that joined with them: %w", err)
+		return fmt.Errorf("canceled the invites, but cannot list the robots that joined with them: %w", err)
 	}
 	for _, e := range gone {
 		out.Invites = append(out.Invites, viewInvite(e, roster))
@@ -327,7 +327,7 @@ func inviteID(arg string, ids []string) (string, error) {
 func printWithdrawn(c *cli.Env, out *InviteList) {
 	anybody := false
 	for _, i := range out.Invites {
-		c.Print("withdrew invite %s", i.ID)
+		c.Print("canceled invite %s", i.ID)
 		var stay []string
 		for _, r := range i.UsedBy {
 			if r.Node != "" && !r.Revoked {

@@ -47,7 +47,7 @@ installs the active release. If the old computer was a voter, the swarm chooses
 a new voter. When the replacement has joined, give it its secrets with
 "starling config apply".
 
-If you run the command again before the replacement has joined, it withdraws the
+If you run the command again before the replacement has joined, it cancels the
 earlier invite and writes a new invite.`,
 		Example: `  starling node replace r07
   starling node replace r07 -o /media/usb/r07.json --expires 30d
@@ -162,7 +162,7 @@ func printReplaced(c *cli.Env, out *ReplaceResult, r *node.Revocation, secrets b
 		say("too few voters remain to admit the replacement; re-bootstrap the swarm first: %s", out.Begin)
 	}
 	for _, id := range out.Withdrawn {
-		say("the earlier invite %s is withdrawn", id)
+		say("the earlier invite %s is canceled", id)
 	}
 	for _, component := range out.Unpinned {
 		say("the pin of %s is removed: the new computer installs the active release", component)

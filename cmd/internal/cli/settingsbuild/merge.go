@@ -30,8 +30,8 @@ type merge struct {
 	conflicts     []configfile.Conflict
 	// unknownBase is the reason why the file's base cannot be used, or empty.
 	unknownBase string
-	// withdrawn is set if the base is newer than latest, because it was rolled back or did not complete.
-	withdrawn bool
+	// abandoned is set if the base is newer than latest, because it was rolled back or did not complete.
+	abandoned bool
 	// own is set if the base was applied from this file, and no other operator can have rolled it back.
 	own bool
 }
@@ -86,9 +86,9 @@ func (s *Source) chooseBase(ctx context.Context, m *merge, version manifest.Ref)
 		}
 	}
 	automatic := failed != nil && !failed.Code().IsManualRollback()
-	m.withdrawn = version.Counter > m.latest.Counter
+	m.abandoned = version.Counter > m.latest.Counter
 	m.own = s.appliedHere(version) && (automatic || len(s.v.Trust.Operator().Keys) == 1)
-	if m.own && failed != nil && !m.withdrawn {
+	if m.own && failed != nil && !m.abandoned {
 		version = failed.From.Ref() // the changes of the failed version are unapplied edits again
 	}
 	entries, err := s.baseEntries(ctx, version)
@@ -107,7 +107,7 @@ func (s *Source) mergeForApply(ctx context.Context, f *configfile.File) (m *merg
 	if m, err = s.merge(ctx, f, false); err != nil {
 		return nil, nil, err
 	}
-	if !m.withdrawn || !m.own && m.unknownBase != "" {
+	if !m.abandoned || !m.own && m.unknownBase != "" {
 		return m, s.conflictError(m), nil
 	}
 	var names []string

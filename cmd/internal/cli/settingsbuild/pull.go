@@ -31,15 +31,15 @@ func (s *Source) Pull(ctx context.Context, resolution Resolution) error {
 		if m, err = s.merge(ctx, f, resolution == Theirs); err != nil {
 			return nil, err
 		}
-		corrected := m.withdrawn && m.unknownBase == "" // the conflicts are corrections of the failed values
+		corrected := m.abandoned && m.unknownBase == "" // the conflicts are corrections of the failed values
 		switch {
 		case resolution == Refuse && len(m.conflicts) > 0 && !corrected:
 			return nil, s.conflictError(m)
-		case resolution == Ours && m.withdrawn:
+		case resolution == Ours && m.abandoned:
 			m.after, err = f.Rebase(m.latest.Counter)
 			return m.after, err
 		}
-		if discards = m.withdrawn && len(m.taken()) > 0 || resolution == Theirs && len(m.conflicts) > 0; discards {
+		if discards = m.abandoned && len(m.taken()) > 0 || resolution == Theirs && len(m.conflicts) > 0; discards {
 			if err := safefile.Write(s.home.Path(pullBackupFile), f.Data, 0o600); err != nil {
 				return nil, fmt.Errorf("keep a copy of %s: %w", s.Path, err)
 			}

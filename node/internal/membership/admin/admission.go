@@ -30,7 +30,7 @@ const joinWaitDivisor = 2
 var refusals = map[join.Refusal]string{
 	join.ExpiredAt: "its invite has expired",
 	join.UsedUp:    "its invite has no uses left",
-	join.Withdrawn: "its invite was withdrawn",
+	join.Withdrawn: "its invite was canceled",
 }
 
 // maxRefusals limits the refused robots that are recorded per hour. The holder of an old invite can
