@@ -97,10 +97,16 @@ func checkTime(v *verified.View, next *rollout.State) error {
 	return nil
 }
 
-// checkTrust verifies the trust metadata of the new state against the current trust metadata. It
+// checkTrust verifies the trust metadata of the new state against that of the newest certified order. It
 // also checks that the roles in the new state are the roles that its metadata delegates.
 func (vt *Voter) checkTrust(v *verified.View, next *rollout.State) (*trust.Set, error) {
-	set, err := vt.loadTrust(v, next.Trust.Digest, v.Trust.Bundle())
+	current := v.Trust // may be unpublished, or come from another history
+	if v.Order != nil {
+		if ordered, missing := vt.loadTrust(v, v.Order.Trust.Digest, nil); missing == nil {
+			current = ordered
+		}
+	}
+	set, err := vt.loadTrust(v, next.Trust.Digest, current.Bundle())
 	if err != nil {
 		return nil, err
 	}

@@ -171,3 +171,22 @@ func TestALeaderThatLagsDoesNotRefuse(t *testing.T) {
 	require.True(t, lacksTrust(&verified.View{Trust: b.first}, s, rollout.KindStart))
 	require.True(t, lacksTrust(&verified.View{}, s, rollout.KindStart))
 }
+
+func TestPublicationIsCheckedAgainstTheOrdersTrustMetadata(t *testing.T) {
+	b := newFixture(t)
+	bundle, err := trust.Renew(b.first.Bundle(), trust.Signers{Operator: []ed25519.PrivateKey{clustertest.Key(1)}}, b.first.SignedAt().Add(time.Minute))
+	require.NoError(t, err)
+	published, err := trust.Open(b.view.Root, bundle, nil, time.Time{})
+	require.NoError(t, err)
+	require.Equal(t, b.view.Trust.Ref().Timestamp, published.Ref().Timestamp, "the voter holds a rival")
+	b.keep(join.TrustDocument, b.first.Bundle().Encode())
+	b.keep(join.TrustDocument, bundle.Encode())
+
+	b.view.Order = &order.Order{Trust: b.first.Ref()}
+	_, err = b.checkTrust(b.view, &rollout.State{Trust: published.Ref(), Roles: published.Roles()})
+	require.NoError(t, err)
+
+	b.view.Order = &order.Order{Trust: published.Ref()}
+	_, err = b.checkTrust(b.view, &rollout.State{Trust: b.first.Ref(), Roles: b.first.Roles()})
+	require.Error(t, err, "older than that of the order")
+}
