@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -50,6 +51,9 @@ func (df *Fetcher) FetchWanted(ctx context.Context) error {
 				err = df.Cluster.Keeper.Offer(ctx, &join.MetaReply{Trust: data})
 			case err == nil && w.kind == join.RosterDocument:
 				err = df.Cluster.Keeper.Offer(ctx, &join.MetaReply{Roster: data})
+			case err == nil && w.kind == join.PlanDocument: // its key may have been removed, and OnWanted would request it again
+				v := df.Cluster.View()
+				_, _, err = rollout.OpenPlan(data, v.Swarm, v.Roles().Plan)
 			}
 			if err != nil && ctx.Err() == nil {
 				df.Log.Debug("document not found", "kind", w.kind, "err", err)
