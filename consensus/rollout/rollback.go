@@ -13,6 +13,35 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
+// A TargetFault is the reason why a rollback may not make a release active.
+type TargetFault uint8
+
+// The results of CheckRollbackTarget.
+const (
+	TargetPermitted  TargetFault = iota
+	TargetMissing                // no release is given
+	TargetUnlisted               // it is neither the previous release nor a fallback
+	TargetBelowFloor             // its counter is below the security floor
+	TargetBlocked
+)
+
+// CheckRollbackTarget decides whether a rollback may replace the active release of c with the release to.
+// The voters, the robots that follow a Withdrawal and the operator all apply this rule. fallbacks are
+// those of the active release, and blocked reports whether the target is blocked.
+func CheckRollbackTarget(c *order.Component, to manifest.Ref, fallbacks []manifest.Ref, blocked bool) TargetFault {
+	switch {
+	case to.IsZero():
+		return TargetMissing
+	case to != c.Previous && !slices.Contains(fallbacks, to):
+		return TargetUnlisted
+	case to.Counter < c.Floor:
+		return TargetBelowFloor
+	case blocked:
+		return TargetBlocked
+	}
+	return TargetPermitted
+}
+
 // rollback rolls an unfinished rollout back to the previously active release. Ended rollouts are
 // handled by rollbackActive. The release is blocked if any robot may have installed it.
 func (s *State) rollback(in *Intent) error {
@@ -65,14 +94,14 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 	case to.IsZero():
 		to = c.Previous
 	}
-	switch {
-	case to.IsZero():
+	switch CheckRollbackTarget(c, to, s.fallbacks(c.Name), s.quarantined(to.Digest)) {
+	case TargetMissing:
 		return fmt.Errorf("%w: %s has no previous release; specify a fallback release", ErrForbidden, c.Active)
-	case to != c.Previous && !slices.Contains(s.fallbacks(c.Name), to):
+	case TargetUnlisted:
 		return fmt.Errorf("%w: %s does not list %s as a fallback release", ErrForbidden, c.Active, to)
-	case to.Counter < c.Floor:
+	case TargetBelowFloor:
 		return fmt.Errorf("%w: %s is below the security floor (the lowest allowed release counter is %d)", ErrForbidden, to, c.Floor)
-	case s.quarantined(to.Digest):
+	case TargetBlocked:
 		return fmt.Errorf("%w: the rollback target %s is blocked", ErrForbidden, to)
 	}
 	was := c.Active

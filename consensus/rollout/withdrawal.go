@@ -149,17 +149,18 @@ func (w *Withdrawal) Amend(o *order.Order, active []byte) *order.Order {
 }
 
 // retarget makes w.To the active release of c if the active release is withdrawn, and reports whether
-// it did. The target must not be blocked or below the security floor. It must be the previous release,
-// or a fallback in the encoded active release. Otherwise the active release stays, although it is
-// blocked, and robots keep the release that they run.
+// it did. The argument active is the encoded active release, which lists the fallbacks. If the target is
+// not permitted, the active release stays, although it is blocked, and robots keep the release that they run.
 func (w *Withdrawal) retarget(c *order.Component, active []byte, blocked bool) bool {
-	if !w.Lists(c.Active.Digest) || w.To.IsZero() || w.To.Counter < c.Floor || blocked {
+	if !w.Lists(c.Active.Digest) {
 		return false
 	}
-	if w.To != c.Previous {
-		if rel, err := decodeAs(active, c.Active, c.Name); err != nil || !slices.Contains(rel.Fallbacks, w.To) {
-			return false
-		}
+	var fallbacks []manifest.Ref
+	if rel, err := decodeAs(active, c.Active, c.Name); err == nil { // the previous release needs no document
+		fallbacks = rel.Fallbacks
+	}
+	if CheckRollbackTarget(c, w.To, fallbacks, blocked) != TargetPermitted {
+		return false
 	}
 	c.Active, c.Previous = w.To, manifest.Ref{}
 	return true

@@ -167,21 +167,24 @@ func (v *Operator) checkTarget(ctx context.Context, w withdrawal) error {
 		return nil
 	case w.from.Digest != active.Digest:
 		return refuse("%s is not the active release; roll it back without --to first", w.from.Version)
-	case w.to.Counter < c.Floor:
-		return refuse("it is below the security floor (the lowest allowed release counter is %d)", c.Floor)
-	case v.isBlocked(w.to.Digest):
-		return refuse("it is blocked")
 	}
 	ctx, cancel := context.WithTimeout(ctx, dependentTimeout)
 	defer cancel()
+	var fallbacks []manifest.Ref
 	if w.to != c.Previous.Ref() {
 		rel, _, err := v.FetchRelease(ctx, w.from)
 		if err != nil {
 			return fmt.Errorf("read the fallback releases of %s: %w", w.from.Version, err)
 		}
-		if !rel.MayFallBackTo(w.to) {
-			return refuse("%s does not list it as a fallback release", w.from.Version)
-		}
+		fallbacks = rel.Fallbacks
+	}
+	switch rollout.CheckRollbackTarget(&order.Component{Previous: c.Previous.Ref(), Floor: c.Floor}, w.to, fallbacks, v.isBlocked(w.to.Digest)) {
+	case rollout.TargetMissing, rollout.TargetUnlisted:
+		return refuse("%s does not list it as a fallback release", w.from.Version)
+	case rollout.TargetBelowFloor:
+		return refuse("it is below the security floor (the lowest allowed release counter is %d)", c.Floor)
+	case rollout.TargetBlocked:
+		return refuse("it is blocked")
 	}
 	rel, _, err := v.FetchRelease(ctx, w.to)
 	if err != nil {
