@@ -241,22 +241,9 @@ func checkNeedsSatisfiable(v *Operator, p *Draft) error {
 // dependentTimeout limits the wait for one release's dependencies, because a rollback is urgent.
 const dependentTimeout = 3 * time.Second
 
-// A withdrawal is a rollback of a component from one release to another.
-type withdrawal struct {
-	component string
-	from      manifest.Ref
-	to        manifest.Ref
-	settings  []manifest.Ref // the releases of the fleet configuration that are rolled back with it
-	partial   bool           // it also removes the releases of completed partial rollouts
-	newer     []manifest.Ref // see aboveActive; set if the target is the active release
-	// byName sends the voters a rollout.Withdrawal instead of an intent. An intent relies on their
-	// record of earlier rollouts, which a re-bootstrap may have lost.
-	byName bool
-}
-
-// breaks reports whether the release r of another component needs a release that w removes. It
+// breaks reports whether the release r of another component needs a release that b removes. It
 // returns false if r is nil or cannot be read.
-func (w withdrawal) breaks(ctx context.Context, v *Operator, r *node.ReleaseName) bool {
+func (b rollback) breaks(ctx context.Context, v *Operator, r *node.ReleaseName) bool {
 	if r == nil || v.Trust == nil {
 		return false
 	}
@@ -264,31 +251,31 @@ func (w withdrawal) breaks(ctx context.Context, v *Operator, r *node.ReleaseName
 	defer cancel()
 	rel, _, err := v.FetchRelease(ctx, r.Ref())
 	return err == nil && slices.ContainsFunc(rel.Needs, func(n manifest.Need) bool {
-		return n.Component == w.component && w.to.Counter < n.Counter && n.Counter <= w.from.Counter
+		return n.Component == b.component && b.to.Counter < n.Counter && n.Counter <= b.from.Counter
 	})
 }
 
 // checkDependents refuses a rollback that would leave a release of another component without a
 // dependency, and names the command to run first. The voters enforce this too, but only for
 // releases that were rolled out at feature level 5 or above in the current generation.
-func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
+func (v *Operator) checkDependents(ctx context.Context, b rollback) error {
 	if v.Status.Order == nil || v.Status.Order.Level < feature.Dependencies {
 		return nil
 	}
 	refuse := func(component string, r *node.ReleaseName, next string) error {
-		return problem(api.Refused, next, "cannot roll back %s %s: %s %s depends on it", w.component, w.from.Version, component, r.Version)
+		return problem(api.Refused, next, "cannot roll back %s %s: %s %s depends on it", b.component, b.from.Version, component, r.Version)
 	}
 	const first = "roll back the dependent release first, then repeat this command: starling rollback "
 	for _, r := range v.Status.Open() {
-		if r.Component != w.component && r.StatusValue() != order.RollingOff && r.Code() != cause.RolloutAwaitsNeed && w.breaks(ctx, v, &r.Release) {
+		if r.Component != b.component && r.StatusValue() != order.RollingOff && r.Code() != cause.RolloutAwaitsNeed && b.breaks(ctx, v, &r.Release) {
 			return refuse(r.Component, &r.Release, fmt.Sprint(first, r.ID))
 		}
 	}
 	for _, c := range v.Status.Components {
 		switch {
-		case c.Name == w.component || !w.breaks(ctx, v, c.Active):
-		case c.Previous == nil || w.breaks(ctx, v, c.Previous):
-			return refuse(c.Name, c.Active, fmt.Sprintf("%s has no earlier release without this dependency; ship a fixed release instead: starling ship PATH --component %s --version V", c.Name, w.component))
+		case c.Name == b.component || !b.breaks(ctx, v, c.Active):
+		case c.Previous == nil || b.breaks(ctx, v, c.Previous):
+			return refuse(c.Name, c.Active, fmt.Sprintf("%s has no earlier release without this dependency; ship a fixed release instead: starling ship PATH --component %s --version V", c.Name, b.component))
 		default:
 			return refuse(c.Name, c.Active, fmt.Sprintf("%s--to %s/%s", first, c.Name, c.Previous.Version))
 		}
@@ -301,11 +288,11 @@ func (v *Operator) checkDependents(ctx context.Context, w withdrawal) error {
 		return err
 	}
 	for _, c := range v.Status.Components {
-		if c.Name == w.component || c.Active == nil || v.Swarm().OpenRollout(c.Name) != nil {
+		if c.Name == b.component || c.Active == nil || v.Swarm().OpenRollout(c.Name) != nil {
 			continue
 		}
 		kept := cmp.Or(aboveActive(all, c.Name, c.Active.Ref())...) // from a partial, replaced or expired rollout
-		if r := (&node.ReleaseName{Version: kept.Version, Counter: kept.Counter, Digest: kept.Digest}); !kept.IsZero() && !v.isBlocked(kept.Digest) && w.breaks(ctx, v, r) {
+		if r := (&node.ReleaseName{Version: kept.Version, Counter: kept.Counter, Digest: kept.Digest}); !kept.IsZero() && !v.Swarm().isBlocked(kept.Digest) && b.breaks(ctx, v, r) {
 			return refuse(c.Name, r, fmt.Sprintf("%s--to %s/%s", first, c.Name, c.Active.Version))
 		}
 	}

@@ -96,9 +96,9 @@ func (p *Draft) settingsRolloutWarning(v *Operator) string {
 		fleetconfig.DescribeVersion(r.Release.Version), r.ID, fleetconfig.Component, r.Release.Version)
 }
 
-// carriedSettings returns the settings that the rollback w takes along, newest first, and the settings
+// carriedSettings returns the settings that the rollback b takes along, newest first, and the settings
 // that are active afterwards. It warns if later settings keep them in place.
-func (v *Operator) carriedSettings(ctx context.Context, w withdrawal) (settings []manifest.Ref, to manifest.Ref, err error) {
+func (v *Operator) carriedSettings(ctx context.Context, b rollback) (settings []manifest.Ref, to manifest.Ref, err error) {
 	i := slices.IndexFunc(v.Status.Components, func(c node.SwarmComponent) bool { return c.Name == fleetconfig.Component })
 	if i < 0 {
 		return nil, to, nil
@@ -113,24 +113,24 @@ func (v *Operator) carriedSettings(ctx context.Context, w withdrawal) (settings 
 		l, _ := v.Trust.ReleaseByDigest(r.Release.Digest)
 		s := r.Settings.Ref()
 		switch {
-		case s.IsZero() || r.Component != w.component || l.Ref.Counter <= w.to.Counter || v.isBlocked(s.Digest) || v.isBlocked(l.Ref.Digest) || slices.Contains(settings, s):
+		case s.IsZero() || r.Component != b.component || l.Ref.Counter <= b.to.Counter || v.Swarm().isBlocked(s.Digest) || v.Swarm().isBlocked(l.Ref.Digest) || slices.Contains(settings, s):
 		case s.Counter >= active.Counter && len(settings) < rollout.MaxWithdrawn:
 			if settings = append(settings, s); s == active {
 				to = v.Status.Components[i].Previous.Ref()
 			}
 		case len(settings) == 0 && r.StatusValue() == order.Finished:
 			v.notify("warning: %s was rolled out, but the later %s stays active. If %s cannot run with it, robots stay on %s; in that case, restore the earlier values and run: starling config apply",
-				r.Subject(), fleetconfig.DescribeVersion(active.Version), w.to.Version, w.from.Version)
+				r.Subject(), fleetconfig.DescribeVersion(active.Version), b.to.Version, b.from.Version)
 			return nil, to, nil
 		}
 	}
 	return settings, to, nil
 }
 
-// checkRestoredSettings returns an error if the rollback w must not make the given settings active.
-func (v *Operator) checkRestoredSettings(w withdrawal, restored manifest.Ref) error {
-	if v.Trust.Withdrawn(restored.Digest) || !restored.IsZero() && v.isBlocked(restored.Digest) {
-		return problem(api.Refused, fmt.Sprintf("apply settings that suit both releases (starling config apply), then run: starling rollback --to %s/%s", w.component, w.to.Version),
+// checkRestoredSettings returns an error if the rollback b must not make the given settings active.
+func (v *Operator) checkRestoredSettings(b rollback, restored manifest.Ref) error {
+	if v.Trust.Withdrawn(restored.Digest) || !restored.IsZero() && v.Swarm().isBlocked(restored.Digest) {
+		return problem(api.Refused, fmt.Sprintf("apply settings that suit both releases (starling config apply), then run: starling rollback --to %s/%s", b.component, b.to.Version),
 			"cannot roll back: the rollback would restore %s, which is withdrawn or blocked", fleetconfig.DescribeVersion(restored.Version))
 	}
 	if r := v.Swarm().SettingsRollout(); r != nil && v.Status.Quorum.OK {

@@ -11,9 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -45,140 +43,119 @@ type RollbackResult struct {
 // Rollback returns all robots to an earlier release, and blocks the release that is rolled back. It
 // works during a rollout, after it, while updates are frozen, and without a quorum.
 func (v *Operator) Rollback(ctx context.Context, q RollbackRequest) (*RollbackResult, error) {
-	id, to := q.ID, q.Version
-	if q.Component != "" && to == "" {
+	if q.Component != "" && q.Version == "" {
 		return nil, problem(api.Usage, "starling release ls", "no rollback target is specified for component %s", q.Component)
 	}
-	if p := v.Status.PendingRollbacks; len(p) > 0 && id == 0 && to == "" && v.Status.Quorum.OK && v.Status.Order.Level < feature.Withdrawals {
-		if q.Confirm != nil {
-			if err := q.Confirm(fmt.Sprintf("Record the rollback of %s %s?", p[0].Release.Component, p[0].Release.Version)); err != nil {
-				return nil, err
-			}
-		}
-		return v.recordPending(ctx, p[0])
+	if q.Confirm == nil {
+		q.Confirm = func(string) error { return nil }
 	}
-	var err error
-	if id == 0 && to != "" && q.Component == "" {
-		if q.Component, err = v.componentOfTarget(to); err != nil {
-			return nil, err
-		}
+	if q.ID == 0 && q.Version == "" && v.Swarm().hasUnrecordedRollback() {
+		return v.recordPending(ctx, v.Status.PendingRollbacks[0], q.Confirm)
 	}
-	r, err := v.FindRollout(ctx, id)
-	if v.Status.Rollout == nil && id == 0 && to != "" {
-		r, err = v.earlierGenerationRollout(ctx, q, err)
-	}
+	f, err := v.readRollbackFacts(ctx, q)
 	if err != nil {
-		return nil, v.explainStillActive(ctx, id, err)
-	}
-	if id == 0 && to == "" {
-		if err := v.checkIsLatest(ctx, r); err != nil {
-			return nil, err
-		}
-	}
-	if r.StatusValue() == order.Reverted && to == "" {
-		next := "there is no earlier release to roll back to; to ship a fixed release, run: starling ship PATH --version V"
-		if r.Component == fleetconfig.Component {
-			next = NextStep(r)
-		}
-		if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
-			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, v.Status.Components[i].Previous)
-		}
-		return nil, problem(api.Refused, next,
-			"nothing to roll back: %s", r.Text)
-	}
-	kept := r.From != nil && r.From.Digest == v.Swarm().Active(r.Component).Digest // a partial or expired rollout
-	if to == "" && r.Final && !kept && v.isFirstRelease(r.Component) {
-		next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
-		if r.Component == manifest.AgentComponent {
-			next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
-		}
-		if r.Component == fleetconfig.Component {
-			next = "remove the values with starling config unset, then run: starling config apply"
-		}
-		return nil, problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
-	}
-	in := rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, Reason: legacy.OperatorText(q.Reason)}
-	target := v.defaultTarget(r)
-	comp, what, goal := r.Component, r.Release.Version, target.String()
-	if to != "" {
-		comp = cmp.Or(q.Component, r.Component)
-		l, err := v.FindRelease(comp, to)
-		if err != nil {
-			return nil, err
-		}
-		in.To, goal = l.Ref, l.Ref.Version
-	}
-	// With a target version, the rollback applies to the active release, whichever rollout
-	// installed it.
-	was := v.Swarm().Active(comp)
-	toActive := to != "" && in.To == was
-	installedActive := toActive && r.StatusValue() == order.Finished && r.Release.Digest == was.Digest
-	beyond := r.StatusValue() == order.Reverted || comp != r.Component || installedActive
-	w := withdrawal{component: comp, from: r.Release.Ref(), to: cmp.Or(in.To, target.Ref()), byName: installedActive}
-	if toActive && !beyond && in.To != r.From.Ref() { // the voters accept no other named target than From
-		in.To = manifest.Ref{}
-	}
-	if toActive && (beyond || r.Final) {
-		all, err := v.Client.Nodes(ctx)
-		if err != nil {
-			return nil, err
-		}
-		switch w.newer = aboveActive(all, comp, was); {
-		case !beyond:
-		case len(w.newer) == 0 || v.Status.Order.Level < feature.KeptReleases:
-			return nil, problem(api.Refused, "starling status", "%s %s is already the active release", comp, in.To.Version)
-		case (v.Status.Rollout == nil || installedActive) && !v.recordsWithdrawals():
-			return nil, rebootstrapError(all, comp, w.newer[0])
-		default:
-			was = w.newer[0]
-		}
-	}
-	if v.Trust.Withdrawn(w.to.Digest) {
-		return nil, withdrawnError(comp, w.to.Version)
-	}
-	if beyond {
-		what, w.from, w.partial = was.Version, was, in.To == v.Swarm().Active(comp)
-	}
-	if beyond || r.StatusValue() != order.RollingOff {
-		if err := v.checkDependents(ctx, w); err != nil {
-			return nil, err
-		}
-	}
-	if err := v.AwaitQuorum(ctx); err != nil && !(v.hasWithdrawals() && isUndecided(err)) {
 		return nil, err
 	}
-	if comp == fleetconfig.Component {
-		v.warnRestoredSecrets(ctx, w.from, w.to)
-	}
-	var restored manifest.Ref
-	if w.settings, restored, err = v.carriedSettings(ctx, w); err != nil {
+	b, err := f.resolve()
+	if err != nil {
 		return nil, err
-	} else if len(w.settings) > 0 {
-		if restored != v.Swarm().Active(fleetconfig.Component) {
-			if err := v.checkRestoredSettings(w, restored); err != nil {
-				return nil, err
-			}
-			w.byName = w.byName || v.Status.Order.Generation > 1
-		}
-		v.notify("This also rolls back %s, which was rolled out with the release", fleetconfig.DescribeVersion(w.settings[0].Version))
-		v.warnRestoredSecrets(ctx, w.settings[0], restored)
 	}
-	if q.Confirm != nil {
-		if err := q.Confirm(fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", comp, what, goal)); err != nil {
+	b.intent.Reason = legacy.OperatorText(q.Reason)
+	if err := v.confirmRollback(ctx, &b, f.rollout, q.Confirm); err != nil {
+		return nil, err
+	}
+	return v.startRollback(ctx, b)
+}
+
+// readRollbackFacts looks up the rollout and the release that q names.
+func (v *Operator) readRollbackFacts(ctx context.Context, q RollbackRequest) (f *rollbackFacts, err error) {
+	if q.ID == 0 && q.Version != "" && q.Component == "" {
+		if q.Component, err = v.componentOfTarget(q.Version); err != nil {
 			return nil, err
 		}
 	}
-	delivery, err := v.submitRollback(ctx, in, w)
+	r, err := v.findRolloutToRollBack(ctx, q)
+	if err != nil {
+		return nil, err
+	}
+	f = &rollbackFacts{Swarm: v.Swarm(), rollout: r, component: cmp.Or(q.Component, r.Component)}
+	if q.Version == "" {
+		return f, nil
+	}
+	l, err := v.FindRelease(f.component, q.Version)
+	if f.to = l.Ref; err == nil && f.to == f.Active(f.component) {
+		f.nodes, err = v.Client.Nodes(ctx)
+	}
+	return f, err
+}
+
+// findRolloutToRollBack returns the rollout that the intent for q must name.
+func (v *Operator) findRolloutToRollBack(ctx context.Context, q RollbackRequest) (*node.RolloutView, error) {
+	r, err := v.FindRollout(ctx, q.ID)
+	switch {
+	case q.ID == 0 && q.Version != "" && v.Status.Rollout == nil:
+		return v.earlierGenerationRollout(ctx, q, err)
+	case err != nil:
+		return nil, v.explainStillActive(ctx, q.ID, err)
+	case q.ID == 0 && q.Version == "":
+		return r, v.checkIsLatest(ctx, r)
+	}
+	return r, nil
+}
+
+// confirmRollback checks the effects of b on other components, adds the settings that it takes along,
+// and requests the operator's confirmation. r is the rollout that its intent names.
+func (v *Operator) confirmRollback(ctx context.Context, b *rollback, r *node.RolloutView, confirm func(string) error) error {
+	if v.Trust.Withdrawn(b.to.Digest) {
+		return withdrawnError(b.component, b.to.Version)
+	}
+	if b.standalone || r.StatusValue() != order.RollingOff {
+		if err := v.checkDependents(ctx, *b); err != nil {
+			return err
+		}
+	}
+	if err := v.AwaitQuorum(ctx); err != nil && !(v.Swarm().supportsDirectRollback() && isUndecided(err)) {
+		return err
+	}
+	if err := v.includeSettings(ctx, b); err != nil {
+		return err
+	}
+	return confirm(b.question)
+}
+
+// includeSettings adds the settings that were rolled out with b's release, and reports their effects.
+func (v *Operator) includeSettings(ctx context.Context, b *rollback) error {
+	if b.component == fleetconfig.Component {
+		v.warnRestoredSecrets(ctx, b.from, b.to)
+	}
+	settings, restored, err := v.carriedSettings(ctx, *b)
+	if err != nil || len(settings) == 0 {
+		return err
+	}
+	if b.settings = settings; restored != v.Swarm().Active(fleetconfig.Component) {
+		if err := v.checkRestoredSettings(*b, restored); err != nil {
+			return err
+		}
+		b.byName = b.byName || v.Status.Order.Generation > 1
+	}
+	v.notify("This also rolls back %s, which was rolled out with the release", fleetconfig.DescribeVersion(settings[0].Version))
+	v.warnRestoredSecrets(ctx, settings[0], restored)
+	return nil
+}
+
+// startRollback submits b, and waits until the local node shows its effect.
+func (v *Operator) startRollback(ctx context.Context, b rollback) (*RollbackResult, error) {
+	delivery, err := v.submitRollback(ctx, b)
 	if err == nil && delivery == nil {
-		err = v.blockNewer(ctx, w, in.Reason)
+		err = v.blockNewer(ctx, b)
 	}
 	if err != nil {
 		return nil, err
 	}
-	if beyond || delivery != nil && (v.Status.Rollout == nil || v.Status.Rollout.ID != r.ID) { // the status does not show the rollout
-		return &RollbackResult{Component: comp, From: w.from, To: w.to, Delivery: delivery}, v.awaitActive(ctx, comp, w.to)
+	if b.standalone || delivery != nil && (v.Status.Rollout == nil || v.Status.Rollout.ID != b.intent.Rollout) { // the status does not show the rollout
+		return &RollbackResult{Component: b.component, From: b.from, To: b.to, Delivery: delivery}, v.awaitActive(ctx, b.component, b.to)
 	}
-	r, err = v.AwaitIntent(ctx, in)
+	r, err := v.AwaitIntent(ctx, b.intent)
 	return &RollbackResult{Rollout: r, Delivery: delivery}, err
 }
 
@@ -225,50 +202,6 @@ func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error
 		r.ID, r.Component, &r.Release, last.ID, last.Component, &last.Release)
 }
 
-// defaultTarget returns the release to which a rollback of r leads. That is r.From, unless another
-// operator has rolled r.From back while r was open.
-func (v *Operator) defaultTarget(r *node.RolloutView) *node.ReleaseName {
-	for _, c := range v.Status.Components {
-		if c.Name != r.Component || r.From == nil || !v.isBlocked(r.From.Digest) {
-			continue
-		}
-		if c.Active.Ref().Digest == r.Release.Digest {
-			return cmp.Or(c.Previous, r.From)
-		}
-		return c.Active
-	}
-	return r.From
-}
-
-// aboveActive returns the releases of a component that are newer than the active release and that
-// some robot runs, newest first. They remain after a partial, replaced or discarded rollout.
-func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newer []manifest.Ref) {
-	for i := range all.Nodes {
-		for _, rep := range all.Nodes[i].Reports {
-			if r := rep.Running.Ref(); rep.Component == component && r.Counter > active.Counter && !slices.Contains(newer, r) {
-				newer = append(newer, r)
-			}
-		}
-	}
-	slices.SortStableFunc(newer, func(a, b manifest.Ref) int { return cmp.Compare(b.Counter, a.Counter) })
-	return newer
-}
-
-// rebootstrapError returns the error for rolling back a release that robots installed before the
-// swarm was re-bootstrapped. Below rollout.IntermittentLevel, the voters can block a release only if
-// they know its rollout.
-func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) error {
-	var names []string
-	for i := range all.Nodes {
-		if n := &all.Nodes[i]; !n.Revoked && n.Runs(component, release.Digest) {
-			names = append(names, string(n.ID))
-		}
-	}
-	on := strings.Join(names, ",")
-	return problem(api.Refused, fmt.Sprintf("ship a newer release, or run starling rollout start %s/%s --only %s and then starling rollback", component, release.Version, on),
-		"cannot roll back: %s installed %s before the swarm was re-bootstrapped, and the voters have no record of that rollout", on, release.Version)
-}
-
 // explainStillActive tries to improve the error of a failed attempt to roll back the rollout with
 // the given ID. The last argument is the original error, and is normally returned unchanged. The
 // exception is a rollout that has ended and was followed by another component's rollout, but whose
@@ -304,13 +237,6 @@ func (v *Operator) earlierGenerationRollout(ctx context.Context, q RollbackReque
 		return nil, problem(api.Usage, "starling rollback --to COMPONENT/"+human.ShellQuote(q.Version), "the swarm has several components: specify the component to roll back")
 	}
 	return &node.RolloutView{ID: all.Started, Component: v.Status.Components[0].Name, Status: order.Reverted.String(), Final: true}, nil
-}
-
-// isFirstRelease reports whether a component has an active release but no previous release.
-func (v *Operator) isFirstRelease(component string) bool {
-	return slices.ContainsFunc(v.Status.Components, func(s node.SwarmComponent) bool {
-		return s.Name == component && s.Active != nil && s.Previous == nil
-	})
 }
 
 // awaitActive waits until the node reports that a release is active.

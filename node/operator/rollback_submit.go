@@ -22,65 +22,66 @@ import (
 // They may have been switched off too recently for the status to show it.
 const rollbackProposalTimeout = 10 * time.Second
 
-// hasWithdrawals reports whether the local node's build supports rollbacks without a quorum.
-func (v *Operator) hasWithdrawals() bool {
-	return v.Status.Order != nil && v.Status.Order.BuildLevel >= feature.Withdrawals
+// supportsDirectRollback reports whether the local node's build supports rollbacks without a quorum.
+func (s Swarm) supportsDirectRollback() bool {
+	return s.Status.Order != nil && s.Status.Order.BuildLevel >= feature.Withdrawals
 }
 
-// recordsWithdrawals reports whether the voters accept a rollout.Withdrawal.
-func (v *Operator) recordsWithdrawals() bool {
-	return v.hasWithdrawals() && v.Status.Order.Level >= feature.Withdrawals
+// recordsDirectRollback reports whether the voters accept a rollback by name, which is a rollout.Withdrawal.
+func (s Swarm) recordsDirectRollback() bool {
+	return s.supportsDirectRollback() && s.Status.Order.Level >= feature.Withdrawals
 }
 
-// blockNewer blocks the releases in w.newer by name, because their rollouts may belong to a history
+// blockNewer blocks the releases in b.newer by name, because their rollouts may belong to a history
 // that a re-bootstrap has discarded.
-func (v *Operator) blockNewer(ctx context.Context, w withdrawal, reason string) error {
-	if len(w.newer) == 0 || !v.recordsWithdrawals() || v.Status.Order.Generation == 1 {
+func (v *Operator) blockNewer(ctx context.Context, b rollback) error {
+	if len(b.newer) == 0 || !v.Swarm().recordsDirectRollback() || v.Status.Order.Generation == 1 {
 		return nil
 	}
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return err
 	}
-	for _, r := range w.newer {
-		d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{r}, To: w.to, Rollouts: all.Started, Reason: reason, Settings: w.settings}
-		if err := v.proposeWithdrawal(ctx, d); err != nil && !errors.Is(err, rollout.ErrReplay) { // it may be blocked already
+	for _, r := range b.newer {
+		d := &rollout.Withdrawal{Component: b.component, Releases: []manifest.Ref{r}, To: b.to, Rollouts: all.Started, Reason: b.intent.Reason, Settings: b.settings}
+		if err := v.proposeByName(ctx, d); err != nil && !errors.Is(err, rollout.ErrReplay) { // it may be blocked already
 			return err
 		}
 	}
 	return nil
 }
 
-// proposeWithdrawal signs d and sends it to the voters.
-func (v *Operator) proposeWithdrawal(ctx context.Context, d *rollout.Withdrawal) error {
-	sealed, err := v.signWithdrawal(d)
+// proposeByName signs d and sends it to the voters.
+func (v *Operator) proposeByName(ctx context.Context, d *rollout.Withdrawal) error {
+	sealed, err := v.signRollback(d)
 	if err == nil {
 		_, err = v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindWithdraw, Withdrawal: sealed})
 	}
 	return err
 }
 
-// proposeRollback sends the rollback w to the voters, as the signed intent unless w.byName is set.
-func (v *Operator) proposeRollback(ctx context.Context, w withdrawal, intent []byte, reason string) error {
-	if !w.byName || !v.recordsWithdrawals() {
+// proposeRollback sends the rollback b to the voters, as the signed intent unless b.byName is set.
+func (v *Operator) proposeRollback(ctx context.Context, b rollback, intent []byte) error {
+	if !b.byName || !v.Swarm().recordsDirectRollback() {
 		_, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: intent})
 		return err
 	}
-	d, err := v.describeWithdrawal(ctx, w)
+	d, err := v.describeRollback(ctx, b)
 	if err != nil {
 		return err
 	}
-	d.Reason, d.Intent = reason, intent
-	if err = v.proposeWithdrawal(ctx, d); err != nil && api.ProblemOf(err).Code == api.Refused {
-		_, err = v.sendWithdrawal(ctx, d) // voters that still wait for a rollout.Carry record it later
+	d.Reason, d.Intent = b.intent.Reason, intent
+	if err = v.proposeByName(ctx, d); err != nil && api.ProblemOf(err).Code == api.Refused {
+		_, err = v.sendToMembers(ctx, d) // voters that still wait for a rollout.Carry record it later
 	}
 	return err
 }
 
-// submitRollback sends the intent to the voters. If they cannot decide, it sends w to all members
+// submitRollback sends the intent to the voters. If they cannot decide, it sends b to all members
 // instead, and returns the members that have received it.
-func (v *Operator) submitRollback(ctx context.Context, in rollout.Intent, w withdrawal) (out *node.RollbackDelivery, err error) {
-	if !v.hasWithdrawals() {
+func (v *Operator) submitRollback(ctx context.Context, b rollback) (out *node.RollbackDelivery, err error) {
+	in := b.intent
+	if !v.Swarm().supportsDirectRollback() {
 		return nil, v.Submit(ctx, in)
 	}
 	if err := checkReason(in.Reason, rollout.MaxIntentReason); err != nil {
@@ -94,15 +95,15 @@ func (v *Operator) submitRollback(ctx context.Context, in rollout.Intent, w with
 		if v.Status.Quorum.OK {
 			short, cancel := context.WithTimeout(ctx, rollbackProposalTimeout)
 			defer cancel()
-			err := v.proposeRollback(short, w, intent, in.Reason)
+			err := v.proposeRollback(short, b, intent)
 			if err == nil || ctx.Err() != nil || short.Err() == nil && !isUndecided(err) {
 				return err
 			}
 		}
-		d, err := v.describeWithdrawal(ctx, w)
+		d, err := v.describeRollback(ctx, b)
 		if err == nil {
 			d.Reason, d.Intent = in.Reason, intent // the same intent, so that the voters apply it only once
-			out, err = v.sendWithdrawal(ctx, d)
+			out, err = v.sendToMembers(ctx, d)
 		}
 		return err
 	})
@@ -115,27 +116,27 @@ func isUndecided(err error) bool {
 	return errors.As(err, &p) && (p.Code == api.NoQuorum || p.Code == api.TimedOut)
 }
 
-// describeWithdrawal checks a rollback as the voters would, and returns its document.
-func (v *Operator) describeWithdrawal(ctx context.Context, w withdrawal) (*rollout.Withdrawal, error) {
-	if err := v.checkTarget(ctx, w); err != nil {
+// describeRollback checks a rollback as the voters would, and returns its document.
+func (v *Operator) describeRollback(ctx context.Context, b rollback) (*rollout.Withdrawal, error) {
+	if err := v.checkTarget(ctx, b); err != nil {
 		return nil, err
 	}
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d := &rollout.Withdrawal{Component: w.component, Releases: []manifest.Ref{w.from}, To: w.to, Rollouts: all.Started, Settings: w.settings}
-	seen := map[manifest.Digest]bool{w.from.Digest: true}
+	d := &rollout.Withdrawal{Component: b.component, Releases: []manifest.Ref{b.from}, To: b.to, Rollouts: all.Started, Settings: b.settings}
+	seen := map[manifest.Digest]bool{b.from.Digest: true}
 	for _, r := range all.Rollouts { // newest first
 		l, listed := v.Trust.ReleaseByDigest(r.Release.Digest)
 		abandoned := r.StatusValue() == order.Superseded || r.StatusValue() == order.Expired
-		if listed && !seen[l.Ref.Digest] && r.Component == w.component && l.Ref.Counter > w.to.Counter && (abandoned || w.partial) &&
-			!v.isBlocked(l.Ref.Digest) && len(d.Releases) < rollout.MaxWithdrawn {
+		if listed && !seen[l.Ref.Digest] && r.Component == b.component && l.Ref.Counter > b.to.Counter && (abandoned || b.partial) &&
+			!v.Swarm().isBlocked(l.Ref.Digest) && len(d.Releases) < rollout.MaxWithdrawn {
 			d.Releases = append(d.Releases, l.Ref)
 		}
 		seen[r.Release.Digest] = true
 	}
-	for _, r := range w.newer {
+	for _, r := range b.newer {
 		if !d.Lists(r.Digest) && len(d.Releases) < rollout.MaxWithdrawn {
 			d.Releases = append(d.Releases, r)
 		}
@@ -143,52 +144,48 @@ func (v *Operator) describeWithdrawal(ctx context.Context, w withdrawal) (*rollo
 	return d, nil
 }
 
-func (v *Operator) isBlocked(release manifest.Digest) bool {
-	return slices.ContainsFunc(v.Status.Quarantine, func(q node.ReleaseName) bool { return q.Digest == release })
-}
-
 // checkTarget returns an error if robots would refuse the target of a rollback.
-func (v *Operator) checkTarget(ctx context.Context, w withdrawal) error {
+func (v *Operator) checkTarget(ctx context.Context, b rollback) error {
 	refuse := func(format string, args ...any) error {
-		return problem(api.Refused, "starling release ls", "cannot roll back %s to %s: %s", w.component, w.to.Version, fmt.Sprintf(format, args...))
+		return problem(api.Refused, "starling release ls", "cannot roll back %s to %s: %s", b.component, b.to.Version, fmt.Sprintf(format, args...))
 	}
-	i := slices.IndexFunc(v.Status.Components, func(c node.SwarmComponent) bool { return c.Name == w.component })
+	i := slices.IndexFunc(v.Status.Components, func(c node.SwarmComponent) bool { return c.Name == b.component })
 	if i < 0 {
 		return refuse("the swarm has no such component")
 	}
 	c := v.Status.Components[i]
-	open := v.Swarm().OpenRollout(w.component)
+	open := v.Swarm().OpenRollout(b.component)
 	switch active := c.Active.Ref(); {
-	case w.from.Digest == w.to.Digest:
+	case b.from.Digest == b.to.Digest:
 		return refuse("robots already run that release")
-	case open != nil && (open.Release.Digest != w.from.Digest || w.to != active):
+	case open != nil && (open.Release.Digest != b.from.Digest || b.to != active):
 		return refuse("rollout %d has not completed, so it can only roll back to %s; roll it back first", open.ID, cmp.Or(active.Version, "no release"))
-	case w.to == active:
+	case b.to == active:
 		return nil
-	case w.from.Digest != active.Digest:
-		return refuse("%s is not the active release; roll it back without --to first", w.from.Version)
+	case b.from.Digest != active.Digest:
+		return refuse("%s is not the active release; roll it back without --to first", b.from.Version)
 	}
 	ctx, cancel := context.WithTimeout(ctx, dependentTimeout)
 	defer cancel()
 	var fallbacks []manifest.Ref
-	if w.to != c.Previous.Ref() {
-		rel, _, err := v.FetchRelease(ctx, w.from)
+	if b.to != c.Previous.Ref() {
+		rel, _, err := v.FetchRelease(ctx, b.from)
 		if err != nil {
-			return fmt.Errorf("read the fallback releases of %s: %w", w.from.Version, err)
+			return fmt.Errorf("read the fallback releases of %s: %w", b.from.Version, err)
 		}
 		fallbacks = rel.Fallbacks
 	}
-	switch rollout.CheckRollbackTarget(&order.Component{Previous: c.Previous.Ref(), Floor: c.Floor}, w.to, fallbacks, v.isBlocked(w.to.Digest)) {
+	switch rollout.CheckRollbackTarget(&order.Component{Previous: c.Previous.Ref(), Floor: c.Floor}, b.to, fallbacks, v.Swarm().isBlocked(b.to.Digest)) {
 	case rollout.TargetMissing, rollout.TargetUnlisted:
-		return refuse("%s does not list it as a fallback release", w.from.Version)
+		return refuse("%s does not list it as a fallback release", b.from.Version)
 	case rollout.TargetBelowFloor:
 		return refuse("it is below the security floor (the lowest allowed release counter is %d)", c.Floor)
 	case rollout.TargetBlocked:
 		return refuse("it is blocked")
 	}
-	rel, _, err := v.FetchRelease(ctx, w.to)
+	rel, _, err := v.FetchRelease(ctx, b.to)
 	if err != nil {
-		v.notify("warning: cannot check the dependencies of %s: %s", w.to.Version, api.ProblemOf(err).Reason)
+		v.notify("warning: cannot check the dependencies of %s: %s", b.to.Version, api.ProblemOf(err).Reason)
 		return nil
 	}
 	for _, n := range rel.Needs {
@@ -199,7 +196,7 @@ func (v *Operator) checkTarget(ctx context.Context, w withdrawal) error {
 	return nil
 }
 
-func (v *Operator) signWithdrawal(d *rollout.Withdrawal) ([]byte, error) {
+func (v *Operator) signRollback(d *rollout.Withdrawal) ([]byte, error) {
 	key, err := v.signer()
 	if err != nil {
 		return nil, err
@@ -208,18 +205,26 @@ func (v *Operator) signWithdrawal(d *rollout.Withdrawal) ([]byte, error) {
 	return signEnvelope(d.Seal(), key)
 }
 
-// sendWithdrawal signs d and sends it to all reachable members.
-func (v *Operator) sendWithdrawal(ctx context.Context, d *rollout.Withdrawal) (*node.RollbackDelivery, error) {
-	sealed, err := v.signWithdrawal(d)
+// sendToMembers signs d and sends it to all reachable members.
+func (v *Operator) sendToMembers(ctx context.Context, d *rollout.Withdrawal) (*node.RollbackDelivery, error) {
+	sealed, err := v.signRollback(d)
 	if err != nil {
 		return nil, err
 	}
 	return v.Client.Withdraw(ctx, sealed)
 }
 
-// recordPending proposes a rollback again that the voters have not recorded although they have a
+// hasUnrecordedRollback reports whether the voters have not recorded a rollback although they have a
 // quorum. Below rollout.IntermittentLevel, that happens if its intent has become stale.
-func (v *Operator) recordPending(ctx context.Context, p node.PendingRollback) (*RollbackResult, error) {
+func (s Swarm) hasUnrecordedRollback() bool {
+	return len(s.Status.PendingRollbacks) > 0 && s.Status.Quorum.OK && s.Status.Order.Level < feature.Withdrawals
+}
+
+// recordPending proposes the unrecorded rollback p again.
+func (v *Operator) recordPending(ctx context.Context, p node.PendingRollback, confirm func(string) error) (*RollbackResult, error) {
+	if err := confirm(fmt.Sprintf("Record the rollback of %s %s?", p.Release.Component, p.Release.Version)); err != nil {
+		return nil, err
+	}
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, err
@@ -235,10 +240,10 @@ func (v *Operator) recordPending(ctx context.Context, p node.PendingRollback) (*
 	return &RollbackResult{Component: p.Release.Component, From: p.Release.Ref(), To: p.To.Ref()}, err
 }
 
-// reinstate cancels the withdrawals of a release before a rollout that overrides its block. Robots that
-// were switched off may still hold one.
+// reinstate cancels the direct rollbacks of a release before a rollout that overrides its block. Robots
+// that were switched off may still hold one.
 func (v *Operator) reinstate(ctx context.Context, p *rollout.Plan) error {
-	if !p.DespiteQuarantine || !v.hasWithdrawals() {
+	if !p.DespiteQuarantine || !v.Swarm().supportsDirectRollback() {
 		return nil
 	}
 	if slices.ContainsFunc(v.Status.PendingRollbacks, func(r node.PendingRollback) bool { return r.Release.Component == p.Component }) {
@@ -246,7 +251,7 @@ func (v *Operator) reinstate(ctx context.Context, p *rollout.Plan) error {
 	}
 	all, err := v.Client.Rollouts(ctx)
 	if err == nil {
-		_, err = v.sendWithdrawal(ctx, &rollout.Withdrawal{Component: p.Component, Releases: []manifest.Ref{p.Release}, Rollouts: all.Started + 1, Reinstate: true})
+		_, err = v.sendToMembers(ctx, &rollout.Withdrawal{Component: p.Component, Releases: []manifest.Ref{p.Release}, Rollouts: all.Started + 1, Reinstate: true})
 	}
 	return err
 }

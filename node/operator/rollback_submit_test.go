@@ -32,13 +32,13 @@ func TestRollbackWithoutQuorumChecksItsTarget(t *testing.T) {
 	} {
 		v := &Operator{Status: &node.Status{Components: []node.SwarmComponent{{Name: "app", Active: two, Previous: one}}}}
 		change(v.Status)
-		require.ErrorContains(t, v.checkTarget(t.Context(), withdrawal{component: "app", from: two.Ref(), to: one.Ref()}), want)
+		require.ErrorContains(t, v.checkTarget(t.Context(), rollback{component: "app", from: two.Ref(), to: one.Ref()}), want)
 	}
 }
 
-// Below feature level 7, a later rollout makes the intent in a withdrawal stale. The command then signs
+// Below feature level 7, a later rollout makes the intent in a direct rollback stale. The command then signs
 // a new intent, which must name the latest rollout.
-func TestRollbackRecordsAStaleWithdrawal(t *testing.T) {
+func TestRollbackRecordsAStaleDirectRollback(t *testing.T) {
 	one, two := appName("1.0", 1), appName("1.1", 2)
 	latest := node.RolloutView{ID: 3, Component: "maps", Status: "done", Final: true}
 	var intents []rollout.Intent
@@ -76,6 +76,6 @@ func TestRollbackSkipsAReleaseThatWasRolledBackDuringTheRollout(t *testing.T) {
 	one, two, three := appName("1.0", 1), appName("1.1", 2), appName("1.2", 3)
 	for name, c := range map[string]node.SwarmComponent{"open": {Name: "app", Active: one}, "completed": {Name: "app", Active: three, Previous: one}} {
 		v := &Operator{Status: &node.Status{Components: []node.SwarmComponent{c}, Quarantine: []node.ReleaseName{*two}}}
-		require.Equal(t, one, v.defaultTarget(&node.RolloutView{Component: "app", Release: *three, From: two}), name)
+		require.Equal(t, one, v.Swarm().defaultTarget(&node.RolloutView{Component: "app", Release: *three, From: two}), name)
 	}
 }

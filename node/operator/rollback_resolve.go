@@ -1,0 +1,170 @@
+package operator
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/feature"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// rollbackFacts is the input from which a rollback is resolved. Its methods do no I/O.
+type rollbackFacts struct {
+	Swarm
+	rollout   *node.RolloutView // the requested rollout, or else the latest
+	component string
+	to        manifest.Ref // the requested target; zero selects the release before the rollout
+	nodes     *node.Nodes  // set if the target is the active release
+}
+
+// A rollback takes a component from one release to another.
+type rollback struct {
+	component string
+	from      manifest.Ref
+	to        manifest.Ref // the active release afterwards
+	intent    rollout.Intent
+	question  string         // for the operator's confirmation
+	settings  []manifest.Ref // the releases of the fleet configuration that are rolled back with it
+	partial   bool           // it also removes the releases of completed partial rollouts
+	newer     []manifest.Ref // see aboveActive; set if the target is the active release
+	// standalone is true if from is not the release of the intent's rollout, so that the status of that
+	// rollout does not show the progress.
+	standalone bool
+	// byName sends the voters a rollout.Withdrawal instead of an intent. An intent relies on their
+	// record of earlier rollouts, which a re-bootstrap may have lost.
+	byName bool
+}
+
+// resolve returns the rollback that the request means, or the reason why there is none.
+func (f *rollbackFacts) resolve() (b rollback, err error) {
+	r, active, goal := f.rollout, f.Active(f.component), f.to.Version
+	b = rollback{
+		component: f.component, from: r.Release.Ref(), to: f.to,
+		intent:     rollout.Intent{Verb: rollout.VerbRollback, Rollout: r.ID, To: f.to},
+		standalone: r.StatusValue() == order.Reverted || f.component != r.Component,
+	}
+	switch {
+	case f.to.IsZero():
+		target := f.defaultTarget(r)
+		b.to, goal, err = target.Ref(), target.String(), f.checkHasDefaultTarget()
+	case f.to == active:
+		err = f.resolveToActive(&b)
+	case b.standalone: // whichever rollout installed the active release
+		b.from = active
+	}
+	b.question = fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", b.component, b.from.Version, goal)
+	return b, err
+}
+
+// checkHasDefaultTarget returns an error if the rollout cannot be rolled back without a named target.
+func (f *rollbackFacts) checkHasDefaultTarget() error {
+	r := f.rollout
+	if r.StatusValue() == order.Reverted {
+		next := "there is no earlier release to roll back to; to ship a fixed release, run: starling ship PATH --version V"
+		if r.Component == fleetconfig.Component {
+			next = NextStep(r)
+		}
+		if i := slices.IndexFunc(f.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
+			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, f.Status.Components[i].Previous)
+		}
+		return problem(api.Refused, next, "nothing to roll back: %s", r.Text)
+	}
+	kept := r.From != nil && r.From.Digest == f.Active(r.Component).Digest // a partial or expired rollout
+	if !r.Final || kept || !f.isFirstRelease(r.Component) {
+		return nil
+	}
+	next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
+	switch r.Component {
+	case manifest.AgentComponent:
+		next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
+	case fleetconfig.Component:
+		next = "remove the values with starling config unset, then run: starling config apply"
+	}
+	return problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
+}
+
+// resolveToActive completes a rollback whose target is the active release. It removes the newer releases
+// that only some robots have.
+func (f *rollbackFacts) resolveToActive(b *rollback) error {
+	r := f.rollout
+	installedActive := r.StatusValue() == order.Finished && r.Release.Digest == f.to.Digest
+	b.standalone, b.byName = b.standalone || installedActive, installedActive
+	if b.standalone || r.Final {
+		b.newer = aboveActive(f.nodes, f.component, f.to)
+	}
+	switch {
+	case !b.standalone:
+		if f.to != r.From.Ref() { // the voters accept no other named target than From
+			b.intent.To = manifest.Ref{}
+		}
+	case len(b.newer) == 0 || f.Status.Order.Level < feature.KeptReleases:
+		return problem(api.Refused, "starling status", "%s %s is already the active release", f.component, f.to.Version)
+	case (f.Status.Rollout == nil || installedActive) && !f.recordsDirectRollback():
+		return rebootstrapError(f.nodes, f.component, b.newer[0])
+	default:
+		b.from, b.partial = b.newer[0], true
+	}
+	return nil
+}
+
+func (s Swarm) isBlocked(release manifest.Digest) bool {
+	return slices.ContainsFunc(s.Status.Quarantine, func(q node.ReleaseName) bool { return q.Digest == release })
+}
+
+// defaultTarget returns the release to which a rollback of r leads. That is r.From, unless another
+// operator has rolled r.From back while r was open.
+func (s Swarm) defaultTarget(r *node.RolloutView) *node.ReleaseName {
+	for _, c := range s.Status.Components {
+		if c.Name != r.Component || r.From == nil || !s.isBlocked(r.From.Digest) {
+			continue
+		}
+		if c.Active.Ref().Digest == r.Release.Digest {
+			return cmp.Or(c.Previous, r.From)
+		}
+		return c.Active
+	}
+	return r.From
+}
+
+// aboveActive returns the releases of a component that are newer than the active release and that
+// some robot runs, newest first. They remain after a partial, replaced or discarded rollout.
+func aboveActive(all *node.Nodes, component string, active manifest.Ref) (newer []manifest.Ref) {
+	for i := range all.Nodes {
+		for _, rep := range all.Nodes[i].Reports {
+			if r := rep.Running.Ref(); rep.Component == component && r.Counter > active.Counter && !slices.Contains(newer, r) {
+				newer = append(newer, r)
+			}
+		}
+	}
+	slices.SortStableFunc(newer, func(a, b manifest.Ref) int { return cmp.Compare(b.Counter, a.Counter) })
+	return newer
+}
+
+// rebootstrapError returns the error for rolling back a release that robots installed before the
+// swarm was re-bootstrapped. Below rollout.IntermittentLevel, the voters can block a release only if
+// they know its rollout.
+func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) error {
+	var names []string
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; !n.Revoked && n.Runs(component, release.Digest) {
+			names = append(names, string(n.ID))
+		}
+	}
+	on := strings.Join(names, ",")
+	return problem(api.Refused, fmt.Sprintf("ship a newer release, or run starling rollout start %s/%s --only %s and then starling rollback", component, release.Version, on),
+		"cannot roll back: %s installed %s before the swarm was re-bootstrapped, and the voters have no record of that rollout", on, release.Version)
+}
+
+// isFirstRelease reports whether a component has an active release but no previous release.
+func (s Swarm) isFirstRelease(component string) bool {
+	return slices.ContainsFunc(s.Status.Components, func(c node.SwarmComponent) bool {
+		return c.Name == component && c.Active != nil && c.Previous == nil
+	})
+}
