@@ -61,6 +61,7 @@ type (
 	Rollouts          = model.Rollouts
 	RunsOn            = model.RunsOn
 	Seed              = model.Seed
+	SelectionView     = model.SelectionView
 	Self              = model.Self
 	SigningView       = model.SigningView
 	Status            = model.Status

@@ -77,4 +77,6 @@ const (
 
 	// TrustMerging guarantees that a member accepts merged histories of trust metadata.
 	TrustMerging = 8
+	// PreviousSelection keeps a robot's previous selection as the target of a rollback.
+	PreviousSelection = 8
 )

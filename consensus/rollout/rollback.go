@@ -61,7 +61,7 @@ func (s *State) rollback(in *Intent) error {
 	case r.Status == order.RollingOff:
 		return nil
 	}
-	s.blockKept(r.Plan.Component, false)
+	s.blockKept(r.Plan.Component, s.leavesSelections(in))
 	s.startRollback(why)
 	return nil
 }
@@ -75,6 +75,9 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 	if r != nil && r.Status == order.Finished && len(r.Plan.Choice.Only) > 0 && (to.IsZero() || to == r.Plan.From) {
 		s.quarantine(r.Plan.Component, r.Plan.Release) // the other robots still run the active release
 		s.blockAbandoned(r.Plan.Component)
+		if s.leavesSelections(in) {
+			s.blockKept(r.Plan.Component, true)
+		}
 		r.Status = order.Reverted
 		s.setReason(why)
 		return nil
@@ -122,6 +125,13 @@ func (s *State) rollbackActive(in *Intent, why cause.Reason) error {
 		s.setReason(withDetail(because(cause.RolloutOtherRolledBack, nil, c.Name, was.Version), in.Reason))
 	}
 	return nil
+}
+
+// leavesSelections reports whether a rollback of s.Rollout, which has not made its release active, also
+// blocks the releases of earlier partial rollouts. It does so if the rollout has ended and the intent names
+// the active release. Otherwise robots return to their selected release.
+func (s *State) leavesSelections(in *Intent) bool {
+	return s.Level >= feature.PreviousSelection && s.Rollout.Status.Final() && !in.To.IsZero()
 }
 
 // blockAbandoned blocks the replaced and expired releases that robots would keep after a rollback.

@@ -107,8 +107,14 @@ func (p *scriptRunner) play() string {
 		return p.state()
 	case "target": // target ROBOT runs=VERSION
 		runs := p.g.releases[p.vals("runs")[0]]
-		t := TargetFor(p.g.state.Order(), p.robots()[0], runs.Component, runs.Ref())
+		t := p.g.state.Selections.Target(p.g.state.Order(), p.robots()[0], runs.Component, runs.Ref())
 		return fmt.Sprintf("%s: %s, may %s", t.Cause, version(t.Release), t.May)
+	case "selections":
+		var all []string
+		for _, e := range p.g.state.Selections {
+			all = append(all, fmt.Sprint(e.Release.Version, e.Robots.All()))
+		}
+		return strings.Join(all, " ")
 	case "order": // whether the last decision made a new order
 		return fmt.Sprintf("new: %t", p.g.state.OrderIndex == p.g.state.Index)
 	case "awaits":

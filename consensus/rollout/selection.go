@@ -21,8 +21,9 @@ type Selection struct {
 	Robots    member.Set
 }
 
-// Selections lets robots catch up with partial rollouts, oldest first. A robot has at most one entry
-// per component. It is empty below IntermittentLevel, and is never modified in place.
+// Selections lets robots catch up with partial rollouts, oldest first. A robot has at most two entries
+// per component: its release and, from ApartLevel on, the previous one as the target of a rollback. It is
+// empty below IntermittentLevel, and is never modified in place.
 type Selections []Selection
 
 // recordSelection records that the partial rollout r has completed. A robot that is already selected
@@ -41,12 +42,24 @@ func (s *State) recordSelection(r *Rollout) {
 			added.Robots, old.Robots = union(added.Robots, old.Robots), nil
 		case old.Release.Counter > p.Release.Counter:
 			added.Robots = minus(added.Robots, old.Robots)
+		case s.Level >= feature.PreviousSelection:
+			old.Robots = minus(old.Robots, intersect(added.Robots, s.Selections.between(old.Release, p)))
 		default:
 			old.Robots = minus(old.Robots, added.Robots)
 		}
 	}
 	s.Selections = append(all, added)
 	s.pruneSelections()
+}
+
+// between returns the robots that are selected for a release newer than old and older than that of p.
+func (all Selections) between(old manifest.Ref, p *Plan) (robots member.Set) {
+	for _, e := range all {
+		if e.Component == p.Component && old.Counter < e.Release.Counter && e.Release.Counter < p.Release.Counter {
+			robots = union(robots, e.Robots)
+		}
+	}
+	return robots
 }
 
 // pruneSelections drops the selections that are empty, or whose release is blocked or is not newer
@@ -105,10 +118,14 @@ func (all Selections) For(o *order.Order, i member.Index, component string) (rel
 	return release, ok
 }
 
-// Target is like TargetFor, but a robot that has missed a partial rollout catches up with it.
+// Target is like TargetFor, but a robot that has missed a partial rollout catches up with it. A robot
+// that leaves a blocked release returns to its selected release, if that is older.
 func (all Selections) Target(o *order.Order, me member.Index, component string, runs manifest.Ref) Target {
 	t := TargetFor(o, me, component, runs)
 	release, ok := all.For(o, me, component)
+	if ok && t.Cause == GoingBack && release.Counter < runs.Counter {
+		t.Release = release
+	}
 	if !ok || release.Counter <= runs.Counter || t.Cause == GoingBack || t.Cause == InRollout && t.Release.Counter > release.Counter {
 		return t
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -19,8 +20,9 @@ import (
 // A RollbackRequest describes what to roll back. The zero value rolls back the most recent rollout.
 type RollbackRequest struct {
 	ID uint64 // the rollout's ID; 0 selects the most recent rollout
-	// Version is the release to return to, which must be a fallback of the active one. The default is
-	// the release before the rollout. Component defaults to the rollout's, and needs a Version.
+	// Version is the release to return to, which must be a fallback of the active one or the previous
+	// selection of some robots. The default is the release before the rollout. Component
+	// defaults to the rollout's, and needs a Version.
 	Component, Version string
 	Reason             string
 	// Confirm receives a yes-or-no question before anything is signed, and cancels the rollback by
@@ -32,10 +34,12 @@ type RollbackRequest struct {
 type RollbackResult struct {
 	// Rollout is the rollout that is rolled back; follow it with [Watch].
 	Rollout *node.RolloutView
-	// If Rollout is nil, the active release of Component has changed from From to To without a
-	// rollout. Follow the change with [AwaitRollback].
+	// If Rollout is nil, robots leave the release From of Component for To, which is the active release
+	// or that of an earlier partial rollout. Follow the change with [AwaitRollback].
 	Component string
 	From, To  manifest.Ref
+	// Others are the releases of partial rollouts that are rolled back as well.
+	Others []manifest.Ref
 	// Delivery is set if the rollback was sent without a quorum. The voters record it later.
 	Delivery *node.RollbackDelivery
 }
@@ -79,6 +83,13 @@ func (v *Operator) readRollbackFacts(ctx context.Context, q RollbackRequest) (f 
 		return nil, err
 	}
 	f = &rollbackFacts{Swarm: v.Swarm(), rollout: r, component: cmp.Or(q.Component, r.Component)}
+	if o := v.Status.Order; o != nil && o.Level >= feature.PreviousSelection {
+		all, err := v.Client.Rollouts(ctx)
+		if err != nil {
+			return nil, err
+		}
+		f.selections = selectionsOf(f.component, all.Selections)
+	}
 	if q.Version == "" {
 		return f, nil
 	}
@@ -153,10 +164,10 @@ func (v *Operator) startRollback(ctx context.Context, b rollback) (*RollbackResu
 		return nil, err
 	}
 	if b.standalone || delivery != nil && (v.Status.Rollout == nil || v.Status.Rollout.ID != b.intent.Rollout) { // the status does not show the rollout
-		return &RollbackResult{Component: b.component, From: b.from, To: b.to, Delivery: delivery}, v.awaitActive(ctx, b.component, b.to)
+		return &RollbackResult{Component: b.component, From: b.from, To: cmp.Or(b.selected, b.to), Others: b.others, Delivery: delivery}, v.awaitActive(ctx, b.component, b.to)
 	}
 	r, err := v.AwaitIntent(ctx, b.intent)
-	return &RollbackResult{Rollout: r, Delivery: delivery}, err
+	return &RollbackResult{Rollout: r, Others: b.others, Delivery: delivery}, err
 }
 
 // AwaitRollback waits for robots to stop running the given release, which has been rolled back. It

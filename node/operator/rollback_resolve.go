@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -15,13 +16,17 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
+// maxListedRobots is the maximum number of robots that a question names for one release.
+const maxListedRobots = 8
+
 // rollbackFacts is the input from which a rollback is resolved. Its methods do no I/O.
 type rollbackFacts struct {
 	Swarm
-	rollout   *node.RolloutView // the requested rollout, or else the latest
-	component string
-	to        manifest.Ref // the requested target; zero selects the release before the rollout
-	nodes     *node.Nodes  // set if the target is the active release
+	rollout    *node.RolloutView // the requested rollout, or else the latest
+	component  string
+	to         manifest.Ref // the requested target; zero selects the release before the rollout
+	nodes      *node.Nodes  // set if the target is the active release
+	selections selections   // of the component
 }
 
 // A rollback takes a component from one release to another.
@@ -33,7 +38,9 @@ type rollback struct {
 	question  string         // for the operator's confirmation
 	settings  []manifest.Ref // the releases of the fleet configuration that are rolled back with it
 	partial   bool           // it also removes the releases of completed partial rollouts
-	newer     []manifest.Ref // see aboveActive; set if the target is the active release
+	newer     []manifest.Ref // the releases above the active one that it removes; see aboveActive
+	selected  manifest.Ref   // the requested target, if it is the release of a partial rollout
+	others    []manifest.Ref // the selected releases that it blocks in addition to from
 	// standalone is true if from is not the release of the intent's rollout, so that the status of that
 	// rollout does not show the progress.
 	standalone bool
@@ -56,11 +63,36 @@ func (f *rollbackFacts) resolve() (b rollback, err error) {
 		b.to, goal, err = target.Ref(), target.String(), f.checkHasDefaultTarget()
 	case f.to == active:
 		err = f.resolveToActive(&b)
+	case f.selections.robots(f.to) != nil:
+		goal, err = active.Version, f.resolveToSelected(&b)
 	case b.standalone: // whichever rollout installed the active release
 		b.from = active
 	}
-	b.question = fmt.Sprintf("Roll back %s from %s to %s on all robots, and block %[2]s?", b.component, b.from.Version, goal)
+	b.question = f.question(&b, goal)
 	return b, err
+}
+
+// question returns the question that confirms b. goal names the release that is active afterwards.
+func (f *rollbackFacts) question(b *rollback, goal string) string {
+	var targets []string
+	rest := f.withOpened().robots(b.from)
+	for _, e := range f.selections {
+		robots := common(rest, e.Robots)
+		if len(robots) > 0 && e.Release.Counter < b.from.Counter && !slices.Contains(b.others, e.Release.Ref()) {
+			targets = append(targets, e.Release.Version+" on "+human.JoinFirst(robots, maxListedRobots, ", "))
+			rest = slices.DeleteFunc(slices.Clone(rest), func(name string) bool { return slices.Contains(robots, name) })
+		}
+	}
+	if len(targets) == 0 {
+		targets = []string{goal + " on all robots"}
+	} else if len(rest) > 0 {
+		targets = append(targets, goal+" on its other robots")
+	}
+	blocked := b.from.Version
+	for _, r := range b.others {
+		blocked += ", " + r.Version
+	}
+	return fmt.Sprintf("Roll back %s from %s to %s, and block %s?", b.component, b.from.Version, strings.Join(targets, " and to "), blocked)
 }
 
 // checkHasDefaultTarget returns an error if the rollout cannot be rolled back without a named target.
@@ -111,7 +143,72 @@ func (f *rollbackFacts) resolveToActive(b *rollback) error {
 	default:
 		b.from, b.partial = b.newer[0], true
 	}
+	if b.standalone || r.Final && !b.intent.To.IsZero() { // robots would otherwise return to these releases
+		b.alsoBlock(f.selections)
+	}
 	return nil
+}
+
+// resolveToSelected completes a rollback whose target is the release of a partial rollout. It blocks the
+// newer releases of that rollout's robots, and the active release stays.
+func (f *rollbackFacts) resolveToSelected(b *rollback) error {
+	robots := f.selections.robots(f.to)
+	newer := slices.DeleteFunc(f.withOpened(), func(e node.SelectionView) bool {
+		return e.Release.Counter <= f.to.Counter || len(common(robots, e.Robots)) == 0
+	})
+	switch {
+	case len(newer) == 0:
+		return problem(api.Refused, "starling status", "nothing to roll back: no robot that is selected for %s %s has a newer release", f.component, f.to.Version)
+	case len(newer) > rollout.MaxWithdrawn:
+		return problem(api.Refused, fmt.Sprintf("starling rollback --to %s/%s", f.component, f.Active(f.component).Version),
+			"cannot roll back to %s: its robots have %d newer releases, but the limit is %d", f.to.Version, len(newer), rollout.MaxWithdrawn)
+	}
+	b.from, b.to, b.selected, b.standalone, b.byName = newer[0].Release.Ref(), f.Active(f.component), f.to, true, true
+	b.alsoBlock(newer)
+	return nil
+}
+
+// alsoBlock adds the given releases to those that b removes.
+func (b *rollback) alsoBlock(all selections) {
+	for _, e := range all {
+		if r := e.Release.Ref(); r != b.from {
+			if b.others = append(b.others, r); !slices.Contains(b.newer, r) {
+				b.newer = append(b.newer, r)
+			}
+		}
+	}
+}
+
+// selections are the selections of one component, newest release first.
+type selections []node.SelectionView
+
+func selectionsOf(component string, all []node.SelectionView) selections {
+	all = slices.DeleteFunc(slices.Clone(all), func(e node.SelectionView) bool { return e.Release.Component != component })
+	slices.SortStableFunc(all, func(a, b node.SelectionView) int { return cmp.Compare(b.Release.Counter, a.Release.Counter) })
+	return all
+}
+
+// robots returns the robots that are selected for a release, or nil.
+func (all selections) robots(release manifest.Ref) []string {
+	if i := slices.IndexFunc(all, func(e node.SelectionView) bool { return e.Release.Digest == release.Digest }); i >= 0 {
+		return all[i].Robots
+	}
+	return nil
+}
+
+// withOpened returns a copy of f.selections that includes the robots which f.rollout has reached. That
+// rollout may be open, or may have completed after the node copied the selections.
+func (f *rollbackFacts) withOpened() selections {
+	all, r := slices.Clone(f.selections), f.rollout
+	if all.robots(r.Release.Ref()) == nil && !f.isBlocked(r.Release.Digest) {
+		all = append(all, node.SelectionView{Release: r.Release, Robots: r.Opened})
+	}
+	return selectionsOf(f.component, all)
+}
+
+// common returns the names that are in both lists.
+func common(a, b []string) []string {
+	return slices.DeleteFunc(slices.Clone(a), func(name string) bool { return !slices.Contains(b, name) })
 }
 
 func (s Swarm) isBlocked(release manifest.Digest) bool {

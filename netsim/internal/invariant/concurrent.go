@@ -95,7 +95,7 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		if c.orders.discarded(x.position) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
 			return !o.Quarantined(runs.Digest)
 		}
-		if r.Status == order.Finished {
+		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) {
 			completed = max(completed, x.id)
 		}
 		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || r.Status == order.Superseded || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {

@@ -117,7 +117,7 @@ func (s *switching) downgrade() string {
 		return ""
 	case s.to.Counter < c.Floor:
 		return fmt.Sprintf("%s is below the minimum release counter %d", s.to, c.Floor)
-	case c.Active.Digest == s.to.Digest || s.rollout() != nil || s.follows && s.leavesBlocked():
+	case c.Active.Digest == s.to.Digest || s.rollout() != nil || (s.follows || s.selected) && s.leavesBlocked():
 		return ""
 	}
 	return fmt.Sprintf("%s is older than %s, and no rollback was requested", s.to, s.from)

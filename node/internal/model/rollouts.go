@@ -107,6 +107,15 @@ type Rollouts struct {
 	SeenBy   member.ID     `json:"seen_by"`
 	Started  uint64        `json:"started"` // total number of rollouts, plus one for each re-bootstrap of the swarm
 	Rollouts []RolloutView `json:"rollouts"`
+	// Selections are the completed partial rollouts that are still in force, as far as the node knows.
+	Selections []SelectionView `json:"selections,omitempty"`
+}
+
+// A SelectionView names the robots that a partial rollout has selected for a release. A robot runs the
+// newest of its releases, and returns to the other one in a rollback.
+type SelectionView struct {
+	Release ReleaseName `json:"release"`
+	Robots  []string    `json:"robots"`
 }
 
 // A RolloutDetail is one rollout with the events that this node recorded for it, oldest first.

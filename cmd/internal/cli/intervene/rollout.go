@@ -119,6 +119,10 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 		return watchRollback(ctx, c, v.Client, back.Rollout)
 	}
 	err = c.Result(v.Status, func() {
+		if back.To != v.Swarm().Active(back.Component) {
+			c.Print("The robots that are selected for %s %s are rolling back to it.", back.Component, back.To.Version)
+			return
+		}
 		c.Print("%s %s is now the active release. Robots are rolling back to it.", back.Component, back.To.Version)
 	})
 	if err != nil || detach {

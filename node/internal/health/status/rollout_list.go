@@ -37,6 +37,11 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 		if r := sn.rolloutOf(v); r != nil {
 			out.Rollouts = append(append(out.Rollouts, *r), sn.concurrent(v)...)
 		}
+		for _, e := range sn.Selections {
+			if c := v.Order.Component(e.Component); c != nil && e.Release.Counter > c.Active.Counter && !v.Order.Quarantined(e.Release.Digest) {
+				out.Selections = append(out.Selections, model.SelectionView{Release: *model.ReleaseByRef(e.Component, e.Release), Robots: model.MemberNames(v, e.Robots)})
+			}
+		}
 	}
 	skip := func(id uint64) bool {
 		discarded := v.Order != nil && id > out.Started
