@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -172,10 +174,15 @@ func (v *Operator) startRollback(ctx context.Context, b rollback) (*RollbackResu
 
 // AwaitRollback waits for robots to stop running the given release, which has been rolled back. It
 // waits only for robots that can roll back automatically, until their trial of the earlier release
-// has ended. It returns the names of the robots that still run the release.
+// has ended. It returns the names of the robots that still run the release, or may do so because the
+// node has no recent report from them.
 func AwaitRollback(ctx context.Context, cl *api.Client, component string, was manifest.Ref) ([]string, error) {
+	began := time.Now()
 	on := func(n *node.NodeView) bool { return !n.Revoked && n.Runs(component, was.Digest) }
 	pending := func(n *node.NodeView) bool {
+		if lacksReports(n) {
+			return time.Since(began) < firstReportsTimeout
+		}
 		return (on(n) || inRollbackTrial(n, component, was.Digest)) && !cannotLeave(n, component, was.Digest)
 	}
 	if err := awaitRobots(ctx, cl, pending, func(*node.Status) error { return nil }); err != nil {
@@ -187,11 +194,25 @@ func AwaitRollback(ctx context.Context, cl *api.Client, component string, was ma
 	}
 	var left []string
 	for i := range all.Nodes {
-		if on(&all.Nodes[i]) {
-			left = append(left, string(all.Nodes[i].ID))
+		if n := &all.Nodes[i]; on(n) || mayRunUnnoticed(n, component, was.Digest) {
+			left = append(left, string(n.ID))
 		}
 	}
 	return left, nil
+}
+
+// lacksReports reports whether n is a robot from which the node has no report.
+func lacksReports(n *node.NodeView) bool {
+	return n.RoleValue() == member.Robot && !n.Revoked && len(n.Reports) == 0 && !n.NoComponents
+}
+
+// mayRunUnnoticed reports whether a robot may run release d although no report shows it. An offline robot
+// may have switched if it was about to, or if the node has not seen it since the node started.
+func mayRunUnnoticed(n *node.NodeView, component string, d manifest.Digest) bool {
+	return lacksReports(n) || !n.Revoked && !n.Online() && slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
+		armed := rep.PhaseValue() == member.Armed && rep.Release.Ref().Digest == d && !rep.Leaving
+		return rep.Component == component && (armed || n.State == "unheard")
+	})
 }
 
 // checkIsLatest returns an error if another component's rollout started after r, because a rollback

@@ -115,12 +115,13 @@ const (
 	firstReportsTimeout = 3 * time.Minute
 )
 
-// AwaitsFirstReports reports whether the rollout r has completed, but the node cannot list its pending
-// robots yet: it has just started, and a robot's first report may still arrive. [Watch] waits for that list.
+// AwaitsFirstReports reports whether the rollout r has completed or was rolled back, but the node cannot
+// list its pending robots yet: it has just started, and a robot's first report may still arrive. [Watch] waits
+// for that list.
 func AwaitsFirstReports(s *node.Status, r *node.RolloutView) bool {
 	getsAllReports := s.Self.Operator || s.Self.Voter || s.Self.RoleValue() == member.Base
 	return getsAllReports && s.Rollout != nil && s.Rollout.ID == r.ID &&
-		r.StatusValue() == order.Finished && r.Missing == nil && r.Counts != nil && r.Counts.Heard < r.Counts.Robots
+		(r.StatusValue() == order.Finished || r.StatusValue() == order.Reverted) && r.Missing == nil && r.Counts != nil && r.Counts.Heard < r.Counts.Robots
 }
 
 // pollFirstReports returns the state of the rollout r once AwaitsFirstReports is false.
@@ -131,7 +132,7 @@ func pollFirstReports(ctx context.Context, cl *api.Client, s *node.Status, r *no
 		select {
 		case <-poll.C:
 		case <-ctx.Done():
-			return nil, ended(ctx, "stopped waiting for the robots' reports; rollout %d has completed, but robots may be pending", r.ID)
+			return nil, ended(ctx, "stopped waiting for the robots' reports; rollout %d has ended, but robots may be pending", r.ID)
 		}
 		var err error
 		if s, err = cl.Status(ctx); err != nil {

@@ -54,6 +54,8 @@ type NodeView struct {
 	Halted       bool              `json:"halted"`
 	Leaving      bool              `json:"leaving"`
 	Reports      []ReportView      `json:"reports"`
+	// NoComponents reports that Reports is empty because the member has no component to report on.
+	NoComponents bool `json:"no_components,omitempty"`
 	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
 	Goodbye bool `json:"goodbye,omitempty"`
 	// Relayed reports that the member is online through relays, because other members cannot connect

@@ -147,3 +147,53 @@ func TestHintForAHeldRolloutHasItsID(t *testing.T) {
 	require.NoError(t, printState(&cli.Env{Out: &out, Err: &out}, &node.RolloutView{ID: 4, Status: "held"}))
 	require.Contains(t, out.String(), "starling rollout resume 4; to roll back, run: starling rollout rollback 4")
 }
+
+func TestRollbackSucceedsOnlyWithEvidence(t *testing.T) {
+	bad := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	old := node.ReleaseName{Component: "app", Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
+	rolledBack := []node.ReportView{{Component: "app", Running: &old}}
+	armed := []node.ReportView{{Component: "app", Running: &old, Release: &bad, Phase: "armed"}}
+	pending := problem.Outcome{Code: api.Missing}
+	for name, tt := range map[string]struct {
+		robot    node.NodeView
+		delivery *node.RollbackDelivery
+		detach   bool
+		want     error
+	}{
+		"the robot has rolled back":         {robot: node.NodeView{State: "alive", Reports: rolledBack}},
+		"it went offline afterwards":        {robot: node.NodeView{State: "dead", Reports: rolledBack}},
+		"it has no component":               {robot: node.NodeView{State: "alive", NoComponents: true}},
+		"it has never reported":             {robot: node.NodeView{State: "unheard"}, want: pending},
+		"its report is from before a start": {robot: node.NodeView{State: "unheard", Reports: rolledBack}, want: pending},
+		"it was about to switch":            {robot: node.NodeView{State: "dead", Reports: armed}, want: pending},
+		"no quorum, and only a base has it": {robot: node.NodeView{State: "dead", Reports: rolledBack}, delivery: &node.RollbackDelivery{Received: []string{"base"}}, want: pending},
+		"detached, and the robot has it":    {robot: node.NodeView{State: "alive"}, delivery: &node.RollbackDelivery{Received: []string{"r01"}}, detach: true},
+		"detached, and no member has it":    {robot: node.NodeView{State: "alive"}, delivery: &node.RollbackDelivery{}, detach: true, want: pending},
+		"detached, and no robot is online":  {robot: node.NodeView{State: "dead"}, detach: true, want: pending},
+	} {
+		t.Run(name, func(t *testing.T) {
+			tt.robot.ID, tt.robot.Role = "r01", "robot"
+			r := node.RolloutView{ID: 12, Component: "app", Release: bad, Status: "reverted", Final: true, Counts: &node.RolloutCounts{}} // Missing is unknown
+			status := node.Status{Joined: true, Rollout: &r}
+			cl := api.Dial(cmdtest.Agent(t, func(w http.ResponseWriter, q *http.Request) {
+				out, format := any(status), "%s"
+				switch q.URL.Path {
+				case "/v1/watch":
+					format = "data: %s\n\n"
+				case "/v1/nodes":
+					out = node.Nodes{Nodes: []node.NodeView{tt.robot, {ID: "base", Role: "base", State: "alive"}}}
+				}
+				data, err := json.Marshal(out)
+				require.NoError(t, err)
+				_, err = fmt.Fprintf(w, format, data)
+				require.NoError(t, err)
+			}))
+			defer cl.Close()
+			for _, back := range []operator.RollbackResult{{Rollout: &r}, {Component: "app", From: bad.Ref(), To: old.Ref()}} {
+				back.Delivery = tt.delivery
+				c := &cli.Env{Out: io.Discard, Err: io.Discard, JSON: true}
+				require.Equal(t, tt.want, followRollback(t.Context(), c, &operator.Operator{Client: cl, Status: &status}, &back, tt.detach))
+			}
+		})
+	}
+}

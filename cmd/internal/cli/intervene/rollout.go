@@ -104,31 +104,64 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 	}
 	q.Confirm = c.Confirm
 	back, err := v.Rollback(ctx, q)
-	if err == nil && (back.Component == fleetconfig.Component || back.Rollout != nil && back.Rollout.Component == fleetconfig.Component) {
+	if err != nil {
+		return err
+	}
+	return followRollback(ctx, c, v, back, detach)
+}
+
+// followRollback prints the start of a rollback and, unless detach is set, waits for the robots. It
+// returns nil only if the reports show that the robots have rolled back or, with detach, if a robot has
+// received the rollback.
+func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back *operator.RollbackResult, detach bool) error {
+	component := back.Component
+	if back.Rollout != nil {
+		component = back.Rollout.Component
+	}
+	if component == fleetconfig.Component {
 		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
 	}
-	if err == nil && back.Delivery != nil {
+	if back.Delivery != nil {
 		noteDelivery(c, back.Delivery)
 	}
+	reached, err := reachesRobot(ctx, v.Client, back.Delivery)
+	if err != nil {
+		return err
+	}
+	stranded := !reached && back.Delivery != nil // unaware robots may still install the release
 	switch {
-	case err != nil:
-		return err
-	case back.Rollout != nil && detach:
-		return printState(c, back.Rollout)
+	case back.Rollout != nil && (detach || stranded):
+		err = printState(c, back.Rollout)
 	case back.Rollout != nil:
-		return watchRollback(ctx, c, v.Client, back.Rollout)
+		err = watchRollback(ctx, c, v.Client, back.Rollout)
+	default:
+		err = c.Result(v.Status, func() {
+			if back.To != v.Swarm().Active(component) {
+				c.Print("The robots that are selected for %s %s are rolling back to it.", component, back.To.Version)
+			} else {
+				c.Print("%s %s is now the active release. Robots are rolling back to it.", component, back.To.Version)
+			}
+		})
 	}
-	err = c.Result(v.Status, func() {
-		if back.To != v.Swarm().Active(back.Component) {
-			c.Print("The robots that are selected for %s %s are rolling back to it.", back.Component, back.To.Version)
-			return
+	if err == nil && (stranded || detach && !reached) {
+		c.Note("No robot has received the rollback yet. Robots roll back when they reach a member that has it.")
+		return problem.Outcome{Code: api.Missing}
+	}
+	for _, release := range append([]manifest.Ref{back.From}, back.Others...) {
+		if err == nil && !detach && !release.IsZero() {
+			err = awaitRolledBack(ctx, c, v.Client, component, release)
 		}
-		c.Print("%s %s is now the active release. Robots are rolling back to it.", back.Component, back.To.Version)
-	})
-	if err != nil || detach {
-		return err
 	}
-	return awaitRolledBack(ctx, c, v.Client, back.Component, back.From)
+	return err
+}
+
+// reachesRobot reports whether a robot has received the delivery d. Without one, the voters have recorded
+// the rollback, so that it reaches every online robot.
+func reachesRobot(ctx context.Context, cl *api.Client, d *node.RollbackDelivery) (bool, error) {
+	all, err := cl.Nodes(ctx)
+	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+		return n.RoleValue() == member.Robot && !n.Revoked && (d == nil && n.Online() || d != nil && (n.Self || slices.Contains(d.Received, string(n.ID))))
+	}), err
 }
 
 // noteDelivery states which members have received a rollback without a quorum.
@@ -164,10 +197,10 @@ func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Roll
 	if len(r.Missing) > 0 {
 		return problem.Outcome{Code: api.Missing}
 	}
-	if r.Counts == nil { // the status shows another rollout, so check the robots' own reports
+	if r.Counts == nil || r.Missing == nil { // the status does not list the pending robots, so check their own reports
 		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
 	}
-	if r.Missing != nil && r.StatusValue() == order.Reverted { // nil means that this node does not know
+	if r.StatusValue() == order.Reverted {
 		noteRolledBack(c, r.Release.Describe(r.Component))
 	}
 	return nil
@@ -178,7 +211,7 @@ func noteRolledBack(c *cli.Env, version string) {
 }
 
 // awaitRolledBack waits until all robots that can roll back automatically have stopped running a
-// release. It lists the robots that still run it.
+// release. It lists the robots that may still run it.
 func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
 	stop := follow.NoteWaits(ctx, c, cl, component)
 	left, err := operator.AwaitRollback(ctx, cl, component, was)
@@ -194,7 +227,7 @@ func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component 
 		noteRolledBack(c, version)
 		return nil
 	}
-	c.Note("%s is still running on %s: %s", version, human.Count(len(left), "robot"), strings.Join(left, ", "))
+	c.Note("The rollback of %s is pending on %s: %s", version, human.Count(len(left), "robot"), strings.Join(left, ", "))
 	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
 	return problem.Outcome{Code: api.Missing}
 }

@@ -34,9 +34,11 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 		leader, known = sn.Leader, sn.LeaderKnown
 	}
 	var configs, agents []member.Report
+	var empty member.Set
 	reports := map[member.Index][]member.Report{}
 	for _, r := range sn.Health.All() {
 		if r.Component == model.LevelComponent {
+			empty = empty.With(int(r.Robot))
 			continue // carries only the feature level
 		}
 		switch r.Component {
@@ -61,6 +63,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 			sn.addCauses(&w, &r.Health, &view)
 			addReport(&w, view)
 		}
+		w.NoComponents = len(w.Reports) == 0 && empty.Has(int(m.Index))
 		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
 		if !w.Revoked && !w.Self && w.Presence() != model.ShutDown {
 			w.LostRelays = sn.lostRelays(m.Index)

@@ -97,7 +97,7 @@ func (sn *Snapshot) hasReported(robot member.Index) bool {
 
 // pendingRobots returns the robots that have yet to switch after a rollout has ended. After a
 // completed rollout, these are the robots that have a matching variant but do not run the release.
-// After a rollback, they are the robots that still run the release. The second result is false
+// After a rollback, they are the robots that may still run the release. The second result is false
 // while the rollout is in progress, and on nodes that do not receive all robots' reports.
 func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out member.Set, known bool) {
 	if r == nil || v.Roster == nil || !(v.IsVoter() || sn.watchesSwarm()) {
@@ -118,9 +118,12 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 		}
 		h, _, heard := sn.Health.Newest(m.Index, r.Component)
 		switch {
+		case !heard && !finished && r.Stage != order.Done && !r.Opened.Has(int(m.Index)): // it cannot have the release
 		case !heard && sn.Now.Sub(sn.Started) < sn.reportGrace(m.Index):
 			return nil, false // its first report may still arrive
 		case rel.For(m.Labels) == nil:
+		case !finished && !sn.hasReported(m.Index):
+			out = out.With(int(m.Index))
 		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose
 		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && (h.Running == r.Release.Digest || sn.mayHaveMissedUpdate(v, r, &h)):
 			out = out.With(int(m.Index))
@@ -130,8 +133,11 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 }
 
 // mayHaveMissedUpdate reports whether an offline robot may have installed the release of r since its report
-// h, while this node was off.
+// h, because it was about to switch, or while this node was off.
 func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *member.Report) bool {
+	if h.Phase == member.Armed && h.Release == r.Release.Digest && !h.Leaving && !sn.isOnline(v, h.Robot) {
+		return true
+	}
 	p := sn.Plans[r.Plan]
 	if p == nil || sn.Started.Unix() <= p.Created || !r.Opened.Has(int(h.Robot)) || sn.isOnline(v, h.Robot) {
 		return false

@@ -117,3 +117,23 @@ func TestPastRolloutFollowsItsLastEvent(t *testing.T) {
 	require.False(t, pastRollout(model.Event{Status: "held"}).Final)
 	require.True(t, strings.HasPrefix(r.Text, "Rollout 4"))
 }
+
+func TestRobotWithoutAReportIsPendingAfterARollback(t *testing.T) {
+	f := newFleet(order.Reverted, order.Done)
+	f.Release = func(manifest.Digest) *manifest.Release {
+		return &manifest.Release{Variants: []manifest.Variant{{Name: "all"}}}
+	}
+	f.Started, f.Members = f.Now, nil
+	f.report(1, member.ProgramRunning, committedOn(release10))
+	require.Nil(t, f.rolloutOf(f.View).Missing, "its first report may still arrive")
+
+	f.Started = f.Now.Add(-firstReportGrace)
+	require.Equal(t, []string{"r02"}, f.rolloutOf(f.View).Missing)
+
+	r := f.View.Order.Rollout
+	r.Stage, r.Opened, f.Started = order.Canary, member.Set(nil).With(1), f.Now
+	require.Equal(t, []string{}, f.rolloutOf(f.View).Missing, "the rollout never reached it")
+
+	f.report(1, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: member.Armed})
+	require.Equal(t, []string{"r01"}, f.rolloutOf(f.View).Missing, "it may have switched before it went offline")
+}
