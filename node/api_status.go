@@ -43,7 +43,7 @@ func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().N
 // Releases lists the releases in the trust metadata.
 func (n *Node) Releases() *Releases {
 	s := n.snapshot()
-	s.StateCopy, s.IsSpare = n.stateCopy.State(), cluster.IsSpare
+	s.IsSpare = cluster.IsSpare
 	return n.images.MarkInUse(s.Releases())
 }
 

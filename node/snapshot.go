@@ -23,7 +23,7 @@ func (n *Node) snapshot() *status.Snapshot {
 		return s
 	}
 	s.Members, s.LeftUnheard, s.Selections = c.Members(), c.Gossip.LeftUnheard, n.stateCopy.Selections()
-	s.LostRelays = n.discovery.LastRelays.Lost
+	s.LostRelays, s.StateCopy = n.discovery.LastRelays.Lost, n.stateCopy.State()
 	s.Health, s.Causes = n.archive.LastKnown(s.View, s.Members), n.reports.Causes
 	s.Release, s.Served, s.Seeded = c.Releases.Get, n.transfer.Exchange.Stats, n.images.Seeded
 	if s.View.Electorate != nil {

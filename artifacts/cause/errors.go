@@ -29,6 +29,8 @@ const (
 	FreezeOutdated Code = "freeze_outdated"
 	// RequestOutdated means that a signed request refers to a swarm state that has since changed.
 	RequestOutdated Code = "request_outdated"
+	// RobotUpdating means that a robot cannot be skipped while it is updating and counts as online.
+	RobotUpdating Code = "robot_updating"
 	// Overtaken means that another operator published a conflicting change first.
 	Overtaken Code = "overtaken"
 	// Unsigned means that too few authorized keys have signed a document.

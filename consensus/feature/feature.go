@@ -79,4 +79,6 @@ const (
 	TrustMerging = 8
 	// PreviousSelection keeps a robot's previous selection as the target of a rollback.
 	PreviousSelection = 8
+	// SkipOfflineUpdate lets an operator skip a robot that went offline in the middle of its update.
+	SkipOfflineUpdate = 8
 )

@@ -93,6 +93,26 @@ func (s *State) enforceGates() bool {
 	return false
 }
 
+// StatusIfLost returns the status that an open rollout gets if the given robots of its batches stay silent
+// in the middle of their update until the silence deadline. It reports false if the rollout is unknown.
+func (s *State) StatusIfLost(id uint64, robots member.Set) (order.Status, bool) {
+	s = s.Clone()
+	if s.selectRollout(&Intent{Rollout: id}) != nil || s.Rollout.ID != id || !subset(robots, s.Rollout.Opened) {
+		return 0, false
+	}
+	r := s.Rollout
+	r.Gathered = true
+	for _, i := range members(robots) {
+		at, found := r.record(i)
+		if !found {
+			r.Records = slices.Insert(r.Records, at, Record{})
+		}
+		r.Records[at] = Record{Robot: i, Phase: member.Trial, ArmedAt: s.Clock - int64(r.Plan.SilenceDeadlineSeconds)}
+	}
+	s.enforceGates()
+	return r.Status, true
+}
+
 // failure returns the reason why gate g has failed on the robots in bad.
 func (s *State) failure(g gate, bad member.Set) cause.Reason {
 	why := because(cause.RolloutGateFailed, nil, g.name, bad.Count(), g.cohort.Count(), g.Limit(g.cohort.Count()))

@@ -198,8 +198,8 @@ func (s *State) skip(set member.Set) error {
 	if !isNormalized(set) || len(set) == 0 || !subset(set, r.Extract.Robots) {
 		return fmt.Errorf("%w: only robots of this rollout can be skipped", ErrDecision)
 	}
-	if switching := intersect(set, s.switching()); len(switching) > 0 {
-		return busyRobot("cannot skip " + robots(switching) + " in the middle of an update; wait until the update has ended")
+	if err := s.checkNotSwitching(set); err != nil {
+		return err
 	}
 	if left := minus(union(r.all(), r.Bench), set); len(left) == 0 {
 		return fmt.Errorf("%w: cannot skip all robots; roll back instead", ErrImpossible)
@@ -217,6 +217,19 @@ func (s *State) skip(set member.Set) error {
 		r.replaceCanaries(canaries, union(s.Offline, r.Plan.Choice.Fixed), &s.Electorate)
 	}
 	return nil
+}
+
+// checkNotSwitching returns an error if a robot in set is in the middle of its update. An offline robot
+// is exempt from ApartLevel on: by skipping it, the operator declares that the release is not at fault.
+func (s *State) checkNotSwitching(set member.Set) error {
+	switching, until := intersect(set, s.switching()), "the update has ended"
+	if s.Level >= feature.SkipOfflineUpdate {
+		switching, until = minus(switching, s.Offline), until+", or until the voters have noticed that the robot is offline"
+	}
+	if len(switching) == 0 {
+		return nil
+	}
+	return cause.Errorf(cause.Cause{Code: cause.RobotUpdating}, "%w", busyRobot("cannot skip "+robots(switching)+" in the middle of an update; wait until "+until))
 }
 
 // replaceCanaries replaces each canary in the set gone with a robot of the same variant from a

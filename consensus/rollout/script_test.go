@@ -115,6 +115,9 @@ func (p *scriptRunner) play() string {
 			all = append(all, fmt.Sprint(e.Release.Version, e.Robots.All()))
 		}
 		return strings.Join(all, " ")
+	case "if_lost": // if_lost ROBOT… forecasts the status after the silence deadline
+		status, known := p.g.state.StatusIfLost(p.g.state.Rollouts, setOf(p.robots()...))
+		return fmt.Sprint(status, known)
 	case "order": // whether the last decision made a new order
 		return fmt.Sprintf("new: %t", p.g.state.OrderIndex == p.g.state.Index)
 	case "awaits":

@@ -96,7 +96,7 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 			if p.Component == r.Component && x.present && x.opened {
 				x.runs = p.State().Committed == r.Release && !p.Unhealthy()
 			}
-			// A robot that is revoked during its trial cannot be skipped, and its silence fails the gate.
+			// A robot that is revoked during its trial cannot be skipped at once, and its silence fails the gate.
 			if r.Status == order.Held && c.revokedDuringTrial(p, r.Release) {
 				x.absent = false
 			}

@@ -362,7 +362,7 @@ func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []fi
 		if plan := c.plans[r.Plan]; plan != nil {
 			c.reachIf(plan.eligible.Minus(r.Opened).Count() > 0, "cohort-only")
 			c.reachIf(inPlan.Count() >= plan.batchLimit(), "enough-in-service")
-			if text := plan.tooManyOut(inPlan); text != "" {
+			if text := plan.tooManyOut(inPlan.Minus(c.skipped[keyOf(r)])); text != "" {
 				list = append(list, newFinding("enough-in-service", "when %s activates %s: %s", s.robot, s.to, text))
 			}
 		}

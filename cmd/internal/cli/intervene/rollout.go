@@ -1,11 +1,14 @@
 package intervene
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -15,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -57,13 +61,48 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 	})
 }
 
-// Skip excludes robots from an open rollout.
+const (
+	// offlineNoticeTimeout is how long Skip waits for the voters to notice that a robot is offline.
+	offlineNoticeTimeout = time.Minute
+	skipRetryInterval    = 2 * time.Second
+)
+
+// Skip excludes robots from an open rollout. The voters refuse that for a robot in the middle of its update
+// until they have noticed that it is offline, so Skip retries if this node has noticed it first.
 func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
 	if level := v.Status.Order.Level; level < feature.SkipRobots {
 		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
 			"skipping robots requires feature level %d, but the swarm is at level %d", feature.SkipRobots, level)
 	}
-	return v.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason})
+	in := rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason}
+	for began := time.Now(); ; {
+		err := v.Submit(ctx, in)
+		if cause.Of(err).Code != cause.RobotUpdating || v.Status.Order.Level < feature.SkipOfflineUpdate || time.Since(began) >= offlineNoticeTimeout {
+			return err
+		}
+		all, nodesErr := v.Client.Nodes(ctx)
+		if nodesErr != nil || !slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+			return set.Has(int(n.Index)) && (n.Revoked || n.StateValue() != gossip.Alive)
+		}) {
+			return cmp.Or(nodesErr, err)
+		}
+		select {
+		case <-time.After(skipRetryInterval):
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// RevokedRobot returns the last revoked robot with a name, or an empty set if there is none or a member
+// has the name.
+func RevokedRobot(roster *member.Roster, id member.ID) member.Set {
+	for _, m := range slices.Backward(roster.Members) {
+		if m.ID == id && m.Role == member.Robot && roster.ByID(id) == nil {
+			return member.Set(nil).With(int(m.Index))
+		}
+	}
+	return nil
 }
 
 // SkipRevoked removes a revoked member from the rollouts that wait for it. A failure is only a
@@ -74,13 +113,14 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
 		return
 	}
-	i := slices.IndexFunc(v.Roster.Members, func(m member.Member) bool { return m.ID == id })
-	if i < 0 || v.Roster.Members[i].Role != member.Robot {
+	set := RevokedRobot(v.Roster, id)
+	if len(set) == 0 {
 		return
 	}
 	for _, r := range v.Status.Open() {
-		if err := Skip(ctx, c, v, r, member.Set(nil).With(i), "revoked"); err != nil {
+		if err := Skip(ctx, c, v, r, set, "revoked"); err != nil {
 			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
+			c.Hint("to try again, run: starling rollout skip %s --id %d", id, r.ID)
 		}
 	}
 }

@@ -273,5 +273,10 @@ func robotsToSkip(v *operator.Operator, args []string) (member.Set, error) {
 	if sel.IsZero() {
 		return nil, problem.Usage("no robots to skip: expected a label such as site=north, or robot names such as r03,r11")
 	}
+	if len(args) == 1 {
+		if set := intervene.RevokedRobot(v.Roster, member.ID(args[0])); len(set) > 0 {
+			return set, nil
+		}
+	}
 	return v.Swarm().Select("skip", sel)
 }

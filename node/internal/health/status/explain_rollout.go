@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -148,6 +149,11 @@ func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollo
 		switch {
 		case x.Code == "stays" && !reportsProblem(w, r.Component):
 			continue
+		case r.Status == order.Running && p != nil && silentInUpdate(w, r, p):
+			x.Text += sn.describeSilenceDeadline(v, r, p, all)
+			if v.Order.Level >= feature.SkipOfflineUpdate {
+				x.Next += "; if it is lost and the release is not at fault, run: starling rollout skip " + string(w.ID)
+			}
 		case r.Open.Has(int(w.Index)) && r.Status == order.Running && stallsBatch(&x):
 			x.Text += describeBatchTimeout(p, w)
 		}
@@ -168,7 +174,45 @@ func reportsProblem(w *model.NodeView, component string) bool {
 	return rep != nil && rep.Reason != ""
 }
 
-// describeBatchTimeout describes how long the batch waits for a robot that makes no progress.
+// silentInUpdate reports whether a robot went offline in the middle of its switch to r's release, without
+// announcing a shutdown. The silence deadline then applies to it instead of the install deadline.
+func silentInUpdate(w *model.NodeView, r *order.Rollout, p *rollout.Plan) bool {
+	rep := model.ReportOf(w, r.Component)
+	if w.Online() || w.Leaving || w.Revoked || rep == nil || rep.Release.Ref().Digest != r.Release.Digest || !r.Opened.Has(int(w.Index)) {
+		return false
+	}
+	switching := rep.PhaseValue() == member.Trial || rep.PhaseValue() == member.Armed && !p.Choice.Together.Has(int(w.Index))
+	return switching && rep.ResultValue() != member.Failed && (rep.ResultValue() != member.Deferred || p.HoldsOnSilence())
+}
+
+// describeSilenceDeadline describes what happens if the robots for which silentInUpdate is true stay offline.
+func (sn *Snapshot) describeSilenceDeadline(v *verified.View, r *order.Rollout, p *rollout.Plan, all []model.NodeView) string {
+	if p.HoldsOnSilence() {
+		return "; its update was interrupted, and the stage waits until it is online"
+	}
+	text := fmt.Sprintf("; it was updating, so it counts as failed at most %s after its last report", duration(uint64(p.SilenceDeadlineSeconds)))
+	s := cmp.Or(sn.State, sn.StateCopy)
+	if s == nil || s.Generation != v.Order.Generation || s.OrderIndex < v.Order.Index {
+		return text
+	}
+	var silent member.Set
+	for i := range all {
+		if silentInUpdate(&all[i], r, p) {
+			silent = silent.With(int(all[i].Index))
+		}
+	}
+	switch status, known := s.StatusIfLost(r.ID, silent); {
+	case !known:
+		return text
+	case status == order.RollingOff:
+		return text + ", and " + r.Release.Version + " is then rolled back and blocked"
+	case status == order.Held:
+		return text + ", and the rollout is then held"
+	}
+	return text + ", which the plan tolerates"
+}
+
+// describeBatchTimeout describes how long the batch waits for a robot that has not begun to switch.
 func describeBatchTimeout(p *rollout.Plan, w *model.NodeView) string {
 	if p == nil {
 		return "; the batch is waiting for this robot"

@@ -231,3 +231,29 @@ func TestWaveThatWaitsForDeferredRobotsIsAWarning(t *testing.T) {
 	require.Len(t, got, 1)
 	require.Regexp(t, `^rollout_waits: .*waits for r02 → .*rollout skip`, got[0])
 }
+
+func TestWarningForecastsTheEndOfADeadCanary(t *testing.T) {
+	f := newFleet(order.Running, order.Canary)
+	o, canary := f.View.Order, member.Set(nil).With(1)
+	o.Level, o.Time, f.View.Learnt = order.Level, f.Now.Unix(), f.Now
+	p := &rollout.Plan{Component: "app", Release: o.Rollout.Release, InstallDeadlineSeconds: 7200, SilenceDeadlineSeconds: 1800, CanaryGate: rollout.Gate{OnFail: rollout.Revert}}
+	f.Plans[o.Rollout.Plan] = p
+	f.Members[1] = gossip.Member{Index: 1, State: gossip.Dead, Since: f.Now}
+	f.report(1, member.ProgramRunning, member.Health{Running: release11, Release: release11, Phase: member.Trial})
+	warning := func() model.Warning { return f.warningsOf("rollout_waits")[0] }
+	const failed = "counts as failed at most 30m after its last report"
+	require.Regexp(t, failed+"$", warning().Text, "without the voters' state, the consequence is unknown")
+	require.Contains(t, warning().Next, "starling rollout skip r01")
+
+	f.StateCopy = &rollout.State{Level: o.Level, Generation: o.Generation, OrderIndex: o.Index, Rollouts: o.Rollout.ID, Rollout: &rollout.Rollout{
+		ID: o.Rollout.ID, Plan: *p, Status: order.Running, Stage: order.Canary, Cohorts: []member.Set{canary}, Open: canary, Opened: canary,
+	}}
+	require.Contains(t, warning().Text, failed+", and 1.1.0 is then rolled back and blocked")
+	f.StateCopy.Rollout.Plan.CanaryGate.OnFail = rollout.Hold
+	require.Contains(t, warning().Text, failed+", and the rollout is then held")
+	f.StateCopy.Rollout.Plan.CanaryGate.MaxFailures = 1
+	require.Contains(t, warning().Text, failed+", which the plan tolerates")
+
+	p.OnSilence = rollout.Hold
+	require.Contains(t, warning().Text, "the stage waits until it is online")
+}
