@@ -58,10 +58,12 @@ type check struct {
 	members   []*model.NodeView // the monitored members
 	condition *Condition        // the condition being evaluated
 	snapshot  *Snapshot         // set only while a status is computed
+
+	rollbackHints map[string]string // the results of widespreadFailureHint, by component
 }
 
 func newCheck(in Input, monitored func(*model.NodeView) bool) *check {
-	c := &check{Input: in, Result: Result{watched: map[string]bool{}, unknown: map[alertstate.Key]bool{}}}
+	c := &check{Input: in, rollbackHints: map[string]string{}, Result: Result{watched: map[string]bool{}, unknown: map[alertstate.Key]bool{}}}
 	for i := range in.Nodes {
 		if w := &in.Nodes[i]; !w.Revoked && monitored(w) {
 			c.members, c.watched[string(w.ID)] = append(c.members, w), true

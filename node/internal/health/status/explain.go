@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -77,6 +78,9 @@ func (sn *Snapshot) explainRollout(v *verified.View, x *model.Explanation) {
 		if missing, _ := sn.pendingRobots(v, r); missing.Count() > 0 && r.Status == order.Finished {
 			only, _ := sn.participants(v, r)
 			next = fmt.Sprintf("%s; to roll back, run: starling rollout rollback %d", catchUpHint(v, r, missing, only), r.ID)
+		}
+		if r.Status == order.Finished {
+			next = cmp.Or(widespreadFailureHint(v.Order, sn.Nodes().Nodes, r.Component), next)
 		}
 		explainAs(x, r.Status.String(), next, "%s", text)
 	}

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -128,6 +129,31 @@ func rollbackTarget(c *order.Component) string {
 		return c.Name + "/" + c.Previous.Version
 	}
 	return c.Previous.Version
+}
+
+// widespreadFailureHint recommends a rollback if a component's active release fails on at least two online
+// robots, and on at least a fifth of those that have the component. Otherwise it returns "".
+func widespreadFailureHint(o *order.Order, all []model.NodeView, component string) string {
+	c := o.Component(component)
+	if c == nil || c.Previous.IsZero() {
+		return ""
+	}
+	robots, failing := 0, 0
+	for i := range all {
+		r := model.ReportOf(&all[i], component)
+		if r == nil || !all[i].Online() || all[i].Revoked {
+			continue
+		}
+		_, _, both := bothFail(r) // the cause is then on the robot
+		left := rolledBack(r) && r.Release.Digest == c.Active.Digest && !both
+		if robots++; left || running(r) == c.Active.Digest && programFailure(r) != "" && r.Cause().Code != cause.AwaitsSecrets {
+			failing++
+		}
+	}
+	if failing < 2 || 5*failing < robots {
+		return ""
+	}
+	return fmt.Sprintf("%s fails on many robots; to roll it back, run: starling rollback --to %s/%s", c.Active.Version, c.Name, c.Previous.Version)
 }
 
 // unhealthyHint returns the next step for a release that is unhealthy on a robot.

@@ -47,6 +47,21 @@ func (c *check) retryHint(robot string, r *model.ReportView) string {
 	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
 }
 
+// nextForFailure returns the next step for a robot on which release d has failed. That is a rollback if d is
+// active and fails on many robots, and otherwise the given step.
+func (c *check) nextForFailure(robot, component string, d manifest.Digest, step string) string {
+	if active := c.Order.Component(component); active == nil || active.Active.Digest != d {
+		return step
+	}
+	if _, known := c.rollbackHints[component]; !known {
+		c.rollbackHints[component] = widespreadFailureHint(c.Order, c.Nodes, component)
+	}
+	if hint := c.rollbackHints[component]; hint != "" {
+		return hint + "; to find the cause, run: starling logs " + robot
+	}
+	return step
+}
+
 // unhealthy reports whether the robot's running release has failed and is not being rolled back.
 func unhealthy(r *model.ReportView) bool {
 	return r.ResultValue() == member.Failed && r.Release != nil && r.Release.Digest == running(r) && r.PhaseValue() != member.Reverting && !leftCrashLoop(r)
@@ -150,6 +165,9 @@ func findFailingProgram(c *check) {
 		default:
 			d.Text = human.WithCause(program+" is unhealthy on "+robot, why)
 		}
+		if r.Cause().Code != cause.AwaitsSecrets {
+			d.Next = c.nextForFailure(robot, r.Component, running(r), d.Next)
+		}
 		c.holds(robot, r.Component, d).component = r.Component
 	})
 }
@@ -167,7 +185,7 @@ func findRobotRollback(c *check) {
 		if both || component == nil || !rolledBack(r) {
 			return
 		}
-		d := alertstate.Description{Next: c.retryHint(robot, r), Over: fmt.Sprintf("the failed update of %s on %s no longer needs attention", r.Component, robot)}
+		d := alertstate.Description{Next: c.nextForFailure(robot, r.Component, r.Release.Digest, c.retryHint(robot, r)), Over: fmt.Sprintf("the failed update of %s on %s no longer needs attention", r.Component, robot)}
 		switch active := r.Release.Digest == component.Active.Digest; {
 		case active != (c.condition.Code == "failed_active"):
 			return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -256,4 +257,27 @@ func TestWarningForecastsTheEndOfADeadCanary(t *testing.T) {
 
 	p.OnSilence = rollout.Hold
 	require.Contains(t, warning().Text, "the stage waits until it is online")
+}
+
+func TestHintIsARollbackIfTheActiveReleaseFailsOnManyRobots(t *testing.T) {
+	o := clustertest.View(1, func(o *order.Order) {
+		o.Components[0].Active, o.Components[0].Previous = clustertest.Ref("1.1.0", 2), clustertest.Ref("1.0.0", 1)
+	}).Order
+	crashing := reportsOf("1.1.0", "1.1.0", "committed", "good", "")
+	crashing[0].Program = member.ProgramCrashLooping
+	for code, reports := range map[string][]model.ReportView{"failed_active": reportsOf("1.0.0", "1.1.0", "reverted", "failed", "no fix"), "keeps_ending": crashing} {
+		hint := func(failing, robots int) string {
+			all := make([]model.NodeView, robots)
+			for i := range all {
+				all[i] = model.NodeView{ID: member.ID(fmt.Sprint("r", i)), State: "alive", Reports: reportsOf("1.1.0", "1.1.0", "committed", "good", "")}
+				if i < failing {
+					all[i].Reports = reports
+				}
+			}
+			return found(code, o, all)[0]
+		}
+		require.Contains(t, hint(2, 10), "→ 1.1.0 fails on many robots; to roll it back, run: starling rollback --to app/1.0.0", code)
+		require.Contains(t, hint(2, 11), "→ find the cause", code)
+		require.Contains(t, hint(1, 2), "→ find the cause", code)
+	}
 }
