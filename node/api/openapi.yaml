@@ -2991,6 +2991,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReportView'
+        no_components:
+          type: boolean
+          description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
@@ -3053,6 +3056,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReportView'
+        no_components:
+          type: boolean
+          description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
         goodbye:
           type: boolean
           description: '`goodbye` reports that an offline member announced its shutdown, to this node or to another.'
@@ -4150,6 +4156,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/RolloutView'
+        selections:
+          type: array
+          items:
+            $ref: '#/components/schemas/SelectionView'
+          description: '`selections` are the completed partial rollouts that are still in force, as far as the node knows.'
     Room:
       type: object
       description: Room shows which robots report enough disk space for a release.
@@ -4208,6 +4219,17 @@ components:
           description: members that are currently downloading from this node
         safe_to_leave:
           type: boolean
+    SelectionView:
+      type: object
+      description: A SelectionView names the robots that a partial rollout has selected for a release. A robot runs the newest of its releases, and returns to the other one in a rollback.
+      required: [release, robots]
+      properties:
+        release:
+          $ref: '#/components/schemas/ReleaseName'
+        robots:
+          type: array
+          items:
+            type: string
     Self:
       type: object
       description: Self is this node's entry in the roster.
