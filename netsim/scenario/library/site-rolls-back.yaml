@@ -1,7 +1,7 @@
 name: site-rolls-back
 about: A site gets three releases of its own and returns to the first of them twice, the second time without a quorum; one of its robots is off during the first rollback.
 seed: 84
-duration: 22m
+duration: 16m
 fleet:
   - {name: north, count: 3, labels: {site: north}}
   - {name: south, count: 4, labels: {site: south}}
@@ -19,4 +19,4 @@ story:
 faults:
   - {when: done 1.2 + 5s, pick: north-1, power_cut: {restart: 90s}}
   - {when: done 1.3 + 30s, pick: majority of voters, crash: {restart: 3m}}
-expect: {active: "1.1", reverted: ["1.2", "1.3"]}
+expect: {active: "1.1", left_behind: 4, reverted: ["1.2", "1.3"]} # the southern robots keep 1.0

@@ -67,8 +67,14 @@ func TestUnhealthyRobotIsAWarning(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := found("ill", clustertest.View(1, tt.change).Order, all)
-			require.Equal(t, warned{text + "; also affected: r03, r04 → " + tt.next}, got)
-			got = found("ill", clustertest.View(1, tt.change).Order, all[:3])
+			many := tt.next
+			if name == "active" {
+				many = "1.1.0 fails on many robots; to roll it back, run: starling rollback --to app/1.0.0; to find the cause, run: starling logs r01"
+			}
+			require.Equal(t, warned{text + "; also affected: r03, r04 → " + many}, got)
+			got = found("ill", clustertest.View(1, tt.change).Order, all[:3]) // r02 has left the release
+			require.Equal(t, warned{text + " → " + many}, got)
+			got = found("ill", clustertest.View(1, tt.change).Order, all[:2])
 			require.Equal(t, warned{text + " → " + tt.next}, got)
 			got = found("ill", clustertest.View(1, tt.change).Order, all[5:])
 			require.Empty(t, got)
@@ -237,7 +243,7 @@ func TestWarningForecastsTheEndOfADeadCanary(t *testing.T) {
 	f := newFleet(order.Running, order.Canary)
 	o, canary := f.View.Order, member.Set(nil).With(1)
 	o.Level, o.Time, f.View.Learnt = order.Level, f.Now.Unix(), f.Now
-	p := &rollout.Plan{Component: "app", Release: o.Rollout.Release, InstallDeadlineSeconds: 7200, SilenceDeadlineSeconds: 1800, CanaryGate: rollout.Gate{OnFail: rollout.Revert}}
+	p := &rollout.Plan{Component: "app", Release: o.Rollout.Release, InstallDeadlineSeconds: 7200, SilenceDeadlineSeconds: 1800, Waves: []uint16{1000}, CanaryGate: rollout.Gate{OnFail: rollout.Revert}}
 	f.Plans[o.Rollout.Plan] = p
 	f.Members[1] = gossip.Member{Index: 1, State: gossip.Dead, Since: f.Now}
 	f.report(1, member.ProgramRunning, member.Health{Running: release11, Release: release11, Phase: member.Trial})
@@ -247,7 +253,7 @@ func TestWarningForecastsTheEndOfADeadCanary(t *testing.T) {
 	require.Contains(t, warning().Next, "starling rollout skip r01")
 
 	f.StateCopy = &rollout.State{Level: o.Level, Generation: o.Generation, OrderIndex: o.Index, Rollouts: o.Rollout.ID, Rollout: &rollout.Rollout{
-		ID: o.Rollout.ID, Plan: *p, Status: order.Running, Stage: order.Canary, Cohorts: []member.Set{canary}, Open: canary, Opened: canary,
+		ID: o.Rollout.ID, Plan: *p, Status: order.Running, Stage: order.Canary, Cohorts: []member.Set{canary, nil}, Open: canary, Opened: canary,
 	}}
 	require.Contains(t, warning().Text, failed+", and 1.1.0 is then rolled back and blocked")
 	f.StateCopy.Rollout.Plan.CanaryGate.OnFail = rollout.Hold
