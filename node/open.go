@@ -138,7 +138,7 @@ func (n *Node) componentEnv(name string) component.Env {
 	return component.Env{
 		Dir: n.cluster.Dir.Path("state", name), Cache: n.images.Cache, Releases: n.cluster.Releases,
 		RetryDelay: t.Retry, RequestTimeout: t.Call, ProgressInterval: t.Report / 2, Window: n.host.Windows.Check, Log: n.cfg.Log,
-		Secrets: n.cluster.Secrets, FailPoint: n.cfg.FailPoint,
+		Secrets: n.cluster.Secrets, Pairs: n.settings, FailPoint: n.cfg.FailPoint,
 	}
 }
 

@@ -91,7 +91,8 @@ type Wanted struct {
 	// seconds. Zero means DefaultMinHealthy and DefaultHealthyDeadline.
 	MinHealthy, HealthyDeadline time.Duration
 	// KnownGood is true if this robot has committed the variant before, and it has not failed here
-	// since. The trial of a rollback (Kind Revert) to it then ends at the first healthy probe.
+	// since. The trial of a rollback (Kind Revert) to it then ends at the first healthy probe, but see
+	// Updater.SetUntested.
 	KnownGood bool
 }
 

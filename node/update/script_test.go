@@ -133,6 +133,8 @@ func (s *script) line(f []string) {
 		s.advance(rest)
 	case "doubt":
 		s.u.SetDoubt(rest == "on")
+	case "untested":
+		s.u.SetUntested(rest == "on")
 	case "disk":
 		s.full = rest == "full"
 	case "status":

@@ -42,13 +42,17 @@ func (u *Updater) checkTrial() {
 	}
 }
 
+// SetUntested states whether the trial runs a combination of a release and settings that has never passed
+// a trial on this robot. The trial then has its full length, whatever Wanted.KnownGood says.
+func (u *Updater) SetUntested(untested bool) { u.untested = untested }
+
 // commitTime returns when the trial passes if the payload stays healthy, or zero if it is not healthy.
 func (u *Updater) commitTime() time.Time {
 	if u.healthyAt.IsZero() {
 		return noTime
 	}
 	full := u.healthyAt.Add(u.minHealthy())
-	if w := &u.want; w.KnownGood && w.Kind == Revert && w.Release.Digest == u.rec.Target.Digest {
+	if w := &u.want; w.KnownGood && !u.untested && w.Kind == Revert && w.Release.Digest == u.rec.Target.Digest {
 		return earlier(full, u.upAt.Add(shortTrial))
 	}
 	return full

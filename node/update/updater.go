@@ -112,6 +112,8 @@ type Updater struct {
 	doubt   bool // see SetDoubt
 	doubted doubtedFailure
 
+	untested bool // see SetUntested
+
 	watch        failureWatch
 	retryAt      time.Time // next automatic retry of a failed release; zero if none is scheduled
 	earlyRetryAt time.Time // before this time, a recovery does not bring a retry forward

@@ -68,6 +68,8 @@ type Env struct {
 	// Doubt, if not nil, reports whether the present failure may have another cause than the release. It is
 	// evaluated before each event.
 	Doubt func() bool
+	// Pairs, if not nil, limits the short trial of a rollback to pairs that have passed a trial.
+	Pairs PairHistory
 	// FailPoint lets a test terminate the process at a named step. It may be nil.
 	FailPoint func(step string)
 }

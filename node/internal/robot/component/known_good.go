@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/update"
@@ -14,11 +15,27 @@ import (
 const maxKnownGood = 32
 
 // A knownGood list holds the releases that this robot has committed and that have not failed here
-// since, oldest first. A rollback to one of them has a short trial.
+// since, oldest first. A rollback to one of them has a short trial, unless it runs an untested pair.
 //
 // The update record knows only the releases in the two slots, and cannot gain fields, so the list has
 // its own file. Losing the file is safe: older releases then get a full trial.
 type knownGood []committedImage
+
+// A PairHistory knows which pairs, each a program's release and its values, have passed a trial on this
+// robot. A known good release may fail with other values, and known good settings with another release.
+type PairHistory interface {
+	// Untested reports whether the component's trial runs a pair that has never passed a trial.
+	Untested(component string) bool
+	// OnPassed reports that the component has passed its trial.
+	OnPassed(component string)
+}
+
+// runsUntestedPair reports whether a rollback is on trial with a pair that needs the full trial. It is
+// evaluated before each event, because the values may change between the target and the switch.
+func (r *Runner) runsUntestedPair() bool {
+	rec := r.u.Record()
+	return r.env.Pairs != nil && rec.Phase == member.Trial && rec.Kind == update.Revert && r.env.Pairs.Untested(r.cfg.Name)
+}
 
 // A committedImage includes the image, because a robot whose labels have changed gets another variant.
 type committedImage struct {

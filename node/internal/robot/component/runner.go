@@ -116,6 +116,9 @@ func (r *Runner) publish() {
 	s.history = r.program
 	r.saveReason(&rec)
 	old := r.current.Swap(s)
+	if old != nil && r.env.Pairs != nil && old.Phase == member.Trial && old.Release == s.Committed {
+		r.env.Pairs.OnPassed(r.cfg.Name)
+	}
 	if old != nil && old.Program != s.Program {
 		r.node.Reporter.SendReport()
 	}
@@ -309,6 +312,7 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 		r.doubt = r.env.Doubt()
 		r.u.SetDoubt(r.doubt)
 	}
+	r.u.SetUntested(r.runsUntestedPair())
 	r.program.observe(time.Now(), e)
 	queue := []update.Event{e}
 	for len(queue) > 0 {

@@ -150,9 +150,12 @@ func (sv *Service) inDoubt() bool {
 	return doubt
 }
 
+// unknownValues replaces the digest of values whose slot has been overwritten since ConfigFor.
+const unknownValues = "unknown"
+
 // OnStarted implements component.Configurer.
 func (sv *Service) OnStarted(name string, c *install.RobotConfig) {
-	digest := "unknown" // the slot has been overwritten since ConfigFor
+	digest := unknownValues
 	for _, x := range sv.knownValues(name) {
 		if maps.Equal(x.plain, c.Values) {
 			digest = x.digest

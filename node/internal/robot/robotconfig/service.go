@@ -61,6 +61,7 @@ type Service struct {
 	slots   [2]atomic.Pointer[version] // nil while a slot is unreadable
 	active  atomic.Uint32              // the update.Slot whose values apply
 	started *startLog
+	passed  *passedLog // nil unless Open has found programs
 	pairs   pairStore
 	// unmasked is set when an override of a running program was removed, until the program is restarted.
 	unmasked atomic.Bool
@@ -86,6 +87,10 @@ func (sv *Service) Open(env component.Env, n component.Node) {
 	sv.env, sv.node, sv.Programs.RunConfig = env, n, sv.run
 	sv.started = openStartLog(filepath.Join(env.Dir, "programs"), sv.Log)
 	sv.pairs.path, sv.pairs.readKey = filepath.Join(env.Dir, "pairs"), sv.Cluster.Dir.ReadKey
+	var err error
+	if sv.passed, err = openPassedLog(filepath.Join(env.Dir, "passed")); err != nil {
+		sv.Log.Warn("cannot read which releases and settings have passed a trial; a rollback may need a full trial", "err", err)
+	}
 	if !sv.inUse() {
 		return
 	}
