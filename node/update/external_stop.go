@@ -18,7 +18,7 @@ import (
 // onStopped handles an external stop of the payload.
 func (u *Updater) onStopped(e PayloadStopped) {
 	u.creditHealthyTime()
-	u.refund()
+	u.refundStop()
 	u.stoppedBy, u.up, u.ended, u.save = frozenCause("", e.Reason), false, nil, true
 	u.toRestart = false
 	if u.rec.Phase == member.Trial {

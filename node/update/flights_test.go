@@ -99,6 +99,49 @@ func TestReleaseThatHangsTheMachineIsRolledBack(t *testing.T) {
 	})
 }
 
+// Power cuts do not fail a release that was healthy each time, however little of the deadline they leave.
+func TestRepeatedPowerCutsDoNotFailAHealthyTrial(t *testing.T) {
+	for _, c := range []struct{ flight, minHealthy, deadline time.Duration }{
+		{15 * time.Second, time.Minute, 15 * time.Minute},
+		{15 * time.Second, 10 * time.Minute, 15 * time.Minute},
+		{9 * time.Minute, 10 * time.Minute, 15 * time.Minute},
+		{50 * time.Second, time.Minute, 90 * time.Second},
+	} {
+		t.Run(fmt.Sprint(c), func(t *testing.T) {
+			w := newWorld(t, -1, false).withBaseline()
+			defer w.tell()
+			w.quiet = time.Hour
+			order := wants("v2", 2, 1)
+			order.MinHealthy, order.HealthyDeadline = c.minHealthy, c.deadline
+			w.order = func() []Event { return []Event{order} }
+			for range 7 {
+				w.fly(c.flight, false)
+			}
+			require.Equal(t, member.Trial, w.u.Record().Phase)
+			w.play(time.Hour)
+			require.Empty(t, w.failed())
+			require.Equal(t, "v2", w.runs())
+		})
+	}
+}
+
+// A release that shuts the machine down cleanly before it is healthy must not stay on trial for ever.
+func TestReleaseThatRebootsTheMachineIsRolledBack(t *testing.T) {
+	w := newWorld(t, -1, false).withBaseline()
+	defer w.tell()
+	w.order = func() []Event { return []Event{wants("v2", 2, 1)} }
+	for boots := 0; len(w.failed()) == 0; boots++ {
+		require.Less(t, boots, 200)
+		for w.round(); len(w.queue) > 0; {
+			w.round()
+		}
+		w.now = w.now.Add(time.Minute) // no probe has a result
+		w.step(Leaving{})
+		w.running = false
+		w.boot()
+	}
+}
+
 // starts counts how often a slot was started.
 func starts(w *world, s Slot) (n int) {
 	for _, c := range w.story {

@@ -18,8 +18,8 @@ const (
 	// MaxAttempts is how many starts of an uncommitted release may fail.
 	MaxAttempts = 3
 	// MaxTransitions bounds the steps of one update that discard work: a restarted download, a
-	// switch, or a restart during the trial. It is a last resort against loops. The value is
-	// Mender's.
+	// switch, or a restart during the trial. A reboot counts as three steps. It is a last resort
+	// against loops. The value is Mender's.
 	MaxTransitions = 28
 	// MaxFailed bounds the failures in a record. The oldest is dropped.
 	MaxFailed = 8

@@ -70,23 +70,26 @@ func (u *Updater) resumeTrial(e Restarted) {
 	}
 	left := time.Duration(r.TrialLeft)*time.Second - u.trialSave()
 	u.trialEnd, u.save = u.now.Add(max(left, 0)), true
+	adopted := u.up && !e.Anew
 	switch {
 	case u.stopped():
 		u.resumed = true
-	case !u.countTransition():
-		u.revert(textf("trial not passed after %d state changes", MaxTransitions), member.Failed)
-	case u.up && !e.Anew:
+	case adopted && u.countTransition():
 		u.charged = bootCharge{steps: 1}
+	case adopted:
+		u.revert(textf("trial not passed after %d state changes", MaxTransitions), member.Failed)
 	case r.Attempts == 0:
 		u.revert(textf("started %d times without passing the trial", MaxAttempts), member.Failed)
+	case r.Transitions+interruptionSteps > MaxTransitions:
+		u.revert(cause.Text("the robot lost power or hung too often during the trial"), member.Failed)
 	default:
 		r.Attempts--
-		u.charged, u.resumed = bootCharge{attempts: 1, steps: 1}, true
-		if left <= u.minHealthy() {
-			// The interruption has left too little time to pass. The trial gets more, but keeps the
-			// charge, so a release that takes the machine down every time still runs out of attempts.
-			u.trialEnd = u.now.Add(min(2*u.minHealthy(), time.Duration(r.HealthyDeadline)*time.Second))
-			u.charged = bootCharge{}
+		r.Transitions += interruptionSteps
+		u.charged, u.bootSteps, u.resumed = bootCharge{attempts: 1}, interruptionSteps, true
+		if deadline := time.Duration(r.HealthyDeadline) * time.Second; left <= (deadline+u.minHealthy())/2 {
+			// The payload may need more time to start than is left. This boot is never refunded, so a
+			// release that reboots the machine cleanly cannot renew its deadline for ever.
+			u.trialEnd, u.bootSteps = u.now.Add(deadline), 0
 		}
 		switch {
 		case u.up:

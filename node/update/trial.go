@@ -15,7 +15,7 @@ func (u *Updater) beginTrial() {
 		return
 	}
 	u.rec.Attempts--
-	u.charged, u.crashed = bootCharge{attempts: 1}, false
+	u.charged, u.bootSteps, u.crashed = bootCharge{attempts: 1}, 0, false
 	u.move(member.Trial, cause.Cause{})
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
 	u.restarts, u.resumed, u.healthyAt, u.watch = 0, false, noTime, failureWatch{}
@@ -43,7 +43,8 @@ func (u *Updater) checkTrial() {
 }
 
 // SetUntested states whether the trial runs a combination of a release and settings that has never passed
-// a trial on this robot. The trial then has its full length, whatever Wanted.KnownGood says.
+// a trial on this robot. The trial then has its full length, whatever Wanted.KnownGood says, and lasts at
+// least 30 seconds if its deadline allows.
 func (u *Updater) SetUntested(untested bool) { u.untested = untested }
 
 // commitTime returns when the trial passes if the payload stays healthy, or zero if it is not healthy.
@@ -52,6 +53,9 @@ func (u *Updater) commitTime() time.Time {
 		return noTime
 	}
 	full := u.healthyAt.Add(u.minHealthy())
+	if least := earlier(u.healthyAt.Add(untestedTrial), u.trialEnd); u.untested && least.After(full) {
+		return least
+	}
 	if w := &u.want; w.KnownGood && !u.untested && w.Kind == Revert && w.Release.Digest == u.rec.Target.Digest {
 		return earlier(full, u.upAt.Add(shortTrial))
 	}
@@ -130,7 +134,7 @@ func bump(n uint16) uint16 {
 }
 
 // A bootCharge records how one start of the payload has changed the boot counters. A start during a
-// trial uses up one attempt, and a restart during a trial also counts as a transition. A start
+// trial uses up one attempt, and a restart of only this process counts as a transition. A start
 // after the commit counts as one boot towards the CrashLoop limit. The counters are saved before
 // the start, so later boots can detect a release that crashes the machine before its health is
 // known.
@@ -151,9 +155,12 @@ const (
 
 // refundDelay returns how long a payload (the component's program) must be healthy before its start
 // no longer counts against the boot counters; see bootCharge. The delay is short, because a release
-// that hangs the machine usually does so right after starting. The trial deadline catches later
-// hangs.
+// that hangs the machine usually does so right after starting. During a trial it is minimal, because
+// interruptionSteps catches later hangs.
 func (u *Updater) refundDelay() time.Duration {
+	if u.rec.Phase == member.Trial {
+		return minRefundDelay
+	}
 	return min(max(u.minHealthy()/4, minRefundDelay), maxRefundDelay)
 }
 
@@ -181,6 +188,14 @@ func (u *Updater) refund() {
 	u.charged, u.save = bootCharge{}, true
 }
 
+// refundStop is like refund, for a deliberate stop. The machine has not hung, so this boot does not
+// count as an interruption of the trial either.
+func (u *Updater) refundStop() {
+	u.charged.steps += u.bootSteps
+	u.bootSteps = 0
+	u.refund()
+}
+
 // markCrashed records a payload crash. This boot then counts as bad, whatever happens later.
 func (u *Updater) markCrashed() {
 	if !u.crashed && u.charged.boots == 0 && u.rec.Phase != member.Trial && u.lateEnd.After(u.now) {
@@ -201,7 +216,7 @@ func (u *Updater) onLeaving(e Leaving) {
 	// The reboot of a switch is part of the attempt. With a refund, a system that does not boot would
 	// never run out of attempts.
 	if !e.SwitchReboots || u.act != actSwitch {
-		u.refund()
+		u.refundStop()
 	}
 	u.ended, u.save = nil, true
 }

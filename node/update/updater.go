@@ -31,6 +31,13 @@ const (
 	// It catches a payload that has no probes and exits at once, for example because the failed
 	// release has migrated its data.
 	shortTrial = 2 * time.Second
+	// untestedTrial is the least healthy time of a rollback to an untested pair; see SetUntested. A
+	// rollback has no fallback after its commit, which a shorter MinHealthy relies on.
+	untestedTrial = 30 * time.Second
+
+	// interruptionSteps is how many of the MaxTransitions a reboot during a trial uses up. It limits
+	// a trial to about nine power cuts or hangs. The record cannot gain a counter of its own.
+	interruptionSteps = 3
 
 	maxStageFailures = 3               // excluding temporary errors
 	maxMoves         = 12              // phase changes per step; the rest wait for the next event
@@ -135,6 +142,7 @@ type Updater struct {
 	ended     *PayloadExited // an exit that is waiting for exitGrace
 	endedAt   time.Time      // time of that exit
 	charged   bootCharge     // refundable charge of the last start
+	bootSteps uint16         // transitions charged for this boot, which only a deliberate stop refunds
 	crashed   bool           // the payload has crashed since it last settled
 
 	up          bool          // the payload runs, from rec.Current

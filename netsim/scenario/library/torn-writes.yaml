@@ -13,5 +13,5 @@ faults:
   - {every: 7s, jitter: 3s, times: 14, pick: leader, power_cut: {restart: 3s, torn: true}}
   - {at: 0s, pick: cart-1 cart-2, power_cut: {restart: 3s, step: app/fetching, torn: true}}
   - {at: 0s, pick: cart-3 cart-4, power_cut: {restart: 3s, step: app/committed, torn: true}}
-# A robot whose trial is interrupted three times rolls back, and stays on the old release.
+# A robot whose trial is interrupted three times at its start rolls back, and stays on the old release.
 expect: {active: "1.1", converge_within: 14m, left_behind: 4}
