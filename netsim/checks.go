@@ -152,11 +152,12 @@ func (c checkedProgram) Unhealthy() bool {
 
 // harmful lists the faults after which a robot is allowed to report a good release as failed. Each
 // of these faults either damages the release or looks like a failure caused by the release.
-var harmful = []string{"behave", "out_of_memory", "crash", "power_cut", "bad_write", "lie"}
+// The checker counts power cuts itself, because a robot must tolerate some.
+var harmful = []string{"behave", "out_of_memory", "crash", "bad_write", "lie"}
 
 // noteHarm reports to the invariant checker which robots a harmful fault affects.
 func (w *World) noteHarm(f *scenario.Fault, names []string) {
-	if key, _ := f.Action(); !slices.Contains(harmful, key) && (f.SwitchOff == nil || !f.SwitchOff.Silent) {
+	if key, _ := f.Action(); !slices.Contains(harmful, key) {
 		return
 	}
 	for _, name := range names {

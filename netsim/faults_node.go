@@ -65,6 +65,11 @@ func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string)
 			if f.PowerCut.Torn {
 				how = tornWrite
 			}
+			if r := w.robotNamed(m.name); r != nil && f.PowerCut.Step != "" {
+				for _, p := range r.payloads {
+					w.checks.OnCutAtStep(p.checked)
+				}
+			}
 			w.losePower(m, how)
 			if f.PowerCut.Restart != nil {
 				w.afterDelay(ctx, *f.PowerCut.Restart+w.bootTime(m), func() { w.boot(ctx, m) })

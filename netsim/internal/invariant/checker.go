@@ -177,24 +177,6 @@ func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 	c.report(list)
 }
 
-// OnPowerOff records that a payload has stopped with its machine. The trial time so far still counts
-// after a clean shutdown, or if it was enough for the node to decide on the commit.
-func (c *Checker) OnPowerOff(p *Payload, clean bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.reachIf(clean && p.State().Trial && !c.harmed[p.Robot.Name], "blamed-for-its-own")
-	h := c.historyOf(p)
-	if h.served += c.now() - h.begun; !clean && h.served < c.leastTrial(h.trying.Digest) {
-		h.served = 0
-	}
-	if p.State().Trial {
-		// A trial that is interrupted again and again never has enough healthy time in one piece.
-		if h.reboots++; h.reboots > 1 {
-			c.harmed[p.Robot.Name] = true
-		}
-	}
-}
-
 // Step runs the periodic checks of the whole swarm.
 func (c *Checker) Step() {
 	now := c.now()

@@ -68,6 +68,17 @@ func TestCheckerReportsViolations(t *testing.T) {
 			c.OnCommit(p, trial, install.Payload{Release: fresh})
 		}
 	}
+	failAfterCuts := func(cuts int, ran time.Duration) func(*Checker, *Payload, *fakeRobot) {
+		return func(c *Checker, p *Payload, r *fakeRobot) {
+			r.state = trial
+			for range cuts {
+				c.OnStart(p, trial, install.Payload{Release: fresh})
+				time.Sleep(ran)
+				c.OnPowerOff(p, false)
+			}
+			c.OnEvent(p.Robot, failed)
+		}
+	}
 	for name, tc := range map[string]struct {
 		events func(*Checker, *Payload, *fakeRobot)
 		want   []string
@@ -95,6 +106,10 @@ func TestCheckerReportsViolations(t *testing.T) {
 			c.OnHarm(p.Robot.Name)
 			c.OnEvent(p.Robot, failed)
 		}, nil},
+		"failure reported after three power cuts in a healthy trial": {failAfterCuts(3, 10*time.Second), []string{"blamed-for-its-own"}},
+		"failure reported after two power cuts at the start":         {failAfterCuts(2, time.Second), []string{"blamed-for-its-own"}},
+		"failure reported after three power cuts at the start":       {failAfterCuts(3, time.Second), nil},
+		"failure reported after eight power cuts in a healthy trial": {failAfterCuts(8, 10*time.Second), nil},
 		"bad chunk from an honest peer": {func(c *Checker, p *Payload, _ *fakeRobot) {
 			c.OnEvent(p.Robot, rejected)
 		}, []string{"verified-first"}},

@@ -242,7 +242,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if v == nil {
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
-	h.trying, h.begun, h.served, h.reboots, h.interrupted = to, c.now(), 0, 0, false
+	h.trying, h.begun, h.served, h.interrupted = to, c.now(), 0, false
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
 	installed := slices.ContainsFunc(p.Robot.Payloads, func(q *Payload) bool { return !q.isSettings() && len(c.historyOf(q).good) > 0 })

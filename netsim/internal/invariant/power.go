@@ -40,7 +40,10 @@ func (o *outages) excuseBlame() bool {
 // OnPowerOff records that a payload has stopped with its machine. The trial time so far still counts
 // after a clean shutdown, or if it was enough for the node to decide on the commit.
 func (c *Checker) OnPowerOff(p *Payload, clean bool) {
-	started := p.Robot.StartedAt().Sub(c.cfg.Start)
+	var started time.Duration
+	if p.Robot.Starts() > 0 {
+		started = p.Robot.StartedAt().Sub(c.cfg.Start)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	trial := p.State().Trial

@@ -20,7 +20,7 @@ type payloadHistory struct {
 	trying     manifest.Ref
 	begun      time.Duration // when it was last activated or started
 	served     time.Duration // trial time before clean shutdowns
-	reboots    int           // during the current trial
+	outages    outages
 	revokedAt  time.Duration // when its robot was revoked, or 0
 	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
 	// interrupted is set if a person has stopped the program, or the node has restarted, during its last trial.
