@@ -121,15 +121,20 @@ func (m *Membership) announceLeave(ctx context.Context, list *memberlist.Memberl
 	}
 	// memberlist's callbacks do not distinguish leaving from dying, so spread the flag first.
 	again := leaveRounds * m.cfg.Profile.memberlist().GossipInterval
-	for end := time.Now().Add(leaveTimeout); !m.update(list, again) && time.Now().Before(end); {
+	announced := m.update(list, again)
+	for end := time.Now().Add(leaveTimeout); !announced && time.Now().Before(end); announced = m.update(list, again) {
 		if ctx.Err() != nil {
 			return ctx.Err() // gossip has stopped
 		}
 	}
 	m.left.Store(true)
 	// The broadcast continues while this node runs, so keep the wait short. It never completes when
-	// all robots shut down together, and must not delay the shutdown.
-	return list.Leave(min(again, leaveTimeout))
+	// all robots shut down together, and must not delay the shutdown. Its timeout is no failure
+	// once the flag has spread, because members then record a departure either way.
+	if err := list.Leave(min(again, leaveTimeout)); !announced {
+		return err
+	}
+	return nil
 }
 
 // deliverPointers offers the best pending pointer on the Pointers channel.

@@ -31,9 +31,7 @@ func TestAClonedCardBecomesAMemberOfItsOwn(t *testing.T) {
 	require.NoError(t, statedir.Save(statedir.Dir(clone).Path("boots"), uint64(time.Now().Add(time.Hour).Unix())), "its reports are newer")
 	second := s.start(cfg)
 	s.wait("two are noticed", func() bool { return len(s.op.discovery.Clones.Recent()) > 0 })
-	if err := second.Leave(s.ctx); err != nil { // on a busy machine, its short wait for the broadcast can time out
-		t.Log("the clone's shutdown was not fully announced:", err)
-	}
+	require.NoError(t, second.Leave(s.ctx))
 	second.stop()
 	<-second.gone
 
