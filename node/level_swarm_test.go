@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -108,11 +107,9 @@ func TestLevelRisesOnTheOperatorsRequest(t *testing.T) {
 	}
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	level := func(m *testNode) uint { return m.cluster.ReadyView().Order.Level }
-	s.wait("the leader has seen the laptop's level", func() bool {
-		err := s.op.RaiseLevel(s.ctx, order.Level)
-		require.ErrorIs(t, err, ErrProposal)
-		return strings.Contains(err.Error(), fmt.Sprintf("waiting for op (supports level %d)", order.Level-1))
-	})
+	err := s.op.RaiseLevel(s.ctx, order.Level)
+	require.ErrorIs(t, err, ErrProposal)
+	require.ErrorContains(t, err, fmt.Sprintf("waiting for op (supports level %d)", order.Level-1))
 
 	s.op.stop()
 	<-s.op.gone

@@ -66,12 +66,16 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		a.Text = "the leader has not received the swarm's trust metadata yet"
 		return a
 	}
-	if d.Kind == rollout.KindLevel { // the request has no proof; the leader adds the voters' reports
+	if v := vt.Cluster.View(); d.Kind == rollout.KindLevel { // the request has no proof; the leader adds the voters' reports
 		if d, a.Code, a.Text = vt.decideLevelRequest(r.State(), peer, d.Level); d == nil {
 			return a
 		}
-	} else if err := verify(vt.Cluster.View(), d); err != nil { // verify before storing any part of it
-		a.fail(Refused, err)
+	} else if err := verify(v, d); err != nil { // verify before storing any part of it
+		if vt.learnsNewTrust(ctx, peer, v) {
+			a.Text = "the leader has only just received the swarm's trust metadata"
+		} else {
+			a.fail(Refused, err)
+		}
 		return a
 	}
 	if vt.carryWait.delays(r.State(), d.Kind, vt.Cluster.Timing.Call/2) {
@@ -124,6 +128,17 @@ func (vt *Voter) acceptProposal(ctx context.Context, peer envelope.Key, d *rollo
 		a.Text = human.Clip(err.Error(), 1<<10)
 	}
 	return a
+}
+
+// learnsNewTrust pulls from a member whose proposal does not verify, and reports whether this node's trust
+// metadata has changed. A key rotation needs no quorum, so the leader may be the last to receive it.
+func (vt *Voter) learnsNewTrust(ctx context.Context, peer envelope.Key, before *verified.View) bool {
+	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2) // the proposer waits for the verdict
+	defer cancel()
+	if err := vt.Syncer.Pull(ctx, peer, ""); err != nil {
+		vt.Log.Debug("cannot pull the swarm state from a proposer", "peer", peer.Short(), "err", err)
+	}
+	return vt.Cluster.View().Trust != before.Trust
 }
 
 // checkProposal makes the checks that Apply cannot make, before d enters the log. The voters would

@@ -211,8 +211,9 @@ func levelBlockers(w *model.LevelView) string {
 
 // decideRequested is like decide, for a level that an operator has requested. If the only obstacle
 // is that signed reports from voters are missing, it returns a verdict that makes the caller retry,
-// because those reports will arrive.
-func (l *levels) decideRequested(level uint) (d *rollout.Decision, code VerdictCode, why string) {
+// because those reports will arrive. It does the same while the level of the requester is unknown,
+// because a request can overtake the gossip of a node that has just started.
+func (l *levels) decideRequested(level uint, requester member.ID) (d *rollout.Decision, code VerdictCode, why string) {
 	if level <= l.swarm { // an earlier response was lost
 		return nil, Applied, ""
 	}
@@ -223,6 +224,9 @@ func (l *levels) decideRequested(level uint) (d *rollout.Decision, code VerdictC
 		return d, NotLeader, "" // the caller replaces the code after proposing d
 	}
 	waits, _ := l.blockers()
+	if slices.Contains(waits, model.LevelWait{ID: requester}) {
+		return nil, NotLeader, fmt.Sprintf("the leader has not seen %s in gossip yet", requester)
+	}
 	if l.rollout == 0 && !slices.ContainsFunc(waits, func(m model.LevelWait) bool { return m.Reads < level }) {
 		return nil, NotLeader, "some voters have not reported their supported feature level to the leader yet"
 	}
@@ -284,7 +288,11 @@ func (vt *Voter) decideLevelRequest(s *rollout.State, peer envelope.Key, level u
 	if l == nil {
 		return nil, NotLeader, "the leader has not received the newest member list yet"
 	}
-	return l.decideRequested(level)
+	var requester member.ID
+	if m := l.roster.ByKey(peer); m != nil {
+		requester = m.ID
+	}
+	return l.decideRequested(level, requester)
 }
 
 // announcedLevels returns the levels that members have announced in reports and gossip, also to

@@ -148,6 +148,7 @@ func TestLevelThatNeedsAnOperatorsRequest(t *testing.T) {
 		}, 3, NotLeader, "", offer + "; the upgrade does not wait for r00, r02, r03 and 3 more (offline for a month)" + command, []member.ID{"r00", "r02", "r03", "r04", "r05", "op"}},
 		{"a voter's report is to come", func(l *levels) { l.announced[2] = announcedLevel{gossip: 3} }, 3, NotLeader, "some voters have not reported their supported feature level to the leader yet",
 			waits + "r02 (voter, has not reported its level yet)", nil},
+		{"the request has overtaken the laptop's gossip", func(l *levels) { delete(l.announced, 6) }, 3, NotLeader, "the leader has not seen op in gossip yet", waits + "op (not seen yet)", nil},
 		{"a rollout is open", func(l *levels) { l.rollout = 4 }, 3, Refused, stands + "when rollout 4 has ended", stands + "when rollout 4 has ended", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -159,7 +160,7 @@ func TestLevelThatNeedsAnOperatorsRequest(t *testing.T) {
 			tt.change(l)
 			_, ok := l.decide(false)
 			require.False(t, ok, "nobody has asked")
-			d, code, why := l.decideRequested(tt.asked)
+			d, code, why := l.decideRequested(tt.asked, "op")
 			require.Equal(t, tt.code, code)
 			require.Equal(t, tt.why, why)
 			require.Equal(t, tt.why == "" && code != Applied, d != nil)
