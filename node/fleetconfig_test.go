@@ -249,11 +249,11 @@ func TestANewRobotWaitsForItsSecretsButNotForItsWindow(t *testing.T) {
 	r.awaitRollout(first, order.Finished)
 	opens := time.Now().UTC().Add(6 * time.Hour)
 	r.window = opens.Format("15:04-") + opens.Add(time.Hour).Format("15:04 UTC")
-	r.secondComponent = "" // once a program without secrets runs, the settings do wait for the window
 	added := r.addRobot("r02")
 	app := added.programs.Named("app")
 	r.wait("the program waits", func() bool { return app.Status().Cause.Code == cause.AwaitsSecrets })
 	r.wait("the settings are installed", func() bool { return added.programs.Config.Load().Status().Committed == first })
+	r.wait("the program without secrets is installed", func() bool { return !added.programs.Named("maps").Status().Committed.IsZero() })
 	require.Zero(t, app.Status().Running)
 
 	sealed := r.apply("fast")

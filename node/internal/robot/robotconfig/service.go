@@ -162,9 +162,11 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 	return component.New(c, env, n)
 }
 
-// window applies the update windows, unless the settings only follow a program and restart nothing.
+// window applies the update windows, unless the settings restart nothing and only follow a program, or a
+// first install may be waiting for them.
 func (sv *Service) window(v *verified.View, name string) (cause.Cause, time.Duration) {
-	if sv.follows(sv.Programs.Config.Load().Status().Release) && len(sv.affectedBySwitch()) == 0 {
+	firstInstall := slices.ContainsFunc(sv.Programs.Components, func(r *component.Runner) bool { return r.Status().Committed.IsZero() })
+	if (firstInstall || sv.follows(sv.Programs.Config.Load().Status().Release)) && len(sv.affectedBySwitch()) == 0 {
 		return cause.Cause{}, 0
 	}
 	return sv.env.Window(v, name)
