@@ -135,6 +135,27 @@ func TestRobotsBehindAnAccessPointUseWiredSources(t *testing.T) {
 	}
 }
 
+// A seed cannot know that a base station will connect, so its first offers may go to robots. That must
+// cost a few pieces, and not a share of the image.
+func TestRobotsThatStartWithTheWiredBaseTakeOnlyTheFirstOffersFromTheSeed(t *testing.T) {
+	im := newImage(240)
+	synctest.Test(t, func(t *testing.T) {
+		const base = 1
+		w := newCostSwarm(t, 8, func(_, to int) schedule.Cost {
+			if to == base {
+				return 0
+			}
+			return schedule.Wireless
+		})
+		w.nodes[0].x.Hold(im.full(t))
+		_, wait := w.fetch(im, upTo(7)...)
+		wait()
+		pieces := w.copies(im, func(from, to int) bool { return from != base && to != base }) * float64(len(im.m.Pieces()))
+		t.Logf("%.0f of %d pieces went from one wireless member to another", pieces, len(im.m.Pieces()))
+		require.LessOrEqual(t, pieces, float64(schedule.MaxOpenOffers))
+	})
+}
+
 func TestMeteredMemberIsTheLastResort(t *testing.T) {
 	im := newImage(20)
 	synctest.Test(t, func(t *testing.T) {
