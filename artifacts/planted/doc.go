@@ -60,5 +60,6 @@ func Bugs() []Bug {
 		{"restart-all", "new settings restart programs whose values stay the same", "no-needless-restart"},
 		{"settings-ignore-lock", "new settings restart a program whose update lock is held", "lock-respected"},
 		{"release-alone", "a robot switches a release and its settings one after the other", "rolled-out-pairs"},
+		{"explain-ignores-pins", "the explanation of a pinned robot claims that it is updating", "explain-is-true"},
 	}
 }

@@ -112,6 +112,7 @@ func Invariants() []Invariant {
 		{"members-agree", "connected members have the same trust metadata, member list and swarm state", true},
 		{"revocation-lasts", "a revoked member stays revoked, and all connected members learn of it", true},
 		{"healthy-can-update", "a swarm that the status calls healthy can be updated", true},
+		{"explain-is-true", "a robot keeps its release or updates, as its explanation predicts", true},
 	}
 }
 

@@ -47,6 +47,7 @@ type Checker struct {
 	groups         []*group                        // robots that switch together, oldest first
 	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
 	lastAway       map[int]time.Time               // by roster index; see noteAway
+	promises       map[*Machine]promise            // the latest explanation of each robot
 	longestOutage  Outage
 }
 
@@ -60,7 +61,7 @@ func New(cfg Config) *Checker {
 		histories: map[*Payload]*payloadHistory{}, plans: map[manifest.Digest]*signedPlan{},
 		resumed: map[rolloutKey]bool{}, paused: map[rolloutKey]bool{}, skipped: map[rolloutKey]member.Set{}, lastAway: map[int]time.Time{},
 		adversaries: map[string]bool{}, harmed: map[string]bool{}, badDisks: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
-		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{},
+		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{}, promises: map[*Machine]promise{},
 	}
 }
 

@@ -268,6 +268,9 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if text := s.forbidden(); text != "" {
 		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
 	}
+	if x := c.promises[p.Robot]; v.Order != nil && x.brokenBy(premiseOf(v), s.from.Digest) {
+		list = append(list, newFinding("explain-is-true", "%s activates %s, although %s", p.Robot.Name, to, x.text))
+	}
 	if text := s.ignoredHalt(); text != "" {
 		list = append(list, newFinding("stop-stops", "%s activates %s: %s", p.Robot.Name, to, text))
 	}

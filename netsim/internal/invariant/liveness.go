@@ -228,6 +228,7 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	list = append(list, c.checkOrderSpread(now, limits)...)
 	list = append(list, c.checkAgreement(now, o, limits)...)
 	list = append(list, c.checkRevocationsSpread(now, limits)...)
+	list = append(list, c.checkExplanations(now, limits)...)
 	list = append(list, c.checkConvergence(now, o, limits)...)
 	list = append(list, c.checkVoterCount(now, o, limits)...)
 	list = append(list, c.checkUnhealthyReported(now, o, limits)...)

@@ -101,6 +101,7 @@ type Node interface {
 	Leads() (term uint64, leads bool)
 	Status() *node.Status
 	Nodes() *node.Nodes
+	Explain(robot string) (*node.Explanation, error)
 	Longest() (report, meta int)
 }
 
