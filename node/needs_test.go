@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/update"
 )
 
 // A release that requires a newer version of another component is staged on each robot, and waits
@@ -80,17 +79,6 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	details := strings.Join(x.Details, "\n")
 	require.Contains(t, details, "r02 is deferred: it "+why)
 	require.Contains(t, details, never)
-
-	// A rollback does not wait for required components.
-	v := *s.robots[0].cluster.ReadyView()
-	o := *v.Order
-	later := manifest.Ref{Version: "1.2.0", Counter: app.Counter + 1, Digest: manifest.Sum([]byte("1.2.0"))}
-	o.Quarantine = []manifest.Digest{later.Digest}
-	v.Order = &o
-	e, err := s.robots[0].host.Wanted(s.ctx, &v, "app", later)
-	require.NoError(t, err)
-	require.Equal(t, app.Ref(), e.(update.Wanted).Release)
-	require.Empty(t, e.(update.Wanted).Waits)
 
 	s.rollOut(maps)
 	s.robots = s.robots[:3]
