@@ -253,16 +253,16 @@ func levelReport() (*member.Health, component.Snapshot) {
 	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}, component.Snapshot{}
 }
 
-// deferUnable marks a report as deferred if its robot is pinned although its batch is open, or if it can never
-// install its target because it lacks a component. Otherwise the batch would wait for the robot, and the cause
-// would not be recorded. It returns the report's cause.
+// deferUnable marks a report as deferred if its batch is open but a pin or a block keeps the robot from the
+// release, or if it can never install its target because it lacks a component. Otherwise the batch would wait for
+// the robot, and the cause would not be recorded. It returns the report's cause.
 func (rs *Service) deferUnable(v *verified.View, h *member.Health, s *component.Snapshot) cause.Cause {
 	swarm := plans.SwarmOf(v, rs.Selections())
 	c := swarm.Course(plans.StandingOf(v, v.Me(), h.Component, s.Running, plans.Reverted(h.Phase, h.Result, h.Release)))
 	var why cause.Cause
 	switch failed := h.Result == member.Failed; {
 	case c.May != rollout.MayArm || c.Cause == rollout.GoingBack:
-	case c.Rule == assign.Pinned && c.Cause == rollout.InRollout && (!failed || h.RolledBackBefore(v.Order.Rollout.ID)):
+	case (c.Rule == assign.Pinned || c.Rule == assign.Blocked) && c.Cause == rollout.InRollout && (!failed || h.RolledBackBefore(v.Order.Rollout.ID)):
 		why = cause.Text(c.Reason)
 	case c.Moves() && !failed && h.Release != c.Release.Digest:
 		if rel := rs.Cluster.Releases.Get(c.Release.Digest); rel != nil {

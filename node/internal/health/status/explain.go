@@ -318,6 +318,8 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "stays", model.NoNextStep, "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.Rule == assign.Withdrawn:
 		explainAs(x, "stays", model.FixHint(name), "%s cannot switch to %s, because the owners have withdrawn that release", w.ID, to)
+	case t.Rule == assign.Blocked:
+		explainAs(x, "blocked", "to decide about the discarded rollback, run: starling status", "%s may refuse %s: %s", w.ID, to, t.Reason)
 	case t.May == rollout.MayFetch:
 		explainAs(x, "batch_not_open", wait, "%s is waiting to update to %s (phase %s): %s", w.ID, to, rep.Phase, order.NameRobots(t.Reason, v.Roster))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":

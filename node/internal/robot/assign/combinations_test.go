@@ -16,7 +16,8 @@ var choices = [][]string{
 	{"", "swarm frozen", "swarm alarm", "swarm unwritable"},
 	{
 		"order app active=2", "order app active=3", "order app active=2 selected=3", "order app active=1 blocked=2",
-		"order app active=1 blocked=2,3 selected=3", "order app active=2 blocked=2", "order app active=3\nrelease app version=3 withdrawn",
+		"order app active=1 blocked=2,3 selected=3", "order app active=2 blocked=2", "order app active=2 blocked=4",
+		"order app active=3\nrelease app version=3 withdrawn",
 	},
 	{"order settings active=2", "order settings active=3", "order settings active=1 blocked=2", "order settings active=3\nrelease settings version=3 unavailable"},
 	{

@@ -70,15 +70,15 @@ func (s *Swarm) Course(st Standing) (c Course) {
 	if replaces {
 		c.Target = turn
 	}
-	switch {
+	switch refusal, why := s.refusal(c.Target); {
 	case st.Outdated && st.Name != manifest.AgentComponent: // the agent must still update, or it would never catch up
 		c.Rule = OutdatedBuild
 	case c.Cause == rollout.Stay:
 		c.Rule = Stays
 	case st.Pin != nil && c.Cause != rollout.GoingBack:
 		c.Rule, c.Reason = Pinned, st.Pin.String()
-	case s.Catalog.Withdrawn(c.Release.Digest):
-		c.Rule, c.Reason = Withdrawn, withdrawnReason(c.Release)
+	case refusal != "":
+		c.Rule, c.Reason = refusal, why
 	case replaces:
 		c.Rule = ReplacesBlocked
 	case c.Cause == rollout.GoingBack:
@@ -91,8 +91,16 @@ func (s *Swarm) Course(st Standing) (c Course) {
 	return c
 }
 
-func withdrawnReason(r manifest.Ref) string {
-	return fmt.Sprintf("release %s was withdrawn", r.Version)
+// refusal returns the rule that forbids a target, and its reason, or "". An order never names a release that
+// it blocks, but a node adds its own blocks. They do not prevent the rollback from another blocked release.
+func (s *Swarm) refusal(t rollout.Target) (Rule, string) {
+	switch {
+	case s.Catalog.Withdrawn(t.Release.Digest):
+		return Withdrawn, fmt.Sprintf("release %s was withdrawn", t.Release.Version)
+	case t.Cause != rollout.GoingBack && s.Order.Quarantined(t.Release.Digest):
+		return Blocked, fmt.Sprintf("release %s was rolled back by another operator", t.Release.Version)
+	}
+	return "", ""
 }
 
 // cannotRollBack reports whether the robot runs a blocked release, and may be unable to roll back to t.

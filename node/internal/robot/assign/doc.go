@@ -21,6 +21,7 @@ const (
 	Stays           Rule = "stays"            // no other release is due
 	Pinned          Rule = "pinned"
 	Withdrawn       Rule = "withdrawn" // the owners have withdrawn the target
+	Blocked         Rule = "blocked"   // this node has seen the target rolled back in a discarded history
 	InRollout       Rule = "rollout"
 	CatchUp         Rule = "catch_up" // with the active release, or with a partial rollout
 )

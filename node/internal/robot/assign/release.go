@@ -35,8 +35,8 @@ func (f *Facts) alone(c *Component, settings uint64) Assignment {
 
 // towards returns the assignment that leads a component to a target.
 func (f *Facts) towards(c *Component, rule Rule, t rollout.Target, settings uint64) Assignment {
-	if f.Catalog.Withdrawn(t.Release.Digest) {
-		return unwanted(Withdrawn, withdrawnReason(t.Release))
+	if refusal, why := f.refusal(t); refusal != "" {
+		return unwanted(refusal, why)
 	}
 	rel := f.Releases[t.Release.Digest]
 	if rel == nil {
