@@ -8,4 +8,5 @@ releases:
 story:
   - {after: joined, label: {pick: cart-2, set: {pin.app: "1.0"}}}
   - {ship: {version: "1.1", brief: true, waves: [100%]}}
+  - {after: done 1.1 + 4m, label: {pick: cart-2, set: {pin.app: ""}}}
 expect: {active: "1.1"}
