@@ -71,8 +71,7 @@ type Membership struct {
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
 	keys          keyLock
-	ignored       atomic.Pointer[[]string] // see Ignore
-	unseenMoves   sync.Map                 // by member.Index: a Conflict whose HostB is the member's advertised address
+	unseenMoves   sync.Map // by member.Index: a Conflict whose HostB is the member's advertised address
 
 	delegateMu sync.Mutex // guards delegate; never held across calls of memberlist
 	delegate   *delegate  // of the running memberlist
@@ -165,7 +164,6 @@ func (m *Membership) Run(ctx context.Context) error {
 	defer close(m.done)
 	g, ctx := errgroup.WithContext(ctx)
 	t := newTransport(ctx, &m.cfg, &m.count, m.dialErrors.record)
-	t.ignores = m.ignores
 	bridge := newBridge(m.log, &m.count, m.suspect)
 	list, err := m.create(t, bridge)
 	if err != nil {

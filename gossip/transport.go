@@ -33,7 +33,6 @@ type transport struct {
 	streams net.Listener
 	dial    func(ctx context.Context, addr string) (net.Conn, error)
 	dialed  func(addr string, err error) // called with the result of each dial
-	ignores func(net.Addr) bool          // see Membership.Ignore
 	count   *counters
 	muted   atomic.Bool // this node is relayed: nothing is received or dialed
 
@@ -49,7 +48,6 @@ type transport struct {
 func newTransport(ctx context.Context, cfg *Config, count *counters, dialed func(string, error)) *transport {
 	return &transport{
 		ctx: ctx, packets: cfg.Packets, streams: cfg.Streams, dial: cfg.Dial, dialed: dialed, count: count,
-		ignores:  func(net.Addr) bool { return false },
 		packetCh: make(chan *memberlist.Packet, packetQueue),
 		streamCh: make(chan net.Conn, streamQueue),
 	}
@@ -84,9 +82,6 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 	t.dialed(addr, err)
 	if err != nil {
 		return nil, err
-	}
-	if t.ignores(conn.RemoteAddr()) {
-		return nil, errors.Join(errIgnored, conn.Close())
 	}
 	// memberlist writes the label before it sets a deadline of its own.
 	if err := conn.SetDeadline(time.Now().Add(dialTimeout)); err != nil {
@@ -155,7 +150,7 @@ func (t *transport) readPackets() error {
 		failures = 0
 		t.count.receivedPackets.Add(1)
 		t.count.receivedBytes.Add(uint64(n))
-		if n == 0 || t.muted.Load() || t.ignores(from) {
+		if n == 0 || t.muted.Load() {
 			continue
 		}
 		if oldPadding(buf[:n]) {
@@ -182,10 +177,7 @@ func (t *transport) acceptStreams() error {
 			return t.ended("streams", err)
 		}
 		failures = 0
-		var s *stream
-		if !t.ignores(conn.RemoteAddr()) {
-			s = t.track(conn, true)
-		}
+		s := t.track(conn, true)
 		if s == nil {
 			t.count.streamsRefused.Add(1)
 			_ = conn.Close() // nothing was written, so the error does not matter
@@ -314,7 +306,7 @@ type Stats struct {
 	SentPackets, ReceivedPackets uint64
 	SentBytes, ReceivedBytes     uint64 // packets and streams, without IP headers
 	PacketsDropped               uint64 // the queue to memberlist was full
-	StreamsRefused               uint64 // too many were open, or the host is ignored
+	StreamsRefused               uint64 // too many were open
 	StrangersRefused             uint64 // alive messages of members not admitted
 	BadMessages                  uint64 // messages that this build cannot parse
 	EventsDropped                uint64 // member events, queries and conflicts dropped by a full queue

@@ -24,7 +24,6 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 	var announced order.Pointer
 	var genesis manifest.Digest // the genesis of the announced order
 	var ring [][]byte
-	var revoked revokedHosts
 	roster := sy.Cluster.View().Roster
 	again := time.NewTicker(sy.Cluster.Timing.Pull) // a named document may not have been found
 	defer again.Stop()
@@ -38,8 +37,6 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 			announced, genesis = at, v.GenesisRef
 		}
 		sy.requestNamedDocuments(v)
-		revoked = revoked.after(roster, v, sy.gossipHost)
-		sy.Cluster.Gossip.Ignore(revoked)
 		if sy.Cluster.Gossip.Renumber(v.Self); roster != v.Roster {
 			for i, m := range roster.Members {
 				if i >= len(v.Roster.Members) || v.Roster.Members[i].Key != m.Key {
