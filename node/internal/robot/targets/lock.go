@@ -22,7 +22,7 @@ import (
 const maxAckAge = 2 * time.Second
 
 // maxLockMisses is the number of attempts after which a voter rolls back without the lock, if other
-// voters are online but unable to decide.
+// voters seem unable to decide.
 const maxLockMisses = 4
 
 // A lockAck is a voter's acknowledgement.
@@ -100,8 +100,8 @@ func (pm *Permits) acquireLock(ctx context.Context, v *verified.View, request fu
 }
 
 // acquireLockForRollback is like acquireLock, but also returns nil if too few voters can decide,
-// because there is then no quorum to protect. A voter that gossip considers alive may only have
-// missed a request, so it counts as unable after maxLockMisses attempts.
+// because there is then no quorum to protect. A voter may miss a request, and gossip may suspect it
+// wrongly. With only one of these signs, it counts as unable after maxLockMisses attempts.
 func (pm *Permits) acquireLockForRollback(ctx context.Context, v *verified.View, request func(order.Voter) error) error {
 	decided := map[member.Index]bool{} // for each voter that was contacted
 	err := pm.acquireLock(ctx, v, func(to order.Voter) error {
@@ -120,11 +120,12 @@ func (pm *Permits) acquireLockForRollback(ctx context.Context, v *verified.View,
 	offline, unable := 0, 0
 	for _, seat := range v.Electorate.Voters {
 		ok, contacted := decided[seat.Member]
-		switch g, heard := members[seat.Member]; {
+		g, heard := members[seat.Member]
+		switch missing := seat.Member != v.Self && members != nil && (!heard || g.State != gossip.Alive); {
 		case ok:
-		case seat.Member != v.Self && members != nil && (!heard || g.State != gossip.Alive):
+		case contacted && missing:
 			offline++
-		case contacted:
+		case contacted || missing:
 			unable++
 		}
 	}
