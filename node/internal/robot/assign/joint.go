@@ -59,6 +59,8 @@ func (f *Facts) join(c *Component, settings update.Event) (j joint) {
 	case !due:
 		f.keepRelease(c, &j)
 	case c.RolledBackByHand && c.hasFailed(w.Release.Digest) && w.Kind != update.Rollout: // the technician's choice stays, and new settings apply to it
+	case !j.goal.due && f.retriesWith(c, w.Release, settings):
+		j.Event = awaitingSettings(w)
 	default:
 		f.changeRelease(c, w, &j)
 		if overtakes && !independent { // the next decision pairs them, once they are staged
@@ -66,6 +68,15 @@ func (f *Facts) join(c *Component, settings update.Event) (j joint) {
 		}
 	}
 	return j
+}
+
+// retriesWith reports whether a release has failed with the present values, and its ban was lifted for the settings
+// in the event e. Their batch may close before the program's turn, which must not lead to the failed pair again.
+func (f *Facts) retriesWith(c *Component, release manifest.Ref, e update.Event) bool {
+	w, wanted := e.(update.Wanted)
+	offered, failed := c.Pairs.Offered, c.Pairs.Failed
+	return wanted && offered.Release == release.Digest && offered.Settings.Release == w.Release && !c.hasFailed(release.Digest) &&
+		slices.Contains(failed, c.Values[f.Settings.Runs].Values) && !slices.Contains(failed, offered.Settings.Values)
 }
 
 // keepRelease removes an override that would keep a program that stays on its release from getting its
