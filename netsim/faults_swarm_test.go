@@ -113,15 +113,18 @@ releases: [{version: "1.0"}]
 // The command queries every robot before it plans, and gives up on a silent one after about a second.
 func TestAStartWaitsForSlowRobotsButNotForUnreachableOnes(t *testing.T) {
 	slowtest.Skip(t)
-	shipped := func(clog string) time.Duration {
+	shipped := func(clog string) (imported, started time.Duration) {
 		s := runScenario(t, strings.Replace(small, "{profile: local}", "{profile: local, voters: {count: 3}}", 1)+`
 story: [{at: 20s, publish: "1.1"}, {at: 31s, ship: {version: "1.1", canary: 0%, canary_min: 0, waves: [100%], soak: 1s, min_healthy: 1s}}]
 faults: [{at: 30990ms, for: `+clog+`, pick: robots but voters, clog: {}}]
 expect: {active: "1.1"}
 `, nil)
 		require.Empty(t, s.report.Unmet)
-		return s.first("operator", "step", "ship").At
+		imports := s.notes("operator", "imported")
+		return imports[len(imports)-1].At, s.first("operator", "step", "ship").At
 	}
-	require.GreaterOrEqual(t, shipped("810ms"), 31800*time.Millisecond)
-	require.Less(t, shipped("5s"), 32500*time.Millisecond)
+	_, started := shipped("810ms")
+	require.GreaterOrEqual(t, started, 31800*time.Millisecond)
+	imported, started := shipped("5s") // before the import, the laptop may have to catch up
+	require.Less(t, started-imported, 1500*time.Millisecond)
 }
