@@ -40,10 +40,18 @@ type RollbackResult struct {
 	// or that of an earlier partial rollout. Follow the change with [AwaitRollback].
 	Component string
 	From, To  manifest.Ref
-	// Others are the releases of partial rollouts that are rolled back as well.
-	Others []manifest.Ref
 	// Delivery is set if the rollback was sent without a quorum. The voters record it later.
 	Delivery *node.RollbackDelivery
+
+	others *[]manifest.Ref // a pointer keeps the type comparable
+}
+
+// Others returns the releases of partial rollouts that are rolled back as well.
+func (r *RollbackResult) Others() []manifest.Ref {
+	if r.others == nil {
+		return nil
+	}
+	return *r.others
 }
 
 // Rollback returns all robots to an earlier release, and blocks the release that is rolled back. It
@@ -166,10 +174,10 @@ func (v *Operator) startRollback(ctx context.Context, b rollback) (*RollbackResu
 		return nil, err
 	}
 	if b.standalone || delivery != nil && (v.Status.Rollout == nil || v.Status.Rollout.ID != b.intent.Rollout) { // the status does not show the rollout
-		return &RollbackResult{Component: b.component, From: b.from, To: cmp.Or(b.selected, b.to), Others: b.others, Delivery: delivery}, v.awaitActive(ctx, b.component, b.to)
+		return &RollbackResult{Component: b.component, From: b.from, To: cmp.Or(b.selected, b.to), others: &b.others, Delivery: delivery}, v.awaitActive(ctx, b.component, b.to)
 	}
 	r, err := v.AwaitIntent(ctx, b.intent)
-	return &RollbackResult{Rollout: r, Others: b.others, Delivery: delivery}, err
+	return &RollbackResult{Rollout: r, others: &b.others, Delivery: delivery}, err
 }
 
 // AwaitRollback waits for robots to stop running the given release, which has been rolled back. It

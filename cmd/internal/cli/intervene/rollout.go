@@ -187,7 +187,7 @@ func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back 
 		c.Note("No robot has received the rollback yet. Robots roll back when they reach a member that has it.")
 		return problem.Outcome{Code: api.Missing}
 	}
-	for _, release := range append([]manifest.Ref{back.From}, back.Others...) {
+	for _, release := range append([]manifest.Ref{back.From}, back.Others()...) {
 		if err == nil && !detach && !release.IsZero() {
 			err = awaitRolledBack(ctx, c, v.Client, component, release)
 		}
