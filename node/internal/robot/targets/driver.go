@@ -201,14 +201,21 @@ func (q *query) resolve(ctx context.Context) (assign.Assignment, error) {
 	}
 }
 
-func (q *query) fetch(ctx context.Context, d assign.Document) (err error) {
-	switch {
-	case q.v.Trust == nil:
+// fetch adds a document to the facts, unless it is unavailable or invalid.
+func (q *query) fetch(ctx context.Context, d assign.Document) error {
+	if q.v.Trust == nil {
 		return errors.New("no trust metadata yet")
-	case d.Plan.IsZero():
-		q.base.Releases[d.Release.Digest], err = q.Documents.Release(ctx, q.v, d.Release)
-	default:
-		q.base.Plans[d.Plan], err = q.Documents.Plan(ctx, q.v, d.Plan)
+	}
+	if d.Plan.IsZero() {
+		rel, err := q.Documents.Release(ctx, q.v, d.Release)
+		if err == nil {
+			q.base.Releases[d.Release.Digest] = rel
+		}
+		return err
+	}
+	p, err := q.Documents.Plan(ctx, q.v, d.Plan)
+	if err == nil {
+		q.base.Plans[d.Plan] = p
 	}
 	return err
 }

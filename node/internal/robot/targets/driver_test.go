@@ -152,3 +152,19 @@ func TestDriverRequestsADocumentOnceAndNotDuringAFreeze(t *testing.T) {
 	require.Equal(t, update.Unwanted{Reason: assign.FrozenPrefix + "fire"}, e)
 	require.Equal(t, 1, docs.requests)
 }
+
+// invalidPlans returns a plan together with its validation error, as rollout.OpenPlan does.
+type invalidPlans struct{ Documents }
+
+func (invalidPlans) Plan(context.Context, *verified.View, manifest.Digest) (*rollout.Plan, error) {
+	return &rollout.Plan{}, rollout.ErrPlan
+}
+
+func TestDriverDoesNotUseAnInvalidPlan(t *testing.T) {
+	x := newDriverRig(t)
+	x.Documents = invalidPlans{x.Documents}
+	x.v.Order.Rollout = &order.Rollout{ID: 1, Component: "app", Release: x.release, Status: order.Finished, Plan: manifest.Sum([]byte("plan"))}
+	e, err := x.wanted(t)
+	require.ErrorIs(t, err, rollout.ErrPlan)
+	require.Nil(t, e)
+}
