@@ -71,7 +71,8 @@ type Membership struct {
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
 	keys          keyLock
-	unseenMoves   sync.Map // by member.Index: a Conflict whose HostB is the member's advertised address
+	retired       atomic.Bool // see RetireKeys
+	unseenMoves   sync.Map    // by member.Index: a Conflict whose HostB is the member's advertised address
 
 	delegateMu sync.Mutex // guards delegate; never held across calls of memberlist
 	delegate   *delegate  // of the running memberlist
@@ -164,6 +165,7 @@ func (m *Membership) Run(ctx context.Context) error {
 	defer close(m.done)
 	g, ctx := errgroup.WithContext(ctx)
 	t := newTransport(ctx, &m.cfg, &m.count, m.dialErrors.record)
+	t.requiredKey = m.requiredKey
 	bridge := newBridge(m.log, &m.count, m.suspect)
 	list, err := m.create(t, bridge)
 	if err != nil {

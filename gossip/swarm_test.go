@@ -297,11 +297,10 @@ func TestSetMetaCoalesces(t *testing.T) {
 // A key rotation (distribute, promote, drop the old key), done member by member, never marks a
 // member dead.
 func TestSetKeys(t *testing.T) {
-	next := []byte("fedcba9876543210fedcba9876543210")
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(4)
 		s.within(settle, "whole", func() bool { return allAlive(nodes) })
-		for _, keys := range [][][]byte{{testKey, next}, {next, testKey}, {next}} {
+		for _, keys := range [][][]byte{{testKey, newKey}, {newKey, testKey}, {newKey}} {
 			for _, n := range nodes {
 				require.NoError(t, n.SetKeys(keys))
 				time.Sleep(10 * time.Second)
@@ -310,10 +309,10 @@ func TestSetKeys(t *testing.T) {
 				}
 			}
 		}
-		nodes = append(nodes, s.start(4, func(c *Config) { c.Keys = [][]byte{next} }))
+		nodes = append(nodes, s.start(4, func(c *Config) { c.Keys = [][]byte{newKey} }))
 		s.within(settle, "whole with the new key", func() bool { return allAlive(nodes) })
 		require.ErrorIs(t, nodes[0].SetKeys(nil), ErrConfig)
-		require.ErrorIs(t, nodes[0].SetKeys([][]byte{next[:16]}), ErrConfig)
+		require.ErrorIs(t, nodes[0].SetKeys([][]byte{newKey[:16]}), ErrConfig)
 	})
 }
 

@@ -35,6 +35,8 @@ type transport struct {
 	dialed  func(addr string, err error) // called with the result of each dial
 	count   *counters
 	muted   atomic.Bool // this node is relayed: nothing is received or dialed
+	// requiredKey returns the only key that a sender may use, or nil; see Membership.RetireKeys.
+	requiredKey func(net.Addr) []byte
 
 	packetCh chan *memberlist.Packet // from readPackets; full: dropped
 	streamCh chan net.Conn           // from acceptStreams; full: closed
@@ -48,8 +50,9 @@ type transport struct {
 func newTransport(ctx context.Context, cfg *Config, count *counters, dialed func(string, error)) *transport {
 	return &transport{
 		ctx: ctx, packets: cfg.Packets, streams: cfg.Streams, dial: cfg.Dial, dialed: dialed, count: count,
-		packetCh: make(chan *memberlist.Packet, packetQueue),
-		streamCh: make(chan net.Conn, streamQueue),
+		requiredKey: func(net.Addr) []byte { return nil },
+		packetCh:    make(chan *memberlist.Packet, packetQueue),
+		streamCh:    make(chan net.Conn, streamQueue),
 	}
 }
 
@@ -153,7 +156,7 @@ func (t *transport) readPackets() error {
 		if n == 0 || t.muted.Load() {
 			continue
 		}
-		if oldPadding(buf[:n]) {
+		if key := t.requiredKey(from); oldPadding(buf[:n]) || key != nil && !packetUses(key, buf[:n]) {
 			t.count.packetsDropped.Add(1)
 			continue
 		}
@@ -183,6 +186,7 @@ func (t *transport) acceptStreams() error {
 			_ = conn.Close() // nothing was written, so the error does not matter
 			continue
 		}
+		s.key.required = t.requiredKey(conn.RemoteAddr())
 		select {
 		case t.streamCh <- s:
 		default:
@@ -259,6 +263,7 @@ type stream struct {
 	inbound bool
 	left    atomic.Int64
 	head    streamHead
+	key     streamKey
 	life    *time.Timer // set under t.mu before the stream is handed out
 }
 
@@ -273,7 +278,7 @@ func (s *stream) Read(b []byte) (int, error) {
 	n, err := s.Conn.Read(b[:min(int64(len(b)), left)])
 	s.left.Add(-int64(n))
 	s.t.count.receivedBytes.Add(uint64(n))
-	if harm := s.head.read(b[:n]); harm != nil {
+	if harm := errors.Join(s.head.read(b[:n]), s.key.read(b[:n])); harm != nil {
 		return 0, harm
 	}
 	return n, err
@@ -305,7 +310,7 @@ func parseAddrPort(addr string) (netip.AddrPort, error) {
 type Stats struct {
 	SentPackets, ReceivedPackets uint64
 	SentBytes, ReceivedBytes     uint64 // packets and streams, without IP headers
-	PacketsDropped               uint64 // the queue to memberlist was full
+	PacketsDropped               uint64 // the queue to memberlist was full, or the packet was refused
 	StreamsRefused               uint64 // too many were open
 	StrangersRefused             uint64 // alive messages of members not admitted
 	BadMessages                  uint64 // messages that this build cannot parse

@@ -59,8 +59,7 @@ func watchGossip(t *testing.T, text string, lasts time.Duration) (*runResult, ma
 }
 
 // A new gossip key is distributed before any member encrypts with it, so members that receive it
-// later stay connected. The revoked robots are switched off: a running one gets no readable responses,
-// and its reports make the others suspect each other until they drop the old key.
+// later stay connected. The revoked robots keep running, and report all other members as failed.
 func TestGossipKeyRotationMarksNoMemberDead(t *testing.T) {
 	slowtest.Skip(t)
 	s, seen := watchGossip(t, small+`
@@ -68,10 +67,7 @@ story:
   - {at: 1m, revoke: cart-5}
   - {at: 90s, revoke: cart-4}
   - {at: 170s, label: {pick: cart-2, set: {role: guard}}}
-faults:
-  - {at: 61s, pick: cart-5, power_cut: {}}
-  - {at: 91s, pick: cart-4, power_cut: {}}
-`, 100*time.Second)
+`, 280*time.Second)
 	require.Empty(t, seen)
 	for _, name := range []string{"operator", "cart-1", "cart-2", "cart-3"} {
 		data, err := os.ReadFile(filepath.Join(s.dir, name, "membership"))

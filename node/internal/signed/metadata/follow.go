@@ -49,6 +49,7 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 			if err := sy.Cluster.Gossip.SetKeys(v.KeysInUse); err != nil {
 				sy.Log.Warn("cannot apply the gossip keys", "err", err)
 			}
+			sy.Cluster.Gossip.RetireKeys(len(v.KeysInUse) > 1 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]))
 			ring = v.KeysInUse
 		}
 		select {
