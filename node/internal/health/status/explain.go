@@ -224,6 +224,13 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 		explainAs(x, "no_variant", "build the release with a variant for this robot", "%s", why)
 		return
 	}
+	if t.Cause == rollout.CatchingUp {
+		swarm := plans.SwarmOf(v, sn.Selections)
+		if _, a := swarm.NextIntermediate(t.Release, sn.refOf(running(rep)), verified.MaxIntermediate, sn.Release); a.Rule == assign.NoUpgradePath {
+			explainAs(x, "no_upgrade_path", "ship a release that can be installed over the robot's release", "%s cannot update: %s", w.ID, a.Reason)
+			return
+		}
+	}
 	if leftCrashLoop(rep) {
 		recovered := *rep
 		recovered.Result, recovered.Reason, recovered.ReasonCause = member.Good.String(), "", nil

@@ -153,3 +153,21 @@ func TestRolloutCountsFollowTheReports(t *testing.T) {
 	c, _ = n.countRollout(v, v.Order.Rollout)
 	require.Equal(t, []int{2, 0, 0, 1, 1}, []int{c.Heard, c.Fetching, c.Switching, c.Committed, c.Failed})
 }
+
+func TestExplainNamesAMissingUpgradePath(t *testing.T) {
+	runs := clustertest.Ref("0.9.0", 1)
+	v := clustertest.View(1, func(o *order.Order) { o.Components[0].Active = clustertest.Ref("2.0.0", 3) })
+	for from, want := range map[string]string{"0.9.0": "moving", "1.0.0": "no_upgrade_path"} {
+		sn, old := snapshotOf(v), &manifest.Release{Component: "app", Version: "0.9.0", Counter: 1}
+		sn.Release = func(d manifest.Digest) *manifest.Release {
+			if d == runs.Digest {
+				return old
+			}
+			return &manifest.Release{Component: "app", Version: "2.0.0", From: []string{from}, Variants: []manifest.Variant{{}}}
+		}
+		w := model.NodeView{ID: "r01", Index: 1, Role: "robot", State: "alive", Reports: []model.ReportView{{Component: "app", Running: model.ReleaseByRef("app", runs)}}}
+		x := &model.Explanation{}
+		sn.explainNode(v, &w, x)
+		require.Equal(t, want, x.Code, x.Text)
+	}
+}

@@ -44,7 +44,7 @@ func (f *Facts) towards(c *Component, rule Rule, t rollout.Target, settings uint
 	}
 	if t.Cause == rollout.CatchingUp && !rel.MayReplace(c.Runs) {
 		var failure Assignment
-		if t.Release, failure = f.nextIntermediate(t.Release, c.Runs, f.MaxIntermediate); failure.Undecided() {
+		if t.Release, failure = f.NextIntermediate(t.Release, c.Runs, f.MaxIntermediate, func(d manifest.Digest) *manifest.Release { return f.Releases[d] }); failure.Undecided() {
 			return failure
 		}
 		rule, rel = Intermediate, f.Releases[t.Release.Digest]
@@ -164,24 +164,24 @@ func (s *Swarm) describeNeed(need manifest.Need) string {
 	return fmt.Sprintf("%s (release counter %d)", need.Component, need.Counter)
 }
 
-// nextIntermediate returns the first release on the upgrade path from the running release to a target, or an
+// NextIntermediate returns the first release on the upgrade path from the running release to a target, or an
 // undecided assignment. It follows the releases' From lists for at most the given number of steps.
-func (f *Facts) nextIntermediate(to, running manifest.Ref, steps int) (manifest.Ref, Assignment) {
-	rel := f.Releases[to.Digest]
+func (s *Swarm) NextIntermediate(to, running manifest.Ref, steps int, release func(manifest.Digest) *manifest.Release) (manifest.Ref, Assignment) {
+	rel := release(to.Digest)
 	switch {
 	case rel == nil:
 		return to, missing(Document{Release: to})
 	case rel.MayReplace(running):
 		return to, Assignment{}
 	case steps == 0:
-		return to, Assignment{Rule: NoUpgradePath, Reason: fmt.Sprintf("more than %d intermediate releases are needed from %s", f.MaxIntermediate, running.Version)}
+		return to, Assignment{Rule: NoUpgradePath, Reason: "too many intermediate releases are needed from " + running.Version}
 	}
 	for _, version := range rel.From {
-		from, ok := f.Catalog.ByVersion(rel.Component, version)
-		if !ok || f.Order.Quarantined(from.Digest) || from.Counter <= running.Counter {
+		from, ok := s.Catalog.ByVersion(rel.Component, version)
+		if !ok || s.Order.Quarantined(from.Digest) || from.Counter <= running.Counter {
 			continue
 		}
-		if next, failure := f.nextIntermediate(from, running, steps-1); failure.Rule != NoUpgradePath {
+		if next, failure := s.NextIntermediate(from, running, steps-1, release); failure.Rule != NoUpgradePath {
 			return next, failure
 		}
 	}
