@@ -53,7 +53,7 @@ func (o *operator) run(ctx context.Context, a *attempt, do func(*command) error)
 // observe reports the documents that the command has signed to the invariant checker, before the node
 // receives them.
 func (c *command) observe(next http.Handler) http.Handler {
-	observers := map[string]func([]byte) error{"/v1/decisions": c.onDecision, "/v1/withdrawals": c.onWithdrawal}
+	observers := map[string]func([]byte) error{"/v1/decisions": c.onDecision, "/v1/withdrawals": c.onSignedRollback}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if on := observers[r.URL.Path]; on != nil && r.Method == http.MethodPost {
 			body, err := io.ReadAll(r.Body)
@@ -74,10 +74,10 @@ func (c *command) ownKey() envelope.Keys {
 	return envelope.Keys{Keys: []envelope.Key{envelope.KeyOf(c.o.key)}, Threshold: 1}
 }
 
-func (c *command) onWithdrawal(body []byte) error {
+func (c *command) onSignedRollback(body []byte) error {
 	d, err := rollout.OpenWithdrawal(body, c.o.w.swarm, c.ownKey())
 	if err == nil {
-		c.o.w.checks.OnWithdraw(d, envelope.KeyOf(c.o.key))
+		c.o.w.checks.OnSignedRollback(d, envelope.KeyOf(c.o.key))
 	}
 	return err
 }

@@ -39,6 +39,7 @@ type machine struct {
 // A nodeRun is one lifetime of a node process.
 type nodeRun struct {
 	node    *node.Node
+	ctx     context.Context // ends with the run
 	stop    context.CancelFunc
 	since   time.Time
 	loaded  uint64        // the number of the last event before the node ran
@@ -75,7 +76,7 @@ func (m *machine) start(ctx context.Context) error {
 		return fmt.Errorf("start %s: %w", m.name, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	l := &nodeRun{node: n, stop: cancel, since: time.Now(), done: make(chan struct{})}
+	l := &nodeRun{node: n, ctx: ctx, stop: cancel, since: time.Now(), done: make(chan struct{})}
 	for _, e := range n.Events(0) {
 		l.loaded = e.Number
 	}

@@ -61,6 +61,7 @@ var plantedRuns = []plantedRun{
 	{"settings-ignore-lock", "settings-faults", 0},
 	{"release-alone", "pair-rename", 0},
 	{"explain-ignores-pins", "testdata/planted/long-pin.yaml", 0},
+	{"rollback-ignores-pending", "testdata/planted/rollback-while-off.yaml", 0},
 }
 
 // TestPlantedBugsAreFound builds the simulator with planted bugs and enables one at a time. Each

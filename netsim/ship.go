@@ -130,7 +130,10 @@ func (c *command) start(ctx context.Context, s *scenario.Ship) error {
 		return err
 	}
 	unlockKey := func() error { return sleepUntil(ctx, c.asked.Add(c.o.starting)) }
-	_, err = c.Start(ctx, draft, planning.StartOptions{NoPacks: true, Confirm: unlockKey})
+	started, err := c.Start(ctx, draft, planning.StartOptions{NoPacks: true, Confirm: unlockKey})
+	if err == nil {
+		c.awaitRollout(started.ID)
+	}
 	return err
 }
 

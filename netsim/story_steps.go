@@ -124,7 +124,13 @@ func (c *command) intervene(ctx context.Context, s *scenario.Step) error {
 	if s.Rollback.To != "" {
 		q.Component, q.Version = s.Rollback.To.Split()
 	}
-	return c.once(ctx, nil, func() error { return errorOf(c.Rollback(ctx, q)) })
+	return c.once(ctx, nil, func() error {
+		back, err := c.Rollback(ctx, q)
+		if err == nil {
+			c.awaitRollback(back)
+		}
+		return err
+	})
 }
 
 // freeze freezes or unfreezes updates.
@@ -169,7 +175,7 @@ func (c *command) skip(ctx context.Context, set member.Set) error {
 				return nil
 			}
 			a.undoSkip = c.o.w.checks.OnSkip(r, set)
-			return c.Submit(ctx, rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: &set, Reason: "in repair"})
+			return c.Skip(ctx, r.ID, set, "in repair")
 		})
 		if isRefusal(err) {
 			a.undoSkip()

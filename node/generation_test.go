@@ -133,7 +133,7 @@ func TestKeyRotationKeepsAnUnrecordedRollback(t *testing.T) {
 	good := s.carriedState().Components[0].Previous
 	s.kill(voter)
 	w := &rollout.Withdrawal{Format: rollout.WithdrawalFormat, Swarm: s.op.View().Swarm, Component: "app", Releases: []manifest.Ref{bad}, To: good, Rollouts: 1}
-	require.NoError(t, s.op.cluster.Keeper.OfferWithdrawal(s.ctx, w.Seal().Sign(s.operator).Encode()))
+	require.NoError(t, s.op.cluster.Keeper.OfferRollback(s.ctx, w.Seal().Sign(s.operator).Encode()))
 
 	s.rotateStolen()
 	require.Equal(t, good, s.op.View().Order.Component("app").Active)

@@ -94,7 +94,7 @@ func (w *wiring) members() {
 	n.syncer = metadata.NewSyncer(metadata.Config{Cluster: c, RPC: n.rpc, Discovery: n.discovery, Documents: n.documents, Log: log})
 	n.freezes = &metadata.Freezes{Cluster: c, RPC: n.rpc, Syncer: n.syncer, Log: log}
 	n.branches = &metadata.Branches{Syncer: n.syncer, History: n.history}
-	n.rollbacks = &metadata.Withdrawals{Cluster: c, RPC: n.rpc, History: n.history, Log: log}
+	n.rollbacks = &metadata.SignedRollbacks{Cluster: c, RPC: n.rpc, History: n.history, Log: log}
 }
 
 // programsAndImages creates the services that run programs, and that store and transfer their images.
@@ -184,7 +184,7 @@ func (w *wiring) updates() {
 		}),
 		Permits: &targets.Permits{
 			Cluster: c, RPC: n.rpc, Syncer: n.syncer, Freezes: n.freezes, Plans: w.plans, Programs: n.programs, Reports: n.reports,
-			Withdrawals: n.rollbacks, Log: log,
+			SignedRollbacks: n.rollbacks, Log: log,
 		},
 	}
 	n.retrier = &targets.Retrier{Host: n.host, RPC: n.rpc}

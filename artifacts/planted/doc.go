@@ -61,5 +61,6 @@ func Bugs() []Bug {
 		{"settings-ignore-lock", "new settings restart a program whose update lock is held", "lock-respected"},
 		{"release-alone", "a robot switches a release and its settings one after the other", "rolled-out-pairs"},
 		{"explain-ignores-pins", "the explanation of a pinned robot claims that it is updating", "explain-is-true"},
+		{"rollback-ignores-pending", "the rollback command succeeds although robots are pending", "exit-code-is-true"},
 	}
 }

@@ -56,8 +56,8 @@ const (
 	StoredSelections = 7
 	// CarriedSettings lets a program's rollout carry settings (Plan.Settings).
 	CarriedSettings = 7
-	// Withdrawals lets the voters record a rollback that was signed without a quorum.
-	Withdrawals = 7
+	// SignedRollbacks lets the voters record a rollback that was signed without a quorum.
+	SignedRollbacks = 7
 	// CarriedState lets a new generation continue from a copy of the replicated state.
 	CarriedState = 7
 	// LongVoterChain allows many more voter changes in one generation, and stores them in pages.

@@ -67,8 +67,8 @@ func (s *State) Apply(index uint64, d *Decision) error {
 	if d.Kind == KindCarry && s.Level < feature.CarriedState { // likewise
 		return fmt.Errorf("%w: a carried state requires feature level %d, but the swarm is at level %d", ErrDecision, feature.CarriedState, s.Level)
 	}
-	if d.Kind == KindWithdraw && s.Level < feature.Withdrawals { // likewise
-		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, feature.Withdrawals, s.Level)
+	if d.Kind == KindWithdraw && s.Level < feature.SignedRollbacks { // likewise
+		return fmt.Errorf("%w: a rollback without a quorum is recorded from feature level %d on, but the swarm is at level %d", ErrDecision, feature.SignedRollbacks, s.Level)
 	}
 	if len(d.Offline)+len(d.Witnesses) > 0 && (s.Level < feature.BypassOffline || d.Kind != KindAdvance || !isNormalized(d.Offline) || len(d.Witnesses) > order.MaxVoters) { // older builds cannot decode it
 		return fmt.Errorf("%w: only an advance at feature level %d or higher can list offline robots", ErrDecision, feature.BypassOffline)

@@ -113,6 +113,7 @@ func Invariants() []Invariant {
 		{"revocation-lasts", "a revoked member stays revoked, and all connected members learn of it", true},
 		{"healthy-can-update", "a swarm that the status calls healthy can be updated", true},
 		{"explain-is-true", "a robot keeps its release or updates, as its explanation predicts", true},
+		{"exit-code-is-true", "ship and rollback succeed only if all robots have switched", true},
 	}
 }
 

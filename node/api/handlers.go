@@ -331,7 +331,7 @@ func (s *Server) postProgram(r *http.Request, q node.ProgramRequest) (any, error
 	return s.n.SetProgram(r.Context(), q)
 }
 
-func (s *Server) postWithdrawal(r *http.Request, data []byte) (any, error) {
+func (s *Server) postSignedRollback(r *http.Request, data []byte) (any, error) {
 	return s.n.Withdraw(r.Context(), data)
 }
 

@@ -213,7 +213,7 @@ func (s *Server) routes() {
 	post("/v1/rollback", withJSON(s.postRollback))
 	post("/v1/program", withJSON(s.postProgram))
 	post("/v1/halt", withBytes(int64(envelope.MaxBytes(envelope.Halt)), s.postHalt))
-	post("/v1/withdrawals", withBytes(int64(envelope.MaxBytes(envelope.Withdrawal)), s.postWithdrawal))
+	post("/v1/withdrawals", withBytes(int64(envelope.MaxBytes(envelope.Withdrawal)), s.postSignedRollback))
 	post("/v1/publish", withBytes(node.MaxPublicationBytes, s.postPublish))
 	post("/v1/succession", withBytes(node.MaxPublicationBytes, s.postSuccession))
 	post("/v1/operator-key", withBytes(ed25519.PrivateKeySize, s.postOperatorKey))

@@ -24,12 +24,12 @@ const rollbackProposalTimeout = 10 * time.Second
 
 // supportsDirectRollback reports whether the local node's build supports rollbacks without a quorum.
 func (s Swarm) supportsDirectRollback() bool {
-	return s.Status.Order != nil && s.Status.Order.BuildLevel >= feature.Withdrawals
+	return s.Status.Order != nil && s.Status.Order.BuildLevel >= feature.SignedRollbacks
 }
 
 // recordsDirectRollback reports whether the voters accept a rollback by name, which is a rollout.Withdrawal.
 func (s Swarm) recordsDirectRollback() bool {
-	return s.supportsDirectRollback() && s.Status.Order.Level >= feature.Withdrawals
+	return s.supportsDirectRollback() && s.Status.Order.Level >= feature.SignedRollbacks
 }
 
 // blockNewer blocks the releases in b.newer by name, because their rollouts may belong to a history
@@ -217,7 +217,7 @@ func (v *Operator) sendToMembers(ctx context.Context, d *rollout.Withdrawal) (*n
 // hasUnrecordedRollback reports whether the voters have not recorded a rollback although they have a
 // quorum. Below rollout.IntermittentLevel, that happens if its intent has become stale.
 func (s Swarm) hasUnrecordedRollback() bool {
-	return len(s.Status.PendingRollbacks) > 0 && s.Status.Quorum.OK && s.Status.Order.Level < feature.Withdrawals
+	return len(s.Status.PendingRollbacks) > 0 && s.Status.Quorum.OK && s.Status.Order.Level < feature.SignedRollbacks
 }
 
 // recordPending proposes the unrecorded rollback p again.

@@ -18,7 +18,7 @@ const StepInterval = time.Second
 // A Checker checks the invariants of one run. One goroutine calls Step, OnVerified, OnEvent,
 // OnRollout and Core. The other methods are safe for concurrent use.
 type Checker struct {
-	withdrawals withdrawals // guarded by mu
+	rollbacks   rollbacks   // guarded by mu
 	revocations revocations // guarded by mu
 
 	cfg  Config

@@ -104,8 +104,8 @@ func (c *Checker) wrongClaim(now time.Duration, m *Machine, v *node.View, said *
 	plan := c.planOf(r)
 	claim, within := claimOf(said), limitsOf(c.cfg.Profile, len(c.live.core)).order+completionReportDelay
 	for _, who := range v.Roster.Robots() {
-		robot := c.machine(string(who.ID))
-		if robot == nil || rel.For(who.Labels) == nil || who.Labels[member.PinLabel(r.Component)] != "" || c.wasAdversary(robot.Name) || plan != nil && !plan.includes(who.Index) {
+		robot := c.honestRobot(who)
+		if robot == nil || !plan.expects(who, rel) {
 			continue
 		}
 		runs, ran := c.hasCommitted(robot, r.Component, r.Release)

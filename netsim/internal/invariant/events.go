@@ -277,10 +277,10 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if text := s.downgrade(); text != "" {
 		list = append(list, newFinding("never-backwards", "%s: %s", p.Robot.Name, text))
 	}
-	if text := c.withdrawals.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history); text != "" {
+	if text := c.rollbacks.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history); text != "" {
 		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
 	}
-	if text := c.orders.notInBatch(s); text != "" && !c.withdrawals.isTarget(to) {
+	if text := c.orders.notInBatch(s); text != "" && !c.rollbacks.isTarget(to) {
 		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
 	}
 	if o := v.Order; o != nil && o.Rollout != nil && o.Rollout.Release == to {
@@ -370,7 +370,7 @@ func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []fi
 			}
 		}
 	}
-	if s.order != nil && s.order.Electorate.Has(s.me) && !(s.leavesBlocked() && c.withdrawals.lackedQuorum(c.now())) {
+	if s.order != nil && s.order.Electorate.Has(s.me) && !(s.leavesBlocked() && c.rollbacks.lackedQuorum(c.now())) {
 		c.reachIf(!s.from.IsZero() && len(s.order.Electorate.Voters) > 1, "quorum-kept")
 		if text := quorumAtRisk(&s.order.Electorate, all); text != "" {
 			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))

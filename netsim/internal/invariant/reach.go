@@ -48,7 +48,7 @@ func (c *Checker) noteReachable(now time.Duration) {
 			continue
 		}
 		if v.Votes() && c.connectedSeats(r, v) < quorumOf(len(v.Electorate.Voters)) {
-			c.withdrawals.noQuorumAt = now
+			c.rollbacks.noQuorumAt = now
 		}
 		c.noteReachableFrom(r, now)
 	}

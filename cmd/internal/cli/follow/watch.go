@@ -24,27 +24,10 @@ import (
 	"github.com/starling-swarm/starling/node/operator"
 )
 
-// CodeOf returns the result code for a command that has waited for a rollout, given the rollout's
-// status at the end of the wait.
-func CodeOf(status string) api.Code {
-	switch status {
-	case order.Finished.String():
-		return api.Done
-	case order.Held.String():
-		return api.Waiting
-	case order.Running.String(), order.RollingOff.String():
-		return api.TimedOut
-	}
-	return api.Halted
-}
-
 // OutcomeOf returns nil if a rollout has completed on all robots. Otherwise it returns a
 // problem.Outcome, which sets the command's exit code.
 func OutcomeOf(r *node.RolloutView) error {
-	if r.StatusValue() == order.Finished && len(r.Missing) > 0 {
-		return problem.Outcome{Code: api.Missing}
-	}
-	if code := CodeOf(r.Status); code != api.Done {
+	if code := operator.Outcome(r); code != api.Done {
 		return problem.Outcome{Code: code}
 	}
 	return nil

@@ -40,7 +40,7 @@ func TestExitCodeOfEachStatus(t *testing.T) {
 	for status, want := range map[string]int{
 		"done": 0, "reverted": 3, "aborted": 3, "expired": 3, "superseded": 3, "held": 4, "running": 5, "reverting": 5,
 	} {
-		require.Equal(t, want, CodeOf(status).Info().Exit, status)
+		require.Equal(t, want, operator.Outcome(&node.RolloutView{Status: status}).Info().Exit, status)
 		require.Contains(t, RolloutStates, status)
 	}
 }

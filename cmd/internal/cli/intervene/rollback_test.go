@@ -53,7 +53,7 @@ func TestARollbackBesideAnotherRolloutWaitsForRobots(t *testing.T) {
 	c := &cli.Env{Out: &out, Err: &errOut}
 	r, err := (&operator.Operator{Client: cl, Status: &shown}).AwaitIntent(t.Context(), rollout.Intent{Verb: rollout.VerbRollback, Rollout: 12})
 	require.NoError(t, err)
-	require.NoError(t, watchRollback(t.Context(), c, cl, r))
+	require.NoError(t, awaitRollback(t.Context(), c, cl, &operator.RollbackResult{Rollout: r}))
 	require.Equal(t, "Rollback completed: no robot runs 1.1 any more\n", errOut.String())
 	require.Greater(t, looks, 3)
 }
@@ -80,11 +80,11 @@ func TestRollbackReportsTheResultOfTheTrial(t *testing.T) {
 		c := func() *cli.Env { return &cli.Env{Out: io.Discard, Err: io.Discard, JSON: true} }
 		t.Run("rollout/"+name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tt.want, watchRollback(t.Context(), c(), agentWithReports(t, r, tt.reports), &r))
+			require.Equal(t, tt.want, awaitRollback(t.Context(), c(), agentWithReports(t, r, tt.reports), &operator.RollbackResult{Rollout: &r}))
 		})
 		t.Run("version/"+name, func(t *testing.T) {
 			t.Parallel()
-			require.Equal(t, tt.want, awaitRolledBack(t.Context(), c(), agentWithReports(t, r, tt.reports), "app", bad.Ref()))
+			require.Equal(t, tt.want, awaitRollback(t.Context(), c(), agentWithReports(t, r, tt.reports), &operator.RollbackResult{Component: "app", From: bad.Ref()}))
 		})
 	}
 }

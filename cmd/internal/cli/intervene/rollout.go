@@ -1,24 +1,16 @@
 package intervene
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
-	"time"
 
-	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -61,39 +53,6 @@ func printState(c *cli.Env, r *node.RolloutView) error {
 	})
 }
 
-const (
-	// offlineNoticeTimeout is how long Skip waits for the voters to notice that a robot is offline.
-	offlineNoticeTimeout = time.Minute
-	skipRetryInterval    = 2 * time.Second
-)
-
-// Skip excludes robots from an open rollout. The voters refuse that for a robot in the middle of its update
-// until they have noticed that it is offline, so Skip retries if this node has noticed it first.
-func Skip(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView, set member.Set, reason string) error {
-	if level := v.Status.Order.Level; level < feature.SkipRobots {
-		return problem.New(api.Refused, fmt.Sprintf("run starling rollout resume %d to continue without the robots that missed their deadline, or %s", r.ID, operator.UpgradeHint),
-			"skipping robots requires feature level %d, but the swarm is at level %d", feature.SkipRobots, level)
-	}
-	in := rollout.Intent{Format: rollout.SkipIntentFormat, Verb: rollout.VerbSkip, Rollout: r.ID, Robots: new(set.Trim()), Reason: reason}
-	for began := time.Now(); ; {
-		err := v.Submit(ctx, in)
-		if cause.Of(err).Code != cause.RobotUpdating || v.Status.Order.Level < feature.SkipOfflineUpdate || time.Since(began) >= offlineNoticeTimeout {
-			return err
-		}
-		all, nodesErr := v.Client.Nodes(ctx)
-		if nodesErr != nil || !slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-			return set.Has(int(n.Index)) && (n.Revoked || n.StateValue() != gossip.Alive)
-		}) {
-			return cmp.Or(nodesErr, err)
-		}
-		select {
-		case <-time.After(skipRetryInterval):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
 // RevokedRobot returns the last revoked robot with a name, or an empty set if there is none or a member
 // has the name.
 func RevokedRobot(roster *member.Roster, id member.ID) member.Set {
@@ -118,7 +77,7 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 		return
 	}
 	for _, r := range v.Status.Open() {
-		if err := Skip(ctx, c, v, r, set, "revoked"); err != nil {
+		if err := v.Skip(ctx, r.ID, set, "revoked"); err != nil {
 			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
 			c.Hint("to try again, run: starling rollout skip %s --id %d", id, r.ID)
 		}
@@ -154,17 +113,14 @@ func Rollback(ctx context.Context, c *cli.Env, q operator.RollbackRequest, detac
 // returns nil only if the reports show that the robots have rolled back or, with detach, if a robot has
 // received the rollback.
 func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back *operator.RollbackResult, detach bool) error {
-	component := back.Component
-	if back.Rollout != nil {
-		component = back.Rollout.Component
-	}
+	component, _ := back.Releases()
 	if component == fleetconfig.Component {
 		c.Note("hint: a rollback does not change the source file; to see the values that the next version would restore, run: starling config diff")
 	}
 	if back.Delivery != nil {
 		noteDelivery(c, back.Delivery)
 	}
-	reached, err := reachesRobot(ctx, v.Client, back.Delivery)
+	reached, err := back.ReachesRobot(ctx, v.Client)
 	if err != nil {
 		return err
 	}
@@ -172,9 +128,7 @@ func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back 
 	switch {
 	case back.Rollout != nil && (detach || stranded):
 		err = printState(c, back.Rollout)
-	case back.Rollout != nil:
-		err = watchRollback(ctx, c, v.Client, back.Rollout)
-	default:
+	case back.Rollout == nil:
 		err = c.Result(v.Status, func() {
 			if back.To != v.Swarm().Active(component) {
 				c.Print("The robots that are selected for %s %s are rolling back to it.", component, back.To.Version)
@@ -187,21 +141,10 @@ func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back 
 		c.Note("No robot has received the rollback yet. Robots roll back when they reach a member that has it.")
 		return problem.Outcome{Code: api.Missing}
 	}
-	for _, release := range append([]manifest.Ref{back.From}, back.Others()...) {
-		if err == nil && !detach && !release.IsZero() {
-			err = awaitRolledBack(ctx, c, v.Client, component, release)
-		}
+	if err != nil || detach {
+		return err
 	}
-	return err
-}
-
-// reachesRobot reports whether a robot has received the delivery d. Without one, the voters have recorded
-// the rollback, so that it reaches every online robot.
-func reachesRobot(ctx context.Context, cl *api.Client, d *node.RollbackDelivery) (bool, error) {
-	all, err := cl.Nodes(ctx)
-	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
-		return n.RoleValue() == member.Robot && !n.Revoked && (d == nil && n.Online() || d != nil && (n.Self || slices.Contains(d.Received, string(n.ID))))
-	}), err
+	return awaitRollback(ctx, c, v.Client, back)
 }
 
 // noteDelivery states which members have received a rollback without a quorum.
@@ -220,54 +163,41 @@ func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
 	}
 }
 
-// watchRollback shows the progress of a rollback until all robots that can roll back automatically
-// have done so.
-func watchRollback(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) (err error) {
-	if c.JSON {
-		r, err = operator.Watch(ctx, cl, r.ID, nil, nil)
-	} else {
-		r, err = follow.Rollout(ctx, c, cl, r.ID, nil)
+// awaitRollback shows the progress of a rollback until all robots that can roll back automatically
+// have done so. It lists the robots that may still run a release that is rolled back.
+func awaitRollback(ctx context.Context, c *cli.Env, cl *api.Client, back *operator.RollbackResult) error {
+	component, releases := back.Releases()
+	stop, listed := func() {}, 0
+	if back.Rollout == nil {
+		stop = follow.NoteWaits(ctx, c, cl, component)
 	}
-	if err != nil {
+	pending, err := back.Await(ctx, cl, func(id uint64) (r *node.RolloutView, err error) {
+		if c.JSON {
+			r, err = operator.Watch(ctx, cl, id, nil, nil)
+		} else {
+			r, err = follow.Rollout(ctx, c, cl, id, nil)
+		}
+		if err != nil {
+			return nil, err
+		}
+		err = c.Result(follow.NewRolloutResult(r), func() { follow.HintMissing(c, r) })
+		stop, listed = follow.NoteWaits(ctx, c, cl, component), len(r.Missing)
+		return r, err
+	})
+	if stop(); err != nil || len(releases) == 0 {
 		return err
 	}
-	if err := c.Result(follow.NewRolloutResult(r), func() { follow.HintMissing(c, r) }); err != nil {
-		return err
+	var versions []string
+	for _, r := range releases {
+		versions = append(versions, new(node.ReleaseName{Version: r.Version, Digest: r.Digest}).Describe(component))
 	}
-	if len(r.Missing) > 0 {
-		return problem.Outcome{Code: api.Missing}
-	}
-	if r.Counts == nil || r.Missing == nil { // the status does not list the pending robots, so check their own reports
-		return awaitRolledBack(ctx, c, cl, r.Component, r.Release.Ref())
-	}
-	if r.StatusValue() == order.Reverted {
-		noteRolledBack(c, r.Release.Describe(r.Component))
-	}
-	return nil
-}
-
-func noteRolledBack(c *cli.Env, version string) {
-	c.Note("Rollback completed: no robot runs %s any more", version)
-}
-
-// awaitRolledBack waits until all robots that can roll back automatically have stopped running a
-// release. It lists the robots that may still run it.
-func awaitRolledBack(ctx context.Context, c *cli.Env, cl *api.Client, component string, was manifest.Ref) error {
-	stop := follow.NoteWaits(ctx, c, cl, component)
-	left, err := operator.AwaitRollback(ctx, cl, component, was)
-	stop()
-	if err != nil {
-		return err
-	}
-	version := was.Version
-	if component == fleetconfig.Component {
-		version = fleetconfig.DescribeVersion(version)
-	}
-	if len(left) == 0 {
-		noteRolledBack(c, version)
+	if len(pending) == 0 {
+		c.Note("Rollback completed: no robot runs %s any more", strings.Join(versions, " or "))
 		return nil
 	}
-	c.Note("The rollback of %s is pending on %s: %s", version, human.Count(len(left), "robot"), strings.Join(left, ", "))
-	c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", left[0])
+	if len(pending) > listed {
+		c.Note("The rollback of %s is pending on %s: %s", strings.Join(versions, " and "), human.Count(len(pending), "robot"), strings.Join(pending, ", "))
+		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", pending[0])
+	}
 	return problem.Outcome{Code: api.Missing}
 }

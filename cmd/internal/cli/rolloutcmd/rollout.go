@@ -250,7 +250,7 @@ If a canary is skipped, another robot becomes a canary.`,
 			if err := v.AwaitQuorum(ctx); err != nil {
 				return err
 			}
-			if err := intervene.Skip(ctx, c, v, r, set, reason); err != nil {
+			if err := v.Skip(ctx, r.ID, set, reason); err != nil {
 				return err
 			}
 			return c.Result(follow.NewRolloutResult(r), func() {

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // NewWatch returns "starling watch". The function act performs the actions that the user requests
@@ -118,7 +119,7 @@ func wait(ctx context.Context, c *cli.Env, id uint64, states []string) error {
 	if err := c.Result(follow.NewRolloutResult(r), func() { c.Print("%s", r.Text) }); err != nil {
 		return err
 	}
-	if follow.CodeOf(r.Status) == api.TimedOut && slices.Contains(states, r.Status) {
+	if operator.Outcome(r) == api.TimedOut && slices.Contains(states, r.Status) {
 		return nil // the rollout goes on, and has the requested status
 	}
 	return follow.OutcomeOf(r)

@@ -51,7 +51,7 @@ func (sn *Snapshot) signing(v *verified.View) *model.SigningView {
 	if o == nil {
 		return out
 	}
-	out.Level, out.Complete = o.Level, out.Complete && o.Trust == v.Trust.Ref() && len(v.Withdrawals.Pending) == 0 && sn.Quorum().OK
+	out.Level, out.Complete = o.Level, out.Complete && o.Trust == v.Trust.Ref() && len(v.SignedRollbacks.Pending) == 0 && sn.Quorum().OK
 	s := sn.StateCopy
 	out.SelectionsKnown = o.Level < feature.StoredSelections || o.Rollouts == 0 || s != nil && s.Generation == o.Generation && s.OrderIndex == o.Index
 	if s != nil {

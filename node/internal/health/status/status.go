@@ -61,7 +61,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 			}
 			s.Quarantine = append(s.Quarantine, *model.ReleaseByDigest(v, d))
 		}
-		for _, w := range v.Withdrawals.Pending {
+		for _, w := range v.SignedRollbacks.Pending {
 			s.PendingRollbacks = append(s.PendingRollbacks, model.PendingRollback{Release: *model.ReleaseByRef(w.Component, w.Releases[0]), To: model.ReleaseByRef(w.Component, w.To), Reason: w.Reason})
 		}
 		s.Discarded, s.OutdatedSince = sn.discarded(v), m.OutdatedSince

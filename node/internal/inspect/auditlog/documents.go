@@ -49,8 +49,8 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 	r.documentsChecked = false
 	r.recordIfChanged(audit.Genesis, at, "", v.SealedGenesis)
 	r.recordIfChanged(audit.Halt, at, "", v.SealedHalt)
-	for _, w := range v.Withdrawals.Pending {
-		if was == nil || was.Withdrawals.Of(w.Releases[0].Digest) == nil {
+	for _, w := range v.SignedRollbacks.Pending {
+		if was == nil || was.SignedRollbacks.Of(w.Releases[0].Digest) == nil {
 			r.record(audit.Withdrawal, at, "", w.Sealed)
 		}
 	}

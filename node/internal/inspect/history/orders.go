@@ -79,8 +79,8 @@ func Changes(was, v *verified.View) []model.Event {
 			say("alarm", "the alarm about conflicting swarm states is resolved")
 		}
 	}
-	for _, w := range v.Withdrawals.Pending {
-		if r := w.Releases[0]; was.Withdrawals.Of(r.Digest) == nil {
+	for _, w := range v.SignedRollbacks.Pending {
+		if r := w.Releases[0]; was.SignedRollbacks.Of(r.Digest) == nil {
 			say(model.OrderEvent, "%s %s is rolled back without a quorum", w.Component, r.Version)
 		}
 	}

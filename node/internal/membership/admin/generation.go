@@ -31,7 +31,7 @@ type transition struct {
 
 // An unrecorded is a rollback that the voters have not recorded.
 type unrecorded struct {
-	verified.Withdrawal
+	verified.SignedRollback
 	active []byte // see rollout.Withdrawal.Amend
 }
 
@@ -76,7 +76,7 @@ func (t transition) nextState(g *order.Genesis) *rollout.State {
 		return nil
 	}
 	for _, w := range t.rollbacks {
-		s = s.WithWithdrawal(w.Withdrawal.Withdrawal, w.active)
+		s = s.WithWithdrawal(w.SignedRollback.Withdrawal, w.active)
 	}
 	if t.endRollouts {
 		s = s.WithoutOpenRollouts()
@@ -102,7 +102,7 @@ func droppedSelections(v *verified.View, before, after *rollout.State) (out []st
 // transition returns the transition from v that continues the open rollouts of s.
 func (ad *Service) transition(v *verified.View, s *rollout.State) transition {
 	t, o := transition{from: v, state: s}, v.Certified()
-	for _, w := range v.Withdrawals.Pending {
+	for _, w := range v.SignedRollbacks.Pending {
 		var active []byte
 		if c := o.Component(w.Component); c != nil {
 			active, _ = ad.Cluster.Docs.Get(join.ReleaseDocument, c.Active.Digest) // only needed for a fallback release

@@ -67,7 +67,7 @@ func (h *Handover) transition(v *verified.View) transition {
 	certified := v.Order
 	for _, r := range in.Rollbacks {
 		if w, err := rollout.OpenWithdrawal(r[0], v.Swarm, v.Roles().Plan); err == nil && !w.Reinstate && !w.Settled(certified) {
-			t.rollbacks, v.Order = append(t.rollbacks, unrecorded{verified.Withdrawal{Withdrawal: w}, r[1]}), w.Amend(v.Order, r[1])
+			t.rollbacks, v.Order = append(t.rollbacks, unrecorded{verified.SignedRollback{Withdrawal: w}, r[1]}), w.Amend(v.Order, r[1])
 		}
 	}
 	return t

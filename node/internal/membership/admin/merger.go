@@ -111,7 +111,7 @@ func mergeEvent(r *rostermerge.Result) model.Event {
 // another history.
 func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
 	o := v.Order
-	if o == nil || o.Level < feature.Withdrawals {
+	if o == nil || o.Level < feature.SignedRollbacks {
 		return nil
 	}
 	for _, c := range o.Components {
@@ -126,7 +126,7 @@ func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
 				Format: rollout.WithdrawalFormat, Swarm: v.Swarm, Component: c.Name, Releases: []manifest.Ref{from}, To: to, Rollouts: o.Rollouts,
 				Reason: "the owners have withdrawn the release",
 			}
-			return mg.ad.Cluster.Keeper.OfferWithdrawal(ctx, w.Seal().Sign(mg.ad.Signer()).Encode())
+			return mg.ad.Cluster.Keeper.OfferRollback(ctx, w.Seal().Sign(mg.ad.Signer()).Encode())
 		}
 	}
 	return nil

@@ -51,9 +51,9 @@ type Permits struct {
 	Plans    *plans.Tracker
 	Programs *programs.Set
 	Reports  *reports.Service
-	// Withdrawals passes rollbacks that are not recorded yet to voters.
-	Withdrawals *metadata.Withdrawals
-	Log         *slog.Logger
+	// SignedRollbacks passes rollbacks that are not recorded yet to voters.
+	SignedRollbacks *metadata.SignedRollbacks
+	Log             *slog.Logger
 
 	catchUp catchUpState
 	// lockMisses counts the consecutive attempts at a rollback in which no quorum could decide.
@@ -113,8 +113,8 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	catchUp := !empty && !plans.InOpenBatch(v, release)
 	rollback, needsLock := catchUp && pm.Programs.MustRollBack(v, component), voter.NeedsLock(v, v.Self, empty)
 	request := func(to order.Voter) error {
-		if rollback && len(v.Withdrawals.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
-			if err := pm.Withdrawals.Exchange(ctx, to.Key); err != nil {
+		if rollback && len(v.SignedRollbacks.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
+			if err := pm.SignedRollbacks.Exchange(ctx, to.Key); err != nil {
 				return err
 			}
 		}

@@ -128,7 +128,7 @@ func (pt *Tracker) ConcurrentViews(v *verified.View) []*verified.View {
 	slices.SortStableFunc(open, func(a, b *order.Rollout) int { return cmp.Compare(a.ID, b.ID) })
 	var out []*verified.View
 	for _, r := range open {
-		if v.Withdrawals.Of(r.Release.Digest) != nil {
+		if v.SignedRollbacks.Of(r.Release.Digest) != nil {
 			continue
 		}
 		was, o, w := *r, *v.Order, *v

@@ -293,7 +293,7 @@ func (k *Keeper) settleSplit() error {
 	v.undecided = k.undecided
 	k.split.prune(&v, k.newestOrder(), k.docs)
 	if k.ledger != nil && len(k.split.Discarded) > 0 {
-		v.Withdrawals, v.Order = k.withdrawals.amend(k.newestOrder(), k.docs)
+		v.SignedRollbacks, v.Order = k.rollbacks.amend(k.newestOrder(), k.docs)
 		for _, d := range k.split.reviewDiscarded(&v) {
 			k.log.Warn("a decision was discarded, because the swarm follows another history", "kind", d.Kind, "release", d.Release.Version)
 			if k.OnDiscarded != nil {

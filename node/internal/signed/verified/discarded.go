@@ -199,7 +199,7 @@ func (d Discarded) isRepeated(v *View) bool {
 	case RolloutDecision:
 		return blocked || shown || c.Active == d.Release || v.Trust.Withdrawn(d.Release.Digest)
 	case RollbackDecision:
-		return blocked || shown && r.ID > d.Rollouts || slices.ContainsFunc(v.Withdrawals.all, func(w Withdrawal) bool {
+		return blocked || shown && r.ID > d.Rollouts || slices.ContainsFunc(v.SignedRollbacks.all, func(w SignedRollback) bool {
 			return w.Reinstate && w.Lists(d.Release.Digest) && w.Rollouts > d.Rollouts
 		})
 	case RosterDecision:
@@ -235,6 +235,6 @@ func (d Discarded) IsRecent(now time.Time) bool {
 	return now.Sub(time.Unix(d.Noticed, 0)) < DiscardedShownFor
 }
 
-func (w Withdrawal) discarded(kind DecisionKind, v *View) Discarded {
+func (w SignedRollback) discarded(kind DecisionKind, v *View) Discarded {
 	return Discarded{Kind: kind, Component: w.Component, Release: w.Releases[0], Members: []member.ID{v.name()}, Rollouts: w.Rollouts}
 }

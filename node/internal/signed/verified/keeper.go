@@ -45,7 +45,7 @@ type Keeper struct {
 	bundle        *trust.Bundle
 	ledger        *order.Ledger
 	halt          *halt.File
-	withdrawals   withdrawalTable
+	rollbacks     rollbackTable
 	split         splitTable
 	checkedRoster order.RosterRef // the last roster of an order that was compared with the current roster
 	decided       bool            // the offer being processed came through OfferDecided
@@ -65,10 +65,10 @@ type offer struct {
 	reply *join.MetaReply
 	own   bool       // created or imported locally, not received from a peer
 	done  chan error // capacity 1
-	// withdrawals are signed documents, which a MetaReply cannot carry.
-	withdrawals [][]byte
-	decided     bool // see OfferDecided
-	discarded   []Discarded
+	// rollbacks are signed documents, which a MetaReply cannot carry.
+	rollbacks [][]byte
+	decided   bool // see OfferDecided
+	discarded []Discarded
 }
 
 // alarm is the content of the file "alarm": why this robot has suspended updates, and in which
@@ -136,7 +136,7 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 			log.Warn("cannot remove a resolved alarm from the disk", "err", err)
 		}
 	}
-	if err := k.loadWithdrawals(); err != nil {
+	if err := k.loadRollbacks(); err != nil {
 		log.Error("the stored rollbacks are invalid; waiting for other members to send them", "err", err)
 	}
 	if err := errors.Join(k.recoverBranches(), k.settleSplit()); err != nil {
@@ -170,7 +170,7 @@ func (k *Keeper) process(o offer) error {
 	defer k.publish()
 	k.own, k.decided = o.own, o.decided
 	k.split.discard(&k.state, o.discarded...)
-	err := errors.Join(k.Apply(o.reply, true), k.acceptWithdrawals(o.withdrawals))
+	err := errors.Join(k.Apply(o.reply, true), k.acceptRollbacks(o.rollbacks))
 	k.own = false
 	return errors.Join(err, k.settleSplit())
 }
@@ -221,7 +221,7 @@ func (k *Keeper) publish() {
 		v.Proven, v.Chain = k.ledger.Newest(), k.ledger.Chain()
 		v.Order, v.Electorate = v.Proven.Order, k.ledger.Electorate()
 		v.Genesis, v.GenesisRef = k.ledger.Genesis(), k.ledger.GenesisDigest()
-		v.Withdrawals, v.Order = k.withdrawals.amend(v.Order, k.docs)
+		v.SignedRollbacks, v.Order = k.rollbacks.amend(v.Order, k.docs)
 	}
 	k.split.enforce(&v)
 	v.KeysInUse = k.rotation.ring(v.GossipKeys)
@@ -253,7 +253,7 @@ func (v *View) same(w *View) bool {
 	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
 		v.Split.Digest == w.Split.Digest && v.Split.Ordered == w.Split.Ordered && v.Split.RivalVersion == w.Split.RivalVersion &&
 		v.Split.RosterUnchecked == w.Split.RosterUnchecked && v.Split.Tied == w.Split.Tied &&
-		v.Withdrawals.Digest == w.Withdrawals.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
+		v.SignedRollbacks.Digest == w.SignedRollbacks.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 
 // Apply verifies and applies the documents in r, each after the documents that authenticate it. It

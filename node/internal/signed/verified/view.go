@@ -37,9 +37,9 @@ type View struct {
 	Halted     bool
 	HaltReason string
 	Alarm      string
-	// Withdrawals holds the rollbacks that were signed without a quorum.
-	Withdrawals Withdrawals
-	Split       Split
+	// SignedRollbacks holds the rollbacks that were signed without a quorum.
+	SignedRollbacks SignedRollbacks
+	Split           Split
 
 	Key           envelope.Key // this node's public key
 	Proven        order.Proven
@@ -72,7 +72,7 @@ func (v *View) Pointer() order.Pointer {
 
 // Certified returns the newest order as the voters have signed it, or nil.
 func (v *View) Certified() *order.Order {
-	if len(v.Withdrawals.Pending) > 0 {
+	if len(v.SignedRollbacks.Pending) > 0 {
 		return v.Proven.Order
 	}
 	return v.Order

@@ -14,14 +14,14 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// RecordWithdrawals proposes the rollbacks that were signed without a quorum, until ctx ends.
-func (vt *Voter) RecordWithdrawals(ctx context.Context) error {
+// RecordSignedRollbacks proposes the rollbacks that were signed without a quorum, until ctx ends.
+func (vt *Voter) RecordSignedRollbacks(ctx context.Context) error {
 	proposer := &Proposer{Cluster: vt.Cluster, RPC: vt.RPC, Voter: vt}
 	var at order.Pointer
 	decided := map[manifest.Digest]bool{} // the documents that were applied or refused since the order at
 	for ctx.Err() == nil {
 		v := vt.Cluster.View()
-		if v.Order == nil || len(v.Withdrawals.Pending) == 0 {
+		if v.Order == nil || len(v.SignedRollbacks.Pending) == 0 {
 			select {
 			case <-ctx.Done():
 			case <-v.Superseded:
@@ -32,7 +32,7 @@ func (vt *Voter) RecordWithdrawals(ctx context.Context) error {
 			at = v.Pointer()
 			clear(decided)
 		}
-		for _, w := range v.Withdrawals.Pending {
+		for _, w := range v.SignedRollbacks.Pending {
 			id := manifest.Sum(w.Sealed)
 			if decided[id] || !vt.shouldRecord(v) {
 				continue
@@ -51,7 +51,7 @@ func (vt *Voter) RecordWithdrawals(ctx context.Context) error {
 	return nil
 }
 
-// shouldRecord reports whether this node proposes the pending withdrawals. That is the leader's task.
+// shouldRecord reports whether this node proposes the pending rollbacks. That is the leader's task.
 // A leader of an older build does not receive them, so every holder then proposes them.
 func (vt *Voter) shouldRecord(v *verified.View) bool {
 	if vt.IsLeader() {
@@ -59,18 +59,18 @@ func (vt *Voter) shouldRecord(v *verified.View) bool {
 	}
 	members := vt.Cluster.Members()
 	leader, known := vt.Leader(v, members)
-	return known && members[leader].Meta.Level < feature.Withdrawals
+	return known && members[leader].Meta.Level < feature.SignedRollbacks
 }
 
 // recording returns the decision that records w at the swarm's feature level.
-func recording(level uint, w verified.Withdrawal) *rollout.Decision {
-	if level < feature.Withdrawals {
+func recording(level uint, w verified.SignedRollback) *rollout.Decision {
+	if level < feature.SignedRollbacks {
 		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: w.Intent}
 	}
 	return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindWithdraw, Withdrawal: w.Sealed}
 }
 
-// addActiveRelease gives a decision that records a withdrawal the leader's copy of the active release.
+// addActiveRelease gives a decision that records a rollback the leader's copy of the active release.
 // Without that document, Apply would block the release but not move to a fallback.
 func (vt *Voter) addActiveRelease(ctx context.Context, s *rollout.State, d *rollout.Decision) error {
 	w, err := rollout.OpenWithdrawal(d.Withdrawal, s.Swarm, s.Roles.Plan)

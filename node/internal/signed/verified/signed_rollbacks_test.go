@@ -29,7 +29,7 @@ func (l *laptop) activates(rollouts uint64) *join.MetaReply {
 func (l *laptop) receives(w rollout.Withdrawal, by ed25519.PrivateKey) error {
 	w.Format, w.Swarm, w.Component = rollout.WithdrawalFormat, "orchard-3", "app"
 	defer l.publish()
-	return l.acceptWithdrawals([][]byte{w.Seal().Sign(by).Encode()})
+	return l.acceptRollbacks([][]byte{w.Seal().Sign(by).Encode()})
 }
 
 func (l *laptop) active() string { return l.View().Order.Component("app").Active.Version }
@@ -54,7 +54,7 @@ func TestWithdrawalLastsUntilItIsRecorded(t *testing.T) {
 		o.Components, o.Quarantine, o.Rollouts = []order.Component{{Name: "app", Active: appRelease(1)}}, []manifest.Digest{appRelease(2).Digest}, 2
 	}))
 	require.NoError(t, l.receives(secondWithdrawn, l.key))
-	require.Zero(t, l.View().Withdrawals.Digest)
+	require.Zero(t, l.View().SignedRollbacks.Digest)
 	require.NoFileExists(t, l.dir.Path("withdrawals"))
 }
 
@@ -77,20 +77,20 @@ func TestWithdrawalOfARemovedKeyStopsCounting(t *testing.T) {
 	w := secondWithdrawn
 	w.Rollouts = 1 << 40
 	require.NoError(t, x.receives(w, x.thief))
-	require.Len(t, x.View().Withdrawals.Pending, 1)
+	require.Len(t, x.View().SignedRollbacks.Pending, 1)
 	x.hears(x.without)
 	require.Error(t, x.receives(w, x.thief))
-	require.Empty(t, x.View().Withdrawals.Pending)
+	require.Empty(t, x.View().SignedRollbacks.Pending)
 }
 
 func TestWithdrawalsAreBounded(t *testing.T) {
 	l := newLaptop(t)
 	require.NoError(t, l.receives(rollout.Withdrawal{Releases: []manifest.Ref{appRelease(99)}, Rollouts: 9, Reinstate: true}, l.key))
-	for i := range uint64(maxWithdrawals) {
+	for i := range uint64(maxSignedRollbacks) {
 		require.NoError(t, l.receives(rollout.Withdrawal{Releases: []manifest.Ref{appRelease(1 + i)}, Rollouts: 9}, l.key))
 	}
 	require.ErrorContains(t, l.receives(rollout.Withdrawal{Releases: []manifest.Ref{appRelease(98)}, Rollouts: 9}, l.key), "must first record")
-	require.Len(t, l.View().Withdrawals.Pending, maxWithdrawals)
+	require.Len(t, l.View().SignedRollbacks.Pending, maxSignedRollbacks)
 }
 
 func TestOutdatedRollbackIsReportedUntilTheActiveReleaseChanges(t *testing.T) {

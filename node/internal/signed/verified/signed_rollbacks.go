@@ -19,101 +19,101 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// maxWithdrawals bounds the stored documents. At the bound the oldest reinstatement is dropped. If
+// maxSignedRollbacks bounds the stored documents. At the bound the oldest reinstatement is dropped. If
 // there is none, new documents are refused.
-const maxWithdrawals = 32
+const maxSignedRollbacks = 32
 
-// MaxWithdrawalsBytes bounds the result of Withdrawals.Encode.
-var MaxWithdrawalsBytes = 16 + maxWithdrawals*(envelope.MaxBytes(envelope.Withdrawal)+8)
+// MaxSignedRollbacksBytes bounds the result of SignedRollbacks.Encode.
+var MaxSignedRollbacksBytes = 16 + maxSignedRollbacks*(envelope.MaxBytes(envelope.Withdrawal)+8)
 
-// A Withdrawal is a verified rollout.Withdrawal with its signed encoding.
-type Withdrawal struct {
+// A SignedRollback is a verified rollout.Withdrawal with its signed encoding.
+type SignedRollback struct {
 	*rollout.Withdrawal
 	Sealed []byte
 }
 
-// Withdrawals holds a node's withdrawals and reinstatements. A withdrawal is dropped when a certified
+// SignedRollbacks holds a node's rollbacks and reinstatements. A rollback is dropped when a certified
 // order has settled it, so most swarms have none.
-type Withdrawals struct {
-	Pending []Withdrawal    // the withdrawals, oldest first
-	Digest  manifest.Digest // of all documents; zero if there are none
-	all     []Withdrawal
+type SignedRollbacks struct {
+	Pending []SignedRollback // the rollbacks, oldest first
+	Digest  manifest.Digest  // of all documents; zero if there are none
+	all     []SignedRollback
 }
 
-// withdrawalList is the content of the file "withdrawals", and the message in which members exchange
+// rollbackList is the content of the file "withdrawals", and the message in which members exchange
 // the documents.
-type withdrawalList struct {
+type rollbackList struct {
 	Format uint     `cbor:"0,keyasint"`
 	Sealed [][]byte `cbor:"1,keyasint"`
 }
 
-// Of returns the pending withdrawal that lists a release, or nil.
-func (ws *Withdrawals) Of(release manifest.Digest) *Withdrawal {
-	if i := slices.IndexFunc(ws.Pending, func(w Withdrawal) bool { return w.Lists(release) }); i >= 0 {
+// Of returns the pending rollback that lists a release, or nil.
+func (ws *SignedRollbacks) Of(release manifest.Digest) *SignedRollback {
+	if i := slices.IndexFunc(ws.Pending, func(w SignedRollback) bool { return w.Lists(release) }); i >= 0 {
 		return &ws.Pending[i]
 	}
 	return nil
 }
 
-// Encode returns all documents, for OfferWithdrawals on another member.
-func (ws *Withdrawals) Encode() []byte {
-	list := withdrawalList{Format: 1}
+// Encode returns all documents, for OfferRollbacks on another member.
+func (ws *SignedRollbacks) Encode() []byte {
+	list := rollbackList{Format: 1}
 	for _, w := range ws.all {
 		list.Sealed = append(list.Sealed, w.Sealed)
 	}
 	return canonical.Encode(list)
 }
 
-func decodeWithdrawals(data []byte) ([][]byte, error) {
-	var list withdrawalList
-	if err := canonical.DecodeFormat(data, MaxWithdrawalsBytes, "withdrawals", 1, &list); err != nil {
+func decodeRollbacks(data []byte) ([][]byte, error) {
+	var list rollbackList
+	if err := canonical.DecodeFormat(data, MaxSignedRollbacksBytes, "withdrawals", 1, &list); err != nil {
 		return nil, err
 	}
-	if len(list.Sealed) > maxWithdrawals {
+	if len(list.Sealed) > maxSignedRollbacks {
 		return nil, fmt.Errorf("withdrawals: %w: %d documents", canonical.ErrMalformed, len(list.Sealed))
 	}
 	return list.Sealed, nil
 }
 
-// OfferWithdrawals is like Offer, for the result of Withdrawals.Encode.
-func (k *Keeper) OfferWithdrawals(ctx context.Context, data []byte) error {
-	sealed, err := decodeWithdrawals(data)
+// OfferRollbacks is like Offer, for the result of SignedRollbacks.Encode.
+func (k *Keeper) OfferRollbacks(ctx context.Context, data []byte) error {
+	sealed, err := decodeRollbacks(data)
 	if err != nil || len(sealed) == 0 {
 		return err
 	}
-	return k.put(ctx, offer{reply: &join.MetaReply{}, withdrawals: sealed})
+	return k.put(ctx, offer{reply: &join.MetaReply{}, rollbacks: sealed})
 }
 
-// OfferWithdrawal is like Offer, for one signed document.
-func (k *Keeper) OfferWithdrawal(ctx context.Context, sealed []byte) error {
-	return k.put(ctx, offer{reply: &join.MetaReply{}, withdrawals: [][]byte{sealed}})
+// OfferRollback is like Offer, for one signed document.
+func (k *Keeper) OfferRollback(ctx context.Context, sealed []byte) error {
+	return k.put(ctx, offer{reply: &join.MetaReply{}, rollbacks: [][]byte{sealed}})
 }
 
-// withdrawalTable is the Keeper's state for withdrawals.
-type withdrawalTable struct {
-	Withdrawals
+// rollbackTable is the Keeper's state for rollbacks.
+type rollbackTable struct {
+	SignedRollbacks
 	keys  *trust.Set      // the trust metadata against which the documents were last checked
 	saved manifest.Digest // the Digest on disk
 }
 
-func (k *Keeper) loadWithdrawals() error {
+func (k *Keeper) loadRollbacks() error {
 	data, err := statedir.ReadOptional(k.dir.Path("withdrawals"))
 	if err != nil || len(data) == 0 {
 		return err
 	}
-	sealed, err := decodeWithdrawals(data)
+	sealed, err := decodeRollbacks(data)
 	if err != nil {
 		return err
 	}
-	k.withdrawals.saved = manifest.Sum(data)
-	return k.acceptWithdrawals(sealed)
+	k.rollbacks.saved = manifest.Sum(data)
+	return k.acceptRollbacks(sealed)
 }
 
-// acceptWithdrawals adds the valid documents in sealed. It drops the documents that are settled,
+// acceptRollbacks adds the valid documents in sealed. It drops the documents that are settled,
 // cancelled, or signed by a key that was removed. The result takes effect even if it cannot be saved,
 // because a full disk must not prevent a rollback.
-func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
-	t := &k.withdrawals
+func (k *Keeper) acceptRollbacks(sealed [][]byte) error {
+	t := &k.rollbacks
 	if len(sealed) == 0 && len(t.all) == 0 && t.saved.IsZero() {
 		return nil
 	}
@@ -122,7 +122,7 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 	}
 	all, keys := slices.Clone(t.all), k.state.Trust.Roles().Plan
 	if t.keys != k.state.Trust {
-		t.keys, all = k.state.Trust, slices.DeleteFunc(all, func(w Withdrawal) bool {
+		t.keys, all = k.state.Trust, slices.DeleteFunc(all, func(w SignedRollback) bool {
 			_, err := rollout.OpenWithdrawal(w.Sealed, k.state.Swarm, keys)
 			if err != nil && !w.Reinstate {
 				k.log.Warn("a rollback that the voters have not recorded is cancelled, because its key was removed", "release", w.Releases[0].Version, "err", err)
@@ -133,7 +133,7 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 	}
 	var errs []error
 	for _, data := range sealed {
-		if slices.ContainsFunc(all, func(w Withdrawal) bool { return bytes.Equal(w.Sealed, data) }) {
+		if slices.ContainsFunc(all, func(w SignedRollback) bool { return bytes.Equal(w.Sealed, data) }) {
 			continue
 		}
 		w, err := rollout.OpenWithdrawal(data, k.state.Swarm, keys)
@@ -141,14 +141,14 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 			errs = append(errs, fmt.Errorf("rollback rejected: %w", err))
 			continue
 		}
-		all = k.prune(append(all, Withdrawal{w, data}))
-		if len(all) <= maxWithdrawals {
+		all = k.prune(append(all, SignedRollback{w, data}))
+		if len(all) <= maxSignedRollbacks {
 			continue
 		}
-		i := slices.IndexFunc(all, func(w Withdrawal) bool { return w.Reinstate })
+		i := slices.IndexFunc(all, func(w SignedRollback) bool { return w.Reinstate })
 		if i < 0 {
-			i = slices.IndexFunc(all, func(x Withdrawal) bool { return x.Withdrawal == w })
-			errs = append(errs, fmt.Errorf("rollback rejected: the voters must first record %d earlier rollbacks", maxWithdrawals))
+			i = slices.IndexFunc(all, func(x SignedRollback) bool { return x.Withdrawal == w })
+			errs = append(errs, fmt.Errorf("rollback rejected: the voters must first record %d earlier rollbacks", maxSignedRollbacks))
 		}
 		all = slices.Delete(all, i, i+1)
 	}
@@ -164,8 +164,8 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 			k.split.discard(&k.state, d)
 		}
 	}
-	t.Withdrawals = Withdrawals{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool {
-		// A withdrawal from a history with more rollouts is recorded long before it counts as settled.
+	t.SignedRollbacks = SignedRollbacks{all: all, Pending: slices.DeleteFunc(slices.Clone(all), func(w SignedRollback) bool {
+		// A rollback from a history with more rollouts is recorded long before it counts as settled.
 		o := k.newestOrder()
 		return w.Reinstate || o != nil && o.Rollouts < w.Rollouts && o.Quarantined(w.Releases[0].Digest)
 	})}
@@ -174,7 +174,7 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 		t.Digest = manifest.Sum(data)
 	}
 	if t.saved != t.Digest {
-		err := k.saveWithdrawals(data)
+		err := k.saveRollbacks(data)
 		if errs = append(errs, err); err == nil { // otherwise retried with the next offer
 			t.saved = t.Digest
 		}
@@ -182,8 +182,8 @@ func (k *Keeper) acceptWithdrawals(sealed [][]byte) error {
 	return errors.Join(errs...)
 }
 
-func (k *Keeper) saveWithdrawals(data []byte) error {
-	if len(k.withdrawals.all) == 0 {
+func (k *Keeper) saveRollbacks(data []byte) error {
+	if len(k.rollbacks.all) == 0 {
 		return statedir.Remove(k.dir.Path("withdrawals"))
 	}
 	return durable.WriteVital(k.dir.Path("withdrawals"), data, 0o600)
@@ -191,29 +191,29 @@ func (k *Keeper) saveWithdrawals(data []byte) error {
 
 // prune sorts the documents from oldest to newest, and removes those without effect. Of two rollbacks
 // that know the same rollouts, the rollback of the newer release came first.
-func (k *Keeper) prune(all []Withdrawal) []Withdrawal {
-	slices.SortFunc(all, func(a, b Withdrawal) int {
+func (k *Keeper) prune(all []SignedRollback) []SignedRollback {
+	slices.SortFunc(all, func(a, b SignedRollback) int {
 		return cmp.Or(cmp.Compare(a.Rollouts, b.Rollouts), cmp.Compare(b.Releases[0].Counter, a.Releases[0].Counter), bytes.Compare(a.Sealed, b.Sealed))
 	})
-	var o *order.Order // only an order on disk may replace a withdrawal on disk
+	var o *order.Order // only an order on disk may replace a rollback on disk
 	if k.ledger != nil {
 		if newest := k.ledger.Newest(); newest.Certificate == nil || k.saved == newest.Order.Pointer() {
 			o = newest.Order
 		}
 	}
-	return slices.DeleteFunc(slices.Clone(all), func(w Withdrawal) bool {
-		return !w.Reinstate && o != nil && w.Settled(o) || slices.ContainsFunc(all, func(x Withdrawal) bool {
+	return slices.DeleteFunc(slices.Clone(all), func(w SignedRollback) bool {
+		return !w.Reinstate && o != nil && w.Settled(o) || slices.ContainsFunc(all, func(x SignedRollback) bool {
 			return x.Reinstate && x.Releases[0].Digest == w.Releases[0].Digest && x.Rollouts > w.Rollouts
 		})
 	})
 }
 
-// amend returns the documents, and the certified order o with the effect of the pending withdrawals.
-func (t *withdrawalTable) amend(o *order.Order, docs Documents) (Withdrawals, *order.Order) {
+// amend returns the documents, and the certified order o with the effect of the pending rollbacks.
+func (t *rollbackTable) amend(o *order.Order, docs Documents) (SignedRollbacks, *order.Order) {
 	for _, w := range t.Pending {
 		o = w.Amend(o, docs.activeRelease(o, w.Component))
 	}
-	return t.Withdrawals, o
+	return t.SignedRollbacks, o
 }
 
 // activeRelease returns the encoded active release of a component, or nil if it is not stored.

@@ -30,7 +30,7 @@ func TestRobotReturnsOnlyToAReleaseWhoseRollbackWasDiscarded(t *testing.T) {
 		"key removed with the knowledge": {trusted: other, outlastsKey: true, earlier: active(2, 4), violates: true},
 	} {
 		robot, w := &Machine{}, &rollout.Withdrawal{Component: "app", Releases: []manifest.Ref{release(2)}, To: release(1), Rollouts: 4}
-		ws := withdrawals{signed: []*signedRollback{{w, signer, c.outlastsKey}}, followed: map[*Machine][]manifest.Digest{robot: {release(2).Digest}}}
+		ws := rollbacks{signed: []*signedRollback{{w, signer, c.outlastsKey}}, followed: map[*Machine][]manifest.Digest{robot: {release(2).Digest}}}
 		s := &switching{component: "app", from: release(1), to: release(2), order: active(2, 5)}
 		require.Equal(t, c.violates, ws.check(robot, s, []envelope.Key{c.trusted}, []*order.Order{c.earlier}) != "", name)
 	}

@@ -18,50 +18,50 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
-// withdrawalProtocol exchanges all withdrawals of two members. The request and the response are the
-// result of verified.Withdrawals.Encode.
-const withdrawalProtocol = "/starling/withdrawals/1"
+// rollbackProtocol exchanges all rollbacks of two members. The request and the response are the
+// result of verified.SignedRollbacks.Encode.
+const rollbackProtocol = "/starling/withdrawals/1"
 
-// Withdrawals spreads the rollbacks that were signed without a quorum. Only a member that holds such
+// SignedRollbacks spreads the rollbacks that were signed without a quorum. Only a member that holds such
 // a document sends requests, so the protocol costs nothing otherwise.
-type Withdrawals struct {
+type SignedRollbacks struct {
 	Cluster *cluster.State
 	RPC     *rpc.Client
 	History *history.Log
 	Log     *slog.Logger
 }
 
-// Protocols lists the protocols that Withdrawals serves.
-func (ws *Withdrawals) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{{Name: withdrawalProtocol, Urgent: true, MaxRequest: verified.MaxWithdrawalsBytes, Handler: ws.handleExchange}}
+// Protocols lists the protocols that SignedRollbacks serves.
+func (ws *SignedRollbacks) Protocols() []rpc.Protocol {
+	return []rpc.Protocol{{Name: rollbackProtocol, Urgent: true, MaxRequest: verified.MaxSignedRollbacksBytes, Handler: ws.handleExchange}}
 }
 
-func (ws *Withdrawals) handleExchange(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
-	if err := ws.Cluster.Keeper.OfferWithdrawals(ctx, request); err != nil {
+func (ws *SignedRollbacks) handleExchange(ctx context.Context, _ envelope.Key, request []byte) ([]byte, error) {
+	if err := ws.Cluster.Keeper.OfferRollbacks(ctx, request); err != nil {
 		return nil, err
 	}
-	return ws.Cluster.View().Withdrawals.Encode(), nil
+	return ws.Cluster.View().SignedRollbacks.Encode(), nil
 }
 
 // Exchange sends this node's documents to a member, and stores those in the response. It returns nil
 // if the member has accepted the documents. For an older build, the error wraps p2p.ErrRefused.
-func (ws *Withdrawals) Exchange(ctx context.Context, to envelope.Key) error {
-	response, err := ws.RPC.Call(ctx, to, withdrawalProtocol, ws.Cluster.View().Withdrawals.Encode(), verified.MaxWithdrawalsBytes)
+func (ws *SignedRollbacks) Exchange(ctx context.Context, to envelope.Key) error {
+	response, err := ws.RPC.Call(ctx, to, rollbackProtocol, ws.Cluster.View().SignedRollbacks.Encode(), verified.MaxSignedRollbacksBytes)
 	if err != nil {
 		return err
 	}
-	if err := ws.Cluster.Keeper.OfferWithdrawals(ctx, response); err != nil && ctx.Err() == nil {
+	if err := ws.Cluster.Keeper.OfferRollbacks(ctx, response); err != nil && ctx.Err() == nil {
 		ws.Log.Warn("cannot store another member's rollbacks", "peer", to.Short(), "err", err)
 	}
 	return nil
 }
 
-// Withdraw stores a signed withdrawal, and sends it to every reachable member.
-func (ws *Withdrawals) Withdraw(ctx context.Context, sealed []byte) (*model.RollbackDelivery, error) {
+// Withdraw stores a signed rollback, and sends it to every reachable member.
+func (ws *SignedRollbacks) Withdraw(ctx context.Context, sealed []byte) (*model.RollbackDelivery, error) {
 	if !ws.Cluster.IsReady() {
 		return nil, model.ErrNotReady
 	}
-	if err := ws.Cluster.Keeper.OfferWithdrawal(ctx, sealed); err != nil {
+	if err := ws.Cluster.Keeper.OfferRollback(ctx, sealed); err != nil {
 		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
 	}
 	v := ws.Cluster.View()
@@ -86,10 +86,10 @@ func (ws *Withdrawals) Withdraw(ctx context.Context, sealed []byte) (*model.Roll
 }
 
 // Spread passes this node's documents on until ctx ends.
-func (ws *Withdrawals) Spread(ctx context.Context) error { return ws.spreader().run(ctx) }
+func (ws *SignedRollbacks) Spread(ctx context.Context) error { return ws.spreader().run(ctx) }
 
-func (ws *Withdrawals) spreader() spreader {
+func (ws *SignedRollbacks) spreader() spreader {
 	return spreader{Cluster: ws.Cluster, History: ws.History, Log: ws.Log, exchange: ws.Exchange, holds: func(v *verified.View) (manifest.Digest, bool) {
-		return v.Withdrawals.Digest, len(v.Withdrawals.Pending) > 0
+		return v.SignedRollbacks.Digest, len(v.SignedRollbacks.Pending) > 0
 	}}
 }

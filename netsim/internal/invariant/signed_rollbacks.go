@@ -15,8 +15,8 @@ import (
 // voter lock.
 const locklessWindow = 2 * time.Minute
 
-// withdrawals tracks the rollbacks that operators have signed without a quorum.
-type withdrawals struct {
+// rollbacks tracks the rollbacks that operators have signed without a quorum.
+type rollbacks struct {
 	signed     []*signedRollback              // those that were not cancelled
 	followed   map[*Machine][]manifest.Digest // the withdrawn releases that each robot has left
 	noQuorumAt time.Duration                  // when a voter that requested a switch last lacked a quorum; 0 is never
@@ -33,17 +33,17 @@ type signedRollback struct {
 func (c *Checker) OnKeysChanged(v *node.View, keys []envelope.Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, w := range c.withdrawals.signed {
+	for _, w := range c.rollbacks.signed {
 		removed := slices.Contains(v.Trust.Roles().Plan.Keys, w.key) && !slices.Contains(keys, w.key)
 		w.outlastsKey = w.outlastsKey || removed && v.Effective().Quarantined(w.Releases[0].Digest)
 	}
 }
 
-// OnWithdraw records a withdrawal or a reinstatement that an operator has signed with a key.
-func (c *Checker) OnWithdraw(d *rollout.Withdrawal, key envelope.Key) {
+// OnSignedRollback records a rollback or a reinstatement that an operator has signed with a key.
+func (c *Checker) OnSignedRollback(d *rollout.Withdrawal, key envelope.Key) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	ws := &c.withdrawals
+	ws := &c.rollbacks
 	if d.Reinstate {
 		ws.signed = slices.DeleteFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(d.Releases[0].Digest) })
 	} else {
@@ -51,25 +51,25 @@ func (c *Checker) OnWithdraw(d *rollout.Withdrawal, key envelope.Key) {
 	}
 }
 
-func (ws *withdrawals) lists(release manifest.Digest) bool {
+func (ws *rollbacks) lists(release manifest.Digest) bool {
 	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(release) })
 }
 
-func (ws *withdrawals) listsTogether(a, b manifest.Digest) bool {
+func (ws *rollbacks) listsTogether(a, b manifest.Digest) bool {
 	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.Lists(a) && w.Lists(b) })
 }
 
-func (ws *withdrawals) isTarget(release manifest.Ref) bool {
+func (ws *rollbacks) isTarget(release manifest.Ref) bool {
 	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool { return w.To == release })
 }
 
-func (ws *withdrawals) lackedQuorum(now time.Duration) bool {
+func (ws *rollbacks) lackedQuorum(now time.Duration) bool {
 	return ws.noQuorumAt > 0 && now-ws.noQuorumAt < locklessWindow
 }
 
 // check records a switch of robot m, which trusts the given keys. It describes a return to a withdrawn
 // release, or returns "".
-func (ws *withdrawals) check(m *Machine, s *switching, keys []envelope.Key, history []*order.Order) string {
+func (ws *rollbacks) check(m *Machine, s *switching, keys []envelope.Key, history []*order.Order) string {
 	if ws.lists(s.from.Digest) && s.leavesBlocked() {
 		if ws.followed == nil {
 			ws.followed = map[*Machine][]manifest.Digest{}
@@ -86,7 +86,7 @@ func (ws *withdrawals) check(m *Machine, s *switching, keys []envelope.Key, hist
 
 // blocks reports whether a rollback of a release is in force. A rollback is discarded if a rollout that
 // its operator did not know has made a newer release active, or if an owner who did not know it has removed its key.
-func (ws *withdrawals) blocks(release manifest.Ref, keys []envelope.Key, history []*order.Order) bool {
+func (ws *rollbacks) blocks(release manifest.Ref, keys []envelope.Key, history []*order.Order) bool {
 	return slices.ContainsFunc(ws.signed, func(w *signedRollback) bool {
 		return w.Lists(release.Digest) && (w.outlastsKey || slices.Contains(keys, w.key)) && !slices.ContainsFunc(history, func(o *order.Order) bool {
 			c := o.Component(w.Component)

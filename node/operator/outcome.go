@@ -1,0 +1,72 @@
+package operator
+
+import (
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// Outcome returns the exit code of a command for which [Watch] has returned r. It is api.Done only if
+// the rollout has completed on all robots.
+func Outcome(r *node.RolloutView) api.Code {
+	switch r.StatusValue() {
+	case order.Finished:
+		if len(r.Missing) > 0 {
+			return api.Missing
+		}
+		return api.Done
+	case order.Held:
+		return api.Waiting
+	case order.Running, order.RollingOff:
+		return api.TimedOut
+	}
+	return api.Halted
+}
+
+// Releases returns the component and all of its releases that are rolled back.
+func (r *RollbackResult) Releases() (component string, releases []manifest.Ref) {
+	component, first := r.Component, r.From
+	if r.Rollout != nil {
+		component, first = r.Rollout.Component, r.Rollout.Release.Ref()
+	}
+	return component, slices.DeleteFunc(append([]manifest.Ref{first}, r.Others()...), manifest.Ref.IsZero)
+}
+
+// ReachesRobot reports whether a robot has received the rollback. Once the voters have recorded a
+// rollback, it reaches every online robot.
+func (r *RollbackResult) ReachesRobot(ctx context.Context, cl *api.Client) (bool, error) {
+	all, err := cl.Nodes(ctx)
+	d := r.Delivery
+	return err == nil && slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool {
+		return n.RoleValue() == member.Robot && !n.Revoked && (d == nil && n.Online() || d != nil && (n.Self || slices.Contains(d.Received, string(n.ID))))
+	}), err
+}
+
+// Await waits for all robots that can roll back automatically, and returns those that may still run a
+// release that is rolled back. The function watch follows the rollout as [Watch] does, and may show
+// its progress.
+func (r *RollbackResult) Await(ctx context.Context, cl *api.Client, watch func(id uint64) (*node.RolloutView, error)) (pending []string, err error) {
+	component, releases := r.Releases()
+	if r.Rollout != nil {
+		last, err := watch(r.Rollout.ID)
+		if err != nil {
+			return nil, err
+		}
+		if pending = slices.Clone(last.Missing); len(pending) > 0 || last.Counts != nil && last.Missing != nil && last.StatusValue() == order.Reverted {
+			releases = releases[1:] // otherwise only the robots' own reports show which are pending
+		}
+	}
+	for _, release := range releases {
+		left, err := AwaitRollback(ctx, cl, component, release)
+		if err != nil {
+			return nil, err
+		}
+		pending = append(pending, slices.DeleteFunc(left, func(id string) bool { return slices.Contains(pending, id) })...)
+	}
+	return pending, nil
+}
