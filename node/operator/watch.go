@@ -154,14 +154,14 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		return r, nil
 	}
 	arrived := map[string]bool{}
-	shown, followed := true, false // the latest status shows r; a later rollout of the component exists
+	shown, followed := true, false // the latest status shows r; a later rollout gives the robots another target
 	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
 		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.StatusValue() == order.Finished)
 		if !followed && r.StatusValue() != order.Finished && inRollbackTrial(n, r.Component, r.Release.Digest) {
 			return true
 		}
-		return !followed && slices.Contains(r.Missing, id) && !arrived[id] && !(r.StatusValue() == order.Finished && staysBehind(n, r)) && !cannotLeave(n, r.Component, r.Release.Digest)
+		return slices.Contains(r.Missing, id) && !arrived[id] && !(r.StatusValue() == order.Finished && (followed || staysBehind(n, r))) && !cannotLeave(n, r.Component, r.Release.Digest)
 	}, func(s *node.Status) error {
 		shown, followed = s.Rollout != nil && s.Rollout.ID == r.ID, hasSuccessor(s, r)
 		if !shown {
@@ -173,8 +173,8 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		return show(s, r)
 	})
 	if !shown { // r is out of date
-		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return followed || arrived[id] })
-		if len(r.Missing) == 0 && r.StatusValue() == order.Finished && !followed {
+		r.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return arrived[id] })
+		if len(r.Missing) == 0 && r.StatusValue() == order.Finished {
 			r.Text = fmt.Sprintf("Rollout %d (%s): completed", r.ID, r.Subject())
 		}
 	}

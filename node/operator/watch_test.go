@@ -34,7 +34,7 @@ func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 		text    string
 	}{
 		{"both arrive", node.RolloutView{ID: 5, Component: "maps"}, []node.ReleaseName{old, old, fix, old, fix, fix}, []string{}, "Rollout 4 (app 1.1): completed"},
-		{"another of the component follows", node.RolloutView{ID: 5, Component: "app"}, []node.ReleaseName{old, old}, []string{}, "rollout 4 of app 1.1 is finished"},
+		{"another of the component follows", node.RolloutView{ID: 5, Component: "app"}, []node.ReleaseName{old, fix}, []string{"r01"}, "rollout 4 of app 1.1 is finished"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			looks := 0
