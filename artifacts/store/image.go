@@ -8,7 +8,7 @@ import (
 )
 
 // Manifest returns the image's manifest. The caller must not modify it.
-func (i *Image) Manifest() *manifest.Manifest { return i.m }
+func (i *Image) Manifest() *manifest.Manifest { return i.manifest }
 
 // Digest returns the digest of the manifest, which identifies the image. It is computed once.
 func (i *Image) Digest() manifest.Digest { return i.digest }
@@ -85,6 +85,9 @@ func (i *Image) dropChunk(n int, cause error) {
 	i.mu.Unlock()
 	if dropped {
 		i.log.Warn("chunk damaged", "chunk", n, "path", i.t.dir, "err", cause)
+	}
+	if i.distrustIndex(); i.pooled {
+		i.discard(n)
 	}
 	if broken && !i.readOnly {
 		if err := i.flush(); err != nil {

@@ -14,7 +14,8 @@ import (
 )
 
 // Open opens an image. If the journal belongs to this manifest, Open resumes from the recorded
-// state. Otherwise it empties Dir and starts over. It changes nothing outside Dir and the journal.
+// state. Otherwise it empties Dir, except for the files that Config.Index lets it keep. It changes nothing
+// outside Dir, the journal and the index.
 //
 // Chunks that the journal lists count as held without being read. Other chunks are hashed if their
 // position in the tree holds data rather than a hole, and count as held if they match. Open
@@ -32,8 +33,10 @@ func open(cfg Config, s faultHook) (*Image, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	i := &Image{
+		manifest:   cfg.Manifest,
 		digest:     cfg.Manifest.Digest(),
 		journal:    cfg.Journal,
+		index:      cfg.Index,
 		readOnly:   cfg.ReadOnly,
 		log:        log,
 		faultHook:  s,
@@ -132,16 +135,17 @@ func (i *Image) resume() error {
 	return i.rehash()
 }
 
-// reset empties the directory and starts a new journal. It removes the old journal first, so that
-// after a crash the next Open resets again.
+// reset removes all that cannot be kept, and starts a new journal. It removes the old journal first, so
+// that after a crash the next Open resets again.
 func (i *Image) reset() error {
 	if err := i.removeJournal(); err != nil {
 		return err
 	}
-	if err := i.t.wipe(); err != nil {
+	if err := i.inherit(); err != nil {
 		return err
 	}
-	if err := i.saveJournal(record{image: i.digest, held: i.heldChunks.held.Clone()}); err != nil {
+	i.journaled = i.heldChunks.held.Clone()
+	if err := i.saveJournal(record{image: i.digest, held: i.journaled}); err != nil {
 		return err
 	}
 	if err := durable.SyncDir(filepath.Dir(filepath.Clean(i.t.dir))); err != nil {

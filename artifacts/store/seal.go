@@ -7,12 +7,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
 // Seal makes a complete image ready to run. It creates empty files and symbolic links, removes
 // entries that the manifest does not list, and sets the final read-only modes. It then syncs
-// everything, reads the image back from the disk, and verifies it.
+// everything, reads the image back from the disk, and verifies it. See Config.Index for the files
+// that it does not read.
 //
 // Seal returns ErrIncomplete while chunks are missing. It returns ErrDamaged if verification finds
 // corrupt chunks, and marks them as missing. Download them and call Seal again.
@@ -35,7 +37,8 @@ func (i *Image) Seal(ctx context.Context) error {
 	}
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
-	if err := i.finalize(ctx); err != nil {
+	index, err := i.finalize(ctx)
+	if err != nil {
 		return noSpace(fmt.Errorf("seal image: %w", err))
 	}
 	if err := i.flushAs(true); err != nil {
@@ -44,36 +47,35 @@ func (i *Image) Seal(ctx context.Context) error {
 	if !i.Sealed() {
 		return fmt.Errorf("seal image: %w: a chunk became corrupt: download it again", ErrDamaged)
 	}
+	i.saveIndex(index)
 	return nil
 }
 
-// finalize brings the tree into its final state and verifies it.
-func (i *Image) finalize(ctx context.Context) error {
+// finalize brings the tree into its final state and verifies it. It returns the index of that state.
+func (i *Image) finalize(ctx context.Context) (x fileindex.Index, err error) {
 	if err := i.complete(); err != nil {
-		return err
+		return x, err
 	}
 	if err := i.flush(); err != nil {
-		return err
+		return x, err
 	}
 	if err := i.syncTree(); err != nil {
-		return err
+		return x, err
 	}
-	if err := i.dropCaches(ctx); err != nil {
-		return err
+	x, chunks := i.unverified()
+	if err := i.dropCaches(ctx, chunks); err != nil {
+		return x, err
 	}
-	all := make([]int, len(i.m.Chunks))
-	for n := range all {
-		all[n] = n
-	}
-	bad, err := i.findDamaged(ctx, all, true)
+	bad, err := i.findDamaged(ctx, chunks, true)
 	if err != nil {
-		return err
+		return x, err
 	}
 	if bad.Count() == 0 {
-		return i.compareShape()
+		return x, i.compareShape()
 	}
 	i.dropAll(bad)
-	return errors.Join(fmt.Errorf("%w: %d chunks, starting with chunk %d: download them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
+	i.distrustIndex()
+	return x, errors.Join(fmt.Errorf("%w: %d chunks, starting with chunk %d: download them again", ErrDamaged, bad.Count(), bad.All()[0]), i.flush())
 }
 
 // syncTree syncs every file and directory.
@@ -91,21 +93,25 @@ func (i *Image) syncTree() error {
 	return i.syncNames()
 }
 
-// dropCaches evicts the files that span several chunks from the page cache, where possible, so that
-// they are next read from the disk. readChunk does the same for smaller files.
-func (i *Image) dropCaches(ctx context.Context) error {
+// dropCaches evicts the large files of the given chunks from the page cache, where possible, so that
+// they are next read from the disk. readChunk does the same for files within one chunk.
+func (i *Image) dropCaches(ctx context.Context, chunks []int) error {
 	t, done := i.t.withDirCache()
 	defer done()
-	for e := range i.m.Entries {
+	last := -1
+	for _, n := range chunks {
+		for _, x := range i.layout.Extents(n) {
+			if x.Entry == last || i.inOneChunk(x.Entry) {
+				continue
+			}
+			last = x.Entry
+			if fd, err := t.openToRead(i.m.Entries[last].Path); err == nil {
+				dropPageCache(fd)
+				unix.Close(fd) // read-only, so a close error loses nothing
+			}
+		}
 		if err := ctx.Err(); err != nil {
 			return err
-		}
-		if i.m.Entries[e].Bytes == 0 || i.inOneChunk(e) {
-			continue
-		}
-		if fd, err := t.openToRead(i.m.Entries[e].Path); err == nil {
-			dropPageCache(fd)
-			unix.Close(fd) // read-only, so a close error loses nothing
 		}
 	}
 	return nil

@@ -28,8 +28,8 @@ func sealedMode(e *manifest.Entry) uint32 {
 }
 
 // prepare creates the directories, and creates the files that span several chunks as sparse files
-// of full size. All of them are writable. A file within a single chunk is created when that chunk
-// is written. Seal handles symbolic links, empty files and unlisted entries.
+// of full size. It leaves inherited files as they are. A file within a single chunk is created when that
+// chunk is written. Seal handles symbolic links, empty files and unlisted entries.
 func (i *Image) prepare() error {
 	i.shaping <- struct{}{}
 	defer func() { <-i.shaping }()
@@ -40,7 +40,7 @@ func (i *Image) prepare() error {
 	}
 	for e := range i.m.Entries {
 		entry := &i.m.Entries[e]
-		if entry.Kind == manifest.Link || entry.Kind == manifest.File && (entry.Bytes == 0 || i.inOneChunk(e)) {
+		if entry.Kind == manifest.Link || entry.Kind == manifest.File && (entry.Bytes == 0 || i.inherits(e) || i.inOneChunk(e)) {
 			continue
 		}
 		if err := i.ensure(t, e); err != nil {
@@ -112,7 +112,7 @@ func (i *Image) dropEntry(e int) (any bool) {
 	return any
 }
 
-// ensure makes entry e writable and gives it the type and size that the manifest specifies. It
+// ensure makes a file writable, and gives entry e the type and size that the manifest specifies. It
 // removes any conflicting entry at that path. The parent directories must already be correct. The
 // caller holds the semaphore i.shaping.
 func (i *Image) ensure(t *tree, e int) error {
@@ -171,7 +171,7 @@ func adjust(t *tree, entry *manifest.Entry, s status) error {
 	case manifest.File:
 		need = ownerFile
 	case manifest.Dir:
-		need = ownerDir
+		need = ownerDir &^ writeBits // tree.change adds them where they are needed
 	}
 	if s.mode&need != need {
 		if err := t.chmod(entry.Path, s.mode&0o777|need); err != nil {
@@ -206,6 +206,9 @@ func (i *Image) complete() error {
 	}
 	for e := len(i.m.Entries) - 1; e >= 0; e-- { // children before their parent
 		if entry := &i.m.Entries[e]; entry.Kind == manifest.Dir && !t.isPlaceholder(entry) {
+			if s, err := t.stat(entry.Path); err == nil && s.mode == sealedMode(entry) {
+				continue
+			}
 			if err := t.chmod(entry.Path, sealedMode(entry)); err != nil {
 				return err
 			}

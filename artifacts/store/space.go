@@ -63,7 +63,7 @@ func Admit(dir string, need, reserve int64) error { return AdmitAfter(dir, nil, 
 // although removing them frees less.
 func AdmitAfter(dir string, gone []string, need, reserve int64) error {
 	free, err := freeBytes(dir)
-	if err == nil {
+	if err == nil && free-reserve < need { // measuring a tree is slow
 		var more int64
 		more, err = freedBy(dir, gone)
 		free += min(more, math.MaxInt64-free)

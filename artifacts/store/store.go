@@ -18,6 +18,8 @@
 //   - After Flush, a held chunk survives a power failure. The journal lists only synced data.
 //   - After a process crash, chunks that were written but not journaled are recovered by hashing
 //     the files.
+//   - With Config.Index, a new image keeps the files that it shares with the previous one, unless they were
+//     modified since they were verified.
 //   - No symbolic link below the directory is followed, so a program that tampers with the tree
 //     cannot make the store access files outside it.
 //
@@ -33,6 +35,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -83,6 +86,10 @@ type Config struct {
 	// Journal is the file that records which chunks are held. It must be outside Dir, in an
 	// existing directory on persistent storage. It is optional if ReadOnly is set.
 	Journal string
+	// Index, if set, is a file outside Dir in which Seal records the state of each file. The next image in
+	// Dir then keeps the unchanged files, and does not write them. It reads them only after a
+	// reboot, or if that was last done a week ago.
+	Index string
 	// Manifest describes the image. It must pass Check and must not be modified.
 	Manifest *manifest.Manifest
 	// Log receives messages about recoverable problems, such as corrupt chunks or a corrupt
@@ -126,11 +133,16 @@ func (c *Config) validate() error {
 // are written. The caller must close it.
 type Image struct {
 	contents
+	manifest  *manifest.Manifest // differs from contents.m if the image is in a pool
+	pooled    bool
 	digest    manifest.Digest
 	journal   string
+	index     string
 	readOnly  bool
 	log       *slog.Logger
 	faultHook faultHook
+
+	inherited atomic.Pointer[inheritance] // nil once the image is sealed or damaged
 
 	// flushing and shaping are semaphores of capacity 1. flushing serializes syncs and journal
 	// writes. shaping serializes creating and removing entries of the tree.

@@ -26,3 +26,10 @@ func isHole(fd int, off, n int64) bool {
 	data, err := unix.Seek(fd, off, unix.SEEK_DATA)
 	return errors.Is(err, unix.ENXIO) || (err == nil && data >= off+n)
 }
+
+// isOnlyUser reports whether no process has the file open, mapped or running, apart from fd. Only then does
+// the kernel grant a write lease, which ends when fd is closed.
+func isOnlyUser(fd int) bool {
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK)
+	return err == nil
+}

@@ -13,3 +13,5 @@ func cloneFile(int, int) error { return errors.ErrUnsupported }
 func preallocate(int, int64, int64) {}
 
 func isHole(int, int64, int64) bool { return false }
+
+func isOnlyUser(int) bool { return false }

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/filetime"
+	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -140,7 +141,11 @@ func (t *tree) change(op, p string, f func(dir int, base string) error) error {
 	if err := t.checkOwn(p); err != nil {
 		return err
 	}
-	return t.at(op, p, f)
+	err := t.at(op, p, f)
+	if errors.Is(err, unix.EACCES) && op != "chmod" && t.chmod(path.Dir(p), ownerDir) == nil { // an earlier Seal has made it read-only
+		err = t.at(op, p, f)
+	}
+	return err
 }
 
 // A status holds the result of stat for a path.
@@ -150,12 +155,15 @@ type status struct {
 	size  int64
 	links uint64
 	dev   uint64
+	owner uint32
+	stamp fileindex.Stamp
 
 	modified time.Time
 }
 
 func statusOf(st *unix.Stat_t) status {
 	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), dev: uint64(st.Dev), modified: filetime.Unix(st.Mtim.Unix())}
+	s.owner, s.stamp = st.Uid, fileindex.StampOf(st)
 	switch uint32(st.Mode) & unix.S_IFMT {
 	case unix.S_IFREG:
 		s.kind = manifest.File

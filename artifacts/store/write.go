@@ -1,6 +1,7 @@
 package store
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -135,6 +136,14 @@ func (i *Image) extents(first, end int) (out []manifest.Extent) {
 // made it read-only, writeExtent repairs the entry and retries once.
 func (i *Image) writeExtent(t *tree, x manifest.Extent, data []byte) error {
 	entry := &i.m.Entries[x.Entry]
+	if i.inherits(x.Entry) { // an unchanged file may share a chunk with a changed one
+		if has := make([]byte, len(data)); t.readAt(entry.Path, has, x.Offset) == nil && bytes.Equal(has, data) {
+			return nil
+		}
+		if err := t.chmod(entry.Path, ownerFile); err != nil && !isConflict(err) {
+			return err
+		}
+	}
 	var err error
 	if i.inOneChunk(x.Entry) {
 		err = t.put(entry.Path, sealedMode(entry), data)

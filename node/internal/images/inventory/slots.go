@@ -38,7 +38,7 @@ func (s *Cache) Slots(dir func(update.Slot) string, state string) *Slots {
 }
 
 // Open opens the slot for writing image m. It stops serving the slot's previous image, and keeps
-// any data of m that is already there.
+// the files that m shares with it.
 func (s *Slots) Open(slot update.Slot, m *manifest.Manifest) (*store.Image, error) {
 	if err := s.CheckInodes(slot, m); err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*
 		return nil, err
 	}
 	img, err := store.Open(store.Config{
-		Dir: s.dir(slot), Journal: s.journal(slot), Manifest: m, Log: s.cache.log,
+		Dir: s.dir(slot), Journal: s.journal(slot), Index: filepath.Join(s.state, "index-"+slot.String()), Manifest: m, Log: s.cache.log,
 		ReadOnly: readOnly,
 	})
 	if err != nil {
