@@ -75,6 +75,8 @@ type Spec struct {
 	Plain bool
 	// Examined, if not nil, supplies the variants' trees that have already been listed.
 	Examined *Examined
+	// Cache, if not nil, makes the build incremental.
+	Cache *Cache
 }
 
 // Build builds the release that spec describes and signs the release's provenance with the builder
@@ -87,7 +89,7 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	if len(builder) != ed25519.PrivateKeySize {
 		return nil, errors.New("build release: no builder key; generate one with starling init")
 	}
-	b := &build{ctx: ctx, images: map[string]*image{}, progress: progress}
+	b := &build{ctx: ctx, images: map[string]*image{}, progress: progress, cache: spec.Cache}
 	defer b.close()
 	if err := checkOutput(spec, out); err != nil {
 		return nil, err
@@ -101,6 +103,7 @@ func Build(ctx context.Context, spec Spec, builder ed25519.PrivateKey, out strin
 	var r *manifest.Release
 	err := replace(out, func(f *os.File) (err error) {
 		b.to = newWriter(out, f, spec.Plain)
+		b.to.cache = spec.Cache
 		if r, err = b.assembleRelease(spec, b.writeImage); err == nil {
 			err = b.finish(r, spec, builder)
 		}
@@ -117,6 +120,7 @@ type build struct {
 	ctx         context.Context   // the context of that call
 	images      map[string]*image // by imageKey
 	to          *writer
+	cache       *Cache
 	done, total int64
 	progress    func(done, total int64)
 }
@@ -151,7 +155,8 @@ func (v *VariantSpec) Robots() map[string]string {
 
 // An image is the content at one path, shared by all variants that use it.
 type image struct {
-	tree     *tree // nil for an image that was built earlier
+	tree     *tree  // nil for an image that was built earlier
+	name     string // of the component and of the first variant with this tree
 	built    Held
 	manifest *manifest.Manifest
 	encoded  []byte
@@ -178,10 +183,14 @@ func (b *build) writeBlock(k *block) error {
 	if err := b.to.writeBlock(k); err != nil {
 		return err
 	}
-	if b.done += int64(len(k.data)); b.progress != nil {
+	b.advance(int64(len(k.data)))
+	return nil
+}
+
+func (b *build) advance(bytes int64) {
+	if b.done += bytes; b.progress != nil {
 		b.progress(b.done, b.total)
 	}
-	return nil
 }
 
 // open lists the files of every variant in spec without reading their content, so that all faults
@@ -206,7 +215,7 @@ func (b *build) open(spec Spec) error {
 		if err != nil {
 			return fmt.Errorf("variant %q: %w", v.Name, err)
 		}
-		b.images[v.imageKey()] = &image{tree: t}
+		b.images[v.imageKey()] = &image{tree: t, name: spec.Component + "/" + v.Name}
 		if err := errors.Join(t.addSettings(v.Settings, v.Measure), t.addLocks(v.Locks), t.addPackages(v.Packages)); err != nil {
 			return err
 		}
@@ -333,6 +342,9 @@ func refersToIdentity(s manifest.Settings) bool {
 
 // writeImage writes the chunks of an image and returns its manifest.
 func (b *build) writeImage(i *image) (*manifest.Manifest, error) {
+	if i.built == nil && b.cache != nil {
+		return b.chunkCached(i.tree, i.name)
+	}
 	if i.built == nil {
 		return i.tree.chunk(b.ctx, b.compressorFactory(), b.writeBlock)
 	}
@@ -344,6 +356,10 @@ func (b *build) writeImage(i *image) (*manifest.Manifest, error) {
 	for n, c := range m.Chunks {
 		if b.ctx.Err() != nil {
 			return nil, context.Cause(b.ctx)
+		}
+		if b.to.omit(c) {
+			b.advance(int64(c.Bytes))
+			continue
 		}
 		data, err := i.built.ReadChunk(n, buf)
 		if err != nil {
@@ -375,6 +391,9 @@ func (b *build) finish(r *manifest.Release, spec Spec, builder ed25519.PrivateKe
 	for _, i := range b.images {
 		encoded[manifest.Sum(i.encoded)] = i.encoded
 		x.Format = max(x.Format, formatFor(i.manifest))
+	}
+	if slices.Contains(x.Stored, 0) {
+		x.Format, x.Pool = ThinFormat, b.cache.Pool
 	}
 	for _, v := range r.Variants {
 		if err := b.to.write(encoded[v.Manifest]); err != nil {

@@ -163,7 +163,10 @@ func (b *Bundle) locate() error {
 			return err
 		}
 	}
-	if b.index.Format > packsFormat && b.index.Format != need {
+	if b.index.Pool != "" {
+		need = ThinFormat
+	}
+	if (b.index.Format > packsFormat || need == ThinFormat) && b.index.Format != need {
 		return b.damaged("index", fmt.Errorf("the index has format %d, but the images need format %d", b.index.Format, need))
 	}
 	if at = b.locatePacks(at); at != headerBytes+int64(b.header.data) || len(b.chunks) != len(b.index.Stored) {
@@ -200,7 +203,7 @@ func (b *Bundle) locateChunks(m *manifest.Manifest, at int64) (int64, error) {
 			return 0, b.damaged("data", fmt.Errorf("the section has only %d chunks", i))
 		}
 		stored := b.index.Stored[i]
-		if stored == 0 || stored > c.Bytes {
+		if stored == 0 && b.index.Pool == "" || stored > c.Bytes {
 			return 0, b.damaged("chunk "+c.Digest.Short(), fmt.Errorf("invalid stored size of %d bytes for a chunk of %d bytes", stored, c.Bytes))
 		}
 		b.chunks[c.Digest] = span{offset: at, stored: int64(stored), bytes: c.Bytes}
@@ -267,6 +270,9 @@ func (b *Bundle) ReadChunk(c manifest.Chunk) ([]byte, error) {
 	s, ok := b.chunks[c.Digest]
 	if !ok || s.bytes != c.Bytes {
 		return nil, fmt.Errorf("%w: chunk %s of %d bytes", ErrNotHeld, c.Digest, c.Bytes)
+	}
+	if s.stored == 0 {
+		return b.readPooled(c)
 	}
 	part := "chunk " + c.Digest.Short()
 	data := make([]byte, s.stored)

@@ -55,8 +55,7 @@ func BuildImage(ctx context.Context, path string, progress func(done, total int6
 // in chunkStream. All calls to the callback take happen before the final check that the tree has
 // not changed.
 func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*block) error) (*manifest.Manifest, error) {
-	m := &manifest.Manifest{Format: manifest.FormatOf(t.entries), PieceBytes: manifest.PieceBytesFor(t.bytes), Entries: t.entries}
-	s := t.stream(ctx)
+	m, s := t.newManifest(), t.stream(ctx)
 	err := chunkStream(ctx, s, pack, func(b *block) error {
 		m.Chunks = append(m.Chunks, b.chunks...)
 		return take(b)
@@ -64,13 +63,26 @@ func (t *tree) chunk(ctx context.Context, pack func() compressor, take func(*blo
 	if err = errors.Join(err, s.close()); err != nil {
 		return nil, err
 	}
-	if err := t.from.checkUnchanged(); err != nil {
+	if err := t.checkRead(m); err != nil {
 		return nil, err
 	}
-	if err := m.Check(); err != nil {
-		return nil, fmt.Errorf("image %s: %w", t.path, err)
-	}
 	return m, nil
+}
+
+// newManifest returns the tree's manifest without chunks.
+func (t *tree) newManifest() *manifest.Manifest {
+	return &manifest.Manifest{Format: manifest.FormatOf(t.entries), PieceBytes: manifest.PieceBytesFor(t.bytes), Entries: t.entries}
+}
+
+// checkRead returns an error if the tree has changed while it was read, or if its manifest is invalid.
+func (t *tree) checkRead(m *manifest.Manifest) error {
+	if err := t.from.checkUnchanged(); err != nil {
+		return err
+	}
+	if err := m.Check(); err != nil {
+		return fmt.Errorf("image %s: %w", t.path, err)
+	}
+	return nil
 }
 
 // cutPoint returns the length of the first chunk of data. data must hold either at least

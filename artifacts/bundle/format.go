@@ -27,12 +27,15 @@ import (
 // This layout can be written in a single pass over the images. Formats 1 (without packs) and 2
 // (with packs) put the manifests before the chunks. They are read but not written. Nearly all
 // releases use format 3. Format 4 has the same layout and marks a bundle with a manifest of
-// manifest.BackslashFormat, so that an older starling reports that it is too old.
+// manifest.BackslashFormat, so that an older starling reports that it is too old. Format 5 has the same
+// layout too, but omits chunks that are elsewhere on the machine; see Cache.
 
 const (
 	// Format is the bundle format of nearly all releases. BackslashFormat is the format for images
-	// with a backslash in a name, and the newest format that this build reads.
+	// with a backslash in a name.
 	Format, BackslashFormat = 3, 4
+	// ThinFormat is the format of a bundle that omits chunks, and the newest one that this build reads.
+	ThinFormat = 5
 	// MaxMetadataBytes bounds the metadata that SetMetadata accepts.
 	MaxMetadataBytes = 1 << 20
 	// MaxChunks bounds the distinct chunks of one bundle, which amounts to about 64 GiB.
@@ -65,6 +68,8 @@ type index struct {
 	Metadata []byte   `cbor:"4,keyasint"` // opaque; empty before publishing
 	// Packs lists at most MaxPacks packs, in file order.
 	Packs []packEntry `cbor:"5,keyasint,omitempty"`
+	// Pool is the directory with the chunks whose stored length is zero. Only ThinFormat has it.
+	Pool string `cbor:"6,keyasint,omitempty"`
 }
 
 // formatFor returns the bundle format that an image with manifest m requires.
@@ -98,8 +103,8 @@ func readHeader(f file, path string) (header, error) {
 		return h, &DamagedError{path, "header", fmt.Errorf("the file ends after %d bytes", n)}
 	}
 	h.format = binary.BigEndian.Uint32(b[4:])
-	if h.format > BackslashFormat {
-		return h, fmt.Errorf("bundle %s: %w: format %d, this version supports up to %d; update starling", path, canonical.ErrFuture, h.format, BackslashFormat)
+	if h.format > ThinFormat {
+		return h, fmt.Errorf("bundle %s: %w: format %d, this version supports up to %d; update starling", path, canonical.ErrFuture, h.format, ThinFormat)
 	}
 	h.data, h.index = binary.BigEndian.Uint64(b[8:]), binary.BigEndian.Uint64(b[16:])
 	copy(h.digest[:], b[24:])
@@ -133,7 +138,7 @@ func readIndex(f file, path string) (header, index, error) {
 		return h, index{}, &DamagedError{path, "index", manifest.ErrDigest}
 	}
 	var x index
-	if err := canonical.DecodeFormat(b, maxIndexBytes, "index", BackslashFormat, &x); err != nil {
+	if err := canonical.DecodeFormat(b, maxIndexBytes, "index", ThinFormat, &x); err != nil {
 		return h, index{}, &DamagedError{path, "index", err}
 	}
 	if len(x.Metadata) > MaxMetadataBytes || len(x.Provenance) > envelope.MaxBytes(envelope.Builder) || len(x.Stored) > MaxChunks {

@@ -25,6 +25,7 @@ type writer struct {
 	disk   writeback     // flushes file in the background
 	stored []uint32      // becomes index.Stored
 	plain  bool          // store chunks uncompressed
+	cache  *Cache        // may be nil
 
 	mu   sync.Mutex                   // guards seen, which compressors read concurrently
 	seen map[manifest.Digest]struct{} // chunks already written
@@ -54,7 +55,7 @@ func (w *writer) newCompressor() compressor {
 		panic(err) // only invalid options cause this
 	}
 	return func(k manifest.Chunk, data, buf []byte) []byte {
-		if noise.Is(data) || w.hasChunk(k.Digest) {
+		if noise.Is(data) || w.hasChunk(k.Digest) || w.cache != nil && w.cache.Has(k) {
 			return buf
 		}
 		if buf = z.EncodeAll(data, buf); len(buf) > len(data)-len(data)*SavePermille/1000 || len(buf) >= len(data) {
@@ -79,7 +80,7 @@ func (w *writer) writeBlock(b *block) error {
 	for i, k := range b.chunks {
 		var instead []byte
 		switch {
-		case w.hasChunk(k.Digest):
+		case w.omit(k):
 		case len(w.stored) == MaxChunks:
 			return errChunks
 		case len(b.compressed[i]) == 0:
@@ -97,6 +98,18 @@ func (w *writer) writeBlock(b *block) error {
 		from = to
 	}
 	return w.write(b.data[from:to])
+}
+
+// omit reports whether a chunk need not be written, because the bundle or the pool has it.
+func (w *writer) omit(k manifest.Chunk) bool {
+	if w.hasChunk(k.Digest) {
+		return true
+	}
+	pooled := w.cache != nil && len(w.stored) < MaxChunks && w.cache.Has(k)
+	if pooled {
+		w.recordChunk(k.Digest, 0)
+	}
+	return pooled
 }
 
 // recordChunk records the next chunk of the data section and its stored length.
