@@ -212,6 +212,21 @@ func TestContainer(t *testing.T) {
 	require.Empty(t, string(names))
 }
 
+// The second image has the layer of the first. Its file is removed, to show that the engine does not get it.
+func TestContainerLoadsOnlyNewLayers(t *testing.T) {
+	needEngine(t)
+	r := robot{t: t, root: t.TempDir(), contained: true}
+	d := r.driver()
+	defer r.run(d)()
+	require.NoError(t, d.Install(bounded(t), r.write(update.A, "exec sleep 60")))
+	second := r.write(update.B, ready)
+	require.NoError(t, os.Remove(filepath.Join(d.SlotDir(update.B), container.ImageIn(d.SlotDir(update.B)).Layers[0])))
+	require.NoError(t, d.Install(bounded(t), second))
+	require.NoError(t, d.Activate(bounded(t), second, false))
+	require.True(t, running(r.up()))
+	require.NoError(t, d.Stop(bounded(t)))
+}
+
 // An image's HEALTHCHECK runs as a probe.
 func TestAHealthcheckIsAProbe(t *testing.T) {
 	needEngine(t)

@@ -239,7 +239,7 @@ func (c *Compose) upCommand() ([]string, error) {
 // PrepareCompose reloads c's images if the engine has lost them, and returns the command that runs c.
 func (r *Runtime) PrepareCompose(ctx context.Context, slot update.Slot, c *Compose) ([]string, error) {
 	r.engineChoice(manifest.ComposeDriver).save(c.tool.engine, r.Log)
-	if err := r.loadComposeImages(ctx, c.tool.engine, c.dir); err != nil {
+	if err := r.loadComposeImages(ctx, c.tool.engine, slot); err != nil {
 		return nil, fmt.Errorf("start the compose file from slot %s: %w", slot, err)
 	}
 	return c.upCommand()

@@ -1,12 +1,10 @@
 package container
 
 import (
-	"archive/tar"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -58,9 +56,9 @@ func (r *Runtime) Install(ctx context.Context, spec Spec, rollback bool) error {
 	}
 	began := time.Now()
 	if i := ImageIn(dir); i == nil {
-		err = r.loadComposeImages(ctx, e, dir)
+		err = r.loadComposeImages(ctx, e, spec.Slot)
 	} else if !e.hasImage(ctx, i.Tag()) {
-		err = r.load(ctx, *e, dir, []Image{*i})
+		err = r.loadNewLayers(ctx, e, spec.Slot, dir, []Image{*i})
 	}
 	if errors.Is(err, syscall.ENOSPC) {
 		return outcome.Refuse("no disk space to load the container image", outcome.ErrLater)
@@ -95,15 +93,15 @@ func hasOwnTags(dir string) bool {
 }
 
 // loadComposeImages makes the images of a slot available under the names in its compose file.
-func (r *Runtime) loadComposeImages(ctx context.Context, e *Engine, dir string) error {
-	dir = filepath.Join(dir, manifest.ComposeImages)
+func (r *Runtime) loadComposeImages(ctx context.Context, e *Engine, s update.Slot) error {
+	dir := filepath.Join(r.slotDir(s), manifest.ComposeImages)
 	all, err := imagesIn(dir)
 	if err != nil {
 		return err
 	}
 	for _, image := range all {
 		if slices.ContainsFunc(image.handles(), func(name string) bool { return !e.hasImage(ctx, name) }) {
-			return r.load(ctx, *e, dir, all)
+			return r.loadNewLayers(ctx, e, s, dir, all)
 		}
 	}
 	for _, image := range slices.DeleteFunc(all, Image.ownTags) {
@@ -232,64 +230,3 @@ func (i *Image) Tag() string { return i.RepoTags[0] }
 // id returns the digest of a compose image's config. It is the image's ID, except in Docker's
 // containerd store.
 func (i *Image) id() string { return strings.TrimSuffix(filepath.Base(i.Config), ".json") }
-
-// load loads the images in dir into the engine. podman first copies the images to a temporary file,
-// which a power cut would leave behind in /var/tmp. This method therefore points TMPDIR to a
-// directory that the next call clears.
-func (r *Runtime) load(ctx context.Context, e Engine, dir string, all []Image) (err error) {
-	tmp := filepath.Join(r.Dir, "loading")
-	if err := errors.Join(os.RemoveAll(tmp), os.Mkdir(tmp, 0o700)); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.RemoveAll(tmp)) }()
-	e.env = []string{"TMPDIR=" + tmp}
-	archive, w := io.Pipe()
-	packed := make(chan error, 1)
-	go func() { // ends when the engine has read everything or has exited
-		err := pack(w, dir, all)
-		packed <- err
-		w.CloseWithError(err)
-	}()
-	_, err = e.run(ctx, loadTimeout, archive, "load")
-	archive.CloseWithError(io.ErrClosedPipe)
-	if bad := <-packed; bad != nil && !errors.Is(bad, io.ErrClosedPipe) {
-		return bad // the engine would only report truncated input
-	}
-	return err
-}
-
-// pack writes the images as an archive for "podman load" and "docker load".
-func pack(to io.Writer, dir string, all []Image) error {
-	w := tar.NewWriter(to)
-	names, done := []string{containerList}, map[string]bool{}
-	for _, i := range all {
-		names = append(append(names, i.Config), i.Layers...)
-	}
-	for _, name := range names {
-		if done[name] || !filepath.IsLocal(name) {
-			continue
-		}
-		done[name] = true
-		if err := packFile(w, dir, name); err != nil {
-			return err
-		}
-	}
-	return w.Close()
-}
-
-func packFile(w *tar.Writer, dir, name string) error {
-	f, err := os.Open(filepath.Join(dir, name))
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	if err := w.WriteHeader(&tar.Header{Name: name, Mode: 0o644, Size: info.Size()}); err != nil {
-		return err
-	}
-	_, err = io.Copy(w, f)
-	return err
-}

@@ -144,7 +144,7 @@ func (r *Runtime) Start(ctx context.Context, e *Engine, image *Image, spec Spec)
 	}
 	r.engineChoice(manifest.ContainerDriver).save(e, r.Log)
 	if !e.hasImage(ctx, image.Tag()) { // the engine has lost the image since Install
-		if err := r.load(ctx, *e, spec.Dir, []Image{*image}); err != nil {
+		if err := r.load(ctx, *e, spec.Dir, []Image{*image}, nil); err != nil {
 			return 0, err
 		}
 	}
