@@ -103,6 +103,7 @@ func (w *wiring) programsAndImages() {
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
 	n.settings = robotconfig.New(robotconfig.Config{Cluster: c, RPC: n.rpc, Programs: n.programs, Log: log})
 	w.cache = inventory.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
+	n.documents.Held = w.cache.Held
 	n.images = &maintenance.Images{
 		Cluster: c, Cache: w.cache, Documents: n.documents, Plans: w.plans, Programs: n.programs, History: n.history, Log: log,
 		ReserveBytes: cfg.ReserveBytes, StoreHigh: cfg.StoreHigh, StoreLow: cfg.StoreLow,

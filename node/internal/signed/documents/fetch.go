@@ -40,15 +40,18 @@ type Config struct {
 	OnPlan func()
 	// OnWanted is called when a fetch that Want has requested ends.
 	OnWanted func(k join.DocumentKind, err error)
-	Log      *slog.Logger
+	// Held returns the images that this node has, from whose manifests others can be derived.
+	Held func() []manifest.Digest
+	Log  *slog.Logger
 }
 
 // A Fetcher fetches and serves documents. It is safe for concurrent use.
 type Fetcher struct {
 	Config
-	pending pendingDocuments
-	wants   chan wantedDocument // Want drops a request when it is full
-	hints   chan manifestHint   // ExpectImage drops a hint when it is full
+	pending    pendingDocuments
+	difference lastDifference
+	wants      chan wantedDocument // Want drops a request when it is full
+	hints      chan manifestHint   // ExpectImage drops a hint when it is full
 }
 
 // New returns a Fetcher. Background fetches need FetchWanted and PrefetchManifests to run.
@@ -61,21 +64,27 @@ func (df *Fetcher) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: join.DocumentProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handleDocument},
 		{Name: join.PackedDocumentProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handlePacked},
+		{Name: differenceProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: df.handleDifference},
 	}
 }
 
-// handleDocument responds to a request for one document. In a large swarm, a voter that is still
-// fetching the document delays its response briefly, so that the fetch can finish. If the requester
-// is also a voter, there is no delay, because two voters might otherwise wait for each other.
+// handleDocument responds to a request for one document.
 func (df *Fetcher) handleDocument(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	q, err := join.DecodeDocumentRequest(request)
 	if err != nil {
 		return nil, err
 	}
+	return df.stored(ctx, peer, q.Kind, q.Digest)
+}
+
+// stored returns a document for a peer. In a large swarm, a voter that is still fetching the document
+// delays its response briefly, so that the fetch can finish. If the peer is also a voter, there is no
+// delay, because two voters might otherwise wait for each other.
+func (df *Fetcher) stored(ctx context.Context, peer envelope.Key, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
 	if v := df.Cluster.View(); df.Cluster.IsLarge(v) && v.IsVoter() && v.Electorate.Seat(peer) < 0 {
-		df.pending.await(ctx, q.Digest, df.Cluster.Timing.HedgeDelay())
+		df.pending.await(ctx, d, df.Cluster.Timing.HedgeDelay())
 	}
-	data, err := df.Cluster.Docs.Get(q.Kind, q.Digest)
+	data, err := df.Cluster.Docs.Get(k, d)
 	if errors.Is(err, verified.ErrNoDocument) {
 		return nil, nil // an empty response means "not found"
 	}
@@ -193,11 +202,19 @@ func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.DocumentKind, d manifest.Digest, request []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, df.Cluster.Timing.Call)
 	defer cancel()
-	data, err := df.Query(ctx, to, request, k.Limit())
+	data, err := []byte(nil), p2p.ErrRefused
+	if k == join.ManifestDocument {
+		if bases := df.bases(); len(bases) > 0 {
+			data, err = df.queryDifference(ctx, to, d, bases)
+		}
+	}
+	if errors.Is(err, p2p.ErrRefused) {
+		data, err = df.Query(ctx, to, request, k.Limit())
+	}
 	switch {
 	case errors.Is(err, p2p.ErrFrame):
 		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that exceeds the size limit", k))
-	case errors.Is(err, join.ErrPacking):
+	case errors.Is(err, join.ErrPacking), errors.Is(err, errDifference):
 		df.Faults.WrongDocument(to, fmt.Sprintf("sent a %s that cannot be decompressed: %v", k, err))
 	}
 	if err != nil {

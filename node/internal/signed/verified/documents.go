@@ -29,6 +29,8 @@ const (
 	graceOverflow = 8
 	// rosterHistoryBytes is the space in which small rosters may exceed their limit.
 	rosterHistoryBytes = 512 << 10
+	// manifestBytes is the space for unused manifests, of which at least minManifests are kept.
+	manifestBytes, minManifests = 32 << 20, 16
 	// touchInterval is the minimum time between updates of a document's last-use time.
 	touchInterval = 24 * time.Hour
 )
@@ -171,6 +173,9 @@ func (d Documents) trim(k join.DocumentKind, size int) error {
 	limit := maxDocs(k)
 	if k == join.RosterDocument { // a merge needs the roster that both sides started from
 		limit = min(max(limit, rosterHistoryBytes/size), graceOverflow*limit)
+	}
+	if k == join.ManifestDocument {
+		limit = min(max(minManifests, manifestBytes/max(size, 1)), limit)
 	}
 	entries, err := os.ReadDir(filepath.Join(d.dir, string(k)))
 	if err != nil || len(entries) <= limit {
