@@ -30,8 +30,8 @@ const (
 const SafeCopies = 2
 
 // Offers decides which pieces a seed offers to which peers. Each piece is offered once before any
-// is repeated. When no new piece is left, the seed's uplink is no longer the bottleneck, so it
-// repeats pieces that members could also forward to each other; see repeatsAt.
+// is repeated. When no new piece is left, the seed repeats pieces if members forward them too slowly;
+// see repeatsAt.
 //
 // Offers is not safe for concurrent use. It remembers every member that ever downloaded, because
 // its pieces count as copies; see Forget.

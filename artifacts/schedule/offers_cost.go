@@ -58,12 +58,17 @@ func (o *Offers) dueAt(c Cost) manifest.Bitmap {
 	return due.Union(uncovered)
 }
 
-// repeatsAt returns the pieces that a seed with spare capacity offers again to peers of cost c. A
-// repeat over a metered link or several hops would cost more than it gains. Remote peers may share
-// the link to their site, so they get repeats only if they forward far less than the seed sends.
+// repeatsAt returns the pieces that a seed with spare capacity offers again to peers of cost c. That
+// shortens the transfer only if the peers have fallen behind with forwarding, and the seed supplies a
+// notable share of all pieces. A repeat over a metered link or several hops would cost more than it gains.
+// Remote peers may share the link to their site, so they must forward far less than the seed sends.
 func (o *Offers) repeatsAt(c Cost) manifest.Bitmap {
-	forwardSlowly := o.completed >= staleOfferAge && o.forwarded < o.completed/2
-	if (o.own|c)&(Metered|Multihop) != 0 || c >= Remote && !forwardSlowly {
+	const behindPercent, leastShare = 60, 5 // of what they could have forwarded; the inverse of the seed's share
+	slow := 100*o.forwarded < behindPercent*(len(o.peers)-1)*o.completed && o.completed+o.forwarded < leastShare*o.completed
+	if c >= Remote {
+		slow = o.completed >= staleOfferAge && o.forwarded < o.completed/2
+	}
+	if (o.own|c)&(Metered|Multihop) != 0 || !slow {
 		return nil
 	}
 	return o.lacking()

@@ -179,7 +179,7 @@ func (d *demo) check(all map[string]records) {
 	for i, model := range demoModels {
 		if ratio, ok := d.summary.SeedSent[model]; ok {
 			robots := (d.o.Robots + 1 - i) / len(demoModels)
-			fact(ratio < float64(max(2, robots)), "robots downloaded the "+model+" image of 1.1 from each other", "the operator's node uploaded %.2f copies for %d robots", ratio, robots)
+			fact(ratio < 2, "robots downloaded the "+model+" image of 1.1 from each other", "the operator's node uploaded %.2f copies for %d robots", ratio, robots)
 		}
 	}
 }

@@ -9,4 +9,4 @@ releases:
 story:
   - {after: joined, ship: {version: "1.1", waves: [30%, 100%], prefetch: all}}
   - {after: safe-to-leave 1.1, leave: operator}
-expect: {active: "1.1", converge_within: 14m, safe_to_leave_within: 3m}
+expect: {active: "1.1", converge_within: 14m, seed_sends: 1.2, safe_to_leave_within: 3m}
