@@ -48,6 +48,9 @@ func init() { // a package-level initializer would cause an initialization cycle
 		{"rollout-12-slow", "full nodes, 32 MiB to 12 robots at 10 Mbit/s, for machines that are CPU-bound at 20 Mbit/s", rollouts(32, 12, 10)},
 		{"rollout-4-fast", "full nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
 		{"large", "full nodes, 1.6 GiB of random data to 4 robots, then the same with 40 changes", (*bench).large},
+		{"change", "one changed line in Go's source tree, to 4 robots, beside rsync and ostree", smallChange(0, 0)},
+		{"change-bytes", "the same with ten times the bytes", smallChange(1100, 0)},
+		{"change-files", "the same with ten times the files", smallChange(0, 103_000)},
 		{"forecast", "rollouts of full nodes, compared with netsim's predictions", (*bench).forecasts},
 		{"delta", "download size for a robot that has the previous version", (*bench).deltas},
 	}
@@ -209,12 +212,12 @@ const repository = "../.."
 
 // program returns the path of the named program in b.bin. If the program is missing, it is first
 // built from package pkg of the module in dir.
-func (b *bench) program(ctx context.Context, name, dir, pkg string) (string, error) {
+func (b *bench) program(ctx context.Context, name, dir, pkg string, flags ...string) (string, error) {
 	path := filepath.Join(b.bin, name)
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
-	build := exec.CommandContext(ctx, "go", "build", "-o", path, pkg)
+	build := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-o", path}, flags, []string{pkg})...)
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build %s (the benchmark must run in artifacts/bench): %w\n%s", pkg, err, text)

@@ -26,9 +26,25 @@ type fleet struct {
 	nodes  []*exec.Cmd // by member; 0 is the operator's
 }
 
-// starling returns the path of the starling command built from this source tree.
+// starling returns the path of the starling command built from this source tree. Unless b.rtoMax is set,
+// the kernel rejects its option TCP_RTO_MAX_MS, as the kernels of robots do before Linux 6.15.
 func (b *bench) starling(ctx context.Context) (string, error) {
-	return b.program(ctx, "starling", repository, "./cmd/starling")
+	if b.rtoMax {
+		return b.program(ctx, "starling-rtomax", repository, "./cmd/starling")
+	}
+	original, err := filepath.Abs(filepath.Join(repository, "artifacts/internal/tcp/socket_linux.go"))
+	source, unread := os.ReadFile(original)
+	before, after, found := strings.Cut(string(source), "optionRTOMax = 44")
+	if err = errors.Join(err, unread); err != nil || !found {
+		return "", errors.Join(fmt.Errorf("cannot disable TCP_RTO_MAX_MS in %s", original), err)
+	}
+	edited, overlay := filepath.Join(b.dir, "tcp.go"), filepath.Join(b.dir, "overlay.json")
+	err = errors.Join(os.WriteFile(edited, []byte(before+"optionRTOMax = 9999"+after), 0o600),
+		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, edited), 0o600))
+	if err != nil {
+		return "", err
+	}
+	return b.program(ctx, "starling", repository, "./cmd/starling", "-overlay", overlay)
 }
 
 // newFleet creates a swarm in which every robot runs release 1.0. self is the starling command to

@@ -52,6 +52,8 @@ type bench struct {
 	seed uint64
 	// only restricts the case "forecast" to the rollout with this name. Empty runs all of them.
 	only string
+	// rtoMax lets whole nodes use TCP_RTO_MAX_MS.
+	rtoMax bool
 }
 
 func main() {
@@ -78,6 +80,7 @@ func command(ctx context.Context, args []string, out io.Writer) error {
 	flags.DurationVar(&b.limit, "limit", runLimit, "stop a transfer on a bad link after this time, and report the share it reached")
 	flags.Uint64Var(&b.seed, "seed", 1, "seed of the link emulator in the first round")
 	flags.StringVar(&b.only, "only", "", "run only the rollout with this name in the case forecast")
+	flags.BoolVar(&b.rtoMax, "rtomax", false, "let whole nodes cap TCP's backoff, which needs Linux 6.15")
 	list := flags.Bool("list", false, "list the cases")
 	if err := flags.Parse(args); err != nil {
 		return err
@@ -118,7 +121,8 @@ func (b *bench) run(ctx context.Context, dir string, names []string) (err error)
 	if b.bin, err = filepath.Abs(cmp.Or(b.bin, filepath.Join(b.dir, "bin"))); err != nil {
 		return err
 	}
-	fmt.Fprintf(b.out, "%s %s/%s, %d processors, %s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH, runtime.NumCPU(), time.Now().UTC().Format(time.DateTime))
+	kernel, _ := os.ReadFile("/proc/sys/kernel/osrelease") // only for the heading
+	fmt.Fprintf(b.out, "%s %s/%s %s, %d processors, %s\n", runtime.Version(), runtime.GOOS, runtime.GOARCH, strings.TrimSpace(string(kernel)), runtime.NumCPU(), time.Now().UTC().Format(time.DateTime))
 	for _, c := range chosen {
 		fmt.Fprintf(b.out, "\n%s: %s (load %s)\n", c.name, c.about, load())
 		switch err := c.run(b, ctx); {

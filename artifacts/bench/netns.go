@@ -192,17 +192,22 @@ func (w *netnsNetwork) inside(i int, f func() error) error {
 
 // sent returns how many bytes member i has sent, including headers.
 func (w *netnsNetwork) sent(i int) (int64, error) {
+	sent, _, err := w.traffic(i)
+	return sent, err
+}
+
+func (w *netnsNetwork) traffic(i int) (sent, received int64, err error) {
 	out, err := exec.Command("ip", "-n", w.members[i], "-s", "-j", "link", "show", "eth0").Output()
 	if err != nil {
-		return 0, err
+		return 0, 0, err
 	}
 	var links []struct {
-		Stats64 struct{ TX struct{ Bytes int64 } }
+		Stats64 struct{ TX, RX struct{ Bytes int64 } }
 	}
 	if err := json.Unmarshal(out, &links); err != nil || len(links) != 1 {
-		return 0, fmt.Errorf("read the counters of %s: %s: %w", w.members[i], out, err)
+		return 0, 0, fmt.Errorf("read the counters of %s: %s: %w", w.members[i], out, err)
 	}
-	return links[0].Stats64.TX.Bytes, nil
+	return links[0].Stats64.TX.Bytes, links[0].Stats64.RX.Bytes, nil
 }
 
 // close kills the processes left in the namespaces, such as the robots' programs, and removes the
