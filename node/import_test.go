@@ -33,7 +33,7 @@ func TestImportRestoresADeletedImage(t *testing.T) {
 	all, err := s.op.Stored()
 	require.NoError(t, err)
 	require.Len(t, all.Images, 1)
-	dir, _ := s.op.images.Cache.Paths(all.Images[0].Image)
+	dir := s.op.cluster.Dir.Path("images", "chunks")
 	require.NoError(t, store.Remove(dir))
 	_, err = s.op.Import(s.ctx, filepath.Join(s.dir, "1.0.0.star"))
 	require.NoError(t, err)

@@ -4478,7 +4478,7 @@ components:
         bytes:
           type: integer
           format: int64
-          description: size on disk
+          description: size on disk; data that images share counts for one of them
         since:
           type: string
           format: date-time

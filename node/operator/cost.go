@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/internal/images/inventory"
 )
 
 const (
@@ -23,7 +24,7 @@ const (
 	overheadPermille = 1100
 )
 
-// Cost estimates the traffic of a rollout, before compression and delta packs.
+// Cost estimates the traffic of a rollout.
 type Cost struct {
 	Robots int `json:"robots"` // number of robots that must download data
 	// Most is the largest download of any robot, and Total the sum of all downloads, in bytes.
@@ -32,6 +33,8 @@ type Cost struct {
 	// Whole is true if the local node does not have the previous release's manifests. The estimate
 	// then assumes that robots download the whole image.
 	Whole bool `json:"whole_images"`
+	// Packed is true if Most and Total allow for compression and delta packs, for the robots on the previous release.
+	Packed bool `json:"packed,omitempty"`
 	// Rate is the median measured throughput of a link in bytes per second, and Links the number
 	// of links that were measured. Both are 0 if none was.
 	Rate  int64 `json:"rate"`
@@ -125,7 +128,7 @@ func lowerRate(a, b int64) int64 {
 // costOf estimates the network traffic of the rollout. If the local node does not have the
 // manifests of a robot's current release, the robot is assumed to download the whole image.
 func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
-	missing, whole, err := p.missingBytes(ctx, v)
+	missing, whole, packed, err := p.missingBytes(ctx, v)
 	if err != nil {
 		return Cost{}, err
 	}
@@ -144,47 +147,51 @@ func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost,
 		}
 	}
 	c := estimateCost(lacks, &v.Status.Transfer, p.Plan.Transfer)
-	c.Whole = whole
+	c.Whole, c.Packed = whole, packed
 	return c, nil
 }
 
 // missingBytes returns, for each variant, the bytes that a robot on the previous release must
 // download. If the manifests for the comparison are unavailable, it returns the full image sizes
-// and sets whole to true.
-func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string]int64, whole bool, err error) {
+// and sets whole to true. It sets packed if the images were available too.
+func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string]int64, whole, packed bool, err error) {
 	bytes = map[string]int64{}
 	for _, w := range p.Release.Variants {
 		bytes[w.Name] = int64(w.Bytes)
 	}
 	if p.Plan.From.IsZero() {
-		return bytes, false, nil
+		return bytes, false, false, nil
 	}
+	var file *bundle.Bundle
 	newManifest := v.Manifest
 	if p.star != "" {
-		b, err := bundle.Open(p.star)
-		if err != nil {
-			return nil, false, err
+		if file, err = bundle.Open(p.star); err != nil {
+			return nil, false, false, err
 		}
-		defer b.Close() //nolint:errcheck // open for reading only
-		newManifest = func(_ context.Context, d manifest.Digest) (*manifest.Manifest, error) { return b.Manifest(d) }
+		defer file.Close() //nolint:errcheck // open for reading only
+		newManifest = func(_ context.Context, d manifest.Digest) (*manifest.Manifest, error) { return file.Manifest(d) }
 	}
 	old, _, err := v.FetchRelease(ctx, p.Plan.From)
 	if err != nil {
-		return bytes, true, nil //nolint:nilerr // the agent may not have old releases
+		return bytes, true, false, nil //nolint:nilerr // the agent may not have old releases
 	}
-	missing := maps.Clone(bytes)
+	missing, packed := maps.Clone(bytes), true
 	for _, w := range p.Release.Variants {
-		from := &manifest.Manifest{} // empty if the previous release has no such variant
-		if i := slices.IndexFunc(old.Variants, func(o manifest.Variant) bool { return o.Name == w.Name || len(old.Variants) == 1 }); i >= 0 {
-			from, err = v.Manifest(ctx, old.Variants[i].Manifest)
+		from, before := &manifest.Manifest{}, inventory.VariantBefore(old, &w)
+		if before != nil {
+			if n, err := v.packedBytes(ctx, before.Manifest, w.Manifest, file); err == nil {
+				missing[w.Name] = n
+				continue
+			}
+			from, err = v.Manifest(ctx, before.Manifest)
 		}
 		to, newErr := newManifest(ctx, w.Manifest)
 		if err != nil || newErr != nil {
-			return bytes, true, nil //nolint:nilerr // nor their manifests
+			return bytes, true, false, nil //nolint:nilerr // nor their manifests
 		}
-		missing[w.Name] = delta.Compare(from, to).Missing
+		missing[w.Name], packed = delta.Compare(from, to).Missing, false
 	}
-	return missing, false, nil
+	return missing, false, packed, nil
 }
 
 // runningRelease returns the release of a component that a robot last reported as running. If there

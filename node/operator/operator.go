@@ -30,6 +30,9 @@ type Operator struct {
 	Keys Keystore
 	// Notify receives progress messages and warnings, one line each. It may be nil.
 	Notify func(message string)
+	// Images is the directory "images" in the node's state directory, or empty if the node is on another
+	// machine. Plans need it to estimate downloads with compression and delta packs.
+	Images string
 
 	// These fields are the snapshot of the swarm. Refresh updates all of them, and methods that
 	// wait may update Status.

@@ -65,7 +65,13 @@ func CatchUp(ctx context.Context, c *Env) (*operator.Operator, error) {
 // NewOperator returns an Operator that signs with the keys in the swarm directory. The Operator has
 // no snapshot of the swarm yet.
 func (c *Env) NewOperator(cl *api.Client) *operator.Operator {
-	return &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
+	v := &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
+	if h, err := c.Home(); err == nil { // a robot has neither a swarm directory nor an operator's node
+		if cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ()); err == nil {
+			v.Images = filepath.Join(cfg.Dir, "images")
+		}
+	}
+	return v
 }
 
 // OperatorKey opens the operator's key, and prompts for its passphrase if necessary.

@@ -37,8 +37,8 @@ func TestKeyIsDecryptedInAdvance(t *testing.T) {
 	got, err := c.Open(h, trust.RoleOperator)
 	require.NoError(t, err)
 	require.Equal(t, want, got)
-	<-c.prefetched.done
-	require.Same(t, &c.prefetched.key[0], &got[0], "it was opened twice")
+	<-c.prefetched[0].done
+	require.Same(t, &c.prefetched[0].key[0], &got[0], "it was opened twice")
 
 	_, err = begin("not the passphrase", true).Open(h, trust.RoleOperator)
 	require.ErrorIs(t, err, trust.ErrPassphrase)

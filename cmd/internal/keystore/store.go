@@ -45,7 +45,7 @@ type Store struct {
 	Operator ed25519.PrivateKey
 
 	opened     []OpenedKey
-	prefetched *prefetchedKey // nil unless OpenAhead has started
+	prefetched []*prefetchedKey // started by OpenAhead
 }
 
 // minPassphrase is the minimum length of a new passphrase, in bytes.
@@ -260,7 +260,7 @@ func (s *Store) promptAndUnseal(path string, data []byte) (OpenedKey, error) {
 
 // try decrypts a file with one passphrase. On success it caches the key and the passphrase.
 func (s *Store) try(path string, data, passphrase []byte) (OpenedKey, error) {
-	key, role, err := s.prefetched.open(data, passphrase)
+	key, role, err := s.decrypt(data, passphrase)
 	if err != nil {
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}
@@ -344,7 +344,7 @@ func UnlockedUntil(h swarmdir.Dir, role string) (time.Time, bool) {
 }
 
 // A prefetchedKey is a key file that is being decrypted in the background. Decryption takes half a
-// second of CPU time, which can overlap with waiting for robots.
+// second of CPU time, which can overlap with a build or with waiting for robots.
 type prefetchedKey struct {
 	file, passphrase []byte
 
@@ -373,19 +373,20 @@ func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 		return
 	}
 	a := &prefetchedKey{file: file, passphrase: phrase.Normalize(given), done: make(chan struct{})}
-	s.prefetched = a
+	s.prefetched = append(s.prefetched, a)
 	go func() {
 		defer close(a.done)
 		a.key, a.role, a.err = trust.OpenKey(a.file, a.passphrase)
 	}()
 }
 
-// open is like trust.OpenKey, but uses the prefetched result if the arguments match. The receiver
-// may be nil.
-func (a *prefetchedKey) open(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
-	if a == nil || !bytes.Equal(a.file, file) || !bytes.Equal(a.passphrase, passphrase) {
+// decrypt is like trust.OpenKey, but uses a prefetched result if the arguments match.
+func (s *Store) decrypt(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
+	i := slices.IndexFunc(s.prefetched, func(a *prefetchedKey) bool { return bytes.Equal(a.file, file) && bytes.Equal(a.passphrase, passphrase) })
+	if i < 0 {
 		return trust.OpenKey(file, passphrase)
 	}
+	a := s.prefetched[i]
 	<-a.done
 	return a.key, a.role, a.err
 }

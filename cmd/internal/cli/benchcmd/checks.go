@@ -126,7 +126,7 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 			break
 		}
 	}
-	if err := b.flags.Demand.Check(b.component, buildverify.Fetch(ctx, b.c, b.v, b.release)); err != nil {
+	if err := b.flags.Demand.Check(b.component, buildverify.Fetch(ctx, b.v, b.release)); err != nil {
 		return false, err
 	}
 	return false, b.checkCanRollBack()

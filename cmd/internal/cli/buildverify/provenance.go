@@ -5,9 +5,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/hex"
-	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
@@ -26,7 +23,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
-	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -86,7 +82,7 @@ func InFile(file *bundle.Bundle) *Build {
 
 // Fetch returns the build information of a release that is published in the swarm. If this
 // machine cannot fetch or verify the information, the result records the reason.
-func Fetch(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release) *Build {
+func Fetch(ctx context.Context, v *operator.Operator, rel *manifest.Release) *Build {
 	ctx, cancel := context.WithTimeout(ctx, provenanceTimeout)
 	defer cancel()
 	b := &Build{Version: rel.Version}
@@ -97,23 +93,19 @@ func Fetch(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.
 	} else {
 		b.setProvenance(p, builder)
 	}
-	b.setLocks(rel, StoreReader(ctx, c, v))
-	b.setPackages(rel, StoreReader(ctx, c, v))
+	b.setLocks(rel, StoreReader(ctx, v))
+	b.setPackages(rel, StoreReader(ctx, v))
 	return b
 }
 
 // ImageFile reads a file from an image in this machine's store. It returns nil if the image has no
 // such file.
-func ImageFile(ctx context.Context, v *operator.Operator, findHome func() (swarmdir.Dir, error), d manifest.Digest, name string, limit uint64) ([]byte, error) {
+func ImageFile(ctx context.Context, v *operator.Operator, d manifest.Digest, name string, limit uint64) ([]byte, error) {
 	m, err := v.Manifest(ctx, d)
 	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
 		return nil, err
 	}
-	h, err := findHome()
-	if err != nil {
-		return nil, err
-	}
-	img, err := OpenImage(ctx, v, h, d)
+	img, err := v.OpenImage(ctx, d)
 	if err != nil {
 		return nil, err
 	}
@@ -149,10 +141,10 @@ func Compare(before, now *Build) *Change {
 // Otherwise it returns how the build differs from the build of an earlier release. The parameter
 // from identifies that release, and may be zero. If the agent does not have rel yet, star must be
 // the path of its .star file. Otherwise star is empty.
-func Verify(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *Demand) (*Change, error) {
+func Verify(ctx context.Context, v *operator.Operator, rel *manifest.Release, star string, from manifest.Ref, d *Demand) (*Change, error) {
 	var before, now *Build
 	if star == "" {
-		now = Fetch(ctx, c, v, rel)
+		now = Fetch(ctx, v, rel)
 	} else {
 		file, err := bundle.Open(star)
 		if err != nil {
@@ -171,7 +163,7 @@ func Verify(ctx context.Context, c *cli.Env, v *operator.Operator, rel *manifest
 			const absent = "the release is not available on this machine"
 			before = &Build{Version: from.Version, Locks: []lockfile.File{}, Unverified: problem.Of(err).Reason, Unread: absent, PackagesUnread: absent}
 		} else {
-			before = Fetch(ctx, c, v, old)
+			before = Fetch(ctx, v, old)
 		}
 	}
 	change := Compare(before, now)
@@ -309,23 +301,6 @@ const DirtyMark = "-dirty"
 // IsDirty reports whether a revision has git's or Go's suffix for uncommitted changes.
 func IsDirty(revision string) bool {
 	return strings.HasSuffix(revision, DirtyMark) || strings.HasSuffix(revision, "+dirty")
-}
-
-// OpenImage opens an image in the store of this machine's node.
-func OpenImage(ctx context.Context, v *operator.Operator, h swarmdir.Dir, d manifest.Digest) (*store.Image, error) {
-	cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
-	if err != nil {
-		return nil, err
-	}
-	m, err := v.Manifest(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	dir := filepath.Join(cfg.Dir, "images", d.String())
-	if _, err := os.Stat(dir); err != nil {
-		return nil, errors.New("the release's image is not stored on this machine")
-	}
-	return store.Open(store.Config{Dir: dir, Manifest: m, ReadOnly: true})
 }
 
 // isLocalBuilder reports whether key, in hexadecimal, is the default builder key of this machine.

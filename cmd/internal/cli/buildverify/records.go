@@ -33,9 +33,9 @@ func FileReader(file *bundle.Bundle) ImageReader {
 }
 
 // StoreReader reads from the images in this machine's store.
-func StoreReader(ctx context.Context, c *cli.Env, v *operator.Operator) ImageReader {
+func StoreReader(ctx context.Context, v *operator.Operator) ImageReader {
 	return func(d manifest.Digest, name string, limit uint64) ([]byte, error) {
-		return ImageFile(ctx, v, c.Home, d, name, limit)
+		return ImageFile(ctx, v, d, name, limit)
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -13,16 +14,17 @@ import (
 func TestCostText(t *testing.T) {
 	suggestion := func(x operator.Cost) string {
 		var out bytes.Buffer
-		suggestUSBDrive(&cli.Env{Out: &out}, &x, "nav-2.0.star")
+		suggestUSBDrive(&cli.Env{Out: &out}, &x, &manifest.Release{Component: "nav", Version: "2.0"})
 		return out.String()
 	}
 	require.Equal(t, "none, the robots already have the release", formatDownload(&operator.Cost{}))
+	require.Equal(t, "about 600 B (3 robots, up to 200 B each)", formatDownload(&operator.Cost{Robots: 3, Most: 200, Total: 600, Packed: true}))
 	require.Empty(t, suggestion(operator.Cost{}))
 	slow := operator.Cost{Robots: 40, Most: 50 << 20, Total: 2000 << 20, Rate: 25_000, Links: 1, Shared: true, Seconds: 92_400, StickSeconds: 4_900, Whole: true}
 	require.Equal(t, "2.0 GiB before compression (40 robots, up to 50.0 MiB each); assumes full images, because this node does not have the previous release", formatDownload(&slow))
 	require.Equal(t, "about 25h40m of airtime on one shared radio, at 24.4 KiB/s (measured earlier on 1 link)", formatTransferTime(&slow))
 	require.Equal(t, `warning: a USB drive would be faster than the network: about 1h22m to copy nav-2.0.star to 40 robots
-hint: to use a USB drive, run on each robot: starling release import nav-2.0.star
+hint: to use a USB drive, run starling release export nav/2.0 -o nav-2.0.star here, and on each robot: starling release import nav-2.0.star
 `, suggestion(slow))
 
 	for want, x := range map[string]operator.Cost{

@@ -23,7 +23,6 @@ import (
 type Plan struct {
 	*operator.Draft
 	Built    *buildverify.Change
-	file     string       // the .star file, if the release is not published yet
 	signedBy envelope.Key // zero unless the plan was read from a signed file
 }
 
@@ -73,7 +72,7 @@ func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name st
 	q.Plan = plan
 	p, err := Draft(ctx, k, v, q)
 	if err == nil {
-		p.Built, err = buildverify.Verify(ctx, c, v, p.Release, "", plan.From, &k.Demand)
+		p.Built, err = buildverify.Verify(ctx, v, p.Release, "", plan.From, &k.Demand)
 	}
 	return p, err
 }
@@ -86,7 +85,7 @@ func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q oper
 	if err != nil {
 		return nil, err
 	}
-	return &Plan{Draft: p, file: q.File}, k.Requires.Check(p.Release)
+	return &Plan{Draft: p}, k.Requires.Check(p.Release)
 }
 
 // Open verifies the signed plan in data, and prepares its rollout without starting it. path
@@ -113,7 +112,7 @@ func Open(ctx context.Context, c *cli.Env, v *operator.Operator, path string, da
 	if err != nil {
 		return nil, err
 	}
-	built, err := buildverify.Verify(ctx, c, v, p.Release, "", plan.From, &k.Demand)
+	built, err := buildverify.Verify(ctx, v, p.Release, "", plan.From, &k.Demand)
 	return &Plan{Draft: p, Built: built, signedBy: sealed.Signatures[0].Key}, err
 }
 

@@ -79,7 +79,7 @@ func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	for _, w := range p.risks(v) {
 		printWarning(c, w)
 	}
-	suggestUSBDrive(c, &p.Cost, cmp.Or(p.file, p.Plan.Component+"-"+p.Plan.Release.Version+".star"))
+	suggestUSBDrive(c, &p.Cost, p.Release)
 	c.Print("")
 }
 
@@ -176,19 +176,24 @@ func formatDownload(x *operator.Cost) string {
 	if x.Robots == 0 {
 		return "none, the robots already have the release"
 	}
-	text := fmt.Sprintf("%s before compression (%s, up to %s each)", human.FormatBytes(x.Total), human.Count(x.Robots, "robot"), human.FormatBytes(x.Most))
+	total := human.FormatBytes(x.Total) + " before compression"
+	if x.Packed {
+		total = "about " + human.FormatBytes(x.Total)
+	}
+	text := fmt.Sprintf("%s (%s, up to %s each)", total, human.Count(x.Robots, "robot"), human.FormatBytes(x.Most))
 	if x.Whole {
 		text += "; assumes full images, because this node does not have the previous release"
 	}
 	return text
 }
 
-// suggestUSBDrive prints a warning if copying the file star to the robots is faster than the network.
-func suggestUSBDrive(c *cli.Env, x *operator.Cost, star string) {
+// suggestUSBDrive prints a warning if carrying the release to the robots is faster than the network.
+func suggestUSBDrive(c *cli.Env, x *operator.Cost, rel *manifest.Release) {
+	star := rel.Component + "-" + rel.Version + ".star"
 	byHand := time.Duration(x.StickSeconds) * time.Second
 	if d, _ := x.Duration(); byHand < d {
 		printWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, human.Count(x.Robots, "robot")))
-		c.Hint("to use a USB drive, run on each robot: starling release import %s", human.ShellQuote(star))
+		c.Hint("to use a USB drive, run starling release export %s -o %s here, and on each robot: starling release import %[2]s", rel.Target(), star)
 	}
 }
 

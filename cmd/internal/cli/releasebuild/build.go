@@ -42,6 +42,7 @@ type Flags struct {
 	Built   *manifest.Release                           // the release in Out, if a .star file is shipped
 	Robots  []member.Member                             // the robots that the images must run on
 	Carry   func(*bundle.Spec) (done func(), err error) // adds variants; see CarryOver
+	Cache   *bundle.Cache                               // makes the file thin
 	Builder ed25519.PrivateKey                          // replaces the default builder key
 
 	run, notes, source, key, driver, settings string
@@ -185,7 +186,7 @@ func (o *Flags) Spec(args []string) (*bundle.Spec, error) {
 	}
 	spec := &bundle.Spec{
 		Component: o.Component, Version: o.Version, Counter: o.Counter, From: o.from, SecurityFloor: o.floor, Notes: o.notes, Source: o.source,
-		Plain: o.plain, FollowLinks: o.follow,
+		Plain: o.plain, Cache: o.Cache, FollowLinks: o.follow,
 	}
 	if spec.Variants = slices.Clone(o.agents); len(o.agents) > 0 {
 		return spec, nil

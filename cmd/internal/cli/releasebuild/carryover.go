@@ -12,8 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
-	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -21,7 +19,7 @@ import (
 // CarryOver handles the robots that no variant in spec matches: it copies their variants from the
 // active release into spec. Those robots then keep their image, and a robot of the same kind that
 // joins later gets that image too. The caller must call done to close the images.
-func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Operator, spec *bundle.Spec) (done func(), err error) {
+func CarryOver(ctx context.Context, c *cli.Env, v *operator.Operator, spec *bundle.Spec) (done func(), err error) {
 	var open []*store.Image
 	done = func() {
 		for _, i := range open {
@@ -37,7 +35,7 @@ func CarryOver(ctx context.Context, c *cli.Env, h swarmdir.Dir, v *operator.Oper
 		return done, err
 	}
 	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
-		img, err := buildverify.OpenImage(ctx, v, h, k.variant.Manifest)
+		img, err := v.OpenImage(ctx, k.variant.Manifest)
 		if k.variant.Name == "" || err != nil {
 			c.Note("warning: no variant matches %s: these robots stay on %s, and similar robots that join later get no release%s", k.robotNames(), from.Version, k.reason(err))
 			continue

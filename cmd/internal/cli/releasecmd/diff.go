@@ -313,5 +313,5 @@ func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildverify.Bu
 	if s.file != nil {
 		return buildverify.InFile(s.file)
 	}
-	return buildverify.Fetch(ctx, c, s.agent, s.rel)
+	return buildverify.Fetch(ctx, s.agent, s.rel)
 }

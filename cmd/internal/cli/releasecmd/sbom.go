@@ -50,7 +50,7 @@ The same release always gives the same SBOM.`,
 				return err
 			}
 			defer s.close()
-			read := buildverify.StoreReader(cmd.Context(), c, s.agent)
+			read := buildverify.StoreReader(cmd.Context(), s.agent)
 			if s.file != nil {
 				read = buildverify.FileReader(s.file)
 			}

@@ -156,14 +156,14 @@ func releaseShow(c *cli.Env) *cobra.Command {
 				return err
 			}
 			out := viewBuilt("", rel, nil)
-			out.Root, out.Build = v.Trust.Root().String(), buildverify.Fetch(cmd.Context(), c, v, rel)
+			out.Root, out.Build = v.Trust.Root().String(), buildverify.Fetch(cmd.Context(), v, rel)
 			for i := range all.Releases {
 				if all.Releases[i].Digest == l.Ref.Digest {
 					out.Stands = releaseStatus(&all.Releases[i])
 				}
 			}
 			if settings {
-				return showSettings(c, out, buildverify.StoreReader(cmd.Context(), c, v))
+				return showSettings(c, out, buildverify.StoreReader(cmd.Context(), v))
 			}
 			return c.Result(out, func() {
 				printRelease(c, rel, v.Trust)

@@ -5,13 +5,17 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"path/filepath"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -32,12 +36,19 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
+	c.Keys().OpenAhead(b.file.home, trust.RoleOperator)
+	if o.Built == nil && c.Keys().Signer == "" {
+		c.Keys().OpenAhead(b.file.home, trust.RoleOwner)
+	}
 	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
 		return err
 	}
 	carried, err := settings(ctx, v)
 	if err != nil {
+		return err
+	}
+	if err := b.useCache(v); err != nil {
 		return err
 	}
 	s, err := b.build(ctx, v)
@@ -92,7 +103,21 @@ func (b *builder) prepare(ctx context.Context) (done func(), err error) {
 // useSwarm makes builds cover the robots of a swarm.
 func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
 	b.flags.Robots = v.Roster.Robots()
-	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasebuild.CarryOver(ctx, b.c, b.file.home, v, s) }
+	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasebuild.CarryOver(ctx, b.c, v, s) }
+}
+
+// useCache makes the build incremental, unless the user or other owners need a whole file.
+func (b *builder) useCache(v *operator.Operator) error {
+	if b.file.record == nil || v.Images == "" || !v.Status.Self.Operator {
+		return nil
+	}
+	if alone, err := cosign.SignsAlone(b.c, b.file.home, v.Trust); err != nil || !alone {
+		return nil //nolint:nilerr // signing reports the error
+	}
+	images, err := filepath.Abs(v.Images)
+	pool := store.PoolIn(images)
+	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: pool.Has, Indexes: b.file.home.Path("indexes")}
+	return err
 }
 
 // build checks that the swarm can roll out the release, and then builds it.

@@ -2,10 +2,13 @@ package shipping
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -47,7 +50,7 @@ type Shipment struct {
 // follows the rollout unless Detach is set.
 func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) error {
 	rel, file, k := s.Release, s.File, s.Plan
-	built, err := buildverify.Verify(ctx, c, v, rel, file.Path, v.Swarm().Active(rel.Component), &k.Demand)
+	built, err := buildverify.Verify(ctx, v, rel, file.Path, v.Swarm().Active(rel.Component), &k.Demand)
 	if err != nil {
 		return err
 	}
@@ -55,7 +58,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if settings := s.settings; settings != nil {
 		demand := k.Demand
 		demand.SkipLockfiles() // settings have none
-		if _, err := buildverify.Verify(ctx, c, v, settings.Release, settings.File.Path, v.Swarm().Active(fleetconfig.Component), &demand); err != nil {
+		if _, err := buildverify.Verify(ctx, v, settings.Release, settings.File.Path, v.Swarm().Active(fleetconfig.Component), &demand); err != nil {
 			return err
 		}
 		k.Selection.Settings = settings.Release.Ref()
@@ -96,6 +99,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if err != nil {
 		return err
 	}
+	file.removeIfThin()
 	for _, x := range []*Shipment{s, s.settings} {
 		if x != nil && x.Started != nil {
 			x.Started(r)
@@ -130,6 +134,9 @@ func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Outp
 	}
 	if err := importFile(ctx, c, file.Path); err != nil {
 		return err
+	}
+	if file.removeIfThin() {
+		out.File = ""
 	}
 	return c.Result(out, func() {
 		c.Print("%s %s is signed and ready. When the swarm is bootstrapped, all robots install it at once, without canaries.", rel.Component, rel.Version)
@@ -230,6 +237,24 @@ func (f Output) sign(ctx context.Context) (*SignResult, error) {
 		f.Written()
 	}
 	return out, err
+}
+
+// removeIfThin removes an imported default file that would not work on another machine, and reports whether it did.
+func (f Output) removeIfThin() bool {
+	if f.record == nil {
+		return false
+	}
+	b, err := bundle.Open(f.Path)
+	if err == nil {
+		if err = b.Close(); !b.Thin() {
+			return false
+		}
+		err = errors.Join(err, os.Remove(f.Path))
+	}
+	if err != nil {
+		f.c.Note("warning: cannot remove a temporary file: %v", err)
+	}
+	return err == nil
 }
 
 // removeObsolete removes the default files of earlier releases that are not needed any more. A

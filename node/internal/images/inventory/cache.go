@@ -171,7 +171,7 @@ func (s *Cache) Close() error {
 	return errors.Join(errs...)
 }
 
-// Paths returns the directory and the journal file of a cached image.
+// Paths returns the directory and the journal file of a cached image that is a tree.
 func (s *Cache) Paths(d manifest.Digest) (dir, journal string) {
 	return filepath.Join(s.dir, d.String()), filepath.Join(s.dir, d.String()+".journal")
 }
@@ -192,19 +192,26 @@ func (s *Cache) Serve(d manifest.Digest) error {
 
 // Open opens a cached image for reading.
 func (s *Cache) Open(d manifest.Digest) (*store.Image, error) {
+	m, err := s.manifest(d)
+	if err != nil {
+		return nil, err
+	}
+	if s.IsPooled(d) {
+		return s.pool().Open(m, s.log)
+	}
 	dir, journal := s.Paths(d)
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
+	}
+	return store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, ReadOnly: true, Log: s.log})
+}
+
+func (s *Cache) manifest(d manifest.Digest) (*manifest.Manifest, error) {
 	data, err := s.docs.Get(join.ManifestDocument, d)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
 	}
-	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: %s", ErrNotFound, d.Short())
-	}
-	m, err := manifest.Decode(data)
-	if err != nil {
-		return nil, err
-	}
-	return store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, ReadOnly: true, Log: s.log})
+	return manifest.Decode(data)
 }
 
 // List returns the digests of all cached images, served or not, in sorted order. It also returns
@@ -220,12 +227,12 @@ func (s *Cache) List() (images []manifest.Digest, unfinished []string, err error
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), TempPrefix) {
 			unfinished = append(unfinished, filepath.Join(s.dir, e.Name()))
-		} else if d, err := manifest.ParseDigest(e.Name()); err == nil && e.IsDir() { // other entries are journals
+		} else if d, err := manifest.ParseDigest(strings.TrimSuffix(e.Name(), pooledSuffix)); err == nil && e.IsDir() != strings.HasSuffix(e.Name(), pooledSuffix) {
 			images = append(images, d)
 		}
 	}
 	slices.SortStableFunc(images, func(a, b manifest.Digest) int { return strings.Compare(a.String(), b.String()) })
-	return images, unfinished, nil
+	return slices.Compact(images), unfinished, nil
 }
 
 // Resume serves the cached images after a restart and removes temporary directories.
@@ -254,9 +261,17 @@ func (s *Cache) Resume(ctx context.Context) error {
 
 // Remove stops serving a cached image and deletes it. The caller must hold the lock.
 func (s *Cache) Remove(d manifest.Digest) error {
+	return errors.Join(s.swap(d, servedImage{}), s.removeTree(d), s.removePooled(d))
+}
+
+// removeTree removes the directory tree of a cached image, if it has one.
+func (s *Cache) removeTree(d manifest.Digest) error {
 	dir, journal := s.Paths(d)
-	if err := errors.Join(s.swap(d, servedImage{}), statedir.Remove(journal)); err != nil {
+	if err := statedir.Remove(journal); err != nil {
 		return err
+	}
+	if _, err := os.Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		return nil
 	}
 	// Rename the tree first. After a crash, a partly deleted tree would be served as complete.
 	gone := filepath.Join(s.dir, TempPrefix+d.String())

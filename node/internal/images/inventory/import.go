@@ -1,18 +1,18 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
-	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -22,73 +22,48 @@ import (
 // lock.
 func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done int64)) error {
 	m := from.Manifest()
-	d := m.Digest()
-	if _, err := s.docs.Put(join.ManifestDocument, m.Encode()); err != nil {
-		return err
-	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
-		return err
-	}
-	dir, journal := s.Paths(d)
-	_, err := os.Stat(dir)
-	if errors.Is(err, fs.ErrNotExist) { // it may have been deleted manually, so discard the stale journal
-		err = errors.Join(s.swap(d, servedImage{}), statedir.Remove(journal))
-	}
+	d, err := s.docs.Put(join.ManifestDocument, m.Encode())
 	if err != nil {
 		return err
 	}
-	if held := s.At(d); held != nil && held.Sealed() {
-		return nil // already served; a damaged chunk would have cleared the seal
+	missing, bytes := s.pool().Missing(m)
+	if s.servesTree(d) || len(missing) == 0 && s.IsPooled(d) && s.At(d) != nil && s.At(d).Sealed() {
+		return nil // a damaged chunk would have cleared the seal
 	}
-	if err := localfs.CheckInodes(dir, len(m.Entries)); err != nil {
-		return err
-	}
-	img, err := store.Open(store.Config{Dir: dir, Journal: journal, Manifest: m, Log: s.log})
+	err = cmp.Or(os.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(missing)), store.Admit(s.dir, store.WithHeadroom(bytes), s.reserve))
 	if err != nil {
 		return err
 	}
-	if err := fill(ctx, dir, img, m, from, s.reserve, progress); err != nil {
-		_, missing := img.Missing()
-		err = errors.Join(err, img.Close())
-		if missing == m.Bytes() && missing > 0 { // nothing was written, and an empty image would be reported as damaged
-			err = errors.Join(err, s.Remove(d))
+	done, had := m.Bytes()-bytes, s.IsPooled(d)
+	if !had { // first, so that the chunks of an interrupted import are neither lost nor forgotten
+		err = durable.WriteFile(s.marker(d), nil, 0o600)
+	}
+	if err == nil {
+		err = s.pool().Add(ctx, m, missing, func(n int) ([]byte, error) {
+			progress(done)
+			done += int64(m.Chunks[n].Bytes)
+			return from.ReadChunk(n, nil)
+		})
+	}
+	if err != nil {
+		if _, left := s.pool().Missing(m); !had && (left == bytes || s.At(d) != nil) { // it would be reported as damaged, or hide a tree
+			err = errors.Join(err, s.removePooled(d))
 		}
 		return err
-	}
-	if err := img.Close(); err != nil {
-		return err
-	}
-	return s.Serve(d)
-}
-
-// fill writes the missing chunks of img and seals it.
-func fill(ctx context.Context, dir string, img *store.Image, m *manifest.Manifest, from bundle.Held, reserve int64, progress func(done int64)) error {
-	if img.Sealed() {
-		return nil
-	}
-	if err := store.Admit(dir, store.Need(m, img), reserve); err != nil {
-		return err
-	}
-	done := int64(0)
-	for i := range m.Chunks {
-		progress(done)
-		done += int64(m.Chunks[i].Bytes)
-		if img.HasChunk(i) {
-			continue
-		}
-		if err := ctx.Err(); err != nil {
-			return err
-		}
-		data, err := from.ReadChunk(i, nil)
-		if err != nil {
-			return err
-		}
-		if err := img.WriteChunk(i, data); err != nil {
-			return err
-		}
 	}
 	progress(done)
-	return img.Seal(ctx)
+	if err := s.Serve(d); err != nil {
+		return err
+	}
+	return s.removeTree(d)
+}
+
+// servesTree reports whether a cached image is served from a sealed tree.
+func (s *Cache) servesTree(d manifest.Digest) bool {
+	dir, _ := s.Paths(d)
+	_, err := os.Stat(dir) // it may have been deleted manually
+	img := s.At(d)
+	return err == nil && img != nil && img.Sealed() && !s.IsPooled(d)
 }
 
 // CopyTo copies chunks from the cache into an image in a slot. It does nothing if the cache has no
@@ -116,7 +91,9 @@ func (s *Cache) SpaceNeeded(b *bundle.Bundle) (need int64, err error) {
 		if err != nil {
 			return 0, err
 		}
-		need += store.Need(m, s.At(v.Manifest))
+		if _, missing := s.pool().Missing(m); !s.servesTree(v.Manifest) {
+			need += store.WithHeadroom(missing)
+		}
 	}
 	return need, nil
 }
@@ -163,16 +140,7 @@ func (s *Cache) importPack(ctx context.Context, v *verified.View, rel *manifest.
 		return d, err
 	}
 	if err := s.Import(ctx, img, func(int64) {}); err != nil {
-		return d, errors.Join(err, s.removePartial(x.Pack))
+		return d, errors.Join(err, s.Remove(x.Pack))
 	}
 	return x.Pack, s.docs.Replace(join.DeltaDocument, p.Notice())
-}
-
-// removePartial removes the remains of a failed import.
-func (s *Cache) removePartial(d manifest.Digest) error {
-	dir, _ := s.Paths(d)
-	if _, err := os.Stat(dir); err != nil {
-		return nil // nothing to remove
-	}
-	return s.Remove(d)
 }

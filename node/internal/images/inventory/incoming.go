@@ -63,7 +63,7 @@ func (in *Incoming) Commit(ctx context.Context) error {
 		return err
 	}
 	defer done()
-	removed, err := s.Refs.RemoveIfUnused(d, func() error { return s.removePartial(d) })
+	removed, err := s.Refs.RemoveIfUnused(d, func() error { return s.Remove(d) })
 	if err != nil {
 		return err
 	} else if !removed {

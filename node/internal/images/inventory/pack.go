@@ -106,9 +106,10 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	if err != nil {
 		return nil, err
 	}
-	p := &Pack{Missing: b.Missing, Wire: b.Wire, Fetch: b.Wire - b.Saved + b.Pack}
-	if b.Missing < MinPackBytes || b.Covered == 0 || p.Fetch*1000 > b.Wire*delta.WorthPermille {
-		p.Fetch, p.Text = b.Wire, packUseless
+	fetch, useful := FetchBytes(b)
+	p := &Pack{Missing: b.Missing, Wire: b.Wire, Fetch: fetch}
+	if !useful {
+		p.Text = packUseless
 		return p, nil
 	}
 	p.Text = packServed
@@ -118,6 +119,15 @@ func (s *Cache) makePack(ctx context.Context, v *verified.View, key ed25519.Priv
 	}
 	defer done()
 	return p, s.StorePack(ctx, v, key, dir, delta.Notice{From: from, To: to, Bytes: uint64(b.Pack), Covers: uint64(b.Covered), Wire: uint64(b.Saved)})
+}
+
+// FetchBytes returns how much a robot downloads, and whether the pack saves enough to be used for that.
+func FetchBytes(s delta.Stats) (bytes int64, withPack bool) {
+	bytes = s.Wire - s.Saved + s.Pack
+	if s.Missing < MinPackBytes || s.Covered == 0 || bytes*1000 > s.Wire*delta.WorthPermille {
+		return s.Wire, false
+	}
+	return bytes, true
 }
 
 // servesPack reports whether a pack is served from the cache or by a component that used it.
@@ -151,7 +161,7 @@ func (s *Cache) StorePack(ctx context.Context, v *verified.View, key ed25519.Pri
 	}
 	notice.Format, notice.Pack = delta.NoticeFormat, m.Digest()
 	place, _ := s.Paths(notice.Pack)
-	if _, err := os.Stat(place); errors.Is(err, fs.ErrNotExist) {
+	if _, err := os.Stat(place); errors.Is(err, fs.ErrNotExist) && !s.IsPooled(notice.Pack) {
 		if err := os.Rename(dir, place); err != nil {
 			return fmt.Errorf("store a delta pack: %w", err)
 		}

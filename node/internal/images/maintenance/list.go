@@ -2,11 +2,9 @@ package maintenance
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -26,7 +24,7 @@ type StoredImage struct {
 	Image    manifest.Digest `json:"image"`
 	Releases []string        `json:"releases"` // such as "app 1.2 mk1": each variant with this image, or the two releases of a pack
 	Pack     bool            `json:"pack"`
-	Bytes    int64           `json:"bytes"` // size on disk
+	Bytes    int64           `json:"bytes"` // size on disk; data that images share counts for one of them
 	Since    time.Time       `json:"since"`
 	Served   bool            `json:"served"`
 	// Needed explains why the image is needed. If it is empty, the image may be garbage collected.
@@ -73,18 +71,24 @@ func (im *Images) Stored() (*StoreView, error) {
 		if im.Cache.Refs.InUse(d) && !s.required {
 			s.Needed, s.required = "in use by an export or a delta pack build", true
 		}
-		dir, _ := im.Cache.Paths(d)
-		info, err := os.Stat(dir)
-		if err == nil {
-			s.Since = filetime.Modified(info).UTC()
-			s.Bytes, err = store.Size(dir)
-		}
-		if err != nil {
+		if s.Since, err = im.Cache.Since(d); err != nil {
 			return nil, fmt.Errorf("inspect image %s: %w", d.Short(), err)
 		}
+		s.Since = s.Since.UTC()
 		out.Images = append(out.Images, s)
 	}
 	slices.SortStableFunc(out.Images, func(a, b StoredImage) int { return a.Since.Compare(b.Since) })
+	counted := map[manifest.Digest]bool{}
+	for _, needed := range []bool{true, false} { // shared chunks count for the image that would be removed last
+		for i := range slices.Backward(out.Images) {
+			if s := &out.Images[i]; needed == (s.Needed != "") && err == nil {
+				s.Bytes, err = im.Cache.Size(s.Image, counted)
+			}
+		}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("measure the images: %w", err)
+	}
 	return out, nil
 }
 

@@ -117,7 +117,7 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 		return nil
 	}
 	bad, err := r.read(ctx, img, "images", "; import its .star file again")
-	if err != nil || len(bad) == 0 {
+	if err != nil || len(bad) == 0 || im.Cache.IsPooled(d) { // a pool has removed the chunks itself
 		return err
 	}
 	dir, journal := im.Cache.Paths(d)
