@@ -56,7 +56,7 @@ func (t *tree) addContainerImage(a *archiveSource, config *io.SectionReader, n i
 			return fmt.Errorf("image %s: layer %d of %d: %w", t.path, i+1, n, err)
 		}
 		if d.RootFS.DiffIDs[i] != "sha256:"+sum.String() {
-			return fmt.Errorf("image %s: layer %d of %d does not match the image config, so robots cannot load the image; recreate the image with \"docker import\" from an uncompressed tar file, then run \"docker save\" again", t.path, i+1, n)
+			return fmt.Errorf("image %s: layer %d of %d does not match the image config, so robots cannot load the image; run \"docker save\" again, and if the image came from \"docker import\", first import it from an uncompressed tar file", t.path, i+1, n)
 		}
 		name := containerLayers + sum.String() + ".tar"
 		names[name] = file(b)
@@ -161,8 +161,8 @@ func (t *tree) openSaved(a *archiveSource, open blobs, all []savedImage) error {
 		if err == nil {
 			r, err = a.decompress(r)
 		}
-		if err != nil {
-			return nil, err
+		if err != nil || t.container { // addContainerImage makes a stricter check
+			return r, err
 		}
 		return r, verifyLayer(r, sums[n], i, all[n].Layers)
 	}
