@@ -22,6 +22,8 @@ var (
 	cutSeed   = flag.Uint64("cut-seed", 1, "seed of the moments at which TestPowerCuts cuts the power")
 )
 
+const appDataBytes = 2 << 20
+
 // witnessProgram prints at each start what it runs with: its version, the digest of its data, and its
 // setting, both from the environment and from the settings file.
 const witnessProgram = `#!/bin/sh
@@ -46,7 +48,7 @@ type cutSwarm struct {
 
 	serial   int // the version of the latest release
 	app      string
-	appData  [sha256.Size]byte
+	appData  []byte
 	speed    int // the value of the setting, and the version of the fleet configuration
 	system   string
 	identity string // the robot's key
@@ -59,7 +61,7 @@ func TestPowerCuts(t *testing.T) {
 	t.Run("programs", func(t *testing.T) {
 		s := newCutSwarm(t, 0)
 		s.cutLosesUnsyncedWrites()
-		s.cutUpdates("application", s.updateApp, each)
+		s.cutUpdates("application in place", s.updateApp, each)
 		s.cutUpdates("application with settings", s.updateBoth, each)
 		s.cutUpdates("settings", s.updateSettings, each)
 	})
@@ -164,7 +166,7 @@ func (s *cutSwarm) updateWithCut(start func() string, step int, delay time.Durat
 
 // program returns the line that the latest release prints with the latest settings.
 func (s *cutSwarm) program() string {
-	return fmt.Sprintf("program %s data=%x speed=%d file=%[3]d", s.app, s.appData, s.speed)
+	return fmt.Sprintf("program %s data=%x speed=%d file=%[3]d", s.app, sha256.Sum256(s.appData), s.speed)
 }
 
 func (s *cutSwarm) nextVersion() string {
@@ -172,13 +174,15 @@ func (s *cutSwarm) nextVersion() string {
 	return fmt.Sprintf("%d.0", s.serial)
 }
 
-func (s *cutSwarm) shipApp(flags string) string {
-	data := make([]byte, 2<<20)
-	for i := range data {
-		data[i] = byte(s.random.Uint32())
+// shipApp ships a release in which the given number of bytes of the data are new.
+func (s *cutSwarm) shipApp(changed int, flags string) string {
+	if s.app = s.nextVersion(); s.appData == nil {
+		s.appData = make([]byte, appDataBytes)
 	}
-	s.app, s.appData = s.nextVersion(), sha256.Sum256(data)
-	write(s.laptop, "/opt/build/data", string(data))
+	for _, i := range s.random.Perm(appDataBytes)[:changed] {
+		s.appData[i] = byte(s.random.Uint32())
+	}
+	write(s.laptop, "/opt/build/data", string(s.appData))
 	write(s.laptop, "/opt/build/run", strings.Replace(witnessProgram, "VERSION", s.app, 1))
 	s.start("ship /opt/build --version " + s.app + flags)
 	return s.app
@@ -189,11 +193,12 @@ func (s *cutSwarm) setSpeed() {
 	s.laptop.Run(fmt.Sprint("starling config set SPEED=", s.speed))
 }
 
-func (s *cutSwarm) updateApp() string { return s.shipApp("") }
+// updateApp changes so little that the robot overwrites parts of the file in its idle slot.
+func (s *cutSwarm) updateApp() string { return s.shipApp(3, "") }
 
 func (s *cutSwarm) updateBoth() string {
 	s.setSpeed()
-	return s.shipApp(" --with-config")
+	return s.shipApp(appDataBytes, " --with-config")
 }
 
 func (s *cutSwarm) updateSettings() string {
