@@ -34,6 +34,7 @@ type servedImage struct {
 	arriving     map[int]arrival                   // by piece; <= schedule.PerPeer for each session
 	offers       *schedule.Offers                  // nil unless seeding; set once
 	reofferTimer *time.Timer                       // fires after the offers have been idle; created on first use
+	joined       time.Time                         // when the latest downloader joined the offers
 	lookups      [2]int                            // sequence numbers of snapshots of the held pieces: last started, last applied
 	safe         bool
 	sent         int64           // chunk bytes uploaded, before compression
@@ -237,6 +238,9 @@ func (h *servedImage) subscribe(c chan struct{}) (cancel func()) {
 	}
 }
 
+// forwardingTime is how long new downloaders get to find each other, before a seed judges their forwarding.
+const forwardingTime = time.Second
+
 // offer calls the function change on this seed's offers, with h.mu held. It then wakes the servers
 // that have new offers to send. If this node is not a seed, offer does nothing.
 func (h *servedImage) offer(change func(*schedule.Offers)) {
@@ -245,6 +249,7 @@ func (h *servedImage) offer(change func(*schedule.Offers)) {
 	}
 	h.mu.Lock()
 	change(h.offers)
+	h.offers.HoldRepeats(time.Since(h.joined) < forwardingTime)
 	wake := h.toWake(h.offers.Next())
 	h.resetReoffer()
 	was := h.safe
@@ -335,6 +340,7 @@ func (h *servedImage) addServer(v *server, have manifest.Bitmap) {
 	h.offerAtCost(v.peer, func(o *schedule.Offers) {
 		if h.downloaders[p] == v {
 			o.Join(p, have)
+			h.joined = time.Now()
 		}
 	})
 }

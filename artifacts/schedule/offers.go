@@ -44,6 +44,7 @@ type Offers struct {
 	forwarded    int             // pieces that they have announced without an offer
 	own          Cost            // of the seed's link
 	idleRounds   int             // calls of Again since a peer last gained a piece; see repeatCost
+	noRepeats    bool            // see HoldRepeats
 	stalled      bool            // Again was called
 	peers        map[Peer]*downloader
 	order        []Peer

@@ -58,6 +58,9 @@ func (o *Offers) dueAt(c Cost) manifest.Bitmap {
 	return due.Union(uncovered)
 }
 
+// HoldRepeats sets whether Next offers only pieces that are due. Again repeats pieces either way.
+func (o *Offers) HoldRepeats(hold bool) { o.noRepeats = hold }
+
 // repeatsAt returns the pieces that a seed with spare capacity offers again to peers of cost c. That
 // shortens the transfer only if the peers have fallen behind with forwarding, and the seed supplies a
 // notable share of all pieces. A repeat over a metered link or several hops would cost more than it gains.
@@ -68,7 +71,7 @@ func (o *Offers) repeatsAt(c Cost) manifest.Bitmap {
 	if c >= Remote {
 		slow = o.completed >= staleOfferAge && o.forwarded < o.completed/2
 	}
-	if (o.own|c)&(Metered|Multihop) != 0 || !slow {
+	if (o.own|c)&(Metered|Multihop) != 0 || o.noRepeats || !slow {
 		return nil
 	}
 	return o.lacking()

@@ -11,4 +11,4 @@ releases:
 story:
   - {after: joined, ship: {version: "1.1", waves: [50%, 100%]}}
   - {after: done 1.1, invite: {groups: new}}
-expect: {active: "1.1", converge_within: 14m, seed_sends: 3}
+expect: {active: "1.1", converge_within: 14m, seed_sends: 1.5}
