@@ -106,6 +106,9 @@ func (f *rollbackFacts) checkHasDefaultTarget() error {
 		if i := slices.IndexFunc(f.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
 			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, f.Status.Components[i].Previous)
 		}
+		if active := f.Active(r.Component); len(f.selections) > 0 && !active.IsZero() {
+			next = fmt.Sprintf("to roll back the earlier partial rollouts as well, run: starling rollback --to %s/%s", r.Component, active.Version)
+		}
 		return problem(api.Refused, next, "nothing to roll back: %s", r.Text)
 	}
 	kept := r.From != nil && r.From.Digest == f.Active(r.Component).Digest // a partial or expired rollout
