@@ -6,6 +6,7 @@ import (
 	"crypto/ed25519"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -248,7 +249,9 @@ func checkOutput(spec Spec, out string) error {
 // include the bundle in its image.
 func checkOutsideInput(out, in string) error {
 	dir, err := filepath.EvalSymlinks(filepath.Dir(out))
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("build release: create the directory for %s first: %w", out, err)
+	} else if err != nil {
 		return fmt.Errorf("build release: %w", err)
 	}
 	tree, err := filepath.EvalSymlinks(in)

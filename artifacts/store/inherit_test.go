@@ -240,4 +240,9 @@ func TestPoolStoresEachChunkOnce(t *testing.T) {
 	_, err = img.ReadChunk(3, nil)
 	require.ErrorIs(t, err, ErrDamaged)
 	require.Equal(t, 1, add(next), "the damaged chunk is added again")
+
+	overwrite(t, filepath.Join(string(p), next.Manifest.Chunks[4].Digest.String()))
+	require.True(t, p.Intact(next.Manifest.Chunks[3]))
+	require.False(t, p.Intact(next.Manifest.Chunks[4]))
+	require.Equal(t, 1, add(next))
 }

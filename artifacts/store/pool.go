@@ -31,6 +31,19 @@ func (p Pool) Has(c manifest.Chunk) bool {
 	return err == nil && info.Mode().IsRegular() && info.Size() == int64(c.Bytes)
 }
 
+// Intact is like Has, but verifies the chunk. It removes a damaged one, so that it can be added again.
+func (p Pool) Intact(c manifest.Chunk) bool {
+	if !p.Has(c) {
+		return false
+	}
+	data, err := os.ReadFile(p.path(c.Digest.String()))
+	if err == nil && manifest.Sum(data) != c.Digest {
+		_ = os.Remove(p.path(c.Digest.String())) // otherwise the node removes it when it reads it
+		return false
+	}
+	return err == nil
+}
+
 // Missing returns the indexes and the total size of the distinct chunks of m that the pool lacks.
 func (p Pool) Missing(m *manifest.Manifest) (chunks []int, bytes int64) {
 	seen := map[manifest.Digest]bool{}

@@ -22,6 +22,8 @@ const (
 	stickVisit = 2 * time.Minute
 	// overheadPermille adds a tenth to the transfer time, for forwarding between robots.
 	overheadPermille = 1100
+	// olderReleasesTimeout limits the search for the manifests of releases other than the active one.
+	olderReleasesTimeout = 3 * time.Second
 )
 
 // Cost estimates the traffic of a rollout.
@@ -128,38 +130,41 @@ func lowerRate(a, b int64) int64 {
 // costOf estimates the network traffic of the rollout. If the local node does not have the
 // manifests of a robot's current release, the robot is assumed to download the whole image.
 func (p *Draft) costOf(ctx context.Context, v *Operator, all *node.Nodes) (Cost, error) {
-	missing, whole, packed, err := p.missingBytes(ctx, v)
+	missing, whole, packed, err := p.missingBytes(ctx, v, p.Plan.From)
 	if err != nil {
 		return Cost{}, err
 	}
+	soon, cancel := context.WithTimeout(ctx, olderReleasesTimeout)
+	defer cancel()
 	var lacks []int64
+	from := map[manifest.Digest]map[string]int64{p.Plan.From.Digest: missing}
 	for _, m := range v.Roster.Robots() {
 		w := p.Release.For(m.Labels)
-		if w == nil || p.Preview.Apart.Has(int(m.Index)) {
+		runs := runningRelease(all, m.Index, p.Plan.Component, p.Plan.From)
+		if w == nil || p.Preview.Apart.Has(int(m.Index)) || runs.Digest == p.Plan.Release.Digest {
 			continue
 		}
-		switch runs := runningRelease(all, m.Index, p.Plan.Component, p.Plan.From.Digest); {
-		case runs == p.Plan.Release.Digest:
-		case runs == p.Plan.From.Digest && !runs.IsZero():
-			lacks = append(lacks, missing[w.Name])
-		default:
-			lacks = append(lacks, int64(w.Bytes))
+		if from[runs.Digest] == nil {
+			if from[runs.Digest], _, _, err = p.missingBytes(soon, v, runs); err != nil {
+				return Cost{}, err
+			}
 		}
+		lacks = append(lacks, from[runs.Digest][w.Name])
 	}
 	c := estimateCost(lacks, &v.Status.Transfer, p.Plan.Transfer)
 	c.Whole, c.Packed = whole, packed
 	return c, nil
 }
 
-// missingBytes returns, for each variant, the bytes that a robot on the previous release must
+// missingBytes returns, for each variant, the bytes that a robot on the release runs must
 // download. If the manifests for the comparison are unavailable, it returns the full image sizes
-// and sets whole to true. It sets packed if the images were available too.
-func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string]int64, whole, packed bool, err error) {
+// and sets whole to true. It sets packed if the images were available too, and the plan builds a delta pack for them.
+func (p *Draft) missingBytes(ctx context.Context, v *Operator, runs manifest.Ref) (bytes map[string]int64, whole, packed bool, err error) {
 	bytes = map[string]int64{}
 	for _, w := range p.Release.Variants {
 		bytes[w.Name] = int64(w.Bytes)
 	}
-	if p.Plan.From.IsZero() {
+	if runs.IsZero() {
 		return bytes, false, false, nil
 	}
 	var file *bundle.Bundle
@@ -171,18 +176,23 @@ func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string
 		defer file.Close() //nolint:errcheck // open for reading only
 		newManifest = func(_ context.Context, d manifest.Digest) (*manifest.Manifest, error) { return file.Manifest(d) }
 	}
-	old, _, err := v.FetchRelease(ctx, p.Plan.From)
+	if _, listed := v.Trust.ReleaseByDigest(runs.Digest); !listed { // such as an adopted program
+		return bytes, true, false, nil
+	}
+	old, _, err := v.FetchRelease(ctx, runs)
 	if err != nil {
 		return bytes, true, false, nil //nolint:nilerr // the agent may not have old releases
 	}
 	missing, packed := maps.Clone(bytes), true
 	for _, w := range p.Release.Variants {
 		from, before := &manifest.Manifest{}, inventory.VariantBefore(old, &w)
-		if before != nil {
+		if before != nil && runs == p.Plan.From {
 			if n, err := v.packedBytes(ctx, before.Manifest, w.Manifest, file); err == nil {
 				missing[w.Name] = n
 				continue
 			}
+		}
+		if before != nil {
 			from, err = v.Manifest(ctx, before.Manifest)
 		}
 		to, newErr := newManifest(ctx, w.Manifest)
@@ -196,14 +206,14 @@ func (p *Draft) missingBytes(ctx context.Context, v *Operator) (bytes map[string
 
 // runningRelease returns the release of a component that a robot last reported as running. If there
 // is no such report, it returns the given active release.
-func runningRelease(all *node.Nodes, i member.Index, component string, active manifest.Digest) manifest.Digest {
+func runningRelease(all *node.Nodes, i member.Index, component string, active manifest.Ref) manifest.Ref {
 	for _, w := range all.Nodes {
 		if w.Index != i {
 			continue
 		}
 		for _, r := range w.Reports {
 			if r.Component == component && r.Running != nil {
-				return r.Running.Digest
+				return r.Running.Ref()
 			}
 		}
 	}

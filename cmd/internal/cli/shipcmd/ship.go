@@ -82,7 +82,7 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 	settings.define(cmd)
 	c.SignerFlag(cmd)
 	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
-	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "write the release to this .star `file` (default COMPONENT-VERSION.star in the swarm's directory, removed when it is obsolete)")
+	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "also keep the release as this .star `file` (by default the node stores only the changed data; see starling release export)")
 	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollout has started, without showing its progress")
 	return cmd
 }

@@ -48,7 +48,7 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
-	if err := b.useCache(v); err != nil {
+	if err := b.useCache(ctx, v); err != nil {
 		return err
 	}
 	s, err := b.build(ctx, v)
@@ -56,6 +56,7 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 		return err
 	}
 	s.Detach, s.settings = detach, carried
+	defer s.File.removeThin(false)
 	return s.Send(ctx, c, v)
 }
 
@@ -107,7 +108,7 @@ func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
 }
 
 // useCache makes the build incremental, unless the user or other owners need a whole file.
-func (b *builder) useCache(v *operator.Operator) error {
+func (b *builder) useCache(ctx context.Context, v *operator.Operator) error {
 	if b.file.record == nil || v.Images == "" || !v.Status.Self.Operator {
 		return nil
 	}
@@ -115,9 +116,30 @@ func (b *builder) useCache(v *operator.Operator) error {
 		return nil //nolint:nilerr // signing reports the error
 	}
 	images, err := filepath.Abs(v.Images)
-	pool := store.PoolIn(images)
-	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: pool.Has, Indexes: b.file.home.Path("indexes")}
+	pool, running := store.PoolIn(images), activeChunks(ctx, v, b.flags.Component)
+	has := func(c manifest.Chunk) bool { // for any other chunk, the pool may have the only copy
+		return running[c.Digest] && pool.Has(c) || !running[c.Digest] && pool.Intact(c)
+	}
+	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: has, Indexes: b.file.home.Path("indexes")}
 	return err
+}
+
+// activeChunks returns the chunks of a component's active release, as far as the node has its manifests.
+func activeChunks(ctx context.Context, v *operator.Operator, component string) map[manifest.Digest]bool {
+	all, active := map[manifest.Digest]bool{}, v.Swarm().Active(component)
+	if active.IsZero() {
+		return all
+	}
+	rel, _, err := v.FetchRelease(ctx, active)
+	for i := 0; err == nil && i < len(rel.Variants); i++ {
+		var m *manifest.Manifest
+		if m, err = v.Manifest(ctx, rel.Variants[i].Manifest); err == nil {
+			for _, c := range m.Chunks {
+				all[c.Digest] = true
+			}
+		}
+	}
+	return all
 }
 
 // build checks that the swarm can roll out the release, and then builds it.

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node"
@@ -99,7 +100,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if err != nil {
 		return err
 	}
-	file.removeIfThin()
+	file.removeThin(true)
 	for _, x := range []*Shipment{s, s.settings} {
 		if x != nil && x.Started != nil {
 			x.Started(r)
@@ -135,7 +136,7 @@ func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Outp
 	if err := importFile(ctx, c, file.Path); err != nil {
 		return err
 	}
-	if file.removeIfThin() {
+	if file.removeThin(true) {
 		out.File = ""
 	}
 	return c.Result(out, func() {
@@ -239,14 +240,15 @@ func (f Output) sign(ctx context.Context) (*SignResult, error) {
 	return out, err
 }
 
-// removeIfThin removes an imported default file that would not work on another machine, and reports whether it did.
-func (f Output) removeIfThin() bool {
-	if f.record == nil {
+// removeThin removes a default file that would not work on another machine, and reports whether it did. It
+// keeps a signed file that is not imported yet.
+func (f Output) removeThin(imported bool) bool {
+	if f.record == nil || safefile.Missing(f.Path) {
 		return false
 	}
 	b, err := bundle.Open(f.Path)
 	if err == nil {
-		if err = b.Close(); !b.Thin() {
+		if err = b.Close(); !b.Thin() || !imported && b.Metadata() != nil {
 			return false
 		}
 		err = errors.Join(err, os.Remove(f.Path))

@@ -116,7 +116,7 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 		})
 		return nil
 	}
-	bad, err := r.read(ctx, img, "images", "; import its .star file again")
+	bad, err := r.read(ctx, img, "images", "; import its .star file again, or an export from another member")
 	if err != nil || len(bad) == 0 || im.Cache.IsPooled(d) { // a pool has removed the chunks itself
 		return err
 	}
