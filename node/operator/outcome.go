@@ -28,6 +28,32 @@ func Outcome(r *node.RolloutView) api.Code {
 	return api.Halted
 }
 
+// missingByReports lists the robots that a completed rollout has left behind, if the status did not do so
+// before it moved on to another rollout. Without the plan or the release, it considers all robots.
+func missingByReports(ctx context.Context, cl *api.Client, r *node.RolloutView) ([]string, error) {
+	v, err := Connect(ctx, cl, nil)
+	if err != nil {
+		return nil, err
+	}
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	plan, noPlan := v.FetchPlan(ctx, r)
+	rel, _, noRelease := v.FetchRelease(ctx, r.Release.Ref())
+	missing := []string{}
+	for _, n := range all.Nodes {
+		takesPart := n.RoleValue() == member.Robot && !n.Revoked && n.Labels[member.PinLabel(r.Component)] == "" &&
+			(noPlan != nil || plan.Choice.Only.Count() == 0 || plan.Choice.Only.Has(int(n.Index))) && (noRelease != nil || rel.For(n.Labels) != nil)
+		if takesPart && !slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
+			return rep.Component == r.Component && rep.Running != nil && (rep.Running.Digest == r.Release.Digest || rep.Running.Counter > r.Release.Counter)
+		}) {
+			missing = append(missing, string(n.ID))
+		}
+	}
+	return missing, nil
+}
+
 // Releases returns the component and all of its releases that are rolled back.
 func (r *RollbackResult) Releases() (component string, releases []manifest.Ref) {
 	component, first := r.Component, r.From

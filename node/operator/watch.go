@@ -22,6 +22,7 @@ import (
 // rollout. An id of 0 selects the most recent rollout. If the callback show is not nil, Watch calls
 // it at each change and at least once a second. An error from the callback ends the watch.
 func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
+	live := false // the status has shown the rollout
 	for s, err := range repeatStatus(ctx, cl.Watch) {
 		if err != nil {
 			return nil, err
@@ -32,7 +33,7 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			return nil, err
 		}
 		if r != nil {
-			id = r.ID
+			id, live = r.ID, true
 		} else { // the rollout has ended, and is only in the history
 			d, err := cl.Rollout(ctx, id)
 			if err != nil {
@@ -51,6 +52,11 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 		if r.Final || slices.Contains(stop, r.Status) {
 			if r, err = pollFirstReports(ctx, cl, s, r); err != nil {
 				return nil, err
+			}
+			if live && r.Missing == nil && r.StatusValue() == order.Finished && getsAllReports(s) {
+				if r.Missing, err = missingByReports(ctx, cl, r); err != nil {
+					return nil, err
+				}
 			}
 			return settle(ctx, cl, r, show)
 		}
@@ -119,9 +125,12 @@ const (
 // list its pending robots yet: it has just started, and a robot's first report may still arrive. [Watch] waits
 // for that list.
 func AwaitsFirstReports(s *node.Status, r *node.RolloutView) bool {
-	getsAllReports := s.Self.Operator || s.Self.Voter || s.Self.RoleValue() == member.Base
-	return getsAllReports && s.Rollout != nil && s.Rollout.ID == r.ID &&
+	return getsAllReports(s) && s.Rollout != nil && s.Rollout.ID == r.ID &&
 		(r.StatusValue() == order.Finished || r.StatusValue() == order.Reverted) && r.Missing == nil && r.Counts != nil && r.Counts.Heard < r.Counts.Robots
+}
+
+func getsAllReports(s *node.Status) bool {
+	return s.Self.Operator || s.Self.Voter || s.Self.RoleValue() == member.Base
 }
 
 // pollFirstReports returns the state of the rollout r once AwaitsFirstReports is false.
