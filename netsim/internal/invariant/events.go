@@ -343,7 +343,7 @@ func haltReason(v *node.View) string {
 // does not count robots that have since been switched off, are shutting down, or whose program a
 // person has stopped. The caller holds mu.
 func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []finding) {
-	var inPlan, all member.Set
+	var inPlan, voting member.Set
 	var underWay []*rolloutHistory // robots that any of these has switched count against the plan
 	if s.order != nil {
 		underWay = c.orders.underWay(s.order)
@@ -356,7 +356,10 @@ func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []fi
 		if c.cfg.MaySplit && v.GenesisRef != genesis {
 			continue // the voters of another history have permitted its update
 		}
-		all = all.With(int(v.Self))
+		// The others refuse a revoked voter, so the quorum is the same whether it runs or restarts.
+		if !c.cfg.World.Revoked(p.Robot.Name) {
+			voting = voting.With(int(v.Self))
+		}
 		if h.trying.Digest == s.to.Digest || slices.ContainsFunc(underWay, func(x *rolloutHistory) bool { return x.last.Rollout.Release.Digest == h.trying.Digest }) {
 			inPlan = inPlan.With(int(v.Self))
 		}
@@ -372,7 +375,7 @@ func (c *Checker) checkService(s *switching, genesis manifest.Digest) (list []fi
 	}
 	if s.order != nil && s.order.Electorate.Has(s.me) && !(s.leavesBlocked() && c.rollbacks.lackedQuorum(c.now())) {
 		c.reachIf(!s.from.IsZero() && len(s.order.Electorate.Voters) > 1, "quorum-kept")
-		if text := quorumAtRisk(&s.order.Electorate, all); text != "" {
+		if text := quorumAtRisk(&s.order.Electorate, voting); text != "" {
 			list = append(list, newFinding("quorum-kept", "when %s activates %s: %s", s.robot, s.to, text))
 		}
 	}
