@@ -46,9 +46,14 @@ func (s *Cache) removePooled(d manifest.Digest) error {
 		}
 		if img := s.At(other); img != nil {
 			keep = append(keep, img.Manifest())
-		} else if m, err := s.manifest(other); err == nil { // otherwise the image is useless
-			keep = append(keep, m)
+			continue
 		}
+		m, err := s.manifest(other)
+		if err != nil { // any chunk may belong to that image, and a member can supply its manifest again
+			s.log.Warn("unused chunks are kept until the next image is removed, because a manifest cannot be read", "image", other.Short(), "err", err)
+			return nil
+		}
+		keep = append(keep, m)
 	}
 	return s.pool().Sweep(keep)
 }
