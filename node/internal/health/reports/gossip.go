@@ -5,6 +5,7 @@ import (
 
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -24,19 +25,24 @@ func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
 	r := rs.Voter.Replica()
 	set(r != nil && r.IsLeader(), gossip.FlagLeader)
 	for _, r := range rs.Programs.Components {
-		s := r.Status()
-		set(s.Held, gossip.FlagHeld)
-		// Download progress is left out, because updates from a hundred robots would use all of
-		// gossip's capacity. Health reports carry it.
-		m.Phase, m.Release = s.Phase, uint8(s.Running.Counter)
-		switch s.Result {
-		case member.Good:
-			m.Health = gossip.HealthGood
-		case member.Failed:
-			m.Health = gossip.HealthBad
-		}
+		addComponent(&m, r.Status())
 	}
 	return m
+}
+
+// addComponent adds a component's status to the gossip metadata. Every member forwards every change
+// of the metadata, so a successful update changes it only once. Health reports carry the phase and
+// the download progress.
+func addComponent(m *gossip.Meta, s component.Snapshot) {
+	if s.Held {
+		m.Flags |= gossip.FlagHeld
+	}
+	m.Release = uint8(s.Running.Counter)
+	if s.Result == member.Failed {
+		m.Health = gossip.HealthBad
+	} else if m.Health != gossip.HealthBad && s.Committed.Counter != 0 {
+		m.Health = gossip.HealthGood
+	}
 }
 
 // Advertise keeps the gossip metadata up to date.
