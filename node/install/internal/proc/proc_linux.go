@@ -30,6 +30,9 @@ var bootID = sync.OnceValue(func() string {
 	return strings.TrimSpace(string(id))
 })
 
+// kernelThread is the process flag PF_KTHREAD.
+const kernelThread = 0x200000
+
 // stat holds fields of /proc/PID/stat (proc_pid_stat(5)).
 type stat struct {
 	pid     int
@@ -37,6 +40,7 @@ type stat struct {
 	state   byte
 	parent  int    // field 4
 	session int    // field 6
+	kernel  bool   // field 9: a kernel thread, which has no environment
 	start   string // field 22, clock ticks since boot
 }
 
@@ -57,7 +61,9 @@ func readStat(pid int) (stat, bool) {
 	}
 	parent, err := strconv.Atoi(f[1])
 	session, err2 := strconv.Atoi(f[3])
-	return stat{pid: pid, name: text[from+1 : to], state: f[0][0], parent: parent, session: session, start: f[19]}, errors.Join(err, err2) == nil
+	flags, err3 := strconv.ParseUint(f[6], 10, 64)
+	return stat{pid: pid, name: text[from+1 : to], state: f[0][0], parent: parent, session: session, kernel: flags&kernelThread != 0, start: f[19]},
+		errors.Join(err, err2, err3) == nil
 }
 
 // dead reports whether the process is a zombie or dead.
@@ -76,8 +82,8 @@ func Lookup(pid int) (started string, running bool) {
 	return bootID() + "/" + s.start, !s.dead()
 }
 
-// listAll returns all running processes.
-func listAll() []stat {
+// listPIDs returns the IDs of all processes.
+func listPIDs() (pids []int) {
 	dir, err := os.Open("/proc")
 	if err != nil {
 		return nil
@@ -87,12 +93,19 @@ func listAll() []stat {
 	if err != nil {
 		return nil
 	}
-	var all []stat
 	for _, name := range names {
 		if pid, err := strconv.Atoi(name); err == nil {
-			if s, ok := readStat(pid); ok && !s.dead() {
-				all = append(all, s)
-			}
+			pids = append(pids, pid)
+		}
+	}
+	return pids
+}
+
+// listAll returns all running processes.
+func listAll() (all []stat) {
+	for _, pid := range listPIDs() {
+		if s, ok := readStat(pid); ok && !s.dead() {
+			all = append(all, s)
 		}
 	}
 	return all
@@ -106,8 +119,11 @@ func Session(pid int) []Process {
 		return nil
 	}
 	var out []Process
-	for _, s := range listAll() {
-		if s.session == pid {
+	for _, other := range listPIDs() {
+		if session, err := unix.Getsid(other); err == nil && session != pid { // far cheaper than readStat
+			continue
+		}
+		if s, ok := readStat(other); ok && !s.dead() && s.session == pid {
 			out = append(out, s.process())
 		}
 	}
@@ -127,7 +143,7 @@ func Payloads(slots map[string]update.Slot) []Process {
 	all, above := listAll(), ancestors()
 	marked := map[int]Process{}
 	for _, s := range all {
-		if above[s.pid] {
+		if above[s.pid] || s.kernel {
 			continue
 		}
 		if slot, main, ok := readMarkers(s.pid, slots); ok {
