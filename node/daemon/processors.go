@@ -15,6 +15,8 @@ import (
 const (
 	// processorsInterval is how often the load is measured.
 	processorsInterval = time.Second
+	// idleProcessorsInterval replaces it while the process is nearly idle.
+	idleProcessorsInterval = 5 * time.Second
 	// leastBusy, enoughForOne and tooMuchForOne are fractions of one processor's time. A nearly
 	// idle process keeps all processors, because its next task may be large.
 	leastBusy     = 0.02
@@ -41,7 +43,11 @@ func adaptGOMAXPROCS(ctx context.Context, env []string) {
 		case <-tick.C:
 		}
 		now, total := time.Now(), processorTime()
-		want := oneIsEnough(one, float64(total-used)/float64(now.Sub(at)))
+		load := float64(total-used) / float64(now.Sub(at))
+		if tick.Reset(processorsInterval); load < leastBusy {
+			tick.Reset(idleProcessorsInterval)
+		}
+		want := oneIsEnough(one, load)
 		switch at, used = now, total; {
 		case want && !one:
 			runtime.GOMAXPROCS(1)
