@@ -43,6 +43,7 @@ type Env struct {
 
 	// The global flags.
 	Dir, Addr      string
+	Swarm          string // see selectSwarm
 	JSON           bool
 	Quiet          bool
 	Verbose        bool
@@ -103,6 +104,9 @@ func quoteCommandLine(args []string) string {
 func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 	if c.Timeout < 0 {
 		return fmt.Errorf("invalid --timeout %s: expected a positive duration", c.Timeout)
+	}
+	if err := selectSwarm(c); err != nil {
+		return err
 	}
 	c.began = true
 	for _, warning := range c.FlagWarnings {
@@ -198,7 +202,8 @@ func Group(use, short string, sub ...*cobra.Command) *cobra.Command {
 func (c *Env) AddGlobalFlags(root *cobra.Command) {
 	root.PersistentPreRunE = c.preRun
 	f := root.PersistentFlags()
-	f.StringVar(&c.Dir, "dir", "", "swarm `directory` (default $STARLING_HOME, or the only swarm in the user's configuration directory)")
+	f.StringVar(&c.Swarm, "swarm", "", "select a swarm of this laptop by `name` (default $STARLING_SWARM, or the only swarm)")
+	f.StringVar(&c.Dir, "dir", "", "select a swarm by its `directory` (default $STARLING_HOME, which overrides the default of --swarm)")
 	f.StringVar(&c.Addr, "addr", "", "the agent's `socket`, as unix:PATH (default node/api.sock in the swarm directory)")
 	f.BoolVar(&c.JSON, "json", false, "print results and errors as JSON, with a stable schema")
 	f.BoolVarP(&c.Quiet, "quiet", "q", false, "do not print hints or progress")

@@ -22,10 +22,15 @@ import (
 	"github.com/starling-swarm/starling/node/daemon"
 )
 
-// Home returns the swarm directory. It uses the first of these that is available: --dir,
-// $STARLING_HOME, the directory of the only swarm that this user operates, the directory of this
-// machine's system service, and this user's only robot directory.
+// Home returns the swarm directory. It uses the first of these that is available: --dir or --swarm,
+// $STARLING_HOME, $STARLING_SWARM, the directory of the only swarm that this user operates, the
+// directory of this machine's system service, and this user's only robot directory. --addr selects
+// only the node's socket.
 func (c *Env) Home() (swarmdir.Dir, error) {
+	if c.Swarm != "" && c.Dir == "" {
+		s, err := swarmdir.Find(c.Swarm)
+		return s.Dir, err
+	}
 	if h := c.GivenHome(); h != "" {
 		return h, nil
 	}

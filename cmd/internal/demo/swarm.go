@@ -171,7 +171,7 @@ func (d *demo) run(ctx context.Context, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, 60*time.Second)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, d.self, args...)
-	cmd.Env = append(os.Environ(), "STARLING_PASSPHRASE="+Passphrase, "STARLING_HOME="+d.home(), "XDG_CONFIG_HOME="+filepath.Join(d.dir, "config"))
+	cmd.Env = append(os.Environ(), "STARLING_PASSPHRASE="+Passphrase, "STARLING_HOME="+d.home(), "STARLING_SWARM=", "XDG_CONFIG_HOME="+filepath.Join(d.dir, "config"))
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	if err := cmd.Run(); err != nil {

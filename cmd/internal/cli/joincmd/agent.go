@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -82,7 +84,11 @@ func runAgent(ctx context.Context, c *cli.Env, file string, freezeService bool) 
 	if err := refuseLostState(swarmdir.Dir(filepath.Dir(file)), filepath.Base(file)); err != nil {
 		return err
 	}
-	return daemon.Keep(ctx, file, os.Environ(), c.Err, func(*config.Config, *slog.Logger) (o daemon.Options, err error) {
+	env := os.Environ()
+	if filepath.Base(file) == swarmdir.OperatorFile { // the variable selects a swarm, and must not override the key "swarm"
+		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, cli.SwarmVariable+"=") })
+	}
+	return daemon.Keep(ctx, file, env, c.Err, func(*config.Config, *slog.Logger) (o daemon.Options, err error) {
 		if filepath.Base(file) == swarmdir.OperatorFile {
 			o.OperatorKey, err = c.Keys().Open(swarmdir.Dir(filepath.Dir(file)), trust.RoleOperator)
 		}

@@ -26,7 +26,7 @@ func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (
 	var out bytes.Buffer
 	sub := &cli.Env{
 		In: strings.NewReader(""), Out: &out, Err: &out, Signal: ctx, Machine: c.Machine, CommandLine: q.String(),
-		Dir: c.Dir, Addr: c.Addr, Yes: true, NoColor: true,
+		Dir: c.Dir, Swarm: c.Swarm, Addr: c.Addr, Yes: true, NoColor: true,
 	}
 	defer cli.Disconnect(sub)
 	if len(passphrase) > 0 {
