@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// Commands that change something print expiry warnings. Read-only commands, --json and --quiet do
-// not.
+// Commands that change something print expiry warnings. Read-only commands and --json do not.
+// With --quiet, only the hint is omitted.
 func TestCommandsPrintExpiryWarnings(t *testing.T) {
 	dir, err := os.MkdirTemp("", "remind") // a socket's path must be short
 	require.NoError(t, err)
@@ -40,17 +40,15 @@ func TestCommandsPrintExpiryWarnings(t *testing.T) {
 		require.NoError(t, srv.Close())
 		require.ErrorIs(t, <-done, http.ErrServerClosed)
 	})
-	const reminder = "! seats run out\nhint: starling bootstrap --renew\n"
-	for line, reminded := range map[string]bool{
-		"node label r1 site=north":         true,
-		"node label r1 site=north --quiet": false,
-		"node label r1 site=north --json":  false,
-		"node ls":                          false,
+	for line, want := range map[string]string{
+		"node label r1 site=north":         "! seats run out\nhint: starling bootstrap --renew\n",
+		"node label r1 site=north --quiet": "! seats run out\n",
+		"node label r1 site=north --json":  "",
+		"node ls":                          "",
 	} {
 		var out, errOut bytes.Buffer
 		code := run(t.Context(), append(strings.Fields(line), "--addr", path), strings.NewReader(""), &out, &errOut)
 		require.Zero(t, code, "%s: %s", line, errOut.String())
-		require.Equal(t, reminded, strings.Contains(errOut.String(), reminder), "%s: %s", line, errOut.String())
-		require.NotContains(t, errOut.String(), "the disk")
+		require.Equal(t, want, errOut.String(), line)
 	}
 }

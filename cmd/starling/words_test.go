@@ -134,6 +134,16 @@ func TestMessagesUseStandardTerms(t *testing.T) {
 	}
 }
 
+// --quiet hides notes, so a warning must be printed with Env.Warn or Operator.warn.
+func TestNoWarningIsPrintedAsANote(t *testing.T) {
+	asNote := regexp.MustCompile(`\.(Note|notify)\("(?i:warning): [^"].*`)
+	for _, file := range productFiles(t, ".go") {
+		source, err := os.ReadFile(file)
+		require.NoError(t, err)
+		require.Empty(t, asNote.FindAllString(string(source), -1), file)
+	}
+}
+
 var (
 	tsCode       = regexp.MustCompile(`(?m)(^|\s)//.*$|\$\{[^{}]*\}|(?s)/\*.*?\*/`)
 	tsText       = regexp.MustCompile("\"[^\"\n]* [^\"\n]*\"|`[^`]* [^`]*`|>[^<>{}=;]* [^<>{}=;]*[<{]")

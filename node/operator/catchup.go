@@ -13,15 +13,15 @@ import (
 
 // CatchUp makes the node fetch what it has missed from the members that it can reach, and then calls
 // Refresh. Call it before changing the swarm. If the node reaches no member, CatchUp reports the age of
-// its knowledge through Notify, and the caller may continue.
+// its knowledge in a warning, and the caller may continue.
 func (v *Operator) CatchUp(ctx context.Context) error {
 	k, err := v.Client.CatchUp(ctx)
 	if stale := v.Refresh(ctx); stale != nil || cause.Of(err).Code == cause.OlderAgent {
 		return stale
 	} else if err != nil {
-		v.notify("warning: cannot check whether this node is up to date: %s", api.ProblemOf(err).Reason)
+		v.warn("cannot check whether this node is up to date: %s", api.ProblemOf(err).Reason)
 	} else if k.OutdatedSince != nil {
-		v.notify("warning: %s", model.DescribeOutdated(*k.OutdatedSince, time.Now()))
+		v.warn("%s", model.DescribeOutdated(*k.OutdatedSince, time.Now()))
 	}
 	return nil
 }

@@ -76,9 +76,9 @@ func (v *Operator) warnRestoredSecrets(ctx context.Context, from, to manifest.Re
 		current, err = v.FetchConfig(ctx, from)
 	}
 	if err != nil {
-		v.notify("warning: cannot check whether this rollback restores a secret that was rotated: %s", api.ProblemOf(err).Reason)
+		v.warn("cannot check whether this rollback restores a secret that was rotated: %s", api.ProblemOf(err).Reason)
 	} else if names := fleetconfig.Retired(restored, current); len(names) > 0 {
-		v.notify("warning: this rollback restores the earlier value of %s, rotated or removed since %s: %s. That value may be revoked or leaked. "+
+		v.warn("this rollback restores the earlier value of %s, rotated or removed since %s: %s. That value may be revoked or leaked. "+
 			"To keep the current secrets, correct the settings instead, and run: starling config apply",
 			human.Count(len(names), "secret"), fleetconfig.DescribeVersion(to.Version), human.JoinFirst(names, 8, ", "))
 	}

@@ -241,11 +241,11 @@ func (v *Operator) rebootstrapOnce(ctx context.Context, next node.Successors, co
 		return err
 	}
 	for _, what := range s.Dropped {
-		v.notify("warning: the re-bootstrap has dropped %s", what)
+		v.warn("the re-bootstrap has dropped %s", what)
 	}
 	for _, p := range v.Status.PendingRollbacks {
 		if hand.State == nil {
-			v.notify("warning: the agent is too old to keep the rollback of %s %s; check it with: starling status", p.Release.Component, p.Release.Version)
+			v.warn("the agent is too old to keep the rollback of %s %s; check it with: starling status", p.Release.Component, p.Release.Version)
 		} else {
 			v.notify("The rollback of %s %s stays in effect", p.Release.Component, p.Release.Version)
 		}

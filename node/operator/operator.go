@@ -30,6 +30,8 @@ type Operator struct {
 	Keys Keystore
 	// Notify receives progress messages and warnings, one line each. It may be nil.
 	Notify func(message string)
+	// Warn, unless it is nil, receives the warnings instead of Notify, without the prefix "warning: ".
+	Warn func(message string)
 	// Images is the directory "images" in the node's state directory, or empty if the node is on another
 	// machine. Plans need it to estimate downloads with compression and delta packs.
 	Images string
@@ -56,6 +58,14 @@ func (v *Operator) notify(format string, args ...any) {
 	if v.Notify != nil {
 		v.Notify(fmt.Sprintf(format, args...))
 	}
+}
+
+func (v *Operator) warn(format string, args ...any) {
+	if v.Warn == nil {
+		v.notify("warning: "+format, args...)
+		return
+	}
+	v.Warn(fmt.Sprintf(format, args...))
 }
 
 // Refresh updates the snapshot from the node, and verifies it.

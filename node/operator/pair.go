@@ -119,7 +119,7 @@ func (v *Operator) carriedSettings(ctx context.Context, b rollback) (settings []
 				to = v.Status.Components[i].Previous.Ref()
 			}
 		case len(settings) == 0 && r.StatusValue() == order.Finished:
-			v.notify("warning: %s was rolled out, but the later %s stays active. If %s cannot run with it, robots stay on %s; in that case, restore the earlier values and run: starling config apply",
+			v.warn("%s was rolled out, but the later %s stays active. If %s cannot run with it, robots stay on %s; in that case, restore the earlier values and run: starling config apply",
 				r.Subject(), fleetconfig.DescribeVersion(active.Version), b.to.Version, b.from.Version)
 			return nil, to, nil
 		}

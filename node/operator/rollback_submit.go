@@ -185,7 +185,7 @@ func (v *Operator) checkTarget(ctx context.Context, b rollback) error {
 	}
 	rel, _, err := v.FetchRelease(ctx, b.to)
 	if err != nil {
-		v.notify("warning: cannot check the dependencies of %s: %s", b.to.Version, api.ProblemOf(err).Reason)
+		v.warn("cannot check the dependencies of %s: %s", b.to.Version, api.ProblemOf(err).Reason)
 		return nil
 	}
 	for _, n := range rel.Needs {

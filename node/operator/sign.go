@@ -87,7 +87,7 @@ func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envel
 			return ErrCounterExhausted
 		}
 		if known = higher; known > halt.CounterAt(time.Now().Add(10*node.LongestRest)) {
-			v.notify("warning: an earlier command was signed with a date years in the future: either a clock is wrong or an operator key was stolen")
+			v.warn("an earlier command was signed with a date years in the future: either a clock is wrong or an operator key was stolen")
 			v.notify("hint: if the key was stolen, run: starling key rotate operator --stolen")
 		}
 	}

@@ -184,7 +184,7 @@ func (v *Operator) warnUnserved(ctx context.Context, p *Draft) {
 	}
 	for _, r := range all.Releases {
 		if r.Digest == p.Plan.Release.Digest && len(r.Held) < len(p.Release.Variants) {
-			v.notify("warning: this node has only %d of the release's %d images; to add the rest, run: starling release import FILE.star", len(r.Held), len(p.Release.Variants))
+			v.warn("this node has only %d of the release's %d images; to add the rest, run: starling release import FILE.star", len(r.Held), len(p.Release.Variants))
 		}
 	}
 }

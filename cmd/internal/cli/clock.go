@@ -74,14 +74,14 @@ func (c *Env) SigningTime(now time.Time, set *trust.Set, s *node.Status) (time.T
 	if m.at.Sub(now) <= ClockSlack {
 		if !c.clockWarned && set != nil && now.Sub(m.at) > usualSigningGap && !clockSynchronized() {
 			c.clockWarned = true
-			c.Note("warning: this machine's clock shows %s and is not synchronized (%s on %s)", FormatDay(now), m.source, FormatDay(m.at))
+			c.Warn("this machine's clock shows %s and is not synchronized (%s on %s)", FormatDay(now), m.source, FormatDay(m.at))
 			c.Note("hint: if the date is wrong, press Ctrl-C and set the clock first: sudo timedatectl set-time DATE")
 		}
 		return now, nil
 	}
 	if !c.clockWarned {
 		c.clockWarned = true
-		c.Note("warning: this machine's clock shows %s, but %s on %s: signing with the later date", FormatDay(now), m.source, FormatDay(m.at))
+		c.Warn("this machine's clock shows %s, but %s on %s: signing with the later date", FormatDay(now), m.source, FormatDay(m.at))
 		c.Note("hint: set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today %s", FormatDay(now))
 	}
 	if s != nil && s.Order != nil && s.Order.Time.Equal(m.at) {

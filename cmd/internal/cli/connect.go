@@ -66,6 +66,7 @@ func CatchUp(ctx context.Context, c *Env) (*operator.Operator, error) {
 // no snapshot of the swarm yet.
 func (c *Env) NewOperator(cl *api.Client) *operator.Operator {
 	v := &operator.Operator{Client: cl, Keys: operatorKeys{c}, Notify: func(message string) { c.Note("%s", message) }}
+	v.Warn = func(message string) { c.Warn("%s", message) }
 	if h, err := c.Home(); err == nil { // a robot has neither a swarm directory nor an operator's node
 		if cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ()); err == nil {
 			v.Images = filepath.Join(cfg.Dir, "images")
@@ -101,7 +102,7 @@ func (k operatorKeys) NextCounter(kind string, known uint64) (uint64, error) {
 	}
 	n, err := h.NextCounter(kind, known)
 	if err != nil {
-		k.c.Note("warning: cannot save this laptop's signing counter: %v", err)
+		k.c.Warn("cannot save this laptop's signing counter: %v", err)
 	}
 	return n, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -30,7 +31,7 @@ var expiryWarnings = []string{"renew", "root_versions", "audit_log", "trust_expi
 // printExpiryWarnings warns about expiring trust metadata or a revoked operator. It runs after a
 // command has changed something through an operator's node.
 func (c *Env) printExpiryWarnings(ctx context.Context) {
-	if c.client == nil || !c.client.Changed() || c.Quiet || c.JSON {
+	if c.client == nil || !c.client.Changed() || c.JSON {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, warningsTimeout)
@@ -41,7 +42,7 @@ func (c *Env) printExpiryWarnings(ctx context.Context) {
 	}
 	for _, w := range s.Warnings {
 		if slices.Contains(expiryWarnings, w.Code) || isRevoked(w) {
-			c.Note("%s %s", c.Color(Yellow, "!"), w.Text)
+			plain.Fprintf(c.Err, "%s %s\n", c.Color(Yellow, "!"), w.Text)
 			c.Note("hint: %s", w.Next)
 		}
 	}

@@ -110,7 +110,7 @@ func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 	}
 	c.began = true
 	for _, warning := range c.FlagWarnings {
-		c.Note("warning: %s", warning)
+		c.Warn("%s", warning)
 	}
 	limit := c.Timeout
 	if limit == 0 && cmd.Annotations["endless"] == "" {

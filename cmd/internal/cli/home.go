@@ -135,7 +135,7 @@ func (c *Env) DirFlag(h swarmdir.Dir) string {
 func (c *Env) Keys() *keystore.Store {
 	if c.keys == nil {
 		_, interactive := c.Terminal()
-		c.keys = &keystore.Store{Note: c.Note, Ask: c.AskPassphrase, Interactive: interactive, Yes: c.Yes, Err: c.Err, CommandLine: c.CommandLine, PassphraseFile: c.PassphraseFile}
+		c.keys = &keystore.Store{Warn: c.Warn, Ask: c.AskPassphrase, Interactive: interactive, Yes: c.Yes, Err: c.Err, CommandLine: c.CommandLine, PassphraseFile: c.PassphraseFile}
 		c.keys.Signer = cmp.Or(c.Signer, os.Getenv("STARLING_SIGNER"))
 	}
 	return c.keys

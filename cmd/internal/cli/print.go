@@ -66,8 +66,8 @@ func Verdict(c *Env, v any, ok bool, otherwise api.Code, text func()) error {
 	return problem.Outcome{Code: otherwise}
 }
 
-// Print writes a line to standard output. Like Hint, Note and Table, it escapes control characters
-// in its arguments.
+// Print writes a line to standard output. Like Hint, Warn, Note and Table, it escapes control
+// characters in its arguments.
 func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\n", args...) }
 
 // Hint prints the suggested next step, unless --quiet or --json is set.
@@ -84,7 +84,12 @@ func (c *Env) HintFor(x *node.Explanation) {
 	}
 }
 
-// Note prints progress or a warning to standard error, unless --quiet is set.
+// Warn prints a warning to standard error, even if --quiet is set.
+func (c *Env) Warn(format string, args ...any) {
+	plain.Fprintf(c.Err, "warning: "+format+"\n", args...)
+}
+
+// Note prints progress to standard error, unless --quiet is set.
 func (c *Env) Note(format string, args ...any) {
 	if !c.Quiet {
 		plain.Fprintf(c.Err, format+"\n", args...)

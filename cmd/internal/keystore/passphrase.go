@@ -41,7 +41,7 @@ func (s *Store) sealedFiles(h swarmdir.Dir) ([]*sealedFile, error) {
 	var files, last []*sealedFile
 	for _, f := range keyFiles(h, entries) {
 		if f.path, err = filepath.EvalSymlinks(f.path); errors.Is(err, fs.ErrNotExist) {
-			s.Note("warning: %s links to a missing file, which keeps its old passphrase. When the file is available, run: starling key passwd", f.name)
+			s.Warn("%s links to a missing file, which keeps its old passphrase. When the file is available, run: starling key passwd", f.name)
 			continue
 		}
 		if err == nil {

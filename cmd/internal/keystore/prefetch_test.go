@@ -25,7 +25,7 @@ func TestKeyIsDecryptedInAdvance(t *testing.T) {
 	}
 	begin := func(given string, yes bool) *Store {
 		t.Setenv("STARLING_PASSPHRASE", given)
-		c := &Store{Note: t.Logf, Yes: yes}
+		c := &Store{Warn: t.Logf, Yes: yes}
 		c.OpenAhead(h, trust.RoleOperator)
 		return c
 	}
@@ -63,7 +63,7 @@ func TestKeyFilesArePrivate(t *testing.T) {
 	require.NoError(t, writeKey(path, trust.RoleBuilder, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), nil))
 	requirePrivate()
 	require.NoError(t, os.Chmod(path, 0o644))
-	_, err := (&Store{Note: t.Logf}).Open(h, trust.RoleBuilder)
+	_, err := (&Store{Warn: t.Logf}).Open(h, trust.RoleBuilder)
 	require.NoError(t, err)
 	requirePrivate()
 }

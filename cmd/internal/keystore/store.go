@@ -29,8 +29,8 @@ import (
 // A Store opens and creates the sealed keys of a swarm directory during one command. It remembers
 // the passphrases that have worked, so that the user types each only once.
 type Store struct {
-	// Note prints a warning.
-	Note func(format string, args ...any)
+	// Warn prints a warning.
+	Warn func(format string, args ...any)
 	// Ask prompts for a passphrase. It fails unless Interactive is true.
 	Ask            func(prompt string) ([]byte, error)
 	Interactive    bool      // the input is a terminal
@@ -151,7 +151,7 @@ func (s *Store) Unseal(h swarmdir.Dir, role string) (OpenedKey, error) {
 // readKey reads the file of a role's key.
 func (s *Store) readKey(h swarmdir.Dir, role string) (path string, data []byte, err error) {
 	if err := finishPendingRotation(h, role); err != nil {
-		s.Note("warning: %v", err)
+		s.Warn("%v", err)
 	}
 	path = h.KeyFile(role)
 	data, err = ReadFile(path)
@@ -178,10 +178,10 @@ func (s *Store) keepPrivate(path string) {
 		return
 	}
 	if err := os.Chmod(path, 0o600); err != nil || open() { // on FAT, chmod can succeed without effect
-		s.Note("warning: other users of this machine can read %s, and its permissions cannot be changed. Move the file to a private disk, or mount the disk with umask=077", path)
+		s.Warn("other users of this machine can read %s, and its permissions cannot be changed. Move the file to a private disk, or mount the disk with umask=077", path)
 		return
 	}
-	s.Note("warning: %s was readable by other users of this machine. Changed its mode to 0600", path)
+	s.Warn("%s was readable by other users of this machine. Changed its mode to 0600", path)
 }
 
 func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {

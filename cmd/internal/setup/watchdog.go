@@ -85,9 +85,9 @@ func (m Machine) watchdogSeconds(name string) (time.Duration, bool) {
 
 // SetWatchdog configures systemd to feed the hardware watchdog, with the given timeout. The setting
 // takes effect when systemd next reloads. If the timeout is zero, SetWatchdog changes nothing, but
-// prints a note if the machine has an unused watchdog. While a release is on trial, each reboot by
+// prints a warning if the machine has an unused watchdog. While a release is on trial, each reboot by
 // the watchdog uses up one of the release's boot attempts.
-func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func(format string, args ...any)) error {
+func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, warn func(format string, args ...any)) error {
 	if after > 0 {
 		text := fmt.Sprintf("# Written by starling join --service --watchdog.\n[Manager]\nRuntimeWatchdogSec=%.0f\n", after.Seconds())
 		return errors.Join(os.MkdirAll(filepath.Dir(m.Path(watchdogFile)), 0o755), safefile.Write(m.Path(watchdogFile), []byte(text), 0o644))
@@ -98,7 +98,7 @@ func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, note func
 	now, err := m.Systemctl(ctx, "show", "--property=RuntimeWatchdogUSec")
 	if ParseProperties(now)["RuntimeWatchdogUSec"] == "0" {
 		limit, _ := m.watchdogLimit()
-		note("systemd does not use the hardware watchdog, so a release that hangs this machine is rolled back only after a manual reset. To enable the watchdog, run the command again with --watchdog %s", human.FormatDuration(min(cmp.Or(limit, time.Minute), time.Minute)))
+		warn("systemd does not use the hardware watchdog, so a release that hangs this machine is rolled back only after a manual reset. To enable the watchdog, run the command again with --watchdog %s", human.FormatDuration(min(cmp.Or(limit, time.Minute), time.Minute)))
 	}
 	return err
 }

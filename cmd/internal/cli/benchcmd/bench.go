@@ -371,7 +371,7 @@ func (b *benchRun) nextPlan(ctx context.Context, second bool) (*operator.Draft, 
 	}
 	p, sameCanaries, err := v.Replan(ctx, b.plan, &plan)
 	if err == nil && !sameCanaries && second {
-		b.c.Note("warning: new canaries were selected, because keeping them requires feature level %d; %s", feature.RobotSelection, operator.UpgradeHint)
+		b.c.Warn("new canaries were selected, because keeping them requires feature level %d; %s", feature.RobotSelection, operator.UpgradeHint)
 	}
 
 	return p, err

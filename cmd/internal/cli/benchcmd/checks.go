@@ -122,7 +122,7 @@ func (b *benchRun) checkRollout(ctx context.Context) (passed bool, err error) {
 	}
 	for name, ofPlan := range planflags.Names() {
 		if ofPlan && name != "require-provenance" && b.flags.Cmd.Flags().Changed(name) {
-			b.c.Note("warning: the plan flags are ignored, because rollout %d already has a plan", r.ID)
+			b.c.Warn("the plan flags are ignored, because rollout %d already has a plan", r.ID)
 			break
 		}
 	}
@@ -202,7 +202,7 @@ func (b *benchRun) findRobots(all []node.NodeView) error {
 		if !slices.ContainsFunc(all, func(n node.NodeView) bool {
 			return slices.Contains(b.robots, string(n.ID)) && b.release.For(n.Labels).Name == v.Name
 		}) {
-			b.c.Note("warning: variant %s will not be tested, because no bench robot uses it", v.Name)
+			b.c.Warn("variant %s will not be tested, because no bench robot uses it", v.Name)
 		}
 	}
 	return nil

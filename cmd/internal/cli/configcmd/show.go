@@ -136,7 +136,7 @@ func explain(doc *fleetconfig.Document, m *member.Member) (all []node.ProgramVar
 // print writes the result as text. The parameter apply is the command that applies the source file.
 func (r *ShowResult) print(c *cli.Env, apply string) {
 	if r.Unavailable != "" {
-		c.Note("warning: %s", r.Unavailable)
+		c.Warn("%s", r.Unavailable)
 	}
 	c.Print("%s", r.heading())
 	var unsealed []string
@@ -164,7 +164,7 @@ func (r *ShowResult) print(c *cli.Env, apply string) {
 		settingsbuild.PrintChanges(c, r.Pending)
 	}
 	for _, w := range r.Warnings {
-		c.Note("warning: %s", w)
+		c.Warn("%s", w)
 	}
 	switch {
 	case r.repeats: // the warning names the next step

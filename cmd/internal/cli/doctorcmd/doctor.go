@@ -120,13 +120,13 @@ func measure(ctx context.Context, c *cli.Env, m *doctor.Measurements, id member.
 func measureOffline(ctx context.Context, c *cli.Env, m *doctor.Measurements) error {
 	cfg, _, err := c.OwnNode() // m.Stopped or the status explains a missing swarm or membership
 	if errors.Is(err, config.ErrConfig) {
-		c.Note("warning: %v", err)
+		c.Warn("%v", err)
 	}
 	if cfg == nil {
 		cfg = &config.Config{Dir: "."}
 	} else if !m.Trial {
 		if m.Invite, err = daemon.Invite(cfg); err != nil {
-			c.Note("warning: cannot read the invite: %v", err)
+			c.Warn("cannot read the invite: %v", err)
 			m.Invite = nil
 		}
 	}

@@ -135,7 +135,7 @@ func (r *drillRun) loseOperator(context.Context) error {
 	spare := r.v.Roster.ByKey(envelope.KeyOf(ed25519.NewKeyFromSeed(b.Spare)))
 	r.observe(spare != nil && spare.ID != s.Self.ID, "the backup's spare node is a member of the swarm, and is not this laptop")
 	if len(b.Owner) == 0 {
-		r.c.Note("warning: the backup does not contain the owner key. Check that you have a separate copy")
+		r.c.Warn("the backup does not contain the owner key. Check that you have a separate copy")
 	}
 	r.observe(s.Quorum.OK, "%s", s.Quorum.Text)
 	for _, seed := range s.Seeds {

@@ -170,7 +170,7 @@ func (w *Watcher) downloadProgress(ctx context.Context, all *node.Nodes, r *node
 		release, err := fetchRelease(ctx, w.cl, r.Release.Digest)
 		if err != nil && ctx.Err() == nil {
 			w.bar.erase()
-			w.c.Note("warning: cannot show download sizes and rates: %v", err)
+			w.c.Warn("cannot show download sizes and rates: %v", err)
 		}
 		w.downloads = &downloads{release: release}
 	}

@@ -133,7 +133,7 @@ func prepareFreezes(c *cli.Env, path, reason string) error {
 		err = safefile.Write(h.Path(swarmdir.FreezeExpiryFile), []byte(s.Until.Format(time.DateOnly)+"\n"), 0o600)
 	}
 	if err != nil {
-		c.Note("warning: \"starling status\" cannot remind you to replace the freeze file: %v", err)
+		c.Warn("\"starling status\" cannot remind you to replace the freeze file: %v", err)
 	}
 	s.Freezes = nil
 	return c.Result(s, func() {
@@ -182,7 +182,7 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 		return err
 	}
 	if reason != "" { // warn, but still freeze
-		c.Note("warning: --reason is ignored, because the freeze file contains a signed reason")
+		c.Warn("--reason is ignored, because the freeze file contains a signed reason")
 	}
 	var known uint64
 	if cfg, swarm, err := c.OwnNode(); err == nil && c.Addr == "" { // otherwise the agent checks the swarm and the counter
@@ -202,10 +202,10 @@ func freezeFrom(ctx context.Context, c *cli.Env, path, reason string) error {
 		switch higher, old := operator.StaleCounter(err, t.Counter); {
 		case err == nil:
 			if err := safefile.Write(path+usedSuffix, fmt.Appendln(nil, t.Counter), 0o644); err != nil {
-				c.Note("warning: cannot record this use next to the freeze file: %v", err)
+				c.Warn("cannot record this use next to the freeze file: %v", err)
 			}
 			if len(out.Unheard) > 0 {
-				c.Note("warning: an unreachable member may hold a newer \"freeze --clear\" that cancels this freeze. Check the status again when those members reconnect")
+				c.Warn("an unreachable member may hold a newer \"freeze --clear\" that cancels this freeze. Check the status again when those members reconnect")
 			}
 			return c.Result(out, func() { intervene.PrintFreeze(c, out) })
 		case old:

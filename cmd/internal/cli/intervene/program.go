@@ -43,7 +43,7 @@ func ControlProgram(ctx context.Context, c *cli.Env, q operator.ProgramRequest) 
 func connectFor(ctx context.Context, c *cli.Env, q operator.ProgramRequest) (*operator.Operator, error) {
 	v, err := c.Connect(ctx)
 	if err == nil && q.Action == control.Permit && v.Status.Halted {
-		c.Note("warning: updates are frozen (%s), and a permit does not override the freeze", v.Status.Halt)
+		c.Warn("updates are frozen (%s), and a permit does not override the freeze", v.Status.Halt)
 	}
 	return v, err
 }

@@ -53,7 +53,7 @@ func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p memb
 		return problem.Usage(fmt.Sprintf("invalid --reason: too long by %s; the limit is 64 bytes, including the pin's version and date", human.Count(len(label)-64, "byte")))
 	}
 	if operator.MayIgnorePins(w) {
-		c.Note("warning: %s runs an older version of Starling that may not support pins; until you update Starling there, %s may still install new releases", id, id)
+		c.Warn("%s runs an older version of Starling that may not support pins; until you update Starling there, %s may still install new releases", id, id)
 	}
 	return setPin(ctx, c, cl, id, component, p.Label(), fmt.Sprintf("%s is %s", id, p))
 }

@@ -69,7 +69,7 @@ func RevokedRobot(roster *member.Roster, id member.ID) member.Set {
 func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
-		c.Note("warning: %s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
+		c.Warn("%s is revoked, but a rollout may still wait for it until the batch times out: %v", id, err)
 		return
 	}
 	set := RevokedRobot(v.Roster, id)
@@ -78,7 +78,7 @@ func SkipRevoked(ctx context.Context, c *cli.Env, id member.ID) {
 	}
 	for _, r := range v.Status.Open() {
 		if err := v.Skip(ctx, r.ID, set, "revoked"); err != nil {
-			c.Note("warning: rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
+			c.Warn("rollout %d may wait for %s until the deadline, because the robot could not be skipped: %v", r.ID, id, err)
 			c.Hint("to try again, run: starling rollout skip %s --id %d", id, r.ID)
 		}
 	}
@@ -138,7 +138,7 @@ func followRollback(ctx context.Context, c *cli.Env, v *operator.Operator, back 
 		})
 	}
 	if err == nil && (stranded || detach && !reached) {
-		c.Note("No robot has received the rollback yet. Robots roll back when they reach a member that has it.")
+		c.Warn("no robot has received the rollback yet. Robots roll back when they reach a member that has it.")
 		return problem.Outcome{Code: api.Missing}
 	}
 	if err != nil || detach {
@@ -155,10 +155,10 @@ func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
 		c.Note("Offline: %s. They roll back when they reach a member that has the rollback.", human.JoinFirst(d.Offline, maxNames, ", "))
 	}
 	if len(d.Received) == 0 {
-		c.Note("warning: only this machine has the rollback; keep its node running until a robot is online")
+		c.Warn("only this machine has the rollback; keep its node running until a robot is online")
 	}
 	if len(d.TooOld) > 0 {
-		c.Note("warning: these members run an older version of Starling, and roll back only when there is a quorum: %s", human.JoinFirst(d.TooOld, maxNames, ", "))
+		c.Warn("these members run an older version of Starling, and roll back only when there is a quorum: %s", human.JoinFirst(d.TooOld, maxNames, ", "))
 		c.Hint("to roll such a robot back now, run on it: sudo starling rollback --local")
 	}
 }

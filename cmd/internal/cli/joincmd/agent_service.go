@@ -118,7 +118,7 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 	}
 	if err != nil {
 		if left := s.restore(context.WithoutCancel(ctx), previous, self, cl); left != nil {
-			c.Note("warning: cannot restore the previous state of %s: %s", s.Name, problem.Of(left).Reason)
+			c.Warn("cannot restore the previous state of %s: %s", s.Name, problem.Of(left).Reason)
 		}
 		return err
 	}
@@ -199,7 +199,7 @@ func (s *agentService) checkPassphraseFile() (string, error) {
 	case !info.Mode().IsRegular() || strings.HasPrefix(file, "/dev/") && !strings.HasPrefix(file, "/dev/shm/"):
 		return "", problem.New(api.Usage, "use a regular file, or omit --passphrase-file", "the service cannot read the passphrase from %s", file)
 	case info.Mode().Perm()&0o077 != 0:
-		s.c.Note("warning: other users can read the passphrase; run: chmod 600 %s", human.ShellQuote(file))
+		s.c.Warn("other users can read the passphrase; run: chmod 600 %s", human.ShellQuote(file))
 	}
 	_, err = s.c.Keys().Unseal(s.home, trust.RoleOperator)
 	return file, err
@@ -222,7 +222,7 @@ func (s *agentService) lendKey(ctx context.Context, self string) (forget func(),
 	}
 	return func() {
 		if _, err := keyagent.Lock(keys); err != nil {
-			s.c.Note("warning: the key stays cached for two minutes: %v", err)
+			s.c.Warn("the key stays cached for two minutes: %v", err)
 		}
 	}, nil
 }

@@ -151,7 +151,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		return err
 	}
 	if i.Profile != "" && cfg.Profile != i.Profile {
-		c.Note("warning: the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set \"profile: %[1]s\" in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
+		c.Warn("the swarm uses profile %s but this robot uses %s, so members may wrongly appear offline; set \"profile: %[1]s\" in %[3]s", i.Profile, cfg.Profile, h.Path(swarmdir.RobotFile))
 	}
 	if o.run {
 		if err := enroll.LeaveSwarm(c, cfg.Dir, o.asNew); err != nil {

@@ -54,7 +54,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 			return
 		}
 		if changed, err := previous.Restore(context.WithoutCancel(ctx)); err != nil {
-			c.Note("warning: cannot restore the previous service: %v", err)
+			c.Warn("cannot restore the previous service: %v", err)
 		} else if changed {
 			c.Note("restored the previous service")
 		}
@@ -73,7 +73,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	}
 	confined := setup.Sandbox(cfg)
 	if err := m.CheckSystemd(ctx); err != nil { // programs would inherit the node's sandbox
-		c.Note("the node runs without a sandbox: %v", err)
+		c.Warn("the node runs without a sandbox: %v", err)
 		confined = nil
 	}
 	for name, text := range setup.Units(argv, confined, m.Path(setup.TCPSysctls)) {
@@ -88,7 +88,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 			c.Note("backed up the existing unit as %s", kept)
 		}
 	}
-	if err := m.SetWatchdog(ctx, o.watchdog, c.Note); err != nil {
+	if err := m.SetWatchdog(ctx, o.watchdog, c.Warn); err != nil {
 		return err
 	}
 	if joins {
@@ -105,7 +105,7 @@ func joinAsService(ctx context.Context, c *cli.Env, i *join.Invite, o joinOption
 	}
 	started = true
 	if !m.AllowsBBR() {
-		c.Note("BBR congestion control is not allowed here, so transfers over lossy links will be slower; to see the reason, run: journalctl -u %s", setup.BBRUnit)
+		c.Warn("BBR congestion control is not allowed here, so transfers over lossy links will be slower; to see the reason, run: journalctl -u %s", setup.BBRUnit)
 	}
 	var s *node.Status
 	if joins {

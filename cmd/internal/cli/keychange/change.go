@@ -291,7 +291,7 @@ func (a *Change) updateAgentKey(ctx context.Context) error {
 		}
 	}
 	if m := a.Operator.Roster.ByID(a.Operator.Status.Self.ID); a.c.Addr != "" || m == nil || m.Key != a.OwnNodeKey() {
-		a.c.Note("warning: if \"starling agent\" is running on this laptop, restart it so that it loads the new key")
+		a.c.Warn("if \"starling agent\" is running on this laptop, restart it so that it loads the new key")
 		return nil
 	}
 	key, err := a.c.Keys().Open(a.Home, trust.RoleOperator)

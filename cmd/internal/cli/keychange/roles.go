@@ -129,7 +129,7 @@ func (a *Change) proposeWithKeys(ctx context.Context, byRole map[string]ed25519.
 	if !a.submitted {
 		for _, path := range saved {
 			if err := os.Remove(path); err != nil {
-				a.c.Note("warning: cannot remove the unused key: %v", err)
+				a.c.Warn("cannot remove the unused key: %v", err)
 			}
 		}
 	}

@@ -63,7 +63,7 @@ func (a *Change) withdrawStolen(ctx context.Context, key envelope.Key, after []s
 	})
 	a.releases = v.Trust.Withdrawal(slices.DeleteFunc(append(suspect, rolledOut...), isTrusted), true)
 	if len(unrecorded) > 0 {
-		a.c.Note("note: %s without a recorded signer may have been signed with this key", human.Count(len(unrecorded), "release"))
+		a.c.Warn("%s without a recorded signer may have been signed with this key", human.Count(len(unrecorded), "release"))
 	}
 	if len(a.releases.Withdraw) > 0 && len(after) == 0 {
 		a.c.Note("hint: to keep the releases from before the theft, name the last one of each component with --after COMPONENT/VERSION")

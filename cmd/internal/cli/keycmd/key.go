@@ -80,7 +80,7 @@ func knownKeys(ctx context.Context, c *cli.Env, h swarmdir.Dir) (*trust.Set, *me
 	if !problem.HasCode(err, api.Unreachable) || c.Addr != "" {
 		return nil, nil, err
 	}
-	c.Note("warning: the agent is not reachable; showing the last saved key list")
+	c.Warn("the agent is not reachable; showing the last saved key list")
 	set, err := h.Trust()
 	return set, nil, err
 }
@@ -96,7 +96,7 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 	}
 	p := keystore.PeopleOf(set, roster)
 	for _, k := range set.PromotedKeys() {
-		c.Note("warning: an older version of starling has made the release key of %s an owner key, which can change keys and decrypt secrets", p.Name(k))
+		c.Warn("an older version of starling has made the release key of %s an owner key, which can change keys and decrypt secrets", p.Name(k))
 		c.Note("hint: run \"starling key rm owner %s\", authorize a new release key, and give all secrets new values", p.Name(k))
 	}
 	out := &KeyList{Schema: "starling.keys/v1", Here: []localKey{}}

@@ -211,7 +211,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 		case k > 1 && role == trust.RoleOwner && len(p.Release) > 0:
 			return problem.New(api.Refused, "first run: starling key rm release "+p.Name(p.Release[0]), "cannot require %d owner signatures while the swarm has a release key, which signs releases alone", k)
 		case k == n && n > 1 && role == trust.RoleOwner:
-			c.Note("warning: if any of these %d owner keys is lost, no release can ever be signed again", n)
+			c.Warn("if any of these %d owner keys is lost, no release can ever be signed again", n)
 		case k > 1 && role == "report":
 			c.Note("note: a failed test result also needs %d signatures. A single operator can still stop a rollout with: starling rollout pause", k)
 		}

@@ -179,7 +179,7 @@ sends no test traffic, so a value is unknown until the link has carried enough d
 			}
 			links, err := cl.Links(ctx, w.ID)
 			if err != nil { // for example, an older agent
-				c.Note("link measurements are not available: %v", err)
+				c.Warn("link measurements are not available: %v", err)
 			}
 			packages := requestPackages(ctx, c, cl, w)
 			return c.Result(ShowResult{"starling.node/v1", w, x, links, packages}, func() {

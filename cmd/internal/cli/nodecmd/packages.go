@@ -17,7 +17,7 @@ func requestPackages(ctx context.Context, c *cli.Env, cl *api.Client, w *node.No
 	}
 	all, err := cl.Packages(ctx, w.ID)
 	if err != nil {
-		c.Note("system packages are not available: %v", err)
+		c.Warn("system packages are not available: %v", err)
 		return nil
 	}
 	return all.Releases

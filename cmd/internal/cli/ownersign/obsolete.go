@@ -75,7 +75,7 @@ func obsolete(ctx context.Context, c *cli.Env, set *trust.Set, added *manifest.R
 
 func warnIfCrowded(c *cli.Env, set *trust.Set) {
 	if set.Crowded() {
-		c.Note("warning: the trust metadata lists %d releases. Old releases are removed only while an agent of this version of Starling is running.", len(set.Releases()))
+		c.Warn("the trust metadata lists %d releases. Old releases are removed only while an agent of this version of Starling is running.", len(set.Releases()))
 	}
 }
 

@@ -55,7 +55,7 @@ func Sign(ctx context.Context, c *cli.Env, base *trust.Bundle, keys trust.Signer
 	}
 	keys.Digests = true
 	if b, err = sign(keys); err == nil {
-		c.Note("warning: the signer could sign only a digest of the trust metadata. If %s runs an older version of Starling, it gets no updates until an owner runs starling key renew while it is online.", doubt)
+		c.Warn("the signer could sign only a digest of the trust metadata. If %s runs an older version of Starling, it gets no updates until an owner runs starling key renew while it is online.", doubt)
 	}
 	return b, err
 }
@@ -106,7 +106,7 @@ func Publish(ctx context.Context, c *cli.Env, set *trust.Set, rel *manifest.Rele
 		return nil, errors.Join(refusal, err)
 	}
 	if b, err = without(more); err == nil {
-		c.Note("warning: removed %d unused releases from the list, because the signer could not sign the whole list. To avoid this, %s", len(more), operator.UpgradeHint)
+		c.Warn("removed %d unused releases from the list, because the signer could not sign the whole list. To avoid this, %s", len(more), operator.UpgradeHint)
 	}
 	return b, err
 }
@@ -123,6 +123,6 @@ func ExcludesMembers(ctx context.Context, c *cli.Env, set *trust.Set) (bool, err
 // WarnOfReuse warns if the trust metadata cannot rule out that the version of rel was used before.
 func WarnOfReuse(c *cli.Env, set *trust.Set, rel *manifest.Release) {
 	if _, listed := set.Release(rel.Component, rel.Version); !listed && set.MayBeForgotten(rel.Component, rel.Version) {
-		c.Note("warning: cannot check whether a very old release of %s also had the version %s. Versions that increase are always checked.", rel.Component, rel.Version)
+		c.Warn("cannot check whether a very old release of %s also had the version %s. Versions that increase are always checked.", rel.Component, rel.Version)
 	}
 }

@@ -96,7 +96,7 @@ func (k *Flags) LoadFile(path string) error {
 // flags writes only comments.
 func (k *Flags) warnOfNoKeys(c *cli.Env) {
 	if k.noKeys {
-		c.Note("warning: the plan file %s sets no keys, so the defaults apply; a line that starts with # is a comment", k.File)
+		c.Warn("the plan file %s sets no keys, so the defaults apply; a line that starts with # is a comment", k.File)
 	}
 }
 
@@ -182,7 +182,7 @@ func WriteFile(c *cli.Env, k *Flags, path string) error {
 	}
 	k.warnOfNoKeys(c)
 	if w := p.Window.Warning(); w != "" {
-		c.Note("warning: %s", w)
+		c.Warn("%s", w)
 	}
 	if !safefile.Missing(path) {
 		return problem.New(api.Refused, "choose another file name, or remove the file", "%s already exists", path)

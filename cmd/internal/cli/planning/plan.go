@@ -119,7 +119,7 @@ func Open(ctx context.Context, c *cli.Env, v *operator.Operator, path string, da
 // NoteFrozen warns, if updates are frozen, that no robot will install the release yet.
 func NoteFrozen(c *cli.Env, v *operator.Operator) {
 	if v.Status.Halted {
-		c.Note("warning: updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
+		c.Warn("updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
 	}
 }
 
@@ -138,7 +138,7 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 	r, err := Start(ctx, c, v, p.Draft, operator.StartOptions{Confirm: func() error {
 		if c.Yes {
 			for _, w := range p.risks(v) {
-				c.Note("warning: %s", w)
+				c.Warn("%s", w)
 			}
 		} else if !c.JSON {
 			Print(c, v, p)

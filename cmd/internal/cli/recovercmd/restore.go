@@ -207,9 +207,9 @@ func warnUnknownLost(c *cli.Env, h swarmdir.Dir, out *RestoreResult) {
 	const check = "the lost laptop is NOT revoked. Start the agent, find the name with \"starling node ls\", and run: starling node revoke NAME"
 	r, err := node.RosterOf(h.Path("node"))
 	if err != nil {
-		c.Note("warning: cannot check the member list: %v. If the name %s is mistyped, %s", err, out.Replaces, check)
+		c.Warn("cannot check the member list: %v. If the name %s is mistyped, %s", err, out.Replaces, check)
 	} else if !slices.ContainsFunc(r.Members, func(m member.Member) bool { return string(m.ID) == out.Replaces }) {
-		c.Note("warning: the restored member list has no member named %s. If the name is mistyped, %s", out.Replaces, check)
+		c.Warn("the restored member list has no member named %s. If the name is mistyped, %s", out.Replaces, check)
 	}
 }
 

@@ -134,9 +134,9 @@ func warnPackageMismatch(c *cli.Env, paths []string, o *Flags) {
 		switch m := packageName.FindStringSubmatch(filepath.Base(path)); {
 		case m == nil:
 		case o.Component != manifest.AgentComponent:
-			c.Note("warning: %s will be installed as component %s; to update Starling itself, add --component agent", path, o.Component)
+			c.Warn("%s will be installed as component %s; to update Starling itself, add --component agent", path, o.Component)
 		case o.Version != "" && m[1] != o.Version:
-			c.Note("warning: %s contains version %s, but the release will have version %s", path, m[1], o.Version)
+			c.Warn("%s contains version %s, but the release will have version %s", path, m[1], o.Version)
 		}
 	}
 }

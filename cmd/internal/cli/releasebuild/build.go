@@ -137,7 +137,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		}
 		for _, w := range warnings {
 			if c.Verbose || !strings.HasPrefix(w, noRevision) {
-				c.Note("warning: %s", w)
+				c.Warn("%s", w)
 			}
 		}
 		bar = c.StartProgress("build " + o.Component + " " + o.Version)

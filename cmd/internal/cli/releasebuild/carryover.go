@@ -37,7 +37,7 @@ func CarryOver(ctx context.Context, c *cli.Env, v *operator.Operator, spec *bund
 	for _, k := range leftOut(spec.Variants, active, v.Roster.Robots()) {
 		img, err := v.OpenImage(ctx, k.variant.Manifest)
 		if k.variant.Name == "" || err != nil {
-			c.Note("warning: no variant matches %s: these robots stay on %s, and similar robots that join later get no release%s", k.robotNames(), from.Version, k.reason(err))
+			c.Warn("no variant matches %s: these robots stay on %s, and similar robots that join later get no release%s", k.robotNames(), from.Version, k.reason(err))
 			continue
 		}
 		open = append(open, img)

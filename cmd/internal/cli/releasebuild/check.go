@@ -252,7 +252,7 @@ func CheckComponentName(ctx context.Context, c *cli.Env, component string) error
 	}
 	v, err := c.Connect(ctx)
 	if err != nil { // a build machine has no agent
-		c.Note("warning: the component name %s is reserved for starling config apply, unless robot.yaml defines such a component", component)
+		c.Warn("the component name %s is reserved for starling config apply, unless robot.yaml defines such a component", component)
 		return nil
 	}
 	if own, err := RobotsHaveConfigName(ctx, v); own || err != nil {

@@ -61,7 +61,7 @@ The same release always gives the same SBOM.`,
 				return err
 			}
 			for _, w := range doc.Warnings {
-				c.Note("warning: %s", w)
+				c.Warn("%s", w)
 			}
 			if out == "" || out == "-" {
 				_, err = c.Out.Write(doc.JSON)

@@ -85,7 +85,7 @@ func (s *Source) storeBase(version manifest.Ref, entries []fleetconfig.Entry, ap
 		err = errors.Join(safefile.Write(s.basePath(version.Counter), data, 0o600), s.pruneBases())
 	}
 	if err != nil {
-		s.c.Note("warning: cannot keep a copy of version %s for later merges: %v", version.Version, err)
+		s.c.Warn("cannot keep a copy of version %s for later merges: %v", version.Version, err)
 	}
 }
 

@@ -35,7 +35,7 @@ func (s *Source) build(ctx context.Context, p *proposal) (*shipping.Shipment, er
 	var err error
 	if s.named { // a repository around the swarm's directory holds something else
 		if revision, err = releasebuild.Revision(ctx, s.Path); err != nil && s.c.Verbose {
-			s.c.Note("warning: no source revision is recorded: %v", err)
+			s.c.Warn("no source revision is recorded: %v", err)
 		}
 	}
 	fileOf := func(counter uint64) shipping.Output {

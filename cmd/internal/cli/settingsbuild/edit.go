@@ -42,17 +42,17 @@ func (s *Source) Edit(ctx context.Context, edit func(*configfile.File) (*configf
 	out := &EditResult{Schema: EditSchema, File: s.Path, Changes: changesOf(differences)}
 	s.printEdit(out)
 	for _, name := range inClear {
-		s.c.Note("warning: %s is stored in clear, and every robot can read it; to encrypt it, use starling secret set", name)
+		s.c.Warn("%s is stored in clear, and every robot can read it; to encrypt it, use starling secret set", name)
 	}
 	s.Warn(slices.Concat(before.Misread(differences), configfile.Unexpanded(differences)))
 	components, err := s.components(ctx)
 	if err != nil {
-		s.c.Note("warning: cannot check the names of components: %v", err)
+		s.c.Warn("cannot check the names of components: %v", err)
 	}
 	s.Warn(slices.Concat(s.unusedScopes(set, components), s.outdated(after)))
 	if _, problems := after.Document(s.v.Roster.Robots()); len(problems) > 0 {
 		p := problem.Of(s.Refusal(problems))
-		s.c.Note("warning: the file cannot be applied yet:\n%s", p.Reason)
+		s.c.Warn("the file cannot be applied yet:\n%s", p.Reason)
 		if i := slices.IndexFunc(problems, func(p configfile.Problem) bool { return p.UnknownRobot != "" }); i >= 0 {
 			s.c.Hint("%s", p.Next)
 		}

@@ -158,6 +158,6 @@ func (s *Source) cleanUpHint(robot string) string {
 // Warn prints warnings.
 func (s *Source) Warn(warnings []string) {
 	for _, w := range warnings {
-		s.c.Note("warning: %s", w)
+		s.c.Warn("%s", w)
 	}
 }

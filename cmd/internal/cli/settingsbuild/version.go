@@ -187,7 +187,7 @@ func (s *Source) recordVersion(ctx context.Context, applied *configfile.File, ve
 		return f.Rebase(version.Counter)
 	})
 	if err != nil {
-		s.c.Note("warning: cannot record version %d in %s, so the file will seem out of date: %s", version.Counter, s.Path, problem.Of(err).Reason)
+		s.c.Warn("cannot record version %d in %s, so the file will seem out of date: %s", version.Counter, s.Path, problem.Of(err).Reason)
 	}
 }
 
@@ -197,7 +197,7 @@ func (v *Version) Explain(err error) error {
 	if o, ok := errors.AsType[problem.Outcome](err); ok && o.Code == api.Halted {
 		s.c.Hint("%s still has the values of version %s; correct them before you run %s again", s.Path, shipment.Release.Version, s.Command("config apply"))
 		if names := fleetconfig.Retired(v.proposal.active, v.proposal.next); len(names) > 0 {
-			s.c.Note("warning: the robots keep the earlier value of %s, which version %s was to replace or remove", joinNames(names), shipment.Release.Version)
+			s.c.Warn("the robots keep the earlier value of %s, which version %s was to replace or remove", joinNames(names), shipment.Release.Version)
 		}
 	}
 	if errors.Is(err, trust.ErrTaken) || cause.Of(err).Code == cause.Overtaken {

@@ -78,9 +78,9 @@ func (p *pendingSettings) warnUnapplied(ctx context.Context) {
 	limited, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	if unapplied, err := p.source.Unapplied(limited); err != nil {
-		p.c.Note("warning: cannot check for unapplied settings: %s", problem.Of(err).Reason)
+		p.c.Warn("cannot check for unapplied settings: %s", problem.Of(err).Reason)
 	} else if unapplied {
-		p.c.Note("warning: %s has unapplied changes (see %s); if this release needs them, add --with-config", p.source.Path, p.source.Command("config diff"))
+		p.c.Warn("%s has unapplied changes (see %s); if this release needs them, add --with-config", p.source.Path, p.source.Command("config diff"))
 	}
 }
 

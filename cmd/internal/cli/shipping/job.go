@@ -70,10 +70,10 @@ func RunJob(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flag
 	if stopErr := j.node.stop(); stopErr != nil && (errors.Is(err, errNodeEnded) || problem.HasCode(err, api.Unreachable)) {
 		err = stopErr
 	} else if stopErr != nil {
-		c.Note("warning: %v", stopErr)
+		c.Warn("%v", stopErr)
 	}
 	if removeErr := store.Remove(dir); removeErr != nil { // images have read-only directories
-		c.Note("warning: cannot remove the temporary node, which holds the member's key: %v", removeErr)
+		c.Warn("cannot remove the temporary node, which holds the member's key: %v", removeErr)
 	}
 	return err
 }
@@ -173,7 +173,7 @@ func (j *job) importPrevious(ctx context.Context, v *operator.Operator) bool {
 		_, err = j.c.Import(ctx, v.Client, j.Previous)
 	}
 	if err != nil {
-		j.c.Note("warning: ignoring --previous: %s", problem.Of(err).Reason)
+		j.c.Warn("ignoring --previous: %s", problem.Of(err).Reason)
 	}
 	return err == nil
 }

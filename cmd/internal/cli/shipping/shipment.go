@@ -70,7 +70,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 		if w, err := v.DeliveryWarning(ctx); err != nil {
 			return err
 		} else if w != "" {
-			c.Note("warning: %s", w)
+			c.Warn("%s", w)
 		}
 		return shipFirst(ctx, c, rel, file)
 	}
@@ -88,7 +88,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if p.Built = built; !c.JSON {
 		planning.Print(c, v, p)
 	} else if p.Undeliverable != "" {
-		c.Note("warning: %s", p.Undeliverable)
+		c.Warn("%s", p.Undeliverable)
 	}
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
@@ -227,7 +227,7 @@ func (f Output) Written() {
 		return
 	}
 	if err := f.record(); err != nil {
-		f.c.Note("warning: %s will not be removed automatically when it is obsolete: %v", f.Path, err)
+		f.c.Warn("%s will not be removed automatically when it is obsolete: %v", f.Path, err)
 	}
 }
 
@@ -254,7 +254,7 @@ func (f Output) removeThin(imported bool) bool {
 		err = errors.Join(err, os.Remove(f.Path))
 	}
 	if err != nil {
-		f.c.Note("warning: cannot remove a temporary file: %v", err)
+		f.c.Warn("cannot remove a temporary file: %v", err)
 	}
 	return err == nil
 }
@@ -276,6 +276,6 @@ func (f Output) removeObsolete(ctx context.Context, cl *api.Client) {
 		}
 	}
 	if err != nil {
-		f.c.Note("warning: cannot remove obsolete release files: %v; try again with starling store gc", err)
+		f.c.Warn("cannot remove obsolete release files: %v; try again with starling store gc", err)
 	}
 }

@@ -123,7 +123,7 @@ func confirmLevel(c *cli.Env, l *node.LevelView) error {
 	}
 	if c.Yes {
 		if left != "" {
-			c.Note("warning: %s", left)
+			c.Warn("%s", left)
 		}
 		return nil
 	}
@@ -224,11 +224,11 @@ func power(ctx context.Context, c *cli.Env, cl *api.Client, args []string) (*api
 	case !s.IntermittentPower:
 		return &api.Outcome{Schema: api.DoneSchema, Text: "power is continuous: a robot that loses power raises an alert, and fails its trial"}, nil
 	case len(args) == 1 && args[0] == continuous:
-		c.Note("warning: power stays intermittent while only laptops are voters; see: starling voters")
+		c.Warn("power stays intermittent while only laptops are voters; see: starling voters")
 	}
 	text := "power is intermittent: a robot that is offline raises no alert"
 	if s.Order != nil && s.Order.Level < feature.OfflinePlanRules {
-		c.Note("warning: a power cut still fails a trial until the swarm has feature level %d; see: starling swarm upgrade", feature.OfflinePlanRules)
+		c.Warn("a power cut still fails a trial until the swarm has feature level %d; see: starling swarm upgrade", feature.OfflinePlanRules)
 	} else {
 		text += ", and does not fail its trial"
 	}

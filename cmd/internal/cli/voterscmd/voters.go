@@ -150,7 +150,7 @@ func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
 	}
 	risks := describeRisks(out, v.Status)
 	for _, text := range risks {
-		c.Note("warning: %s", text)
+		c.Warn("%s", text)
 	}
 	if out.Changed && !dryRun {
 		if len(risks) > 0 {
