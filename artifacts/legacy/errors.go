@@ -137,7 +137,7 @@ func WithoutPackages(text string) string { return packagePrefix.ReplaceAllString
 // robot, the action, the component and the reason. Receipts have no other field for the reason.
 const CommandRefusedFormat = "%s refused to %s %s: %v"
 
-var commandRefused = regexp.MustCompile(`^\S+ refused to \S+ \S+: `)
+var commandRefused = regexp.MustCompile(`^\S+ refused to (?:roll back|\S+) \S+: `)
 
 // CommandRefusedReason returns the reason in a text of CommandRefusedFormat.
 func CommandRefusedReason(text string) string { return commandRefused.ReplaceAllString(text, "") }

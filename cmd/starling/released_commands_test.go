@@ -96,6 +96,7 @@ func (s *terminal) defersSettings(old *machine) {
 	}
 	require.Contains(s.t, s.types(9, "starling program restart %s --component app", old.name), "older version")
 	require.Contains(s.t, s.types(9, "starling lock permit %s --component app --reason parked", old.name), "sudo starling lock permit")
+	require.Contains(s.t, s.types(9, "starling rollback --only %s --component app --yes", old.name), "sudo starling rollback --local")
 	s.source("2.3")
 	s.refuses(`starling ship ./2.3 --version 2.3 --plan quick.yaml --window "22:00-05:00 UTC" --yes`, "feature level 6", "starling swarm upgrade")
 }

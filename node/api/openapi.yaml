@@ -3560,7 +3560,7 @@ components:
           type: string
         action:
           type: string
-          description: restart, stop, start, permit or release
+          description: restart, stop, start, rollback, permit or release
         outcome:
           type: string
           description: done, refused or failed

@@ -64,6 +64,8 @@ const (
 	// LockReceipt is like Receipt, for a command on the update lock. Older readers would report such a
 	// Receipt as forged.
 	LockReceipt Kind = 21
+	// RollbackReceipt is like LockReceipt, for a rollback of one robot.
+	RollbackReceipt Kind = 22
 )
 
 // A Record is one event in the audit log.

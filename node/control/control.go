@@ -1,5 +1,5 @@
-// Package control defines the signed documents with which an operator restarts, stops or starts the
-// program of one robot, or overrides its update lock.
+// Package control defines the signed documents with which an operator restarts, stops, starts or rolls
+// back the program of one robot, or overrides its update lock.
 //
 // A Command names a ticket that the robot has just issued. The ticket is valid once, for a few
 // seconds on the robot's monotonic clock, so a command that is replayed or delayed has no effect. The
@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	format     = 1
-	lockFormat = 2 // of a Command for the update lock
+	format         = 1
+	lockFormat     = 2 // of a Command for the update lock
+	rollbackFormat = 3 // of a Command with the action Rollback
 	// maxText bounds the texts of a Receipt, in bytes.
 	maxText = 512
 	// maxTicket bounds a ticket, in bytes.
@@ -44,14 +45,27 @@ const (
 	// ends that permit early.
 	Permit  Action = "permit"
 	Release Action = "release"
+	// Rollback returns the program to the robot's previous release. Older builds cannot read it.
+	Rollback Action = "rollback"
 )
+
+// Verb returns a as a verb, for messages.
+func (a Action) Verb() string {
+	if a == Rollback {
+		return "roll back"
+	}
+	return string(a)
+}
 
 // OnLock reports whether a is Permit or Release. Older builds cannot read such commands.
 func (a Action) OnLock() bool { return a == Permit || a == Release }
 
 func (a Action) format() uint {
-	if a.OnLock() {
+	switch {
+	case a.OnLock():
 		return lockFormat
+	case a == Rollback:
+		return rollbackFormat
 	}
 	return format
 }
@@ -64,7 +78,8 @@ type Command struct {
 	Ticket    string       `cbor:"3,keyasint"`
 	// Created is the operator's time in Unix seconds. It is only for the audit; robots ignore it.
 	Created int64 `cbor:"4,keyasint"`
-	// Seconds and Reason are the duration and the justification of a Permit. Other actions have neither.
+	// Seconds and Reason are the duration and the justification of a Permit. A Rollback may have a Reason.
+	// Other actions have neither.
 	Seconds uint32 `cbor:"5,keyasint,omitempty"`
 	Reason  string `cbor:"6,keyasint,omitempty"`
 }
@@ -79,18 +94,26 @@ func (c *Command) Describe() string {
 		return fmt.Sprintf("permit of %s on the update lock of %s (reason: %s)", human.FormatDuration(c.Duration()), c.Component, c.Reason)
 	case Release:
 		return "release of the operator's permit on the update lock of " + c.Component
+	case Rollback:
+		if c.Reason != "" {
+			return fmt.Sprintf("rollback of %s (reason: %s)", c.Component, c.Reason)
+		}
 	}
 	return fmt.Sprintf("%s of %s", c.Action, c.Component)
 }
 
 func (c *Command) check() error {
 	switch {
-	case c.Action != Restart && c.Action != Stop && c.Action != Start && !c.Action.OnLock():
-		return fmt.Errorf(`unknown action %q: expected "restart", "stop", "start", "permit" or "release"`, c.Action)
+	case c.Action != Restart && c.Action != Stop && c.Action != Start && c.Action != Rollback && !c.Action.OnLock():
+		return fmt.Errorf(`unknown action %q: expected "restart", "stop", "start", "rollback", "permit" or "release"`, c.Action)
 	case !manifest.ValidName(c.Component):
 		return fmt.Errorf("%q is not a valid component name", c.Component)
 	case len(c.Ticket) > maxTicket:
 		return errors.New("the ticket is too long")
+	case c.Action == Rollback:
+		if c.Seconds != 0 || human.OneLine(c.Reason, MaxReasonBytes) != c.Reason {
+			return fmt.Errorf("a rollback has no duration, and its reason is one line of printable text, of up to %d bytes", MaxReasonBytes)
+		}
 	case c.Action != Permit:
 		if c.Seconds != 0 || c.Reason != "" {
 			return fmt.Errorf("a %s has no duration and no reason", c.Action)
@@ -115,7 +138,7 @@ func (c *Command) Seal(swarm string) (*envelope.Envelope, error) {
 // and its ticket.
 func OpenCommand(data []byte, swarm string, plan envelope.Keys) (*Command, *envelope.Envelope, error) {
 	var c Command
-	e, err := open(data, envelope.Command, lockFormat, swarm, plan, &c)
+	e, err := open(data, envelope.Command, rollbackFormat, swarm, plan, &c)
 	if err == nil {
 		err = c.check()
 	}

@@ -39,6 +39,14 @@ func TestOnlyLockCommandsHaveFormat2(t *testing.T) {
 	require.EqualValues(t, 1, e.Format)
 }
 
+func TestRollbackHasAFormatThatOlderBuildsRefuse(t *testing.T) {
+	e, err := (&Command{Action: Rollback, Component: "app", Reason: "x"}).Seal("orchard")
+	require.NoError(t, err)
+	require.Error(t, e.Open(lockFormat, new(Command)))
+	_, _, err = OpenCommand(e.Sign(key).Encode(), "orchard", envelope.Only(public))
+	require.NoError(t, err)
+}
+
 func TestInvalidCommandsAreNotSealed(t *testing.T) {
 	permit := func(seconds uint32, reason string) Command {
 		return Command{Action: Permit, Component: strings.Repeat("a", 32), Ticket: strings.Repeat("T", maxTicket), Seconds: seconds, Reason: reason}
@@ -48,6 +56,7 @@ func TestInvalidCommandsAreNotSealed(t *testing.T) {
 	for _, c := range []Command{
 		{Action: "reboot", Component: "app"}, {Action: Stop}, {Action: Stop, Component: "app", Ticket: strings.Repeat("T", 256)},
 		{Action: Stop, Component: "app", Reason: "x"}, {Action: Release, Component: "app", Seconds: 1},
+		{Action: Rollback, Component: "app", Reason: "a\nb"}, {Action: Rollback, Component: "app", Seconds: 1},
 		permit(0, "x"), permit(86401, "x"), permit(1, " "), permit(1, "a\nb"), permit(1, "\x1b[2J"), permit(1, strings.Repeat("x", MaxReasonBytes+1)),
 	} {
 		_, err := c.Seal("orchard")

@@ -12,18 +12,18 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 )
 
-// A ProgramRequest describes a remote restart, stop or start, or a change of the update lock.
+// A ProgramRequest describes a remote restart, stop, start or rollback, or a change of the update lock.
 type ProgramRequest struct {
 	Robot     member.ID
 	Component string // may be empty if the robot has only one component
 	Action    control.Action
-	// Seconds and Reason are required for control.Permit, and are otherwise zero.
+	// Seconds and Reason are required for control.Permit. control.Rollback may have a Reason.
 	Seconds uint32
 	Reason  string
 }
 
-// ControlProgram restarts, stops or starts the program of one robot. It needs no quorum. It returns
-// when the program has exited, or when it runs and passes its probes. If the robot refuses or the
+// ControlProgram restarts, stops, starts or rolls back the program of one robot. It needs no quorum. It
+// returns when the program has exited, or when it runs and passes its probes. If the robot refuses or the
 // program fails, the error is an *api.Problem with the reason. It also grants and releases an
 // operator's permit on the program's update lock.
 func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.ProgramResult, error) {

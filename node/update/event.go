@@ -114,7 +114,7 @@ type Unwanted struct{ Reason string }
 // Otherwise it rolls back from the committed release to the previous release.
 type Back struct {
 	Reason string
-	// ByHand marks a manual request on the robot. It ignores a closed gate, counts as a failure of
+	// ByHand marks a manual request for this robot. It ignores a closed gate, counts as a failure of
 	// the release, and prevents the same rollout from installing it again.
 	ByHand bool
 	// OrEmpty permits a rollback to the placeholder Packaged if the previous release is gone. The

@@ -239,7 +239,7 @@ func remoteCommands(all []*account, m *member.Member, at time.Time) (lines []Lin
 	byDigest := map[manifest.Digest]*remoteCommand{}
 	for _, h := range all {
 		for _, e := range slices.Concat(h.before, h.after) {
-			if e.Kind != audit.Receipt && e.Kind != audit.LockReceipt || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
+			if e.Kind != audit.Receipt && e.Kind != audit.LockReceipt && e.Kind != audit.RollbackReceipt || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
 				continue
 			}
 			c, err := h.remoteCommand(e, m, at)

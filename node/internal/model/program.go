@@ -155,7 +155,7 @@ type ProgramResult struct {
 	Schema    string          `json:"schema"`
 	Node      string          `json:"node"`
 	Component string          `json:"component"`
-	Action    control.Action  `json:"action"`  // restart, stop, start, permit or release
+	Action    control.Action  `json:"action"`  // restart, stop, start, rollback, permit or release
 	Outcome   control.Outcome `json:"outcome"` // done, refused or failed
 	Text      string          `json:"text"`
 	Next      string          `json:"next"` // suggested next step; may be empty

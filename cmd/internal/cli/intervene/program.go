@@ -45,17 +45,29 @@ func connectFor(ctx context.Context, c *cli.Env, q operator.ProgramRequest) (*op
 	if err == nil && q.Action == control.Permit && v.Status.Halted {
 		c.Warn("updates are frozen (%s), and a permit does not override the freeze", v.Status.Halt)
 	}
+	if err == nil && q.Action == control.Rollback {
+		for _, r := range v.Status.Open() {
+			if q.Component == "" || q.Component == r.Component {
+				c.Warn("rollout %d is in progress; a robot that leaves its release counts as a failure, which can hold or roll back the whole rollout", r.ID)
+			}
+		}
+	}
 	return v, err
 }
 
 func sendCommand(ctx context.Context, v *operator.Operator, q operator.ProgramRequest) (*node.ProgramResult, error) {
 	result, err := v.ControlProgram(ctx, q)
-	if q.Action.OnLock() && cause.Of(err).Code == cause.OlderMember {
-		p := *problem.Of(err)
-		p.Next = fmt.Sprintf("an older version accepts permits only locally; log in to %s and run: sudo starling lock %s", q.Robot, q.Action)
-		return nil, &p
+	if cause.Of(err).Code != cause.OlderMember {
+		return result, err
 	}
-	return result, err
+	p := *problem.Of(err)
+	switch {
+	case q.Action.OnLock():
+		p.Next = fmt.Sprintf("an older version accepts permits only locally; log in to %s and run: sudo starling lock %s", q.Robot, q.Action)
+	case q.Action == control.Rollback:
+		p.Next = fmt.Sprintf("nothing has changed; log in to %s and run: sudo starling rollback --local", q.Robot)
+	}
+	return nil, &p
 }
 
 // ProgramResultsSchema is the schema of ProgramResults.
@@ -86,7 +98,7 @@ const (
 
 // ControlPrograms is like ControlProgram for the selected robots, of which at most batch execute the
 // command at once. It continues after a refusal and past offline robots. It skips the remaining robots
-// if a restart has broken a program that was running, because they may share the cause.
+// if a restart or a rollback has broken a program that was running, because they may share the cause.
 func ControlPrograms(ctx context.Context, c *cli.Env, q operator.ProgramRequest, selector operator.Selector, batch int) error {
 	v, err := connectFor(ctx, c, q)
 	if err != nil {
@@ -121,8 +133,8 @@ func ControlPrograms(ctx context.Context, c *cli.Env, q operator.ProgramRequest,
 		sending.Wait()
 		for i := range out {
 			out[i].print(c)
-			if q.Action == control.Restart && out[i].Outcome == control.Failed && wasRunning(&group[i], q.Component) {
-				skip = fmt.Sprintf("the program on %s was running before its restart failed", group[i].ID)
+			if (q.Action == control.Restart || q.Action == control.Rollback) && out[i].Outcome == control.Failed && wasRunning(&group[i], q.Component) {
+				skip = fmt.Sprintf("the program on %s was running before its %s failed", group[i].ID, q.Action)
 			}
 		}
 		if results = append(results, out...); ctx.Err() != nil {
@@ -140,7 +152,7 @@ func ControlPrograms(ctx context.Context, c *cli.Env, q operator.ProgramRequest,
 func selectRobots(ctx context.Context, v *operator.Operator, selector operator.Selector, a control.Action) ([]node.NodeView, error) {
 	purpose := "--only"
 	if len(selector.Names) > 0 {
-		purpose = "cannot " + string(a)
+		purpose = "cannot " + a.Verb()
 	}
 	selected, err := v.Swarm().Select(purpose, selector)
 	if err != nil {
@@ -155,8 +167,8 @@ func selectRobots(ctx context.Context, v *operator.Operator, selector operator.S
 	return robots, nil
 }
 
-// confirmation returns the question before several programs are interrupted at once, or stopped without
-// having been named. It is empty for other commands.
+// confirmation returns the question before several programs are interrupted at once, stopped without
+// having been named, or rolled back. It is empty for other commands.
 func confirmation(a control.Action, robots []node.NodeView, byLabel bool, batch int) string {
 	var names []string
 	for i := range robots {
@@ -165,6 +177,8 @@ func confirmation(a control.Action, robots []node.NodeView, byLabel bool, batch 
 	const maxNamed = 10
 	list := fmt.Sprintf("%s (%s)", human.Count(len(names), "robot"), human.JoinFirst(names, maxNamed, ", "))
 	switch batch = min(batch, len(names)); {
+	case a == control.Rollback:
+		return fmt.Sprintf("Roll back %s to the previous release?", list)
 	case a == control.Stop && byLabel:
 		return fmt.Sprintf("Stop the program on %s?", list)
 	case a == control.Restart && batch > 1:

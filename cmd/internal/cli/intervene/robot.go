@@ -45,7 +45,7 @@ func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p memb
 	case runs == "":
 		return problem.New(api.Refused, "starling node show "+string(id), "cannot pin %s: it has not reported a release of %s", id, component)
 	case p.Version != "" && p.Version != runs:
-		return problem.New(api.Refused, fmt.Sprintf("to use the previous release, first run on the robot: starling rollback --local; to pin the current release: starling pin %s", id),
+		return problem.New(api.Refused, fmt.Sprintf("to use the previous release, first run: starling rollback --only %[1]s; to pin the current release: starling pin %[1]s", id),
 			"cannot pin %s to %s: it runs %s %s, and a pin does not change the release", id, p.Version, component, runs)
 	}
 	p.Version = runs

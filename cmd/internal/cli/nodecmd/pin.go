@@ -27,7 +27,7 @@ the pin with --clear. A pinned robot still rolls back if its release is rolled
 back.
 
 VERSION, if given, must be the version that the robot runs. To pin a robot to
-its previous release, first run on the robot: starling rollback --local`,
+its previous release, first run: starling rollback --only ROBOT`,
 		Example: `  starling pin r07 --until 2027-10-01 --reason "customer's acceptance"
   starling pin r07 1.4
   starling pin r07 --clear`,

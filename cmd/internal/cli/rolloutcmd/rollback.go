@@ -8,21 +8,24 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
+	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
 // NewRollback returns "starling rollback".
 func NewRollback(c *cli.Env) *cobra.Command {
-	var to, reason, component string
+	var to, reason, component, only string
 	var local, detach bool
 	cmd := &cobra.Command{
 		Use:   "rollback [ID]",
-		Short: "Roll back a release on all robots, or on this robot only",
+		Short: "Roll back a release on all robots, or on some robots only",
 		Long: `Stop the latest rollout and return all robots to the release that was active
 before it. This also works after the rollout has completed. The release that is
 rolled back is blocked.
@@ -36,23 +39,31 @@ a freeze, and the voters record it when they have a quorum again.
 
 The command waits until every robot that can roll back automatically has done so.
 
-With --local, on a robot, only that robot returns to its last committed release.
-This needs no key, no quorum and no network.`,
-		Example: `  starling rollback --reason "drifts to the left"
-  starling rollback --to 1.4.1 --yes
+With --only, the selected robots return to their previous release, one after
+another, and the release stays active. They must be online, and refuse while
+their update lock is locked. To undo this, run "starling node retry ROBOT".
+
+With --local, on a robot, only that robot returns to its previous release. This
+needs no key and no network, and ignores the update lock.`,
+		Example: `  starling rollback --to 1.4.1 --reason "drifts to the left"
+  starling rollback --only r03,r07
   starling rollback --local --component app`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if local {
-				if to != "" || len(args) > 0 {
-					return problem.Usage("--local cannot be used with --to or a rollout ID: it always returns to the previous release")
-				}
+			switch {
+			case local && (to != "" || len(args) > 0):
+				return problem.Usage("--local cannot be used with --to or a rollout ID: it always returns to the previous release")
+			case only != "" && (to != "" || len(args) > 0 || local || detach):
+				return problem.Usage("--only cannot be used with --to, --local, --detach or a rollout ID: each robot returns to its previous release, and the command waits for it")
+			case local:
 				return rollbackLocal(cmd.Context(), c, component, reason)
+			case only != "":
+				return rollbackRobots(cmd.Context(), c, only, component, reason)
 			}
 			id, err := cli.ParseRolloutID(args)
 			if err != nil {
-				return err
+				return problem.New(api.Usage, "to roll back to a version, use --to VERSION; to roll back single robots, use --only ROBOTS", "%s", problem.Of(err).Reason)
 			}
 			if strings.HasPrefix(to, "/") || strings.HasSuffix(to, "/") {
 				return problem.Usage(fmt.Sprintf("invalid --to %q: expected VERSION or COMPONENT/VERSION", to))
@@ -67,15 +78,34 @@ This needs no key, no quorum and no network.`,
 	}
 	cmd.Flags().StringVar(&to, "to", "", "roll back to this version: the previous release, or a fallback release of the active release")
 	cmd.Flags().StringVar(&reason, "reason", "", "reason for the rollback, recorded in the history")
+	cmd.Flags().StringVar(&only, "only", "", "roll back only these `robots`: a label (site=north) or names (r03,r11)")
+	flagrules.RequireValue(cmd.Flags().Lookup("only"))
 	cmd.Flags().BoolVar(&local, "local", false, "roll back only this robot")
 	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollback has started, without waiting for robots")
-	cmd.Flags().StringVar(&component, "component", "", "component to roll back with --local (default: the only component)")
+	cmd.Flags().StringVar(&component, "component", "", "component to roll back with --only or --local (default: the only component)")
 	return cmd
+}
+
+func rollbackRobots(ctx context.Context, c *cli.Env, only, component, reason string) error {
+	selector, err := operator.ParseSelector(only)
+	switch {
+	case err != nil:
+		return problem.Usage("invalid --only " + err.Error())
+	case human.OneLine(reason, control.MaxReasonBytes) != reason:
+		return problem.Usage(fmt.Sprintf("invalid --reason: expected one line of up to %d bytes", control.MaxReasonBytes))
+	}
+	return intervene.ControlPrograms(ctx, c, operator.ProgramRequest{Component: component, Action: control.Rollback, Reason: reason}, selector, 1)
 }
 
 func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) error {
 	return cli.Query(ctx, c, func(cl *api.Client, ctx context.Context) (*node.ComponentView, error) {
-		return cl.Rollback(ctx, component, reason)
+		out, err := cl.Rollback(ctx, component, reason)
+		if cause.Of(err).Code == cause.UnknownComponent {
+			if s, statusErr := cl.Status(ctx); statusErr == nil && len(s.Here) == 0 {
+				err = problem.New(api.Usage, "to roll back robots from an operator's laptop, run: starling rollback --only ROBOT", "--local rolls back this machine, which runs no program")
+			}
+		}
+		return out, err
 	}, func(out *node.ComponentView) {
 		if out.Cause().Code == cause.NoPreviousRelease {
 			c.Print("%s stays on %s: this robot has no other healthy release to roll back to", out.Name, out.Running)

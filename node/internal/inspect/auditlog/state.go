@@ -70,7 +70,7 @@ func (s *state) has(k audit.Kind, name string) bool { return s.current[subject{k
 
 func (s *state) hold(rec audit.Record) {
 	switch rec.Kind {
-	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.Withdrawal:
+	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.RollbackReceipt, audit.Withdrawal:
 		return
 	case audit.Genesis:
 		for k := range s.current {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -32,6 +34,7 @@ const (
 	ErrNoPermit        Refusal = "the update lock is locked: no permit"
 	ErrHook            Refusal = "a hook has refused"
 	ErrBusy            Refusal = "another command is in progress"
+	ErrNoPrevious      Refusal = "no usable previous release"
 )
 
 // ErrUnchanged is returned by Control for a stop of a program that was already stopped remotely, and
@@ -58,6 +61,11 @@ type decision struct {
 // and Start, it respects the update lock and the hooks, and it never ends or replaces a stop by a
 // person at the robot.
 func (r *Runner) Control(ctx context.Context, a control.Action, stop cause.Cause) error {
+	return r.exclusively(ctx, a, func() error { return r.control(ctx, a, stop) })
+}
+
+// exclusively runs a remote command if the action is allowed, and no other command is running.
+func (r *Runner) exclusively(ctx context.Context, a control.Action, run func() error) error {
 	select {
 	case <-r.ready:
 	default:
@@ -77,6 +85,10 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stop cause.Cause
 	if err := r.checkRemote(a); err != nil {
 		return err
 	}
+	return run()
+}
+
+func (r *Runner) control(ctx context.Context, a control.Action, stop cause.Cause) error {
 	if a == control.Start {
 		return r.dispatchRemote(ctx, a, func() update.Event {
 			r.program.exits = 0 // they do not describe the new run
@@ -109,6 +121,53 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stop cause.Cause
 		return err
 	}
 	return r.awaitStopped(ctx, unsaved)
+}
+
+// RollBack is like Control, for a rollback from the running release to the previous one. It has the effect of
+// a manual rollback on the robot. allowed may refuse the target with ErrNoPrevious.
+func (r *Runner) RollBack(ctx context.Context, reason string, allowed func(manifest.Ref) error) (from, to manifest.Ref, err error) {
+	check := func() error {
+		s := r.Status()
+		switch from, to = s.Running, s.Before; {
+		case s.Phase == member.Trial:
+			to = s.Committed
+		case s.Phase >= member.Fetching && s.Phase < member.Trial: // update.Back would only cancel that update
+			return fmt.Errorf("%w: its slot now holds the update to %s", ErrNoPrevious, s.Release.Version)
+		}
+		if to.IsZero() {
+			return fmt.Errorf("%w: the robot has no other healthy release than %s", ErrNoPrevious, from.Version)
+		}
+		return allowed(to)
+	}
+	err = r.exclusively(ctx, control.Rollback, func() (err error) {
+		if err := check(); err != nil {
+			return err
+		}
+		if r.Status().Phase != member.Trial && !r.remote.quiesced.Load() { // otherwise these hooks have run
+			defer func() {
+				if err != nil { // otherwise the post-revert hooks end the quiesce
+					r.EndRestart(ctx)
+				}
+			}()
+			if err := r.PrepareRestart(ctx); err != nil {
+				return fmt.Errorf("%w: %w", ErrHook, err)
+			}
+			if err := r.checkDriver(ctx); err != nil {
+				return err
+			}
+		}
+		var refusal error
+		if err := r.dispatchRemote(ctx, control.Rollback, func() update.Event {
+			if refusal = check(); refusal != nil {
+				return update.Tick{}
+			}
+			return update.Back{Reason: reason, ByHand: true}
+		}); err != nil {
+			return err
+		}
+		return refusal
+	})
+	return from, to, err
 }
 
 // Controlled reports whether a remote command, or the hooks that end it, may still be running.
@@ -158,8 +217,10 @@ func (r *Runner) checkRemote(a control.Action) error {
 		return fmt.Errorf("%w: %s", ErrLocked, lock.Reason)
 	case a == control.Start: // a stopped program cannot grant a permit, and a start interrupts nothing
 		return nil
-	case s.Switching() || r.env.Config != nil && r.env.Config.Testing(r.cfg.Name):
+	case s.Switching() && (a != control.Rollback || s.Phase != member.Trial) || r.env.Config != nil && r.env.Config.Testing(r.cfg.Name):
 		return ErrSwitching
+	case a == control.Rollback && stopped: // it interrupts nothing either
+		return nil
 	case !lock.Open: // even if the program hangs, because the robot may still be moving
 		return ErrNoPermit
 	}

@@ -59,8 +59,11 @@ func (au *Auditor) handle(_ context.Context, peer envelope.Key, receipt []byte) 
 }
 
 func recordKind(a control.Action) audit.Kind {
-	if a.OnLock() {
+	switch {
+	case a.OnLock():
 		return audit.LockReceipt
+	case a == control.Rollback:
+		return audit.RollbackReceipt
 	}
 	return audit.Receipt
 }

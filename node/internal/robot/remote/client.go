@@ -79,8 +79,11 @@ func (cl *Client) Send(ctx context.Context, id member.ID, signed []byte) (*model
 func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Command, signed []byte) (*control.Receipt, error) {
 	t, lastResponse := cl.Cluster.Timing, time.Now()
 	method := &protocol
-	if c.Action.OnLock() {
+	switch {
+	case c.Action.OnLock():
 		method = &lockProtocol
+	case c.Action == control.Rollback:
+		method = &rollbackProtocol
 	}
 	for q := (request{Format: format, Step: stepCommand, Command: signed}); ; q = (request{Format: format, Step: stepResult, Ticket: c.Ticket}) {
 		switch a, err := method.CallForUser(ctx, cl.RPC, m, q); {
@@ -143,6 +146,7 @@ var refusalCodes = map[component.Refusal]cause.Code{
 	component.ErrLocked:          cause.CommandLocked,
 	component.ErrNoPermit:        cause.CommandNotPermitted,
 	component.ErrHook:            cause.CommandRefusedByHook,
+	component.ErrNoPrevious:      cause.NoPreviousRelease,
 }
 
 // deriveHint returns the next step after the receipt r for the command c, which came in the response a.
@@ -161,8 +165,12 @@ func deriveHint(c *control.Command, robot string, r *control.Receipt, a *respons
 	case r.Outcome == control.Done && c.Action == control.Permit && code != cause.CommandWithoutLock:
 		return "the permit lasts even if the program recovers and the robot moves; to end it early, run: " +
 			model.RobotCommand("lock release", robot, c.Component, sole)
+	case r.Outcome == control.Done && c.Action == control.Rollback:
+		return "to return to the active release, run: " + model.RobotCommand("node retry", robot, c.Component, sole)
 	case r.Outcome == control.Done:
 		return ""
+	case code == cause.NoPreviousRelease:
+		return "ship a fixed release to this robot: starling ship PATH --version V --only " + robot
 	case code == cause.CommandNotPermitted:
 		return "try again when the robot permits updates; if its program hangs, " + model.PermitHint(robot, c.Component, sole) + "; then try again"
 	case code == cause.CommandLocked && c.Action == control.Permit:

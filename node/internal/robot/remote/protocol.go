@@ -1,5 +1,5 @@
-// Package remote restarts, stops and starts a robot's program, or overrides its update lock, on an
-// operator's signed command. Client is the operator's side, Server is the robot's side, and Auditor
+// Package remote restarts, stops, starts and rolls back a robot's program, or overrides its update lock, on
+// an operator's signed command. Client is the operator's side, Server is the robot's side, and Auditor
 // records the robots' receipts.
 //
 // A command takes three kinds of requests: one for a ticket, one with the signed command, and
@@ -32,6 +32,11 @@ var protocol = rpc.Method[request, response]{
 // protocol, which identifies it as older.
 var lockProtocol = rpc.Method[request, response]{
 	Name: "/starling/program-lock/1", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Check: protocol.Check,
+}
+
+// rollbackProtocol is like lockProtocol, for rollbacks.
+var rollbackProtocol = rpc.Method[request, response]{
+	Name: "/starling/program-rollback/1", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Check: protocol.Check,
 }
 
 // A step is the kind of a request.

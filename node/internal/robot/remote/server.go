@@ -69,7 +69,7 @@ func NewServer(c ServerConfig) *Server {
 
 // Protocols lists the protocols that the Server serves.
 func (s *Server) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder), lockProtocol.Serve(s.handle)}
+	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder), lockProtocol.Serve(s.handle), rollbackProtocol.Serve(s.handle)}
 }
 
 // Run carries out commands until ctx ends.
@@ -82,7 +82,7 @@ func (s *Server) Run(ctx context.Context) error {
 		case j := <-s.queue:
 			s.Publish(ctx, &g, j.Action, j.receipt)
 			g.Go(func() error {
-				result, refusal := execute(ctx, j, string(s.Cluster.ID()))
+				result, refusal := s.execute(ctx, j)
 				receipt := s.sign(j, result)
 				s.Publish(ctx, &g, j.Action, receipt)
 				s.mu.Lock()
@@ -249,15 +249,22 @@ func checkRestartable(r *component.Runner) error {
 
 var pastTense = map[control.Action]string{control.Restart: "restarted", control.Stop: "stopped", control.Start: "started"}
 
-// execute carries out a job on the named robot, and returns the unsigned receipt with the result, and
-// the cause if it is a refusal.
-func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.Code) {
-	if j.Action.OnLock() {
+// execute carries out a job, and returns the unsigned receipt with the result, and the cause if
+// it is a refusal.
+func (s *Server) execute(ctx context.Context, j *job) (control.Receipt, cause.Code) {
+	robot := string(s.Cluster.ID())
+	switch {
+	case j.Action.OnLock():
 		return executeOnLock(j, robot)
+	case j.Action == control.Rollback:
+		return executeRollback(ctx, j, robot, s.Cluster.View)
 	}
 	r := j.program
 	start := model.StartCommand(robot, j.Component, j.sole)
 	err := r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
+	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
+		return receipt, code
+	}
 	unchanged := errors.Is(err, component.ErrUnchanged)
 	if unchanged {
 		err = nil
@@ -266,14 +273,10 @@ func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.
 		err = r.AwaitRunning(ctx)
 	}
 	release := strings.TrimSpace(j.Component + " " + r.Status().Running.Version)
-	refusal, refused := errors.AsType[component.Refusal](err)
-	code := refusalCodes[refusal]
 	receipt := func(o control.Outcome, next, format string, args ...any) (control.Receipt, cause.Code) {
-		return control.Receipt{Outcome: o, Text: fmt.Sprintf(format, args...), Next: next}, code
+		return control.Receipt{Outcome: o, Text: fmt.Sprintf(format, args...), Next: next}, ""
 	}
 	switch {
-	case refused:
-		return receipt(control.Refused, legacy.CommandHint(code, robot, start), legacy.CommandRefusedFormat, robot, j.Action, j.Component, err)
 	case err != nil:
 		return receipt(control.Failed, "starling logs "+robot, "the %s of %s on %s failed: %v", j.Action, release, robot, err)
 	case unchanged && j.Action == control.Stop:
@@ -284,4 +287,14 @@ func execute(ctx context.Context, j *job, robot string) (control.Receipt, cause.
 		return receipt(control.Done, start, "%s has stopped %s", robot, release)
 	}
 	return receipt(control.Done, "", "%s has %s %s, and it is running", robot, pastTense[j.Action], release)
+}
+
+// refusedReceipt returns the receipt and the cause for err, if it is a refusal.
+func refusedReceipt(j *job, robot string, err error) (control.Receipt, cause.Code, bool) {
+	refusal, ok := errors.AsType[component.Refusal](err)
+	code := refusalCodes[refusal]
+	return control.Receipt{
+		Outcome: control.Refused, Text: fmt.Sprintf(legacy.CommandRefusedFormat, robot, j.Action.Verb(), j.Component, err),
+		Next: legacy.CommandHint(code, robot, model.StartCommand(robot, j.Component, j.sole)),
+	}, code, ok
 }

@@ -1,0 +1,22 @@
+package remote
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
+)
+
+func TestAnOperatorCannotRollBackToAForbiddenRelease(t *testing.T) {
+	release := func(counter uint64) manifest.Ref {
+		return manifest.Ref{Version: "1", Counter: counter, Digest: manifest.Sum([]byte{byte(counter)})}
+	}
+	v := viewWith(t, operatorKey)
+	v.Order = &order.Order{Components: []order.Component{{Name: "app", Floor: 2}}, Quarantine: []manifest.Digest{release(3).Digest}}
+	require.ErrorContains(t, checkTarget(v, "app", release(1)), "below the security floor")
+	require.NoError(t, checkTarget(v, "app", release(2)))
+	require.ErrorIs(t, checkTarget(v, "app", release(3)), component.ErrNoPrevious)
+}
