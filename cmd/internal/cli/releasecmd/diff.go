@@ -157,7 +157,10 @@ func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, 
 		if err != nil {
 			return nil, err
 		}
-		d := compare(v.Name, from, to, fresh)
+		d, err := compare(ctx, v.Name, from, to, old, fresh)
+		if err != nil {
+			return nil, err
+		}
 		if old.file != nil && fresh.file != nil && i >= 0 && d.Missing > 0 {
 			if err := d.pack(ctx, old.file, fresh.file, old.rel.Variants[i].Manifest, v.Manifest, progress); err != nil {
 				return nil, err
@@ -170,30 +173,32 @@ func diff(ctx context.Context, old, fresh *comparedRelease, progress func(done, 
 	return out, nil
 }
 
-// compare returns the differences between two images that can be determined from their manifests
-// alone.
-func compare(name string, from, to *manifest.Manifest, fresh *comparedRelease) diffVariant {
+// compare returns the differences between two images that can be determined without a delta pack.
+func compare(ctx context.Context, name string, from, to *manifest.Manifest, old, fresh *comparedRelease) (diffVariant, error) {
 	cmp := delta.Compare(from, to)
+	changed, unknown, err := changedFiles(ctx, cmp.Files, from, to, old, fresh)
 	d := diffVariant{Variant: name, Bytes: cmp.Bytes, Missing: cmp.Missing, Copied: cmp.Bytes - cmp.Missing, Wire: -1, Pack: -1, Fetch: -1, Files: []diffFile{}}
 	if cmp.Missing == 0 {
 		d.Wire, d.Fetch = 0, 0
 	}
 	layout := manifest.NewLayout(to)
-	for i, f := range cmp.Files {
+	for i, f := range slices.Concat(changed, unknown) {
 		if i == diffFiles {
-			d.More = len(cmp.Files) - diffFiles
+			d.More = len(changed) + len(unknown) - diffFiles
 			break
 		}
 		why := "changed"
 		if f.New {
 			why = "new"
+		} else if i >= len(changed) {
+			why = "possibly changed; this machine lacks an image to compare"
 		}
 		if kind := fresh.packedAs(to, layout, f.Entry); kind != "" {
 			why += fmt.Sprintf("; compressed (%s), so any change downloads the whole file: ship it uncompressed", kind)
 		}
 		d.Files = append(d.Files, diffFile{Path: f.Path, Bytes: f.Bytes, Missing: f.Missing, Why: why})
 	}
-	return d
+	return d, err
 }
 
 // packedAs returns the compression format of a file in the image. It returns "" if the file is

@@ -4,15 +4,20 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"encoding/binary"
+	"fmt"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // starOf builds a release of some files into a .star file and opens it.
@@ -71,7 +76,6 @@ func TestDiffOfTwoFiles(t *testing.T) {
   download with a delta pack: 2\d\d\.\d KiB \(1\d\.\d% of the image\)
   FILE +SIZE +NEW DATA +CHANGE
   bin/nav +1\.0 MiB +1\.0 MiB +changed
-  map +700\.0 KiB +\d+\.\d KiB +changed
   model\.gz +200\.0 KiB +200\.0 KiB +new; compressed \(gzip\), so any change downloads the whole file: ship it uncompressed
 $`, out.String())
 
@@ -81,4 +85,48 @@ $`, out.String())
 	out.Reset()
 	printDiff(c, same)
 	require.Contains(t, out.String(), "nothing to download")
+}
+
+func TestDiffOmitsFilesThatOnlyShareAChunk(t *testing.T) {
+	files := map[string][]byte{"grown": []byte("1"), "same-size": []byte("1")}
+	for i := range 2 * diffFiles {
+		files[fmt.Sprint("neighbour", i)] = random(uint64(i), 100)
+	}
+	old := starOf(t, "1.0", files)
+	files["grown"], files["same-size"] = []byte("123"), []byte("2")
+	fresh := starOf(t, "1.1", files)
+	d, err := diff(t.Context(), old, fresh, nil)
+	require.NoError(t, err)
+	require.Equal(t, []diffFile{{"grown", 3, 3, "changed"}, {"same-size", 1, 1, "changed"}}, d.Variants[0].Files)
+	require.Zero(t, d.Variants[0].More)
+
+	from, err := old.manifest(t.Context(), old.rel.Variants[0].Manifest)
+	require.NoError(t, err)
+	to, err := fresh.manifest(t.Context(), fresh.rel.Variants[0].Manifest)
+	require.NoError(t, err)
+	v, err := compare(t.Context(), "all", from, to, &comparedRelease{agent: &operator.Operator{}}, fresh)
+	require.NoError(t, err)
+	require.Equal(t, "grown", v.Files[0].Path)
+	require.Contains(t, v.Files[1].Why, "possibly changed", "the old image is not stored")
+}
+
+func TestVerifyAndShowWarnAboutAThinFile(t *testing.T) {
+	dir, star := t.TempDir(), filepath.Join(t.TempDir(), "1.0.star")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "data"), []byte("content"), 0o644))
+	pool := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(pool, manifest.Sum([]byte("content")).String()), []byte("content"), 0o644))
+	for _, thin := range []bool{false, true} {
+		spec := bundle.Spec{Component: "app", Version: "1.0", Counter: 1, Variants: []bundle.VariantSpec{{Name: "all", Path: dir}}}
+		spec.Cache = &bundle.Cache{Pool: pool, Indexes: t.TempDir(), Has: func(manifest.Chunk) bool { return thin }}
+		_, err := bundle.Build(t.Context(), spec, ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)), star, nil)
+		require.NoError(t, err)
+		b, err := bundle.Open(star)
+		require.NoError(t, err)
+		var verified, shown bytes.Buffer
+		require.NoError(t, reportVerified(&cli.Env{Out: &verified}, star, b, nil, &buildverify.Demand{}))
+		require.NoError(t, b.Close())
+		require.NoError(t, showFile(&cli.Env{Out: &shown}, star, false))
+		require.Equal(t, thin, strings.Contains(verified.String(), "the file is thin"))
+		require.Equal(t, thin, strings.Contains(shown.String(), "the file is thin"))
+	}
 }

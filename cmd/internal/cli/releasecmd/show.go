@@ -47,6 +47,8 @@ type ReleaseResult struct {
 	// Packs is the number of packs in the file. "release verify" counts only packs that the
 	// operator has signed.
 	Packs int `json:"packs,omitempty"`
+	// Thin is true if the file lacks data that is in the store of the node for which it was built.
+	Thin bool `json:"thin,omitempty"`
 	// Build is the release's build information.
 	Build *buildverify.Build `json:"build,omitempty"`
 }
@@ -186,6 +188,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	rel := b.Release()
 	out := viewBuilt(path, rel, nil)
 	p, key := b.Provenance()
+	out.Thin = b.Thin()
 	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildverify.InFile(b)
 	if md := b.Metadata(); len(md) > 0 {
 		if t, err := trust.DecodeBundle(md); err == nil {
@@ -197,6 +200,7 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	}
 	return c.Result(out, func() {
 		printRelease(c, rel, nil)
+		warnThin(c, out)
 		c.Print("built with %s", strings.TrimSpace(out.Build.Tool+" "+out.Build.Revision))
 		buildverify.Print(c, buildverify.Compare(nil, out.Build), 0, true)
 		if out.Packs > 0 {
@@ -210,6 +214,13 @@ func showFile(c *cli.Env, path string, settings bool) error {
 		c.Print("signed under trust root %s (not verified)", out.Root)
 		c.Hint("starling release verify %s --root %s", human.ShellQuote(path), out.Root)
 	})
+}
+
+func warnThin(c *cli.Env, r *ReleaseResult) {
+	if r.Thin {
+		c.Print("warning: the file is thin: it holds only changed data, and is incomplete without the store of the node for which it was built")
+		c.Hint("to get a complete file, import this one there, and run: starling release export %s/%s", r.Release.Component, r.Release.Version)
+	}
 }
 
 func releaseVerify(c *cli.Env) *cobra.Command {
@@ -259,7 +270,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 	rel := b.Release()
 	_, key := b.Provenance()
 	out := viewBuilt(path, rel, nil)
-	out.Schema, out.Builder = "starling.verified/v1", key.String()
+	out.Schema, out.Builder, out.Thin = "starling.verified/v1", key.String(), b.Thin()
 	trusted := "not signed by an owner"
 	if md := b.Metadata(); len(md) > 0 {
 		t, err := trust.DecodeBundle(md)
@@ -291,6 +302,7 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 	}
 	return c.Result(out, func() {
 		c.Print("%s: all checksums match", path)
+		warnThin(c, out)
 		c.Print("%s %s, counter %d   %s", rel.Component, rel.Version, rel.Counter, rel.Digest())
 		c.Print("builder key: %s", key)
 		buildverify.Print(c, buildverify.Compare(nil, out.Build), 0, true)
