@@ -17,7 +17,7 @@ func TestCostText(t *testing.T) {
 		suggestUSBDrive(&cli.Env{Out: &out}, &x, &manifest.Release{Component: "nav", Version: "2.0"})
 		return out.String()
 	}
-	require.Equal(t, "none, the robots already have the release", formatDownload(&operator.Cost{}))
+	require.Equal(t, "none, the robots already have the contents of all files", formatDownload(&operator.Cost{}))
 	require.Equal(t, "about 600 B (3 robots, up to 200 B each)", formatDownload(&operator.Cost{Robots: 3, Most: 200, Total: 600, Packed: true}))
 	require.Empty(t, suggestion(operator.Cost{}))
 	slow := operator.Cost{Robots: 40, Most: 50 << 20, Total: 2000 << 20, Rate: 25_000, Links: 1, Shared: true, Seconds: 92_400, StickSeconds: 4_900, Whole: true}

@@ -174,7 +174,7 @@ func (p *Plan) signerName(c *cli.Env, v *operator.Operator) string {
 // formatDownload describes how much data the robots must download.
 func formatDownload(x *operator.Cost) string {
 	if x.Robots == 0 {
-		return "none, the robots already have the release"
+		return "none, the robots already have the contents of all files"
 	}
 	total := human.FormatBytes(x.Total) + " before compression"
 	if x.Packed {
