@@ -67,7 +67,7 @@ func (n *Node) Import(ctx context.Context, path string) (*Import, error) {
 
 // VerifyStore reads and verifies every local image, in the slots and in the image store. The node
 // stops serving damaged images. Importing the .star file again repairs an image in the store; a
-// damaged slot is repaired by the next release.
+// damaged slot is repaired when a release is installed in it.
 func (n *Node) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return n.images.VerifyStore(ctx)
 }

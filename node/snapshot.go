@@ -104,7 +104,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	m.InvalidOperatorKey, m.RenewalDue = c.OperatorNode && !n.admin.KeyIsValid(v), admin.RenewalReason(v)
 	m.WriteError, m.SpaceError = n.history.WriteErrorText(), store.Admit(n.cfg.Dir, 1, n.cfg.ReserveBytes)
 	m.AuditShortage = n.records.Recorder.Shortage(v)
-	m.FormerComponents = n.programs.FormerRunning()
+	m.FormerComponents, m.DamagedImages = n.programs.FormerRunning(), len(n.images.Cache.Damaged())
 	m.ReserveLeft, m.ReserveUsed = n.reserve.Used()
 	m.Breaches, m.FailingSources = n.metrics.Board.Problems(s.Now)
 	return m

@@ -1,6 +1,7 @@
 package store
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -39,7 +40,7 @@ func TestModifiedAndAddedFilesAreListed(t *testing.T) {
 	require.GreaterOrEqual(t, len(files), 3)
 	path := func(n int) string { return filepath.Join(img.Dir(), files[n].Path) }
 	for n := range 3 {
-		require.NoError(t, os.Chmod(path(n), 0o644))
+		require.NoError(t, os.Chmod(path(n), os.FileMode(files[n].Mode)|0o200))
 	}
 	later := time.Now().Add(time.Minute)
 	require.NoError(t, os.Chtimes(path(0), later, later)) // as if rewritten with the same content
@@ -69,6 +70,53 @@ func TestModifiedAndAddedFilesAreListed(t *testing.T) {
 	added, err = img.Added(t.Context())
 	require.NoError(t, err)
 	require.Equal(t, []string{in + "/zz-settings.json", "zz-settings.json"}, added)
+}
+
+func TestAlteredFindsEachKindOfChangeAndRemembersIt(t *testing.T) {
+	overwrite := func(flag int) func(string) error {
+		return func(path string) error {
+			f, err := os.OpenFile(path, os.O_WRONLY|flag, 0)
+			if err != nil {
+				return err
+			}
+			_, err = f.WriteString("X")
+			return errors.Join(err, f.Close())
+		}
+	}
+	for name, change := range map[string]func(string) error{
+		"overwritten": overwrite(0),
+		"appended":    overwrite(os.O_APPEND),
+		"mode":        func(path string) error { return os.Chmod(path, 0o644) },
+		"removed":     os.Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := &manifest.Manifest{Format: manifest.Format, PieceBytes: manifest.PieceBytesFor(3), Chunks: []manifest.Chunk{{Digest: manifest.Sum([]byte("abc")), Bytes: 3}}}
+			for _, p := range []string{"a", "b", "c"} {
+				m.Entries = append(m.Entries, manifest.Entry{Path: p, Kind: manifest.File, Mode: 0o755, Bytes: 1})
+			}
+			cfg := Config{Dir: t.TempDir(), Journal: filepath.Join(t.TempDir(), "journal"), Manifest: m}
+			img, err := Open(cfg)
+			require.NoError(t, err)
+			require.NoError(t, img.WriteChunk(0, []byte("abc")))
+			require.NoError(t, img.Seal(t.Context()))
+			for _, p := range []string{"a", "b", "c", "."} {
+				require.NoError(t, os.Chmod(filepath.Join(cfg.Dir, p), 0o755))
+				require.NoError(t, os.Chtimes(filepath.Join(cfg.Dir, p), time.Time{}, time.Now().Add(-2*time.Hour)))
+			}
+			require.NoError(t, os.Chtimes(cfg.Journal, time.Time{}, time.Now().Add(-time.Hour)))
+			require.NoError(t, change(filepath.Join(cfg.Dir, "b")))
+			for range 2 { // the second round follows a restart
+				names, err := img.Altered(t.Context())
+				require.NoError(t, err)
+				require.Equal(t, []string{"b"}, names)
+				require.NoError(t, img.Close())
+				cfg.ReadOnly = true
+				img, err = Open(cfg)
+				require.NoError(t, err)
+			}
+			require.NoError(t, img.Close())
+		})
+	}
 }
 
 // inSameChunk reports whether e shares a chunk with any of files.

@@ -96,10 +96,11 @@ func (c *checker) check(ctx context.Context, chunks []int) error {
 	return nil
 }
 
-// Altered returns the paths of the files whose content no longer matches the manifest, and marks
-// their corrupt chunks as missing. To save time, it reads only files that have the wrong size or
-// were modified after the journal was last written. The journal is written when the image is sealed
-// and whenever damage is found.
+// Altered returns the paths of a finished image's entries that no longer match the manifest in type,
+// size, mode, link target or content, and marks their corrupt chunks as missing. To save time, it reads
+// only files that differ otherwise, or were modified after the journal was last written. The journal is
+// written when the image is sealed and whenever damage is found. For damage that was found earlier,
+// Altered names the most recently modified file of each missing chunk.
 func (i *Image) Altered(ctx context.Context) ([]string, error) {
 	if err := i.acquire(); err != nil {
 		return nil, err
@@ -113,27 +114,41 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 		}
 		sealed = filetime.Modified(st)
 	}
-	var out []string
 	t, done := i.t.withDirCache()
 	defer done()
+	if err := t.scanMounts(); err != nil {
+		return nil, err
+	}
+	var altered manifest.Bitmap
+	modified := make([]time.Time, len(i.m.Entries))
 	for e := range i.m.Entries {
-		if ctx.Err() != nil {
-			return out, ctx.Err()
+		differs := i.compareEntry(t, &i.m.Entries[e])
+		if ctx.Err() != nil || differs != nil && !errors.Is(differs, ErrDamaged) {
+			return nil, errors.Join(ctx.Err(), differs)
 		}
-		entry := &i.m.Entries[e]
-		if entry.Kind != manifest.File || entry.Bytes == 0 {
+		if s, err := t.stat(i.m.Entries[e].Path); err == nil {
+			modified[e] = s.modified
+		}
+		if differs == nil && !modified[e].After(sealed) {
 			continue
 		}
-		if s, err := t.stat(entry.Path); err == nil && s.size == int64(entry.Bytes) && !s.modified.After(sealed) {
+		if whole, err := i.readEntry(e); err != nil {
+			return nil, err
+		} else if !whole || differs != nil {
+			altered = altered.With(e)
+		}
+	}
+	for n := range i.m.Chunks {
+		if i.HasChunk(n) {
 			continue
 		}
-		whole, err := i.readEntry(e)
-		if err != nil {
-			return out, err
+		if in := i.layout.Extents(n); !slices.ContainsFunc(in, func(x manifest.Extent) bool { return altered.Has(x.Entry) }) {
+			altered = altered.With(slices.MaxFunc(in, func(a, b manifest.Extent) int { return modified[a.Entry].Compare(modified[b.Entry]) }).Entry)
 		}
-		if !whole {
-			out = append(out, entry.Path)
-		}
+	}
+	var out []string
+	for _, e := range altered.All() {
+		out = append(out, i.m.Entries[e].Path)
 	}
 	return out, nil
 }

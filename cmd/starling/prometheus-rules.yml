@@ -411,6 +411,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download those files from this robot."
           next: "Change the program to write to $STARLING_DATA."
+      - alert: StarlingStoreDamaged
+        expr: max by (swarm, member, name) (starling_condition{code="store_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}An image in this machine's store is damaged or incomplete."
+          next: "Run starling store verify, and import the release again."
       - alert: StarlingRecordDamaged
         expr: max by (swarm, member, name) (starling_condition{code="record_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

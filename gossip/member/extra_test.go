@@ -108,3 +108,18 @@ func FuzzCauseInAReport(f *testing.F) {
 		}
 	})
 }
+
+func TestModifiedIsIndependentOfTheOtherFields(t *testing.T) {
+	h := &member.Health{Phase: member.Reverted}
+	h.SetCause(cause.Cause{Code: cause.ProgramExited, Detail: "exit status 1"})
+	h.SetAttempt(7)
+	h.SetHealthyBefore(9)
+	before := *h
+	require.False(t, h.Modified())
+	h.MarkModified()
+	require.True(t, h.Modified())
+	require.Equal(t, before.Cause(), h.Cause())
+	require.Equal(t, uint32(9), h.HealthyBefore())
+	require.False(t, h.RolledBackBefore(7))
+	require.True(t, h.RolledBackBefore(8))
+}

@@ -264,6 +264,7 @@ const (
 	temporaryBit      = 1 << (healthyBeforeAt + 32) // see MarkHeldTemporarily
 	attemptAt         = healthyBeforeAt + 33
 	maxAttempt        = 1<<(63-attemptAt) - 1 // see SetAttempt
+	modifiedBit       = math.MinInt64         // the sign bit; see MarkModified
 )
 
 // causeCodes numbers the causes, so new codes must be appended. Number 0 is a report without a code.
@@ -336,6 +337,13 @@ func (h *Health) HealthyBefore() uint32 { return uint32(h.extra() >> healthyBefo
 // MarkHeldTemporarily adds that Held ends without a permit, because its cause is a hold or an update
 // window. The mark is needed only while the program is failing.
 func (h *Health) MarkHeldTemporarily() { h.setExtra(temporaryBit, temporaryBit) }
+
+// MarkModified adds that files of the running release are modified, whatever the report's cause is.
+func (h *Health) MarkModified() { h.setExtra(modifiedBit, modifiedBit) }
+
+// Modified reports whether files of the running release are modified. An older build reports that only
+// while it has no other cause.
+func (h *Health) Modified() bool { return h.extra() < 0 || h.Cause().Code == cause.FilesModified }
 
 // NeedsPermit reports whether the program is failing while its update lock waits for a permit, which
 // normally comes from that program. A failed trial needs no permit to roll back. In the report of an

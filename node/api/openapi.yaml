@@ -1803,6 +1803,16 @@ components:
         missing:
           type: integer
           description: chunks that were already known to be missing
+        modified:
+          type: array
+          items:
+            type: string
+          description: '`modified` and `added` are set for slots, and have up to 100 paths each. `added` files are not damage.'
+        added:
+          type: array
+          items:
+            type: string
+          description: '`modified` and `added` are set for slots, and have up to 100 paths each. `added` files are not damage.'
         text:
           type: string
     Checkup:
@@ -2038,6 +2048,11 @@ components:
         rollout:
           type: integer
           format: int64
+        modified:
+          type: array
+          items:
+            type: string
+          description: '`modified` lists up to 100 files of the release `committed` that no longer match it.'
         last_exit:
           type: string
           description: '`last_exit` describes the program''s last unrequested exit since the node started, and includes its last line of output. `log` is the path of the program''s log file, or the command that shows its output.'

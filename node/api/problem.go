@@ -159,6 +159,7 @@ var causes = []struct {
 	{trust.ErrForbidden, Refused, "check the keys and roles with: starling key ls"},
 	{trust.ErrNotListed, BadSignature, "sign and publish the release first, or get newer trust metadata"},
 	{manifest.ErrDigest, BadSignature, "download or build the file again"},
+	{store.ErrDamaged, BadSignature, "import the release's .star file, or ship the same files again; to check all images, run: starling store verify"},
 	{trust.ErrRollback, Refused, "get the current trust metadata and try again"},
 	{trust.ErrFork, Refused, "another operator published first: get the current trust metadata and publish again"},
 	{trust.ErrLeap, Refused, "an operator key may be compromised; to replace it, run: starling key rotate operator"},

@@ -70,7 +70,8 @@ func (c *Client) RemoveRelease(ctx context.Context, component, version string) (
 // delta packs that lead to the release. The callback progress, which may be nil, receives the
 // number of bytes copied and the total. Export does not verify the data; bundle.Open does.
 func (c *Client) Export(ctx context.Context, component, version string, packs bool, w io.Writer, progress func(done, total int64)) error {
-	resp, err := c.open(ctx, http.MethodGet, "/v1/releases/"+url.PathEscape(component)+"/"+url.PathEscape(version)+"/bundle?packs="+strconv.FormatBool(packs), "", nil)
+	path := "/v1/releases/" + url.PathEscape(component) + "/" + url.PathEscape(version) + "/bundle?packs=" + strconv.FormatBool(packs)
+	resp, err := c.open(ctx, http.MethodGet, path, "", nil)
 	if err != nil {
 		return err
 	}
@@ -80,13 +81,19 @@ func (c *Client) Export(ctx context.Context, component, version string, packs bo
 	if err != nil && from.readErr == nil { // the write to w failed
 		return ProblemOf(fmt.Errorf("write %s %s: %w", component, version, err))
 	}
-	if err == nil && from.done != from.total {
-		err = io.ErrUnexpectedEOF
+	if err == nil && from.done == from.total {
+		return nil
 	}
-	if err != nil {
-		return c.connectionProblem(ctx, err)
+	// A response that has begun cannot carry an error. The node remembers damage, so a second request gets it.
+	again, cause := c.open(ctx, http.MethodGet, path, "", nil)
+	if cause != nil {
+		return cause
 	}
-	return nil
+	again.Body.Close()
+	return &Problem{
+		Schema: ProblemSchema, Code: Failed, Reason: fmt.Sprintf("the agent aborted the export of %s %s", component, version), err: err,
+		Next: "to see the cause, run: starling logs --daemon; to check for damage, run: starling store verify",
+	}
 }
 
 // A progressReader reports how many bytes have been read.

@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"bytes"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -122,6 +123,40 @@ func TestImportRepairsADamagedStore(t *testing.T) {
 	whole, err = l.VerifyStore(l.ctx)
 	require.NoError(t, err)
 	require.True(t, whole.OK, whole.Text)
+}
+
+// An export names the damage, and the import of another release with the same chunk repairs it.
+func TestADamagedSharedChunk(t *testing.T) {
+	l := newLaptop(t, "")
+	path, _ := l.star("1.0", 1, true)
+	_, err := l.Import(l.ctx, path)
+	require.NoError(t, err)
+	chunks, err := filepath.Glob(filepath.Join(l.dir, "images", "chunks", "*"))
+	require.NoError(t, err)
+	scribble(t, chunks[0])
+	warns := func() bool {
+		s, err := l.Status(l.ctx)
+		require.NoError(t, err)
+		return s.Warns("store_damaged")
+	}
+	for range 2 {
+		err = l.Export(l.ctx, "app", "1.0", true, io.Discard, nil)
+		problem(t, api.BadSignature, err)
+		require.ErrorContains(t, err, "damaged")
+		require.True(t, warns())
+	}
+
+	dir, next := t.TempDir(), filepath.Join(t.TempDir(), "1.1.star")
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "renamed"), bytes.Repeat([]byte("v1.0\n"), 100<<10), 0o755))
+	_, err = bundle.Build(l.ctx, bundle.Spec{Component: "app", Version: "1.1", Counter: 2, Variants: []bundle.VariantSpec{{Name: "all", Path: dir}}}, l.owner, next, nil)
+	require.NoError(t, err)
+	_, err = l.Import(l.ctx, next)
+	require.NoError(t, err)
+	require.False(t, warns())
+	require.NoError(t, l.Export(l.ctx, "app", "1.0", true, io.Discard, nil))
+	check, err := l.VerifyStore(l.ctx)
+	require.NoError(t, err)
+	require.True(t, check.OK, check.Text)
 }
 
 // A store above its high watermark evicts unneeded images and keeps the rest.

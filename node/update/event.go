@@ -80,6 +80,9 @@ type Wanted struct {
 	// Paired is true if the payload's values change with the release, so that it must be restarted even
 	// if its image stays the same.
 	Paired bool
+	// Modified is true if the committed slot no longer matches its image. A release with the same image is
+	// then installed in the other slot.
+	Modified bool
 
 	Kind    Kind
 	Rollout uint64 // ID of the rollout that assigns it; increases

@@ -53,7 +53,7 @@ func (u *Updater) maybeBegin() {
 	if w.Variant == nil {
 		return
 	}
-	if u.unchanged(w.Variant) && !w.Paired && !w.Unconfigured {
+	if u.unchanged(w.Variant) && !w.Paired && !w.Unconfigured && !w.Modified {
 		if w.MayArm {
 			u.commitInPlace(w)
 		}

@@ -241,6 +241,8 @@ type ComponentView struct {
 	Failures       uint16 `json:"probe_failures"`
 	Attempts       uint8  `json:"attempts_left"`
 	Rollout        uint64 `json:"rollout,omitempty"`
+	// Modified lists up to 100 files of the release Committed that no longer match it.
+	Modified []string `json:"modified,omitempty"`
 	// LastExit describes the program's last unrequested exit since the node started, and includes
 	// its last line of output. Log is the path of the program's log file, or the command that shows
 	// its output.

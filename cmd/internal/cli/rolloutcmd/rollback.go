@@ -107,6 +107,9 @@ func rollbackLocal(ctx context.Context, c *cli.Env, component, reason string) er
 		}
 		return out, err
 	}, func(out *node.ComponentView) {
+		if len(out.Modified) > 0 {
+			c.Print("warning: %s %s has modified files, and runs with them until the next release: %s", out.Name, out.Committed, human.JoinFirst(out.Modified, 10, ", "))
+		}
 		if out.Cause().Code == cause.NoPreviousRelease {
 			c.Print("%s stays on %s: this robot has no other healthy release to roll back to", out.Name, out.Running)
 			c.Hint("ship a fixed release with starling ship; to restore an adopted program, run: starling adopt UNIT --undo")

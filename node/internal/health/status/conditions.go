@@ -529,12 +529,17 @@ var Conditions = []Condition{
 		Code: "image_added", Rule: "node", Severity: Info, For: linger, scope: robotReports,
 		Cause:  "A program writes files into its release's directory, and the next release discards them.",
 		Remedy: "Change the program to write to `$STARLING_DATA`.",
-		warn:   func(c *localCheck) { c.warnImages(c.View, c.warn) },
+		warn:   func(c *localCheck) { c.warnImages(c.View, c.machine, c.warn) },
 	},
 	{
 		Code: "image_changed", Rule: "node", Severity: Warning, For: linger, scope: robotReports,
 		Cause:  "A program has modified the files of its release, so other robots cannot download those files from this robot.",
 		Remedy: "Change the program to write to `$STARLING_DATA`.",
+	},
+	{
+		Code: "store_damaged", Rule: "node", Severity: Warning, For: linger,
+		Cause:  "An image in this machine's store is damaged or incomplete.",
+		Remedy: "Run `starling store verify`, and import the release again.",
 	},
 	{
 		Code: "peer_fault", Rule: "lies", Severity: Warning, Prometheus: "StarlingMemberAlert",

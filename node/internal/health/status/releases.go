@@ -3,7 +3,6 @@ package status
 import (
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -113,7 +112,7 @@ func (sn *Snapshot) runElsewhere(v *verified.View) map[releaseVariant]bool {
 		}
 		if variant := rel.For(m.Labels); variant != nil {
 			key := releaseVariant{r.Running, variant.Name}
-			out[key] = out[key] || r.Cause().Code != cause.FilesModified
+			out[key] = out[key] || !r.Modified()
 		}
 	}
 	return out

@@ -108,6 +108,8 @@ type Machine struct {
 	ReserveLeft int64
 	SpaceError  error // the result of store.Admit for one byte
 
+	DamagedImages int // in the store
+
 	FormerComponents []string // not configured any more, but their programs run
 
 	Breaches, FailingSources []measure.Problem

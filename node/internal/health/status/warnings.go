@@ -160,23 +160,29 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 
 // warnNoSpace warns about robots that lack the disk space for a release.
 func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
-	full, why := sn.robotsReporting(v, cause.NoDiskSpace, func(h *member.Health) bool { return h.Result == member.Deferred })
+	full, why := sn.robotsReporting(v, cause.NoDiskSpace, func(h *member.Health) bool { return h.Cause().Code == cause.NoDiskSpace && h.Result == member.Deferred })
 	warn(len(full) > 0, "robot_full", freeSpaceHint, "not enough disk space for a release on %s", human.WithCause(robotList(full), why)).about(full...)
 }
 
 // warnImages warns about programs that add or modify files in their
 // release's directory.
-func (sn *Snapshot) warnImages(v *verified.View, warn warnFunc) {
-	keeps, which := sn.robotsReporting(v, cause.FilesAdded, func(*member.Health) bool { return true })
+func (sn *Snapshot) warnImages(v *verified.View, m *Machine, warn warnFunc) {
+	keeps, which := sn.robotsReporting(v, cause.FilesAdded, func(h *member.Health) bool { return h.Cause().Code == cause.FilesAdded })
 	warn(len(keeps) > 0, "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
 		"a program on %s writes files into its release directory (%s); the next release discards these files", robotList(keeps), which).about(keeps...)
-	changed, what := sn.robotsReporting(v, cause.FilesModified, func(*member.Health) bool { return true })
+	changed, what := sn.robotsReporting(v, cause.FilesModified, (*member.Health).Modified)
 	warn(len(changed) > 0, "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
-		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), what).about(changed...)
+		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), cmp.Or(what, "to list them, run there: starling store verify")).about(changed...)
+	for _, c := range m.Components {
+		warn(len(c.Modified) > 0, "image_changed", "change the program to write to $STARLING_DATA; the next release replaces these files",
+			"files of the installed release of %s are modified or damaged: %s", c.Name, human.JoinFirst(c.Modified, model.MaxNamed, ", "))
+	}
+	warn(m.DamagedImages > 0, "store_damaged", "to list the releases, run: starling store verify; then import or ship their files again",
+		"this machine's store has %s", human.Count(m.DamagedImages, "damaged image"))
 }
 
-// robotsReporting returns the robots whose reports have the given code and satisfy counts, and the detail
-// of the first such report. Both results are empty unless this node watches the swarm.
+// robotsReporting returns the robots whose reports satisfy counts, and the detail of the first such
+// report that has the given code. Both results are empty unless this node watches the swarm.
 func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts func(*member.Health) bool) (robots []string, rest string) {
 	if !sn.watchesSwarm() || v.Roster == nil {
 		return nil, ""
@@ -184,10 +190,10 @@ func (sn *Snapshot) robotsReporting(v *verified.View, code cause.Code, counts fu
 	var names []string
 	for _, r := range sn.Health.All() {
 		m := v.Roster.At(r.Robot)
-		if m == nil || m.Revoked || r.Cause().Code != code || !counts(&r.Health) || slices.Contains(names, string(m.ID)) {
+		if m == nil || m.Revoked || !counts(&r.Health) || slices.Contains(names, string(m.ID)) {
 			continue
 		}
-		if names = append(names, string(m.ID)); rest == "" {
+		if names = append(names, string(m.ID)); rest == "" && r.Cause().Code == code {
 			rest = r.Cause().Detail
 		}
 	}

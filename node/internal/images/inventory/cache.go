@@ -126,6 +126,18 @@ func (s *Cache) Len() int {
 	return len(s.all)
 }
 
+// Damaged returns the cached images that are known to lack chunks, in no particular order.
+func (s *Cache) Damaged() (all []*store.Image) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, h := range s.all {
+		if !h.img.Complete() {
+			all = append(all, h.img)
+		}
+	}
+	return all
+}
+
 // Held returns the digests of the images that are served from the cache or from a slot, in no
 // particular order. An image that is in both appears twice.
 func (s *Cache) Held() []manifest.Digest {

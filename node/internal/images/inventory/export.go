@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,16 +26,33 @@ type Export struct {
 	releases []func() // release the references to the images
 }
 
+// An exported image is a separate handle on the image served, which may be nil.
+type exported struct {
+	*store.Image
+	served *store.Image
+}
+
+// ReadChunk reads a damaged chunk again through the served image, which then records the damage.
+func (x exported) ReadChunk(n int, buf []byte) ([]byte, error) {
+	data, err := x.Image.ReadChunk(n, buf)
+	if errors.Is(err, store.ErrDamaged) && x.served != nil {
+		return x.served.ReadChunk(n, buf)
+	}
+	return data, err
+}
+
 // OpenExport opens all images of a release, from the slots or the cache. It returns ErrNotFound if
-// an image is missing. If the parameter packs is set, it also opens the complete delta packs that
-// produce the release's images.
+// an image is missing, and store.ErrDamaged if one is known to be damaged. If the parameter packs is
+// set, it also opens the complete delta packs that produce the release's images.
 func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.Release, packs bool) (*Export, error) {
 	r := &Export{Images: map[manifest.Digest]bundle.Held{}}
 	var without []string
 	for _, variant := range rel.Variants {
 		r.releases = append(r.releases, s.Refs.Hold(variant.Manifest))
 		img, err := s.openComplete(variant.Manifest)
-		if errors.Is(err, ErrNotFound) {
+		if errors.Is(err, ErrNotFound) && s.At(variant.Manifest) != nil {
+			err = fmt.Errorf("export %s%s: %w: the stored image has damaged or missing chunks", displayName(rel), human.VariantSuffix(variant.Name), store.ErrDamaged)
+		} else if errors.Is(err, ErrNotFound) {
 			without = append(without, displayName(rel)+human.VariantSuffix(variant.Name))
 			continue
 		}
@@ -42,7 +60,7 @@ func (s *Cache) OpenExport(ctx context.Context, v *verified.View, rel *manifest.
 			return nil, errors.Join(err, r.Close())
 		}
 		r.opened = append(r.opened, img)
-		r.Images[variant.Manifest] = img
+		r.Images[variant.Manifest] = exported{img, cmp.Or(s.At(variant.Manifest), s.inSlot(variant.Manifest))}
 	}
 	if len(without) > 0 {
 		return nil, errors.Join(fmt.Errorf("%w: %s: an export needs every image of the release; wait for the download to finish, or export from the node that imported the release", ErrNotFound, strings.Join(without, ", ")), r.Close())

@@ -55,7 +55,7 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 	if err := s.Serve(d); err != nil {
 		return err
 	}
-	return s.removeTree(d)
+	return errors.Join(s.removeTree(d), s.serveRestored())
 }
 
 // servesTree reports whether a cached image is served from a sealed tree.

@@ -85,3 +85,13 @@ func (s *Cache) Size(d manifest.Digest, counted map[manifest.Digest]bool) (int64
 	}
 	return bytes, err
 }
+
+// serveRestored serves the pooled images again whose damaged chunks another image's import has replaced.
+func (s *Cache) serveRestored() (err error) {
+	for _, img := range s.Damaged() {
+		if missing, _ := s.pool().Missing(img.Manifest()); len(missing) == 0 && s.IsPooled(img.Digest()) {
+			err = errors.Join(err, s.Serve(img.Digest()))
+		}
+	}
+	return err
+}

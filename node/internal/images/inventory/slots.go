@@ -139,13 +139,17 @@ func (s *Slots) Resume(rec update.Record) (all bool) {
 	return all
 }
 
-// Modified returns the files of the slot's image that were modified since the last check.
+// maxModified limits the paths that Modified returns.
+const maxModified = 100
+
+// Modified returns the files in a slot that no longer match its image.
 func (s *Slots) Modified(ctx context.Context, slot update.Slot) ([]string, error) {
 	img := s.At(slot)
 	if img == nil {
 		return nil, nil
 	}
-	return img.Altered(ctx)
+	paths, err := img.Altered(ctx)
+	return paths[:min(len(paths), maxModified)], err
 }
 
 // Added returns the files in a slot that do not belong to its image.

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -36,12 +38,15 @@ type CheckedImage struct {
 	Chunks   int             `json:"chunks"`
 	Damaged  int             `json:"damaged"` // chunks that do not match the manifest
 	Missing  int             `json:"missing"` // chunks that were already known to be missing
-	Text     string          `json:"text"`
+	// Modified and Added are set for slots, and have up to 100 paths each. Added files are not damage.
+	Modified []string `json:"modified,omitempty"`
+	Added    []string `json:"added,omitempty"`
+	Text     string   `json:"text"`
 }
 
 // VerifyStore reads and verifies every image in the slots and the cache. The node stops serving
 // chunks that are damaged. To repair a cached image, import its .star file again. A slot is
-// repaired when the next release is installed.
+// repaired when a release is installed in it.
 func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil {
@@ -67,14 +72,11 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	}
 	for _, c := range im.Programs.Visible() {
 		for _, slot := range []update.Slot{update.A, update.B} {
-			img := c.Images().At(slot)
-			if img == nil || !img.Sealed() {
-				continue // empty or still downloading; the robot verifies a download itself
-			}
-			if _, err := r.read(ctx, img, c.Name()+"/"+slot.String(), "; the slot is repaired by the next release, or after starling rollback --local"); err != nil {
+			if err := r.verifySlot(ctx, c, slot); err != nil {
 				return nil, err
 			}
 		}
+		c.CheckImage(ctx)
 	}
 	out.Text = "checked " + describeImages(len(out.Images), out.Bytes) + ": no damage found"
 	if !out.OK {
@@ -84,9 +86,36 @@ func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
 	return out, nil
 }
 
+// verifySlot verifies the contents, sizes and modes of a slot's files, and lists added files.
+func (c storeReader) verifySlot(ctx context.Context, of *component.Runner, slot update.Slot) error {
+	img := of.Images().At(slot)
+	if img == nil || !img.Sealed() && !of.Installed(slot) {
+		return nil // empty or still downloading; the robot verifies a download itself
+	}
+	_, err := c.read(ctx, img, of.Name()+"/"+slot.String(), "")
+	if err != nil {
+		return err
+	}
+	out := &c.Images[len(c.Images)-1]
+	if out.Modified, err = of.Images().Modified(ctx, slot); err == nil {
+		out.Added, err = of.Images().Added(ctx, slot)
+	}
+	if err != nil {
+		return fmt.Errorf("check the files in slot %s: %w", out.Place, err)
+	}
+	if len(out.Modified) > 0 {
+		c.OK = false
+		out.Text = "modified or damaged: " + human.JoinFirst(out.Modified, model.MaxNamed, ", ") + "; the next release runs from intact files, and an update into this slot repairs it"
+	}
+	if len(out.Added) > 0 {
+		out.Text += "; added files, which the next update discards: " + human.JoinFirst(out.Added, model.MaxNamed, ", ")
+	}
+	return nil
+}
+
 // verifyProgress wraps a progress callback so that the caller passes only the number of bytes read.
-// The wrapper supplies the total, which is the size of all complete images in the given list and in
-// the slots.
+// The wrapper supplies the total, which is the size of all images in the given list and in the
+// slots.
 func (im *Images) verifyProgress(images []manifest.Digest, progress func(done, total int64)) func(read int64) {
 	var all []*store.Image
 	for _, d := range images {
@@ -97,7 +126,7 @@ func (im *Images) verifyProgress(images []manifest.Digest, progress func(done, t
 	}
 	var total int64
 	for _, img := range all {
-		if img != nil && img.Sealed() {
+		if img != nil {
 			total += img.Manifest().Bytes()
 		}
 	}

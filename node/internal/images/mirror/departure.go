@@ -9,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -231,7 +230,7 @@ func (c *Checker) robotsHave(v *verified.View, t target, rel *manifest.Release) 
 		if g, known := c.Cluster.Gossip.Lookup(r.Robot); !known || g.State > gossip.Suspect || m == nil || m.Revoked || r.Leaving {
 			continue
 		}
-		runs := r.Running == t.release.Digest && r.Cause().Code != cause.FilesModified
+		runs := r.Running == t.release.Digest && !r.Modified()
 		downloaded := r.Release == t.release.Digest && r.Phase >= member.Fetched && r.Phase <= member.Armed
 		if variant := rel.For(m.Labels); (runs || downloaded) && variant != nil && variant.Manifest == t.image {
 			copies++

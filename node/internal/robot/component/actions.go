@@ -267,6 +267,11 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if errors.Is(unchecked, install.ErrLater) { // before Seal, so that a retry does not read the whole image
 		return fail(unchecked, true, false)
 	}
+	if img.Sealed() { // Seal would read no file, although the program may have overwritten some
+		if _, err := img.Altered(ctx); err != nil {
+			return fail(err, true, false)
+		}
+	}
 	if err := img.Seal(ctx); err != nil {
 		return fail(err, false, errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete))
 	}

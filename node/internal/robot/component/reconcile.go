@@ -19,7 +19,7 @@ func (r *Runner) reconcile(ctx context.Context) error {
 		v := r.node.Swarm.View()
 		e, err := r.desired(ctx, v)
 		good = r.refreshKnownGood(good)
-		e, valid := r.withWindow(v, e)
+		e, valid := r.withWindow(v, r.markModified(ctx, e))
 		retry := time.NewTimer(cmp.Or(valid, time.Hour))
 		if err != nil {
 			r.log.Debug("cannot determine the target release yet", "err", err)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"reflect"
 	"slices"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -45,6 +45,7 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	files, err := os.ReadDir(r.cfg.Installer.SlotDir(slot))
 	isNew := len(files) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) // the component has another directory
 	damaged, err := r.restore(ctx, slot, c)
+	async.Signal(r.committed)
 	what := fmt.Sprintf("the files of %s %s in slot %s were corrupted on disk", r.cfg.Name, c.Release.Version, slot)
 	switch {
 	case isNew && err != nil:
@@ -106,11 +107,14 @@ const (
 )
 
 // modifications lists the files that a program has changed in or added to its own slot.
-type modifications struct{ changed, added []string }
+type modifications struct {
+	of             manifest.Ref // the committed release at the time of the check
+	changed, added []string
+}
 
 // cause describes the modifications for a health report. Changed files take priority over added
 // files, because other members download the image's files from this slot.
-func (w *modifications) cause() cause.Cause {
+func (w modifications) cause() cause.Cause {
 	switch {
 	case len(w.changed) > 0:
 		return cause.Cause{Code: cause.FilesModified, Detail: human.JoinFirst(w.changed, 1, ", ")}
@@ -124,8 +128,6 @@ func (w *modifications) cause() cause.Cause {
 func (r *Runner) watchImage(ctx context.Context) error {
 	next := time.NewTimer(firstImageCheck)
 	defer next.Stop()
-	var of manifest.Ref
-	var w modifications
 	for {
 		select {
 		case <-ctx.Done():
@@ -134,35 +136,71 @@ func (r *Runner) watchImage(ctx context.Context) error {
 		case <-r.committed:
 		}
 		next.Reset(imageCheckInterval)
-		now := r.current.Load()
-		if now.Committed != of {
-			of, w = now.Committed, modifications{}
-		}
-		if !now.record.HasCommitted {
-			continue
-		}
-		changed, err := r.images.Modified(ctx, now.record.Committed)
-		added, listing := r.images.Added(ctx, now.record.Committed)
-		if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
-			r.log.Warn("cannot check the running release for modified files", "err", err)
-		}
-		r.noteModified(of.Version, &w.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")
-		r.noteModified(of.Version, &w.added, added, "image-added", "added files to its release directory", "the next update discards these files")
-		why := w.cause()
-		if old := r.modified.Swap(&why); old == nil && why.Code != "" || old != nil && !reflect.DeepEqual(*old, why) {
-			r.node.Reporter.SendReport()
-		}
+		r.CheckImage(ctx)
 	}
 }
 
-// noteModified logs each modified file in the list names that is not yet in the list known. It then
-// adds those files to the list known.
-func (r *Runner) noteModified(version string, known *[]string, names []string, kind, what, then string) {
-	names = slices.DeleteFunc(names, func(n string) bool { return slices.Contains(*known, n) })
-	if len(names) == 0 {
+// CheckImage checks the committed slot for modifications, and updates the component's status.
+func (r *Runner) CheckImage(ctx context.Context) {
+	select {
+	case r.checking <- struct{}{}:
+		defer func() { <-r.checking }()
+	case <-ctx.Done():
 		return
 	}
-	*known = append(*known, names...)
-	r.log.Warn("the program modifies files in its release directory", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
-	r.note(kind, fmt.Sprintf("%s %s %s (%s): %s; store persistent data in $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
+	now := r.current.Load()
+	if !now.record.HasCommitted {
+		return
+	}
+	old := r.modificationsOf(now.Committed)
+	changed, err := r.images.Modified(ctx, now.record.Committed)
+	if err != nil {
+		changed = old.changed
+	}
+	added, listing := r.images.Added(ctx, now.record.Committed)
+	if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
+		r.log.Warn("cannot check the running release for modified files", "err", err)
+	}
+	r.noteModified(now.Committed.Version, old.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")
+	added = r.noteModified(now.Committed.Version, old.added, added, "image-added", "added files to its release directory", "the next update discards these files")
+	w := modifications{now.Committed, changed, slices.Concat(old.added, added)}
+	if r.modified.Store(&w); len(added) > 0 || !slices.Equal(changed, old.changed) {
+		r.node.Reporter.SendReport()
+	}
+}
+
+// modificationsOf returns the result of the last check, if that was a check of the given release.
+func (r *Runner) modificationsOf(release manifest.Ref) modifications {
+	if w := r.modified.Load(); w != nil && w.of == release {
+		return *w
+	}
+	return modifications{}
+}
+
+// noteModified logs and returns the files in the list names that are not in the list known.
+func (r *Runner) noteModified(version string, known, names []string, kind, what, then string) []string {
+	names = slices.DeleteFunc(slices.Clone(names), func(n string) bool { return slices.Contains(known, n) })
+	if len(names) > 0 {
+		r.log.Warn("the program modifies files in its release directory", "kind", kind, "files", human.JoinFirst(names, 10, ", "))
+		r.note(kind, fmt.Sprintf("%s %s %s (%s): %s; store persistent data in $STARLING_DATA", r.cfg.Name, version, what, human.JoinFirst(names, 10, ", "), then))
+	}
+	return names
+}
+
+// markModified prevents a commit in place on modified files. A rollback is exempt, because it must not
+// depend on a download.
+func (r *Runner) markModified(ctx context.Context, e update.Event) update.Event {
+	w, ok := e.(update.Wanted)
+	now := r.current.Load()
+	if !ok || !w.MayArm || w.Kind == update.Revert || w.Variant == nil || w.Release.Digest == now.Committed.Digest || !now.record.Runs(w.Variant.Manifest) {
+		return e
+	}
+	r.CheckImage(ctx)
+	w.Modified = len(r.modificationsOf(now.Committed).changed) > 0
+	return w
+}
+
+// Installed reports whether the image in a slot was completely installed, even if it is damaged now.
+func (r *Runner) Installed(slot update.Slot) bool {
+	return r.current.Load().record.Slots[slot].State == update.Whole
 }

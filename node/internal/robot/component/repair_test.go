@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -32,4 +33,17 @@ func TestANewSlotIsNotReportedAsDiskDamage(t *testing.T) {
 		r.repair(t.Context(), update.A, update.SlotRecord{State: update.Whole, Manifest: manifest.Sum(nil)})
 		require.Equal(t, isNew, len(n.notes) == 0, n.notes)
 	}
+}
+
+// A slot that was sealed earlier, such as the target of a rollback, may have been overwritten since.
+func TestAnOverwrittenSealedSlotIsNotStaged(t *testing.T) {
+	r, n := newLone(t)
+	a := downloaded(t, r, n, "run", []byte("right"))
+	require.NoError(t, r.images.At(update.A).Seal(t.Context()))
+	file := filepath.Join(r.cfg.Installer.SlotDir(update.A), "run")
+	require.NoError(t, os.Chmod(file, 0o644))
+	require.NoError(t, os.WriteFile(file, []byte("wrong"), 0o644))
+	require.NoError(t, os.Chtimes(file, time.Time{}, time.Now().Add(time.Minute)))
+	failed, _ := r.stage(t.Context(), a).(update.StageFailed)
+	require.True(t, failed.Damaged, failed.Err)
 }

@@ -31,14 +31,14 @@ type Runner struct {
 	images     *inventory.Slots
 	recordLost bool
 	current    atomic.Pointer[Snapshot]
-	exit       atomic.Pointer[install.Exit] // the last unexpected exit, or nil
-	failure    atomic.Pointer[probeFailure] // nil while the running program passes its probes
-	modified   atomic.Pointer[cause.Cause]  // modifications of the image; nil or zero if none
-	waitCause  atomic.Pointer[cause.Cause]  // why the download is blocked; nil or zero if it is not
-	fails      atomic.Int32                 // consecutive failed starts or early exits
-	differing  atomic.Uint64                // counter of the last release whose system packages were logged as different
-	startedAt  atomic.Int64                 // time of the last start, in Unix nanoseconds
-	verifiedAt time.Time                    // when repair last verified the image; owned by the start in progress
+	exit       atomic.Pointer[install.Exit]  // the last unexpected exit, or nil
+	failure    atomic.Pointer[probeFailure]  // nil while the running program passes its probes
+	modified   atomic.Pointer[modifications] // the result of CheckImage; nil before the first check
+	waitCause  atomic.Pointer[cause.Cause]   // why the download is blocked; nil or zero if it is not
+	fails      atomic.Int32                  // consecutive failed starts or early exits
+	differing  atomic.Uint64                 // counter of the last release whose system packages were logged as different
+	startedAt  atomic.Int64                  // time of the last start, in Unix nanoseconds
+	verifiedAt time.Time                     // when repair last verified the image; owned by the start in progress
 	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.
 	stopErr atomic.Pointer[error]
 	remote  remoteState
@@ -46,7 +46,8 @@ type Runner struct {
 	// give up when their context ends.
 	events       chan update.Event
 	reconcileNow chan struct{} // capacity 1; wakes reconcile after this or another component changed
-	committed    chan struct{} // capacity 1; signals that another release was committed
+	committed    chan struct{} // capacity 1; signals that the committed slot has other content
+	checking     chan struct{} // capacity 1; a semaphore for CheckImage
 	shutdown     chan struct{} // closed by Shutdown at a clean shutdown
 	ready        chan struct{} // closed when the event loop starts to accept events
 	started      chan struct{} // closed after the first start attempt, or if no program is installed
@@ -79,6 +80,7 @@ type Snapshot struct {
 
 	Committed manifest.Ref // the release in the committed slot, which may always run
 	Filled    [2]bool      // whether each slot holds an image, complete or not
+	Modified  []string     // the modified files of the release Committed; set only by DetailedStatus
 
 	// Program is the state of the program of the release Running. ProgramCause explains a state that is
 	// failing or stopped, and is not shortened.
@@ -152,10 +154,12 @@ func (r *Runner) note(kind, text string) {
 // DetailedStatus is like Status, but its cause includes a blocked download and modified files.
 func (r *Runner) DetailedStatus() Snapshot {
 	s := r.Status()
+	w := r.modificationsOf(s.Committed)
+	s.Modified = w.changed
 	if c := r.waitCause.Load(); c != nil && c.Code != "" {
 		s.Cause = *c
-	} else if c := r.modified.Load(); c != nil && s.Cause.Code == "" {
-		s.Cause = *c
+	} else if s.Cause.Code == "" && s.Phase != member.Trial { // a trial runs the other slot
+		s.Cause = w.cause()
 	}
 	return s
 }
@@ -180,6 +184,9 @@ func (r *Runner) Report() (*member.Health, Snapshot) {
 	h.SetProgram(s.Program)
 	h.SetCause(s.Cause)
 	h.SetAttempt(s.Rollout)
+	if len(s.Modified) > 0 && s.Running == s.Committed {
+		h.MarkModified()
+	}
 	if h.Held && s.Program.Failing() && (!s.Held || r.cfg.Gate.State().Mode != install.GatePermit) {
 		h.MarkHeldTemporarily()
 	}

@@ -149,6 +149,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 		return nil, err
 	}
 	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})
+	r.CheckImage(ctx) // only afterwards, because a modified slot must neither delay nor prevent the rollback
 	return ps.viewOf(r)
 }
 

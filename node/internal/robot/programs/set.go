@@ -212,7 +212,7 @@ func (ps *Set) Views() []model.ComponentView {
 			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(),
 			Reason: legacy.ReportText(s.Cause), ReasonCause: model.OptionalCause(s.Cause), Stopped: legacy.ReportText(s.StopCause), StopCause: model.OptionalCause(s.StopCause),
 			HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
-			Program: s.Program, ProgramCause: s.ProgramCause,
+			Program: s.Program, ProgramCause: s.ProgramCause, Modified: s.Modified,
 			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Lock()),
 		})
 		if c := &out[len(out)-1]; r == ps.Config.Load() { // these fields mirror the programs, which have their own views
