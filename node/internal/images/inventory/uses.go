@@ -17,6 +17,8 @@ import (
 type Use struct {
 	Names []string // "app 1.2 mk1" for each variant that uses the image, or "pack …"
 	Pack  bool
+	// Obsolete is true if no rollout can use the image, because its releases have left the trust metadata.
+	Obsolete bool
 	Need
 }
 
@@ -36,7 +38,7 @@ func (u Uses) Names(d manifest.Digest) []string {
 func (s *Cache) Uses(v *verified.View, known *verified.Releases, needs *Needs, images []manifest.Digest) Uses {
 	uses := Uses{}
 	for _, d := range images {
-		u, inSlot := &Use{}, s.InSlot(d)
+		u, inSlot := &Use{Obsolete: allRemoved(v, known, d)}, s.InSlot(d)
 		for _, rel := range known.WithImage(d) {
 			for _, variant := range rel.Variants {
 				if variant.Manifest == d {
@@ -51,10 +53,21 @@ func (s *Cache) Uses(v *verified.View, known *verified.Releases, needs *Needs, i
 	}
 	for _, x := range s.notices(v) {
 		if u := packUse(known, needs, x); len(u.Names) > 0 {
+			u.Obsolete = allRemoved(v, known, x.To)
 			uses[x.Pack] = u
 		}
 	}
 	return uses
+}
+
+// allRemoved reports whether all known releases with an image have left the trust metadata.
+func allRemoved(v *verified.View, known *verified.Releases, image manifest.Digest) bool {
+	for _, rel := range known.WithImage(image) {
+		if v.Trust == nil || !v.Trust.Removed(rel.Component, rel.Version) {
+			return false
+		}
+	}
+	return true
 }
 
 // notices returns the stored pack notices that have a valid signature.

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -168,8 +169,8 @@ func (s *scanSchedule) due(now time.Time, in scanInputs) bool {
 	return true
 }
 
-// CollectPeriodically keeps the image cache between the watermarks. It warns once if needed images
-// keep the cache above the high watermark.
+// CollectPeriodically keeps the image cache between the watermarks, and removes the images of releases
+// that have left the trust metadata. It warns once if needed images keep the cache above the high watermark.
 func (im *Images) CollectPeriodically(ctx context.Context) error {
 	if im.StoreHigh.IsZero() {
 		return nil
@@ -177,12 +178,20 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 	tick := time.NewTicker(im.Cluster.Timing.Pull)
 	defer tick.Stop()
 	var schedule scanSchedule
+	var listed *trust.Set // the trust metadata of the last removal of obsolete images
 	told := false
 	for {
 		select {
 		case <-ctx.Done():
 			return nil
 		case <-tick.C:
+			if v := im.Cluster.ReadyView(); v != nil && v.Trust != listed && im.Cache.Len() > 0 {
+				listed = v.Trust
+				obsolete := func(_ *StoreView, s *StoredImage, _ int64) bool { return s.obsolete && s.Needed == "" }
+				if _, err := im.collect(ctx, false, obsolete); err != nil && ctx.Err() == nil {
+					im.Log.Warn("cannot remove unused images", "err", err)
+				}
+			}
 		case <-im.Cache.Added:
 			schedule = scanSchedule{}
 		}

@@ -30,6 +30,7 @@ type StoredImage struct {
 	// Needed explains why the image is needed. If it is empty, the image may be garbage collected.
 	Needed   string `json:"needed,omitempty"`
 	required bool   // the image may not be removed manually either
+	obsolete bool   // see inventory.Use
 }
 
 // name returns the image's name for messages.
@@ -66,7 +67,7 @@ func (im *Images) Stored() (*StoreView, error) {
 	for _, d := range all {
 		s := StoredImage{Image: d, Releases: []string{}, Served: im.Cache.At(d) != nil, Needed: unknown}
 		if u := uses[d]; u != nil {
-			s.Releases, s.Pack, s.Needed, s.required = u.Names, u.Pack, u.Reason, u.Required
+			s.Releases, s.Pack, s.Needed, s.required, s.obsolete = u.Names, u.Pack, u.Reason, u.Required, u.Obsolete
 		}
 		if im.Cache.Refs.InUse(d) && !s.required {
 			s.Needed, s.required = "in use by an export or a delta pack build", true
