@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -22,6 +23,14 @@ func Leave(path string) (kept string, err error) { return statedir.Leave(path) }
 // the signed trust bundle from trust.Init.
 func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	return verified.InitSwarm(path, swarm, name, b, operatorKey)
+}
+
+// FoundAsVoter is like Found, but the operator's node is the swarm's only voter from its first start.
+// Such a swarm needs no bootstrap, and makes no decisions while that node is offline.
+func FoundAsVoter(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
+	founder := make([]member.Member, 1)
+	policy.Policy{FixedVoters: true}.Store(founder)
+	return verified.InitSwarmWith(path, swarm, name, b, operatorKey, founder[0].Labels)
 }
 
 // LongestRest is the longest time for which a swarm is assumed to be idle. If a machine's clock is

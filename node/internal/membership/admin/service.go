@@ -18,11 +18,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -161,6 +163,10 @@ func (ad *Service) serve(ctx context.Context) error {
 		now, members := time.Now(), ad.Cluster.Members()
 		ad.founding.observe(now, members)
 		voters, probe := chooseFounders(ad.founding.candidates(now, v, members))
+		reason := "enough robots have joined"
+		if policy.Of(v.Roster).FixedVoters { // see node.FoundAsVoter
+			voters, probe, reason = []order.Voter{{Member: v.Self, Key: ad.Cluster.Key(), Server: string(v.ID)}}, nil, "the operator has chosen the voters"
+		}
 		if tick {
 			for _, seat := range probe {
 				probes.Go(func() { ad.probeFounder(ctx, seat) })
@@ -169,7 +175,7 @@ func (ad *Service) serve(ctx context.Context) error {
 		if voters == nil {
 			continue
 		}
-		if err := ad.writeFirstGenesis(ctx, v, voters, "enough robots have joined"); err != nil && ctx.Err() == nil {
+		if err := ad.writeFirstGenesis(ctx, v, voters, reason); err != nil && ctx.Err() == nil {
 			ad.Log.Warn("cannot bootstrap the swarm yet; retrying", "err", err)
 		}
 	}

@@ -19,6 +19,11 @@ import (
 // InitSwarm initializes a directory as the first node of a new swarm, which is the operator's node. b
 // is the signed result of trust.Init.
 func InitSwarm(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
+	return InitSwarmWith(path, swarm, name, b, operatorKey, nil)
+}
+
+// InitSwarmWith is like InitSwarm, but gives the first member labels.
+func InitSwarmWith(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey, labels map[string]string) error {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
 	if err != nil {
@@ -39,7 +44,7 @@ func InitSwarm(path, swarm string, name member.ID, b *trust.Bundle, operatorKey 
 	root := manifest.Sum(b.Roots[0])
 	roster := &member.Roster{
 		Format: member.RosterFormat, Swarm: swarm, Epoch: 1, GossipKey: 1, GossipProof: manifest.Sum(gossipKey),
-		Members: []member.Member{{Index: 0, ID: name, Key: envelope.KeyOf(key), Role: member.Operator, JoinedAt: 1}},
+		Members: []member.Member{{Index: 0, ID: name, Key: envelope.KeyOf(key), Role: member.Operator, JoinedAt: 1, Labels: labels}},
 	}
 	if err := roster.Check(); err != nil {
 		return err
