@@ -169,8 +169,10 @@ func (p Profile) forwards() bool { return p == LAN || p == Local }
 
 // forwardPointers sends each order pointer that this node announces to a few random members,
 // without waiting for the next gossip interval. A member announces a pointer only after it has
-// fetched the order, so waiting would add one gossip interval of delay per hop.
+// fetched the order, so waiting would add one gossip interval of delay per hop. The
+// recipients stay the same while the membership does, so that their pulls reuse one connection.
 func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Memberlist) error {
+	seed := rand.Uint64()
 	for {
 		select {
 		case <-ctx.Done():
@@ -179,7 +181,7 @@ func (m *Membership) forwardPointers(ctx context.Context, list *memberlist.Membe
 		}
 		body := (&statement{heard: Heard{m.announcements.announced(), m.self()}}).encode(kindPointer)
 		all, sent := m.table.all(), 0
-		for _, i := range rand.Perm(len(all)) {
+		for _, i := range rand.New(rand.NewPCG(seed, 0)).Perm(len(all)) {
 			to := all[i]
 			if to.State != Alive || to.Index == m.self() {
 				continue

@@ -75,6 +75,7 @@ func TestKeys(t *testing.T) {
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
 		benchcmd.Schema:                benchcmd.Result{},
 		shipping.JobSchema:             shipping.JobResult{},
+		"starling.unchanged/v1":        shipping.UnchangedResult{},
 		"starling.retry-results/v1":    intervene.RetryResults{},
 		intervene.ProgramResultsSchema: intervene.ProgramResults{},
 		doctorcmd.Schema:               doctorcmd.Result{},

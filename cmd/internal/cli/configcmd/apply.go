@@ -94,6 +94,9 @@ func (s *session) apply(ctx context.Context, k *planflags.Flags, detach, overwri
 		return err
 	}
 	k.Replace = continues || k.Replace && s.v.Swarm().OpenRollout(fleetconfig.Component) != nil
+	if err := k.ReplaceImmediate(ctx, s.c, s.v); err != nil {
+		return err
+	}
 	check := func() error {
 		return cmp.Or(s.v.CheckBootstrapped(), s.v.CheckCanStart(fleetconfig.Component, k.Replace), s.v.CheckLevel(k.Selection, k.Metrics != ""))
 	}

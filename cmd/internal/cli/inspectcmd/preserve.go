@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/logtail"
 	"github.com/starling-swarm/starling/cmd/internal/incident"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -160,7 +161,7 @@ func (p *preservation) collect(ctx context.Context) (all incident.Collection, er
 	if m := p.v.Roster.ByID(member.ID(p.name)); m == nil {
 		all.Missing = []string{"all data from " + p.name + ": the robot is revoked and cannot be contacted"}
 	} else {
-		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && isMemberOnline(ctx, p.v.Client, p.name))
+		f, file, err := p.fetch(ctx, node.EvidenceRequest{Node: p.name}, p.wait > 0 || !here && logtail.IsOnline(ctx, p.v.Client, p.name))
 		var disk *fs.PathError
 		if err != nil && (here || file == nil || ctx.Err() != nil || problem.HasCode(err, api.Unreachable) || errors.As(err, &disk)) {
 			return all, err

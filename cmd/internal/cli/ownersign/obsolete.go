@@ -96,6 +96,7 @@ func inUse(all *node.Releases, recent int, crowded bool) (keep, targets []manife
 			targets = append(targets, r.Digest)
 		case pending && newer[r.Component] <= recent && len(r.Variants) > 0: // imported, so it may be rolled out
 			targets = append(targets, r.Digest)
+		case r.Counter < active[r.Component] && IsGenerated(r.Ref()): // even if it is blocked
 		case r.Quarantined, pending && !all.Signing.SelectionsKnown && !crowded:
 			keep = append(keep, r.Digest)
 		}

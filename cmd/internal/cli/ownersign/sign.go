@@ -96,6 +96,13 @@ func Publish(ctx context.Context, c *cli.Env, set *trust.Set, rel *manifest.Rele
 	if err != nil {
 		return nil, err
 	}
+	if slices.ContainsFunc(set.Releases(), func(l trust.Listed) bool { return IsGenerated(l.Ref) }) {
+		tries, err := obsolete(ctx, c, set, rel, RecentGenerated)
+		if err != nil {
+			return nil, err
+		}
+		remove = append(remove, slices.DeleteFunc(tries, func(l trust.Listed) bool { return !IsGenerated(l.Ref) || slices.Contains(remove, l) })...)
+	}
 	b, refusal := without(remove)
 	if _, ok := errors.AsType[*lengthError](refusal); !ok || c.Keys().Signer == "ssh-agent" { // its limit is far higher
 		return b, refusal

@@ -130,7 +130,7 @@ func Names() map[string]bool {
 	(&Flags{}).Define(cmd)
 	out := map[string]bool{}
 	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		out[f.Name] = f.Name != "component" && f.Name != "reason" && f.Name != "allow-blocked" && f.Name != "replace"
+		out[f.Name] = f.Name != "component" && f.Name != "reason" && f.Name != "allow-blocked" && f.Name != "replace" && f.Name != "now"
 	})
 	return out
 }

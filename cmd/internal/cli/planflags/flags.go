@@ -47,7 +47,7 @@ type Flags struct {
 	maxRate, onlyWhen, window              string
 	onSilence, holdAfter                   string
 	floors                                 []string
-	quick, careful, sim, benchResult       bool
+	now, quick, careful, sim, benchResult  bool
 	waived                                 string
 	soakValue                              soakFlag
 
@@ -64,6 +64,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 	if f.Lookup("component") == nil {
 		f.StringVar(&k.Component, "component", manifest.DefaultComponent, "component to update")
 	}
+	f.BoolVar(&k.now, "now", false, "update all online robots at once, without canaries or soak times (the default in a development swarm); other flags override this preset")
 	f.BoolVar(&k.quick, "quick", false, "use short soak times and deadlines, for testing (minutes instead of days); other flags override this preset")
 	f.BoolVar(&k.careful, "careful", false, "use long soak times and small waves, and hold for approval after the canaries; other flags override this preset")
 	f.StringVar(&k.canary, "canary", cli.FormatPermille(int(d.CanaryPermille)), "robots that update first: a percentage, names (r03,r11) or a label (site=yard); 0% with --canary-min 0 disables canaries")
@@ -154,7 +155,7 @@ func (k *Flags) Plan(now time.Time) (*rollout.Plan, error) {
 	}
 	p.CanaryGate.MaxFailures = k.canaryFailures
 	p.CanaryGate.ExposureSeconds = uint64(r.robotHours(k.robotHours))
-	if f.Changed("soak") && !f.Changed("robot-hours") && !k.quick {
+	if f.Changed("soak") && !f.Changed("robot-hours") && !k.quick && !k.now {
 		p.CanaryGate.ExposureSeconds = planopts.ExposurePerSoak * uint64(p.CanaryGate.SoakSeconds)
 		if k.isIntermittent() || k.hasSettingsDefaults() {
 			p.CanaryGate.ExposureSeconds = 0
@@ -273,6 +274,7 @@ func (k *Flags) PlanFor(c *cli.Env, v *operator.Operator) (*rollout.Plan, error)
 		return nil, err
 	}
 	k.swarm = v.Status
+	k.Immediate(c)
 	return k.Plan(now)
 }
 
@@ -280,7 +282,7 @@ func (k *Flags) isIntermittent() bool {
 	return k.swarm != nil && k.swarm.Order != nil && k.swarm.IntermittentPower
 }
 
-// preset applies the swarm's defaults and those of --quick, --careful and --together to the flags that
+// preset applies the swarm's defaults and those of --now, --quick, --careful and --together to the flags that
 // were not set.
 func (k *Flags) preset() error {
 	defaults := map[string]string{}
@@ -299,13 +301,18 @@ func (k *Flags) preset() error {
 	switch {
 	case k.quick && k.careful:
 		return problem.Usage("--quick and --careful cannot be used together")
+	case k.now && (k.quick || k.careful):
+		return problem.Usage("--now cannot be used together with --quick or --careful")
+	case k.now:
+		maps.Copy(defaults, quickDefaults)
+		maps.Copy(defaults, nowDefaults)
 	case k.quick:
 		maps.Copy(defaults, quickDefaults)
 	case k.careful:
 		maps.Copy(defaults, carefulDefaults)
 	}
 	if k.together != "" { // download early, and allow time for the whole group to become ready
-		if defaults["prefetch"] = "all"; !k.quick {
+		if defaults["prefetch"] = "all"; !k.quick && !k.now {
 			defaults["install-deadline"] = "24h"
 		}
 	} else if byDeadlines {

@@ -64,6 +64,9 @@ func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, s
 func DraftVersion(ctx context.Context, c *cli.Env, v *operator.Operator, name string, k *planflags.Flags) (*Plan, error) {
 	var q operator.PlanRequest
 	k.Component, q.Version = cli.SplitRelease(name, k.Component) // the defaults depend on the component
+	if err := k.ReplaceImmediate(ctx, c, v); err != nil {
+		return nil, err
+	}
 	plan, err := k.PlanFor(c, v)
 	if err != nil {
 		return nil, err

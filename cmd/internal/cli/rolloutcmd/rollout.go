@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -41,8 +42,14 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return cli.Query(cmd.Context(), c, (*api.Client).Rollouts, func(all *node.Rollouts) {
 				rows := [][]string{{"ID", "RELEASE", "STATUS", "STAGE", "REASON"}}
+				tries := 0
 				for i := range all.Rollouts {
 					r := &all.Rollouts[i]
+					if r.Final && !c.Verbose && ownersign.IsGenerated(r.Release.Ref()) {
+						if tries++; tries > ownersign.RecentGenerated {
+							continue
+						}
+					}
 					release := r.Component + "/" + r.Release.String()
 					if r.Settings != nil {
 						release += " + " + r.Settings.Component + "/" + r.Settings.String()
@@ -51,6 +58,9 @@ func rolloutLs(c *cli.Env) *cobra.Command {
 				}
 				c.Table(rows)
 				c.Print("%s known to %s", human.Count(len(all.Rollouts), "rollout"), all.SeenBy)
+				if tries > ownersign.RecentGenerated {
+					c.Hint("to include %s with a generated version, add --verbose", human.Count(tries-ownersign.RecentGenerated, "older rollout"))
+				}
 			})
 		},
 	}

@@ -57,7 +57,7 @@ const maxPlainFlags = 10
 
 // flagTopics lists the flags of all commands that have more than maxPlainFlags.
 var flagTopics = []section{
-	{"Common flags", "version run component with-config config-file file quick careful plan detach overwrite out write"},
+	{"Common flags", "version run component with-config config-file file now quick careful plan logs detach overwrite out write"},
 	{"Signing and CI jobs", "signer credential peer wait previous"},
 	{"Release contents", "notes settings variant driver follow-links packages-from no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},

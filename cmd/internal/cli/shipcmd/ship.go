@@ -19,11 +19,11 @@ import (
 // NewShip returns "starling ship".
 func NewShip(c *cli.Env) *cobra.Command {
 	o, k := &releasebuild.Flags{}, &planflags.Flags{}
-	var detach bool
 	var ci jobFlags
 	settings := &pendingSettings{c: c, plan: k}
+	opts := shipping.Options{Settings: settings.prepare}
 	cmd := &cobra.Command{
-		Use:   "ship [PATH] --version V",
+		Use:   "ship [PATH] [--version V]",
 		Short: "Build, sign and roll out a release in one step",
 		Long: `Build a release from PATH, show the rollout plan, and ask for confirmation. Then
 sign the release, roll it out and show the progress. This combines "release
@@ -31,6 +31,9 @@ build", "release sign", "release import", "rollout start" and "rollout watch".
 
 The command exits when the rollout has ended or is held. Ctrl-C only stops the
 progress display: the rollout continues.
+
+With --now, all online robots update at once, and the version is optional. In a
+development swarm, that is the default and needs no confirmation.
 
 If PATH is a .star file, that release is signed if necessary, imported and rolled
 out. It needs no --version, and flags that would change it are rejected.
@@ -57,6 +60,7 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
   7   no member reachable  8   signatures are missing or invalid
   9   refused              13  completed with robots pending`,
 		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --with-config
+  starling ship ./build --now --only r03 --logs
   starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
   starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
 		Args:        cobra.ArbitraryArgs,
@@ -73,7 +77,7 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 			case cred != nil:
 				return shipping.RunJob(cmd.Context(), c, args, o, k, cred, ci.JobOptions)
 			}
-			return settings.explain(shipping.Run(cmd.Context(), c, args, o, k, detach, settings.prepare))
+			return settings.explain(shipping.Run(cmd.Context(), c, args, o, k, opts))
 		},
 	}
 	o.Define(cmd)
@@ -83,7 +87,9 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 	c.SignerFlag(cmd)
 	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
 	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "also keep the release as this .star `file` (by default the node stores only the changed data; see starling release export)")
-	cmd.Flags().BoolVar(&detach, "detach", false, "exit when the rollout has started, without showing its progress")
+	cmd.Flags().BoolVar(&opts.Detach, "detach", false, "exit when the rollout has started, without showing its progress")
+	cmd.Flags().BoolVar(&opts.Logs, "logs", false, "show the output of the robots' programs, until Ctrl-C")
+	cmd.MarkFlagsMutuallyExclusive("detach", "logs")
 	return cmd
 }
 
@@ -124,7 +130,7 @@ func (f *jobFlags) load(cmd *cobra.Command) (cred *keystore.Credential, err erro
 		}
 		return nil, nil
 	}
-	if name := firstChanged(cmd, "detach", "dir", "addr"); name != "" {
+	if name := firstChanged(cmd, "detach", "logs", "dir", "addr"); name != "" {
 		return nil, problem.New(api.Usage, "remove --"+name, "--%s cannot be used with a credential, because the job runs its own temporary node", name)
 	}
 	if name := firstChanged(cmd, "with-config", "config-file"); name != "" {

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
+	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -28,9 +29,24 @@ import (
 // A SettingsFunc is called before the build. It returns the settings that the rollout carries, or nil.
 type SettingsFunc func(context.Context, *operator.Operator) (*Shipment, error)
 
+// Options are the choices of Run that concern neither the release nor the plan.
+type Options struct {
+	Detach   bool         // return when the rollout has started
+	Logs     bool         // follow the output of the robots' programs
+	Settings SettingsFunc // may be nil
+}
+
 // Run builds the release that args and o describe, and ships it through the local agent.
-func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, k *planflags.Flags, detach bool, settings SettingsFunc) error {
+func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, k *planflags.Flags, opts Options) error {
 	b := &builder{c: c, args: args, flags: o, plan: k}
+	generated := k.Immediate(c) && o.Version == "" && o.Built == nil
+	if generated {
+		v, err := cli.CatchUp(ctx, c)
+		if err != nil {
+			return err
+		}
+		o.Version, o.Counter = ownersign.NextVersion(v.Trust, o.Component, o.Counter)
+	}
 	done, err := b.prepare(ctx)
 	defer done()
 	if err != nil {
@@ -44,9 +60,14 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
-	carried, err := settings(ctx, v)
-	if err != nil {
+	if err := k.ReplaceImmediate(ctx, c, v); err != nil {
 		return err
+	}
+	var carried *Shipment
+	if opts.Settings != nil {
+		if carried, err = opts.Settings(ctx, v); err != nil {
+			return err
+		}
 	}
 	if err := b.useCache(ctx, v); err != nil {
 		return err
@@ -55,9 +76,20 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
-	s.Detach, s.settings = detach, carried
+	s.Detach, s.settings = opts.Detach, carried
 	defer s.File.removeThin(false)
-	return s.Send(ctx, c, v)
+	ship := func() error {
+		if generated && carried == nil {
+			if same, err := s.reportUnchanged(ctx, c, v); same || err != nil {
+				return err
+			}
+		}
+		return s.Send(ctx, c, v)
+	}
+	if opts.Logs {
+		return s.withLogs(ctx, c, v, ship)
+	}
+	return ship()
 }
 
 // A builder turns the command line into a Shipment.

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
+	"github.com/starling-swarm/starling/cmd/internal/cli/logtail"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
@@ -43,6 +44,8 @@ type Shipment struct {
 	settings *Shipment // the settings that the rollout carries, or nil
 	prebuilt bool      // the user has supplied the file, which may be signed already
 	noPacks  bool      // the node lacks the active release
+	// starting is called after the last prompt, before the rollout starts. It may be nil.
+	starting func()
 	// follow replaces everything after the start of the rollout. It may be nil.
 	follow func(*node.RolloutView) error
 }
@@ -85,18 +88,27 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
 		return problem.New(api.Refused, "run the command again with a different --out file", "%s was overwritten while it was being shipped", file.Path)
 	}
-	if p.Built = built; !c.JSON {
+	if p.Built = built; !c.JSON && !k.Unattended(c) {
 		planning.Print(c, v, p)
 	} else if p.Undeliverable != "" {
 		c.Warn("%s", p.Undeliverable)
 	}
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
-			return c.Confirm(fmt.Sprintf("Sign %s and roll it out to %s?", subject, human.Count(p.Preview.Robots, "robot")))
+			return planning.Confirm(c, k, fmt.Sprintf("Sign %s and roll it out to %s", subject, human.Count(p.Preview.Robots, "robot")))
 		},
-		Publish: func(ctx context.Context) error { return s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0)) },
+		Publish: func(ctx context.Context) error {
+			err := s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0))
+			if err == nil && s.starting != nil {
+				s.starting()
+			}
+			return err
+		},
 		NoPacks: s.noPacks,
 	})
+	if err != nil {
+		r, err = planning.RetryImmediate(ctx, c, v, k, p, err)
+	}
 	if err != nil {
 		return err
 	}
@@ -120,6 +132,11 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	file.quiet = !c.Verbose            // the rollout's result stays the last line
 	file.removeObsolete(ctx, v.Client) // the rollback target has changed
+	if k.Immediate(c) && !c.JSON && r.StatusValue() != order.Finished {
+		if err := logtail.ShowFailure(ctx, c, v.Client, r); err != nil {
+			c.Warn("cannot read the program's output: %s", problem.Of(err).Reason)
+		}
+	}
 	follow.HintNext(c, r)
 	return follow.OutcomeOf(r)
 }

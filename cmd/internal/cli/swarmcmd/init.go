@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -27,8 +28,9 @@ const idSuffixLen = 6
 
 // initOptions are the flags of init.
 type initOptions struct {
-	operator string
-	links    setup.Network
+	operator    string
+	links       setup.Network
+	development bool
 }
 
 // InitResult is the output of "starling init".
@@ -56,14 +58,20 @@ generates two keys and encrypts them with a passphrase:
   operator key   signs rollouts: controls which robots update, and how fast
 
 It also creates the trust root, which both keys sign, and the state of the
-operator's node. It never overwrites an existing directory.`,
+operator's node. It never overwrites an existing directory.
+
+With --development, the swarm is for trying changes on lab robots. This laptop is
+its only voter, so one robot is enough. "starling ship" then needs no version and
+no confirmation, and updates all robots at once.`,
 		Example: `  starling init orchard
+  starling init lab --development
   starling init orchard --dir ./orchard --passphrase-file secret.txt
   starling init trial --dir ./trial --profile local`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runInit(c, args[0], o) },
 	}
 	cmd.Flags().StringVar(&o.operator, "operator", "operator", "`name` of the operator's node in the swarm")
+	cmd.Flags().BoolVar(&o.development, "development", false, "create a swarm for lab robots, in which ship updates all robots within seconds")
 	cli.NetworkFlags(&o.links, cmd)
 	return cmd
 }
@@ -92,7 +100,7 @@ func runInit(c *cli.Env, name string, o initOptions) error {
 	}
 	var out *InitResult
 	err = h.Create(func(half swarmdir.Dir) error {
-		out, err = createSwarm(half, name, o.operator, p, text)
+		out, err = createSwarm(half, name, o, p, text)
 		return err
 	})
 	if err != nil {
@@ -114,9 +122,9 @@ func printInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 }
 
 // createSwarm creates the keys, trust metadata, node state and configuration of a new swarm.
-func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links string) (*InitResult, error) {
+func createSwarm(h swarmdir.Dir, name string, o initOptions, passphrase []byte, links string) (*InitResult, error) {
 	suffix := strings.ToLower(rand.Text()[:idSuffixLen])
-	out := &InitResult{Schema: "starling.init/v1", Swarm: name + "." + suffix, Operator: operator}
+	out := &InitResult{Schema: "starling.init/v1", Swarm: name + "." + suffix, Operator: o.operator}
 	owner, err := keystore.Generate(h.KeyFile(trust.RoleOwner), trust.RoleOwner, passphrase)
 	if err != nil {
 		return nil, err
@@ -131,8 +139,15 @@ func createSwarm(h swarmdir.Dir, name, operator string, passphrase []byte, links
 		return nil, err
 	}
 	out.TrustRoot = manifest.Sum(b.Roots[0])
-	if err := node.Found(h.Path("node"), out.Swarm, member.ID(operator), b, oper); err != nil {
+	found := node.Found
+	if o.development {
+		found = node.FoundAsVoter
+		if err := safefile.Write(h.Path(keystore.DevelopmentFile), nil, 0o600); err != nil {
+			return nil, err
+		}
+	}
+	if err := found(h.Path("node"), out.Swarm, member.ID(o.operator), b, oper); err != nil {
 		return nil, err
 	}
-	return out, h.WriteOperatorConfig(out.Swarm, operator, links)
+	return out, h.WriteOperatorConfig(out.Swarm, o.operator, links)
 }

@@ -1,0 +1,114 @@
+package logtail
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+const (
+	// maxFollowed limits the robots that FollowPrograms polls.
+	maxFollowed = 20
+	// openTimeout bounds the first request to a robot, which delays the caller.
+	openTimeout = 3 * time.Second
+	// ShowFailure prints failureLines lines, which it looks for among the last failureSearch lines.
+	failureLines, failureSearch = 15, 300
+)
+
+// FollowPrograms prints what a component's program writes on the given robots from now on, until ctx ends.
+// It returns when it has marked the end of each log. The function wait blocks until the output has ended.
+// The caller may keep printing through c meanwhile.
+func FollowPrograms(ctx context.Context, c *cli.Env, cl *api.Client, component string, robots []*node.NodeView) (wait func()) {
+	robots = slices.DeleteFunc(slices.Clone(robots), func(n *node.NodeView) bool { return !n.Online() })
+	if len(robots) > maxFollowed {
+		c.Warn("showing the output of only %d of %d robots; to choose them, add --only", maxFollowed, len(robots))
+		robots = robots[:maxFollowed]
+	}
+	mu, width := &sync.Mutex{}, 0
+	c.Out, c.Err = lockedWriter{mu, c.Out}, lockedWriter{mu, c.Err} // this also disables progress bars
+	for _, n := range robots {
+		width = max(width, len(n.ID))
+	}
+	var opened, running sync.WaitGroup
+	for _, n := range robots {
+		r := New(c, cl, node.LogsRequest{Node: string(n.ID), Component: component})
+		r.prefix = fmt.Sprintf("%-*s | ", width, n.ID)
+		opened.Add(1)
+		running.Go(func() {
+			limited, cancel := context.WithTimeout(ctx, openTimeout)
+			pause := retryDelay
+			if page, err := r.fetchPage(limited); err == nil { // otherwise follow reports the problem
+				pause = time.Duration(page.PauseMillis) * time.Millisecond
+			}
+			cancel()
+			r.q.Lines = failureSearch // for a log that does not exist yet
+			opened.Done()
+			if err := r.follow(ctx, pause); err != nil {
+				c.Warn("cannot follow the output of %s: %s", n.ID, problem.Of(err).Reason)
+			}
+		})
+	}
+	opened.Wait()
+	return running.Wait
+}
+
+// A lockedWriter serializes writes.
+type lockedWriter struct {
+	mu *sync.Mutex
+	w  io.Writer
+}
+
+func (l lockedWriter) Write(p []byte) (int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.w.Write(p)
+}
+
+// ShowFailure prints the last output on one robot on which the rollout's release has failed, if there is one.
+func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.RolloutView) error {
+	ctx, cancel := context.WithTimeout(ctx, cli.CallTimeout)
+	defer cancel()
+	all, err := cl.Nodes(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range all.Nodes {
+		for _, rep := range n.Reports {
+			if !n.Online() || rep.ResultValue() != member.Failed || rep.Release == nil || rep.Release.Digest != r.Release.Digest {
+				continue
+			}
+			reader := New(c, cl, node.LogsRequest{Node: string(n.ID), Component: r.Component, Lines: failureSearch})
+			page, err := reader.tail(ctx, false)
+			if err != nil || len(page.Logs) == 0 || len(page.Logs[0].Lines) == 0 {
+				return err
+			}
+			page.Logs[0].Lines, reader.prefix = linesBefore(page.Logs[0].Lines, rep.Cause().Detail), "  "
+			c.Print("Last output on %s (more: starling logs %[1]s):", n.ID)
+			reader.print(page)
+			return nil
+		}
+	}
+	return nil
+}
+
+// linesBefore returns the lines that lead to a failure. The robot has since started the previous release,
+// which writes to the same log. The detail of a crash ends with the last line that the program wrote.
+func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
+	end, longest := len(lines), 0
+	for i, l := range lines {
+		if text := strings.TrimSpace(l.Text); text != "" && len(text) >= longest && strings.HasSuffix(detail, text) {
+			end, longest = i+1, len(text)
+		}
+	}
+	return lines[max(0, end-failureLines):end]
+}

@@ -1,0 +1,92 @@
+package shipping
+
+import (
+	"context"
+
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/operator"
+)
+
+// UnchangedResult is the output of "starling ship" if there is nothing to roll out.
+type UnchangedResult struct {
+	Schema  string           `json:"schema"`
+	Release node.ReleaseName `json:"release"` // the release that has the same content
+	Pending []string         `json:"pending"` // the robots that are not known to run it
+}
+
+// reportUnchanged reports whether the selected robots are already meant to run a release with the
+// shipment's content. If so, it prints the command's result.
+func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.Operator) (bool, error) {
+	component := s.Release.Component
+	if v.Status.Order == nil || v.Swarm().OpenRollout(component) != nil {
+		return false, nil
+	}
+	robots, err := selectedRobots(ctx, v, s.Plan.Only)
+	if err != nil {
+		return false, err
+	}
+	out := UnchangedResult{Schema: "starling.unchanged/v1", Pending: []string{}}
+	active, compared := v.Swarm().Active(component), map[manifest.Ref]bool{}
+	for _, n := range robots {
+		target := active
+		for _, rep := range n.Reports {
+			if rep.Component == component && rep.Running != nil && rep.Running.Counter > active.Counter {
+				target = rep.Running.Ref() // from a partial rollout
+			}
+		}
+		if !n.Runs(component, target.Digest) {
+			out.Pending = append(out.Pending, string(n.ID))
+		}
+		if compared[target] {
+			continue
+		}
+		if _, listed := v.Trust.ReleaseByDigest(target.Digest); !listed {
+			return false, nil
+		}
+		old, _, err := v.FetchRelease(ctx, target)
+		if err != nil || !sameContent(*s.Release, old) {
+			return false, err
+		}
+		if blocked, err := v.IsBlocked(ctx, target.Digest); blocked || err != nil {
+			return false, err
+		}
+		compared[target], out.Release = true, cli.NameOf(old)
+	}
+	if len(compared) == 0 {
+		return false, nil
+	}
+	return true, c.Result(out, func() {
+		c.Print("Nothing to ship: the files are the same as in %s %s", component, out.Release.Version)
+		if len(out.Pending) > 0 {
+			c.Hint("that release does not run on %s; to see why, run: starling rollout explain %s", human.JoinFirst(out.Pending, 4, ", "), out.Pending[0])
+		}
+	})
+}
+
+// sameContent reports whether two releases differ at most in their names, notes and provenance.
+func sameContent(a manifest.Release, b *manifest.Release) bool {
+	a.Version, a.Counter, a.Notes, a.Provenance = b.Version, b.Counter, b.Notes, b.Provenance
+	return a.Digest() == b.Digest()
+}
+
+// selectedRobots returns the robots that only selects, or all robots if it is zero.
+func selectedRobots(ctx context.Context, v *operator.Operator, only operator.Selector) (robots []*node.NodeView, err error) {
+	set, err := v.Swarm().Select("--only", only)
+	if err != nil {
+		return nil, err
+	}
+	all, err := v.Client.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for i := range all.Nodes {
+		if n := &all.Nodes[i]; n.RoleValue() == member.Robot && !n.Revoked && (only.IsZero() || set.Has(int(n.Index))) {
+			robots = append(robots, n)
+		}
+	}
+	return robots, nil
+}
