@@ -61,7 +61,6 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
   9   refused              13  completed with robots pending`,
 		Example: `  starling ship ./build --version 1.5.0 --run "bin/nav --safe" --with-config
   starling ship ./build --now --only r03 --logs
-  starling ship --variant mk1=./arm,model=mk1 --variant mk2=./x86,model=mk2 --version 1.5.0
   starling ship --component agent starling_1.1.0_arm64.deb starling_1.1.0_amd64.deb --version 1.1.0`,
 		Args:        cobra.ArbitraryArgs,
 		Annotations: cli.Endless,

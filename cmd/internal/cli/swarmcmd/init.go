@@ -65,7 +65,6 @@ its only voter, so one robot is enough. "starling ship" then needs no version an
 no confirmation, and updates all robots at once.`,
 		Example: `  starling init orchard
   starling init lab --development
-  starling init orchard --dir ./orchard --passphrase-file secret.txt
   starling init trial --dir ./trial --profile local`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(_ *cobra.Command, args []string) error { return runInit(c, args[0], o) },
