@@ -26,6 +26,7 @@ type agent struct {
 	secret []byte         // in the format of encodeKeys
 	public []envelope.Key // the public key of each seed in secret
 	folder string         // the directory of the key files
+	login  string         // a directory that exists until the user logs out; may be empty
 	path   string         // the socket's path
 	socket fs.FileInfo
 	// now reads the wall clock, which advances while a laptop sleeps. latest is the expiry time on
@@ -36,17 +37,17 @@ type agent struct {
 
 // Serve runs the key agent. It reads keys from the reader, signals readiness on the writer, and
 // serves requests. It returns when the keys expire or are locked, when ctx ends, or when the socket
-// or the key directory disappears. Serve also disables core dumps and ptrace for the rest of the
-// process's life.
-func Serve(ctx context.Context, folder string, in io.Reader, out io.Writer) error {
+// or the key directory disappears. If login is not empty, it also returns when that directory
+// disappears. Serve disables core dumps and ptrace for the rest of the process's life.
+func Serve(ctx context.Context, folder, login string, in io.Reader, out io.Writer) error {
 	if err := errors.Join(unix.Setrlimit(unix.RLIMIT_CORE, &unix.Rlimit{}), disableTracing()); err != nil {
 		return fmt.Errorf("disable core dumps and tracing: %w", err)
 	}
-	return hold(ctx, folder, in, out, time.Now)
+	return hold(ctx, folder, login, in, out, time.Now)
 }
 
-func hold(ctx context.Context, folder string, in io.Reader, out io.Writer, now func() time.Time) error {
-	h := &agent{folder: folder, now: now, secret: make([]byte, timeBytes+maxKeys*ed25519.SeedSize+1)}
+func hold(ctx context.Context, folder, login string, in io.Reader, out io.Writer, now func() time.Time) error {
+	h := &agent{folder: folder, login: login, now: now, secret: make([]byte, timeBytes+maxKeys*ed25519.SeedSize+1)}
 	_ = unix.Mlock(h.secret) // keep out of swap, if the resource limits allow it
 	defer clear(h.secret)
 	n, _ := io.ReadFull(in, h.secret) // a short read is expected; the length is checked below
@@ -58,7 +59,11 @@ func hold(ctx context.Context, folder string, in io.Reader, out io.Writer, now f
 		h.public = append(h.public, envelope.KeyOf(key))
 		clear(key)
 	}
-	h.latest = time.Now().Add(min(timeOf(h.secret).Sub(now()), MaxTime))
+	limit := MaxTime
+	if login != "" {
+		limit = MaxLoginTime
+	}
+	h.latest = time.Now().Add(min(timeOf(h.secret).Sub(now()), limit))
 	l, err := h.listen()
 	if err != nil {
 		return err
@@ -116,6 +121,9 @@ func (h *agent) ownsSocket() bool {
 // then no longer reach the key agent.
 func (h *agent) expired() bool {
 	_, moved := os.Stat(h.folder)
+	if moved == nil && h.login != "" {
+		_, moved = os.Stat(h.login)
+	}
 	return !h.now().Before(timeOf(h.secret)) || time.Now().After(h.latest) || moved != nil || !h.ownsSocket()
 }
 

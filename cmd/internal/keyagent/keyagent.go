@@ -35,6 +35,8 @@ import (
 const (
 	// MaxTime limits how long keys are held.
 	MaxTime = 24 * time.Hour
+	// MaxLoginTime replaces MaxTime for an agent that ends with the login.
+	MaxLoginTime = 30 * MaxTime
 	// maxKeys limits the keys in one agent.
 	maxKeys = 8
 	// requestTimeout is how long either end waits for the other. A suspended agent delays a command

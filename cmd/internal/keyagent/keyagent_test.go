@@ -43,7 +43,7 @@ func holding(t *testing.T, folder string, ahead *atomic.Int64) (ended <-chan err
 	done := make(chan error, 1)
 	go func() {
 		defer w.Close()
-		done <- hold(t.Context(), folder, bytes.NewReader(encodeKeys(time.Now().Add(time.Hour), []ed25519.PrivateKey{key})), w,
+		done <- hold(t.Context(), folder, "", bytes.NewReader(encodeKeys(time.Now().Add(time.Hour), []ed25519.PrivateKey{key})), w,
 			func() time.Time { return time.Now().Add(time.Duration(ahead.Load())) })
 	}()
 	_, err := io.ReadFull(r, make([]byte, len(ready)))
@@ -113,6 +113,6 @@ func TestNonPrivateDirectoryIsRefused(t *testing.T) {
 	folder, socket := newFolder(t)
 	require.NoError(t, os.Mkdir(filepath.Dir(socket), 0o700))
 	require.NoError(t, os.Chmod(filepath.Dir(socket), 0o755))
-	err := hold(t.Context(), folder, bytes.NewReader(encodeKeys(time.Now(), []ed25519.PrivateKey{key})), io.Discard, time.Now)
+	err := hold(t.Context(), folder, "", bytes.NewReader(encodeKeys(time.Now(), []ed25519.PrivateKey{key})), io.Discard, time.Now)
 	require.ErrorContains(t, err, "not a private directory of the current user")
 }

@@ -35,7 +35,7 @@ type Store struct {
 	Ask            func(prompt string) ([]byte, error)
 	Interactive    bool      // the input is a terminal
 	Yes            bool      // the command asks for no confirmation
-	Err            io.Writer // receives the request to retype a passphrase
+	Err            io.Writer // receives the responses to a typed passphrase
 	CommandLine    string    // the command line, for hints
 	PassphraseFile string    // the file that holds the passphrase; empty is none
 	Passphrase     []byte    // the passphrase, once it is known
@@ -44,6 +44,7 @@ type Store struct {
 	// Operator replaces the file operator.key, unless it is nil.
 	Operator ed25519.PrivateKey
 
+	typed      []byte // the passphrase that the user has typed last, until CacheForLogin uses it
 	opened     []OpenedKey
 	prefetched []*prefetchedKey // started by OpenAhead
 }
@@ -74,6 +75,7 @@ func (s *Store) NewPassphrase() ([]byte, error) {
 	p, err := s.givenPassphrase()
 	if err == nil && p == nil {
 		p, err = s.AskNew("New passphrase for owner.key and operator.key")
+		s.typed = p
 	} else if s.PassphraseFile != "" {
 		p = phrase.Normalize(p)
 	}
@@ -116,12 +118,13 @@ func (s *Store) Open(h swarmdir.Dir, role string) (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, err
 	}
-	if public, is, err := trust.PublicOf(data); err == nil && is == role { // otherwise unsealAs reports the error
-		if key, ok := keyagent.Key(h.Path("keys"), public); ok {
-			return key, nil
-		}
+	if key, ok := cached(h, role, data); ok {
+		return key, nil
 	}
 	k, err := s.unsealAs(role, path, data)
+	if err == nil {
+		s.CacheForLogin(h)
+	}
 	return k.Key, err
 }
 
@@ -252,6 +255,7 @@ func (s *Store) promptAndUnseal(path string, data []byte) (OpenedKey, error) {
 			return OpenedKey{}, err
 		}
 		if k, err := s.try(path, data, p); !errors.Is(err, trust.ErrPassphrase) || asked == maxPrompts {
+			s.typed = k.passphrase
 			return k, err
 		}
 		fmt.Fprintln(s.Err, "Wrong passphrase. Try again.")

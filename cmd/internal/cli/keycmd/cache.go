@@ -107,12 +107,12 @@ func cacheKeys(ctx context.Context, c *cli.Env, life string, owner bool) error {
 // keys.
 func keyHold(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
-		Use: "hold DIRECTORY", Hidden: true, Args: cobra.ExactArgs(1), Annotations: cli.Endless,
+		Use: "hold DIRECTORY [LOGIN_DIRECTORY]", Hidden: true, Args: cobra.RangeArgs(1, 2), Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if _, typed := c.Terminal(); typed {
 				return problem.Usage("this internal command is run only by \"starling key cache\"")
 			}
-			if err := keyagent.Serve(cmd.Context(), args[0], c.In, c.Out); err != nil {
+			if err := keyagent.Serve(cmd.Context(), args[0], append(args, "")[1], c.In, c.Out); err != nil {
 				return err
 			}
 			return problem.ExitStatus(0) // skip the expiry warnings, which nobody would see
