@@ -73,6 +73,8 @@ func TestKeys(t *testing.T) {
 		"starling.invite/v1": enroll.Invitation{}, "starling.join/v1": enroll.JoinResult{}, "starling.node/v1": nodecmd.ShowResult{}, "starling.plan/v1": planning.Result{},
 		"starling.release/v1": releasecmd.ReleaseResult{}, "starling.rollout/v1": follow.RolloutResult{}, "starling.signed/v1": shipping.SignResult{}, "starling.step/v1": follow.RobotStep{},
 		"starling.verified/v1": releasecmd.ReleaseResult{}, "starling.version/v1": rootcmd.VersionResult{}, freezecmd.StickSchema: freezecmd.Stick{}, drill.Schema: drill.Record{}, "starling.drills/v1": drill.List{},
+		"starling.swarms/v1":           swarmcmd.SwarmList{},
+		"starling.default-swarm/v1":    swarmcmd.UseResult{},
 		benchcmd.Schema:                benchcmd.Result{},
 		shipping.JobSchema:             shipping.JobResult{},
 		"starling.unchanged/v1":        shipping.UnchangedResult{},

@@ -22,6 +22,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/background"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -72,6 +73,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			e.Setenv("STARLING_TEST_ROOT", e.WorkDir+"/root")
 			e.Setenv("EXAMPLES", examples)
 			e.Defer(func() { endServices(e.WorkDir + "/root") })
+			e.Defer(func() { stopDetached(e.WorkDir + "/config") })
 			return nil
 		},
 		Condition: func(cond string) (bool, error) {
@@ -262,4 +264,12 @@ func call(t *testing.T, args ...string) (code int, stdout, stderr string) {
 	var out, errs bytes.Buffer
 	code = run(t.Context(), args, strings.NewReader(""), &out, &errs)
 	return code, out.String(), errs.String()
+}
+
+// stopDetached stops the detached nodes that a failed test has left in a configuration directory.
+func stopDetached(config string) {
+	sockets, _ := filepath.Glob(config + "/starling/*/node/api.sock")
+	for _, socket := range sockets {
+		_, _ = background.Stop(context.Background(), socket)
+	}
 }

@@ -141,7 +141,8 @@ func (c *Env) Socket() (string, error) {
 }
 
 // Client returns the command's API client for the local node. The client does not connect until its
-// first request, and the caller does not close it.
+// first request, and the caller does not close it. On a terminal, the first call offers to start a
+// stopped operator's node.
 func (c *Env) Client() (*api.Client, error) {
 	path, err := c.Socket()
 	if err != nil {
@@ -153,6 +154,12 @@ func (c *Env) Client() (*api.Client, error) {
 	if c.client == nil || c.socket != path {
 		Disconnect(c)
 		c.client, c.socket = api.Dial(path), path
+	}
+	if c.mayOffer && !c.offered {
+		c.offered = true
+		if err := offerNode(c, c.client); err != nil {
+			return nil, err
+		}
 	}
 	return c.client, nil
 }

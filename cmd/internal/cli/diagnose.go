@@ -11,11 +11,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/background"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -116,6 +118,11 @@ func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 	}
 	if errors.Is(p, fs.ErrPermission) {
 		return problem.Make(p.Code, "sudo "+c.CommandLine, "permission denied: only root, the user that runs the node and members of its api_group may use the agent's socket")
+	}
+	if h, err := c.Home(); err == nil && c.Addr == "" && background.NoListener(p) && !safefile.Missing(h.Path(swarmdir.OperatorFile)) {
+		stopped := *p
+		stopped.Next = "start the agent: starling agent --detach" + c.DirFlag(h)
+		return &stopped
 	}
 	if c.Addr != "unix:"+c.Machine.Path(setup.StateDir)+"/api.sock" {
 		if c.Addr != "" || c.Dir != "" || os.Getenv("STARLING_HOME") != "" {

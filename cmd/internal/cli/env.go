@@ -62,6 +62,8 @@ type Env struct {
 	began       bool             // the arguments are valid, and the command has started
 	time        *pausableTimeout // nil if the command has no time limit
 	keys        *keystore.Store  // nil until it is needed
+	mayOffer    bool             // the command needs the local node; see offerNode
+	offered     bool             // offerNode has been called
 	clockWarned bool             // the warning about the clock has been printed
 }
 
@@ -108,7 +110,7 @@ func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 	if err := selectSwarm(c); err != nil {
 		return err
 	}
-	c.began = true
+	c.began, c.mayOffer = true, cmd.Annotations[NodeOptional] == "" && !strings.HasPrefix(cmd.Name(), cobra.ShellCompRequestCmd)
 	for _, warning := range c.FlagWarnings {
 		c.Warn("%s", warning)
 	}
@@ -202,7 +204,7 @@ func Group(use, short string, sub ...*cobra.Command) *cobra.Command {
 func (c *Env) AddGlobalFlags(root *cobra.Command) {
 	root.PersistentPreRunE = c.preRun
 	f := root.PersistentFlags()
-	f.StringVar(&c.Swarm, "swarm", "", "select a swarm of this laptop by `name` (default $STARLING_SWARM, or the only swarm)")
+	f.StringVar(&c.Swarm, "swarm", "", "select a swarm of this laptop by `name` (default $STARLING_SWARM, the swarm set by \"swarm use\", or the only swarm)")
 	f.StringVar(&c.Dir, "dir", "", "select a swarm by its `directory` (default $STARLING_HOME, which overrides the default of --swarm)")
 	f.StringVar(&c.Addr, "addr", "", "the agent's `socket`, as unix:PATH (default node/api.sock in the swarm directory)")
 	f.BoolVar(&c.JSON, "json", false, "print results and errors as JSON, with a stable schema")

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -23,7 +24,7 @@ import (
 )
 
 // Home returns the swarm directory. It uses the first of these that is available: --dir or --swarm,
-// $STARLING_HOME, $STARLING_SWARM, the directory of the only swarm that this user operates, the
+// $STARLING_HOME, $STARLING_SWARM, the default swarm, the only swarm that this user operates, the
 // directory of this machine's system service, and this user's only robot directory. --addr selects
 // only the node's socket.
 func (c *Env) Home() (swarmdir.Dir, error) {
@@ -81,7 +82,11 @@ func (c *Env) Home() (swarmdir.Dir, error) {
 		}
 		return "", problem.New(api.Usage, "create a swarm (starling init NAME), join a swarm (starling join FILE), or select its directory with --dir", "no swarm found in %s", base)
 	}
-	return "", problem.New(api.Usage, "select a swarm, for example with --dir "+human.ShellQuote(operated[0]), "found %d swarms in %s", len(operated), base)
+	hint := "select a swarm, for example with --dir " + human.ShellQuote(operated[0])
+	if s, err := swarmdir.Find(filepath.Base(operated[0])); err == nil {
+		hint = fmt.Sprintf("select a swarm, for example with --swarm %s, or set the default: starling swarm use %[1]s", human.ShellQuote(s.Name))
+	}
+	return "", problem.New(api.Usage, hint, "found %d swarms in %s", len(operated), base)
 }
 
 // GivenHome returns the directory that --dir or $STARLING_HOME names, or "".
@@ -123,12 +128,17 @@ func (c *Env) NewHome(name string) (swarmdir.Dir, error) {
 	return h, nil
 }
 
-// DirFlag returns " --dir D" for a hint if this command was given --dir, and otherwise "".
+// DirFlag returns the flag with which a command in a hint selects h: " --dir D" if this command was
+// given --dir, and otherwise " --swarm NAME" if that is necessary.
 func (c *Env) DirFlag(h swarmdir.Dir) string {
-	if c.Dir == "" {
-		return ""
+	if c.Dir != "" {
+		return " --dir " + human.ShellQuote(string(h))
 	}
-	return " --dir " + human.ShellQuote(string(h))
+	all, _ := swarmdir.List() // without it, no name selects h
+	if i := slices.IndexFunc(all, func(s swarmdir.Named) bool { return s.Dir.Same(h) }); i >= 0 && !SelectsWithoutFlag(c, h) {
+		return " --swarm " + human.ShellQuote(all[i].Name)
+	}
+	return ""
 }
 
 // Keys returns the command's key store. Call it only after the flags have been parsed.
@@ -151,7 +161,7 @@ func (c *Env) OwnNode() (cfg *config.Config, swarm string, err error) {
 	if err != nil {
 		return nil, "", err
 	}
-	if cfg, err = config.Load(file, os.Environ()); err != nil {
+	if cfg, err = config.Load(file, h.NodeEnv()); err != nil {
 		var also error
 		if cfg, also = config.Load(daemon.LastGood(file), os.Environ()); also != nil {
 			return nil, "", err
@@ -173,7 +183,9 @@ func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
 		return &d, nil
 	}
 	h, err := c.Home()
-	if err != nil {
+	if err != nil && c.Swarm != "" {
+		return nil, err
+	} else if err != nil {
 		return nil, nil // there is no local swarm to compare with
 	}
 	if _, err := os.Stat(h.Path("node", "trust")); err != nil {

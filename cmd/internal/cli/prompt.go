@@ -105,12 +105,13 @@ func (c *Env) ReadLine(f *os.File, question string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
-// Confirm asks a yes-or-no question, and returns an error unless the answer is yes. If --yes is
-// set, it returns nil without asking.
+// Confirm asks a yes-or-no question, followed by the swarm's name, and returns an error unless the
+// answer is yes. If --yes is set, it returns nil without asking.
 func (c *Env) Confirm(question string) error {
 	if c.Yes {
 		return nil
 	}
+	question += swarmSuffix(c)
 	f, ok := c.Terminal()
 	if !ok {
 		return problem.New(api.Usage, "to confirm, add --yes", "cannot prompt for confirmation without a terminal: %s", question)

@@ -64,9 +64,11 @@ func TestNewSite(t *testing.T) {
 	fails("starling freeze --yes --reason test </dev/null", "passphrase")
 	fails("grep -r '"+passphrase+"' .config", "exit status 1")
 
-	// A second swarm has its own service, which cannot have the same ports. Root gets a system unit.
+	// A second swarm has its own service, with other ports. Root gets a system unit.
 	laptop.Run("sudo " + unlocked + "starling init vineyard")
-	fails("sudo "+unlocked+"starling agent --service", "7946")
+	run(laptop, "sudo "+unlocked+"starling agent --service")
+	require.Contains(t, laptop.Run("sudo starling invite -o /root/invite.json"), ":7957")
+	laptop.Run("sudo starling agent stop --remove")
 	require.Contains(t, laptop.Run("sudo starling agent status"), "No service is installed")
 	laptop.Run("sudo " + unlocked + "starling init field --dir /root/field --listen 127.0.0.1:0")
 	run(laptop, "sudo "+unlocked+"starling agent --service --dir /root/field")

@@ -3,11 +3,10 @@ package joincmd
 import (
 	"context"
 	"errors"
+	"io"
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,16 +23,21 @@ import (
 // NewAgent returns "starling agent".
 func NewAgent(c *cli.Env) *cobra.Command {
 	var file string
-	var freezeService, service bool
+	var freezeService, service, detach, detached bool
 	cmd := &cobra.Command{
 		Use:   "agent",
-		Short: "Run this machine's node, in the foreground or as a service",
+		Short: "Run this machine's node, in the foreground or the background",
 		Long: `Run this machine's node until it is interrupted. The node notifies the other
 members when it shuts down.
 
 With operator.yaml, this is the operator's node. It admits robots, and publishes
 and seeds releases. It needs the passphrase of operator.key. You can stop it at
 any time, and the swarm continues without it.
+
+With --detach, the operator's node runs in the background until "starling agent
+stop" or a reboot, and logs to agent.log in the swarm directory. The command
+exits when the node is ready. On a terminal, every command that needs the node
+offers to start it in this way.
 
 With --service, systemd or launchd runs the operator's node in the background,
 and the command exits. The passphrase is not stored, so run the command again
@@ -43,12 +47,18 @@ starts automatically at each login, or for root at each boot.
 With robot.yaml, this is a robot's node. starlingd runs the same node without
 the operator's commands.`,
 		Example: `  starling agent
-  starling agent --service --passphrase-file secret.txt
-  starling agent --config robot.yaml`,
+  starling agent --detach
+  starling agent --service --passphrase-file secret.txt`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			switch {
+			case detach && (service || file != "" || freezeService):
+				return problem.New(api.Usage, "select the swarm with --swarm or --dir", "--detach cannot be used with --service, --config or --freeze-service")
+			case detach:
+				return startDetached(cmd.Context(), c)
+			case detached:
+				return serveDetached(cmd.Context(), c)
 			case !service:
 				return runAgent(cmd.Context(), c, file, freezeService)
 			case file != "" || freezeService:
@@ -58,6 +68,9 @@ the operator's commands.`,
 		},
 	}
 	cmd.AddCommand(agentStatus(c), agentStop(c))
+	cmd.Flags().BoolVar(&detach, "detach", false, "run the operator's node in the background, without a service manager")
+	cmd.Flags().BoolVar(&detached, "detached-process", false, "be the process that --detach starts")
+	cmd.Flags().Lookup("detached-process").Hidden = true
 	cmd.Flags().BoolVar(&service, "service", false, "run the operator's node in the background, as a service of this user")
 	cmd.Flags().StringVar(&file, "config", "", "configuration `file` (default operator.yaml or robot.yaml in the swarm directory)")
 	cmd.Flags().BoolVar(&freezeService, "freeze-service", false, "run only the service that receives \"starling freeze\", instead of the node (it freezes updates and is not a safety function)")
@@ -81,28 +94,40 @@ func runAgent(ctx context.Context, c *cli.Env, file string, freezeService bool) 
 	if freezeService {
 		return daemon.ServeFreeze(ctx, file, os.Environ(), c.Err)
 	}
-	if err := refuseLostState(swarmdir.Dir(filepath.Dir(file)), filepath.Base(file)); err != nil {
+	if filepath.Base(file) == swarmdir.OperatorFile {
+		return runOperatorNode(ctx, c, swarmdir.Dir(filepath.Dir(file)), daemon.Options{}, c.Err)
+	}
+	return daemon.Keep(ctx, file, os.Environ(), c.Err, func(*config.Config, *slog.Logger) (daemon.Options, error) { return daemon.Options{}, nil })
+}
+
+// runOperatorNode runs the operator's node of h. It opens the operator key unless o has it.
+func runOperatorNode(ctx context.Context, c *cli.Env, h swarmdir.Dir, o daemon.Options, logTo io.Writer) error {
+	if err := refuseLostState(h); err != nil {
 		return err
 	}
-	env := os.Environ()
-	if filepath.Base(file) == swarmdir.OperatorFile { // the variable selects a swarm, and must not override the key "swarm"
-		env = slices.DeleteFunc(env, func(v string) bool { return strings.HasPrefix(v, cli.SwarmVariable+"=") })
-	}
-	return daemon.Keep(ctx, file, env, c.Err, func(*config.Config, *slog.Logger) (o daemon.Options, err error) {
-		if filepath.Base(file) == swarmdir.OperatorFile {
-			o.OperatorKey, err = c.Keys().Open(swarmdir.Dir(filepath.Dir(file)), trust.RoleOperator)
-		}
-		return o, err
+	return h.OnFreePorts(func(env []string, savePorts func() error) error {
+		return daemon.Keep(ctx, h.Path(swarmdir.OperatorFile), env, logTo, func(_ *config.Config, log *slog.Logger) (_ daemon.Options, err error) {
+			if o.OperatorKey == nil {
+				o.OperatorKey, err = c.Keys().Open(h, trust.RoleOperator)
+			}
+			return daemon.Options{OperatorKey: o.OperatorKey, Started: func(n *node.Node) {
+				if err := savePorts(); err != nil {
+					log.Warn("cannot save the ports, so they may change at the next start", "err", err)
+				} else if note := h.PortNote(); note != "" {
+					log.Info(note)
+				}
+				if o.Started != nil {
+					o.Started(n)
+				}
+			}}, err
+		})
 	})
 }
 
 // refuseLostState returns an error if an operator's node has lost its state directory. Without this
 // check, the node would start with a new key that the swarm does not know. The error explains how
 // to restore the node from a backup or with the operator's key.
-func refuseLostState(h swarmdir.Dir, name string) error {
-	if name != swarmdir.OperatorFile {
-		return nil
-	}
+func refuseLostState(h swarmdir.Dir) error {
 	cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
 	if err != nil {
 		return nil // the daemon reports invalid files

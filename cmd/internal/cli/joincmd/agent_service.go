@@ -9,7 +9,6 @@ import (
 	"path/filepath"
 	"runtime"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/background"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/doctor"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
@@ -34,13 +34,14 @@ const (
 	agentPollInterval = 100 * time.Millisecond
 )
 
-// AgentServiceResult is the output of "starling agent --service", "agent status" and "agent stop".
+// AgentServiceResult is the output of "starling agent" with --service or --detach, and of its subcommands.
 type AgentServiceResult struct {
 	Schema    string `json:"schema"`
 	Service   string `json:"service"` // the systemd unit or launchd job
 	File      string `json:"file"`
 	Installed bool   `json:"installed"`
 	Running   bool   `json:"running"`
+	Detached  bool   `json:"detached,omitempty"` // the result is about a detached process, not a service
 }
 
 // An agentService is the background service of the command's swarm directory.
@@ -48,26 +49,34 @@ type agentService struct {
 	*setup.AgentService
 	c    *cli.Env
 	home swarmdir.Dir // absolute
+	// detached is set if a detached process runs the node. AgentService may then be nil.
+	detached bool
 }
 
-func findAgentService(ctx context.Context, c *cli.Env) (*agentService, error) {
+// operatorHome returns the absolute path of the swarm directory, which must not be a robot's.
+func operatorHome(c *cli.Env) (swarmdir.Dir, error) {
 	h, err := c.Home()
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	dir, err := filepath.Abs(h.Path())
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	if h = swarmdir.Dir(dir); safefile.Missing(h.Path(swarmdir.OperatorFile)) && !safefile.Missing(h.Path(swarmdir.RobotFile)) {
-		return nil, problem.New(api.Usage, "to install the service, run: sudo starling join INVITE --service; to control it, use systemctl with "+setup.NodeUnit,
+		return "", problem.New(api.Usage, "to install the service, run: sudo starling join INVITE --service; to control it, use systemctl with "+setup.NodeUnit,
 			"%s belongs to a robot or a base station, but this command is for an operator's node", h)
 	}
-	if info, err := os.Stat(dir); err == nil && c.Machine.UID == 0 && info.Sys().(*syscall.Stat_t).Uid != uint32(os.Getuid()) {
-		return nil, problem.New(api.Refused, "run the command as that user, without sudo", "%s belongs to another user, who could not read the files that a system service writes there", h)
+	return h, h.CheckOwner()
+}
+
+func findAgentService(ctx context.Context, c *cli.Env) (*agentService, error) {
+	h, err := operatorHome(c)
+	if err != nil {
+		return nil, err
 	}
 	s, err := c.Machine.AgentService(ctx, runtime.GOOS, h)
-	return &agentService{s, c, h}, err
+	return &agentService{AgentService: s, c: c, home: h}, err
 }
 
 // result prints the state of the service.
@@ -76,7 +85,7 @@ func (s *agentService) result(ctx context.Context, text func(*AgentServiceResult
 	if err != nil {
 		return err
 	}
-	out := &AgentServiceResult{"starling.agent-service/v1", s.Name, s.File, s.Installed(), running}
+	out := &AgentServiceResult{"starling.agent-service/v1", s.Name, s.File, s.Installed(), running, false}
 	return s.c.Result(out, func() { text(out) })
 }
 
@@ -172,7 +181,7 @@ func (s *agentService) checkCanStart(ctx context.Context) (*api.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := refuseLostState(s.home, swarmdir.OperatorFile); err != nil {
+	if err := refuseLostState(s.home); err != nil {
 		return nil, err
 	}
 	running, err := s.Running(ctx)
@@ -182,7 +191,7 @@ func (s *agentService) checkCanStart(ctx context.Context) (*api.Client, error) {
 	cl := api.Dial(cfg.API)
 	if _, err := cl.Status(ctx); err == nil && !running {
 		cl.Close()
-		return nil, problem.New(api.Refused, "stop that node with Ctrl-C in its terminal, then run the command again", "the node of %s is already running, but not as a service", s.home)
+		return nil, problem.New(api.Refused, "stop that node with Ctrl-C in its terminal, or if it is detached with starling agent stop"+s.c.DirFlag(s.home)+", then run the command again", "the node of %s is already running, but not as a service", s.home)
 	}
 	return cl, nil
 }
@@ -257,16 +266,19 @@ func agentStatus(c *cli.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show whether the operator's node runs in the background",
-		Long: `Show the state of the service that "starling agent --service" has installed. For
-the state of the swarm, use "starling status".`,
+		Long: `Show the state of the detached node, or of the service that "starling agent
+--service" has installed. For the state of the swarm, use "starling status".`,
 		Example: `  starling agent status
   starling agent status --json
   starling agent status --dir ./orchard`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := findAgentService(cmd.Context(), c)
+			s, err := findBackgroundNode(cmd.Context(), c, background.Running)
 			if err != nil {
 				return err
+			}
+			if s.detached {
+				return s.detachedResult(true, "The node is running as a detached process. Its log is "+s.home.Path(background.LogFile)+".")
 			}
 			return s.result(cmd.Context(), func(r *AgentServiceResult) {
 				if state := map[bool]string{true: "running", false: "stopped"}[r.Running]; r.Installed {
@@ -287,17 +299,22 @@ func agentStop(c *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "stop",
 		Short: "Stop the operator's node that runs in the background",
-		Long: `Stop the service that "starling agent --service" has installed. A service with a
-passphrase file starts again at the next login or boot, unless you add --remove.
-The swarm directory and its keys are not changed.`,
+		Long: `Stop the detached node, or the service that "starling agent --service" has
+installed. The node notifies the other members, as it does after Ctrl-C.
+
+A service with a passphrase file starts again at the next login or boot, unless
+you add --remove. The swarm directory and its keys are not changed.`,
 		Example: `  starling agent stop
   starling agent stop --remove
   starling agent stop --dir ./orchard`,
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			s, err := findAgentService(cmd.Context(), c)
+			s, err := findBackgroundNode(cmd.Context(), c, background.Stop)
 			if err != nil {
 				return err
+			}
+			if s.detached && !(remove && s.AgentService != nil && s.Installed()) {
+				return s.detachedResult(false, "Stopped the node.")
 			}
 			stop, done := s.Stop, "Stopped "+s.Name+"."
 			if remove {

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"maps"
-	"os"
 	"slices"
 	"strings"
 
@@ -156,11 +155,17 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 		return err
 	}
 	if _, err := node.SwarmOf(h.Path("node")); err != nil {
-		cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ())
+		err := h.OnFreePorts(func(env []string, started func() error) error {
+			cfg, err := config.Load(h.Path(swarmdir.OperatorFile), env)
+			if err != nil {
+				return err
+			}
+			if _, err := enroll.Join(ctx, c, cfg, i, false); err != nil {
+				return err
+			}
+			return started()
+		})
 		if err != nil {
-			return err
-		}
-		if _, err := enroll.Join(ctx, c, cfg, i, false); err != nil {
 			return err
 		}
 	}
@@ -171,7 +176,7 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 	return c.Result(JoinResult{"starling.operator/v1", i.Swarm, string(h), name, key}, func() {
 		c.Print("This laptop has joined swarm %s, but its key is not authorized yet.\nSend this command to an owner, over a channel that proves your identity. It contains no secrets:", i.Swarm)
 		c.Print("  starling operator accept %s %s", name, keystore.FormatKey(key))
-		c.Hint("to start this laptop's node, run: starling agent%s", c.DirFlag(h))
+		c.Hint("to start this laptop's node, run: starling agent --detach%s", c.DirFlag(h))
 	})
 }
 
@@ -182,7 +187,7 @@ func invitedHome(c *cli.Env, i *join.Invite, name string, links setup.Network) (
 	if err != nil {
 		return "", err
 	}
-	if cfg, err := config.Load(h.Path(swarmdir.OperatorFile), os.Environ()); err == nil && cfg.Swarm == i.Swarm && cfg.Name == name {
+	if cfg, err := config.Load(h.Path(swarmdir.OperatorFile), h.NodeEnv()); err == nil && cfg.Swarm == i.Swarm && cfg.Name == name {
 		return h, nil
 	}
 	if h, err = c.NewHome(swarmdir.ShortName(i.Swarm)); err != nil {

@@ -34,7 +34,7 @@ var commandGroups = []section{
 var subcommandOrder = map[string]string{
 	"agent":     "status stop",
 	"invite":    "ls rm",
-	"swarm":     "power upgrade",
+	"swarm":     "ls use power upgrade",
 	"release":   "check build sign import ls show diff sbom verify export pack rm withdraw",
 	"rollout":   "plan start watch wait ls show explain pause resume skip rollback",
 	"node":      "ls show label retry reach replace revoke",

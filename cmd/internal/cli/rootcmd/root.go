@@ -1,6 +1,10 @@
 package rootcmd
 
 import (
+	"maps"
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -41,7 +45,6 @@ update in stages, check their health, and roll back if the release fails.
 Getting started:
   starling demo                       see a whole swarm run on this machine
   starling init NAME                  create a swarm on your laptop
-  starling agent                      run the laptop's node (keep it running)
   starling invite --uses 4            create an invite for four robots
   sudo starling join FILE --service   join the swarm (run on each robot)
   starling bootstrap --voters N       only with fewer than four robots
@@ -73,6 +76,13 @@ Getting started:
 	eachCommand(root, func(cmd *cobra.Command) {
 		planflags.ApplyRepeatRules(cmd, onceFlags, func(warning string) { c.FlagWarnings = append(c.FlagWarnings, warning) })
 	})
+	eachCommand(root, func(cmd *cobra.Command) {
+		if slices.Contains(nodeOptional, strings.TrimPrefix(cmd.CommandPath(), "starling ")) {
+			annotations := map[string]string{cli.NodeOptional: "yes"}
+			maps.Copy(annotations, cmd.Annotations) // commands share their maps
+			cmd.Annotations = annotations
+		}
+	})
 	root.SetHelpCommand(helpCommand(root))
 	groupCommands(root)
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
@@ -80,6 +90,11 @@ Getting started:
 		return nil
 	})
 	return root
+}
+
+// nodeOptional lists the commands that get the annotation cli.NodeOptional.
+var nodeOptional = []string{
+	"agent", "doctor", "freeze", "key ls", "key renew", "release build", "release check", "release diff", "release sign", "restore", "swarm ls",
 }
 
 // onceFlags lists the flags that must not be repeated. A user who repeats one of them expects both

@@ -105,6 +105,7 @@ func runInit(c *cli.Env, name string, o initOptions) error {
 	if err != nil {
 		return err
 	}
+	c.Keys().CacheForLogin(h)
 	out.Dir, out.OwnerKey, out.OperKey, out.Config = h.Path(), h.KeyFile(trust.RoleOwner), h.KeyFile(trust.RoleOperator), h.Path(swarmdir.OperatorFile)
 	return c.Result(out, func() { printInit(c, h, out) })
 }
@@ -116,8 +117,8 @@ func printInit(c *cli.Env, h swarmdir.Dir, out *InitResult) {
 	c.Print("owner      %s  (signs releases; keep it offline if you can)", out.OwnerKey)
 	c.Print("operator   %s  (signs rollouts)", out.OperKey)
 	c.Print("Both keys are encrypted with the passphrase, and cannot be recreated if they are lost.")
-	c.Print("Once the agent is running, back them up to another device: starling key backup%s FILE", c.DirFlag(h))
-	c.Hint("starling agent%s", c.DirFlag(h))
+	c.Print("Back them up to another device: starling key backup%s FILE", c.DirFlag(h))
+	c.Hint("starling invite%s", c.DirFlag(h))
 }
 
 // createSwarm creates the keys, trust metadata, node state and configuration of a new swarm.

@@ -18,7 +18,7 @@ import (
 
 // NewSwarm returns "starling swarm".
 func NewSwarm(c *cli.Env) *cobra.Command {
-	return cli.Group("swarm", "Change the swarm's feature level or power mode", swarmPower(c), swarmUpgrade(c))
+	return cli.Group("swarm", "List and select swarms, or change a swarm's settings", swarmList(c), swarmUse(c), swarmPower(c), swarmUpgrade(c))
 }
 
 func swarmUpgrade(c *cli.Env) *cobra.Command {

@@ -1,0 +1,82 @@
+package cli
+
+import (
+	"bufio"
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+	"golang.org/x/term"
+
+	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/background"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node/api"
+)
+
+// NodeOptional is the annotation of commands that are useful without the local node, and therefore do
+// not offer to start it.
+const NodeOptional = "node-optional"
+
+// attended reports whether a person sees the command's output and can respond to a prompt. That is
+// not so for a script that redirects any stream, or for a background job of the shell.
+func attended(c *Env) bool {
+	in, ok := c.Terminal()
+	errOut, isFile := c.Err.(*os.File)
+	if !ok || !isFile || !term.IsTerminal(int(errOut.Fd())) || !c.PrintsToTerminal() || c.JSON || c.Quiet {
+		return false
+	}
+	group, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP) // it fails unless this is the controlling terminal
+	return err != nil || group == unix.Getpgrp()
+}
+
+// offerNode offers to start the operator's node if it is not running. If the user declines, the
+// command's first request reports the stopped node.
+func offerNode(c *Env, cl *api.Client) error {
+	h, err := c.Home()
+	if err != nil || c.Addr != "" || safefile.Missing(h.Path(swarmdir.OperatorFile)) || !attended(c) {
+		return nil
+	}
+	probe, cancel := context.WithTimeout(c.Signal, warningsTimeout)
+	defer cancel()
+	if _, err := cl.Health(probe); !background.NoListener(err) {
+		return nil
+	}
+	if f, _ := c.Terminal(); !c.Yes {
+		question := "This laptop's node is not running. Start it in the background?" + swarmSuffix(c) + " [Y/n] "
+		line, err := c.prompt(f, question, func() ([]byte, error) { return bufio.NewReader(f).ReadBytes('\n') })
+		if c.Signal.Err() != nil {
+			return err
+		}
+		if err != nil || !strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(string(line)))) {
+			return nil
+		}
+	}
+	return StartNode(c.Signal, c, h)
+}
+
+// StartNode starts the operator's node of h as a detached process, and returns when it is ready.
+func StartNode(ctx context.Context, c *Env, h swarmdir.Dir) error {
+	dir, err := filepath.Abs(h.Path())
+	if err != nil {
+		return err
+	}
+	if err := h.CheckOwner(); err != nil {
+		return err
+	}
+	key, err := c.Keys().Open(h, trust.RoleOperator)
+	if err != nil {
+		return err
+	}
+	if err := background.Start(ctx, swarmdir.Dir(dir), key); err != nil {
+		return err
+	}
+	c.Note("Started the node in the background. To stop it, run: starling agent stop%s", c.DirFlag(h))
+	if note := h.PortNote(); note != "" {
+		c.Note("%s", note)
+	}
+	return nil
+}
