@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/artifacts/wire"
@@ -144,10 +145,7 @@ func announceDiff(now manifest.Bitmap, told *manifest.Bitmap, send func(wire.Fra
 // sendPieceList sends the piece indexes in frames of at most wire.MaxHave entries. It sends nothing
 // for an empty set.
 func sendPieceList(pieces manifest.Bitmap, frame func([]uint32) wire.Frame, send func(wire.Frame) error) error {
-	var all []uint32
-	for _, i := range pieces.All() {
-		all = append(all, uint32(i))
-	}
+	all := lists.Map(pieces.All(), func(i int) uint32 { return uint32(i) })
 	for part := range slices.Chunk(all, wire.MaxHave) {
 		if err := send(frame(part)); err != nil {
 			return err

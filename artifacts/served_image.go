@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
@@ -93,11 +94,7 @@ func (h *servedImage) release(s Store) bool {
 func (h *servedImage) stores() []Store {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	out := make([]Store, len(h.held))
-	for i, k := range h.held {
-		out[i] = k.store
-	}
-	return out
+	return lists.Map(h.held, func(k heldStore) Store { return k.store })
 }
 
 // have returns the union of the pieces of all stores. The caller owns the result.

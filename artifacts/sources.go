@@ -9,6 +9,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 )
 
@@ -192,22 +193,13 @@ func (f *fetch) start(ctx context.Context, g *errgroup.Group, t *tier, k envelop
 // reservedFor returns how many sessions to keep free for retries. These sessions are for a second
 // attempt to download from candidates that did not have the image at the first attempt.
 func (f *fetch) reservedFor(candidates []envelope.Key) (n int) {
-	for _, k := range candidates {
-		if f.retries[k].fails == 1 {
-			n++
-		}
-	}
+	n = lists.Count(candidates, func(k envelope.Key) bool { return f.retries[k].fails == 1 })
 	return min(n, reservedSessions)
 }
 
 // opening counts the sessions whose peer has not responded yet.
-func (t *tier) opening() (n int) {
-	for _, s := range t.live {
-		if !s.established {
-			n++
-		}
-	}
-	return n
+func (t *tier) opening() int {
+	return lists.Count(t.live, func(s *session) bool { return !s.established })
 }
 
 // offerAtCost is like offer, and also updates the costs of the seed and of a peer. They change when

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -120,11 +121,8 @@ func (e exposedWorld) Note(machine, kind, format string, args ...any) {
 	e.w.truth.note(machine, kind, format, args...)
 }
 
-func (e exposedWorld) Peers() (list []adversary.Peer) {
-	for _, m := range e.w.machines() {
-		list = append(list, m.asPeer())
-	}
-	return list
+func (e exposedWorld) Peers() []adversary.Peer {
+	return lists.Map(e.w.machines(), (*machine).asPeer)
 }
 
 func (e exposedWorld) Peer(k envelope.Key) (adversary.Peer, bool) {

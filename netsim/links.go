@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -41,11 +42,7 @@ type links []*link
 
 func newLinks(s *scenario.Scenario) (all links) {
 	set := func(p scenario.Pick) map[string]bool {
-		names := map[string]bool{}
-		for _, name := range p.Choose(0, s.Who) {
-			names[name] = true
-		}
-		return names
+		return lists.Set(p.Choose(0, s.Who))
 	}
 	for i := range s.World.Links {
 		l := &s.World.Links[i]

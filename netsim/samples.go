@@ -3,6 +3,7 @@ package netsim
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
@@ -70,13 +71,7 @@ func (w *World) largestIslandSize(islands [][]int) int {
 	}
 	most := 0
 	for _, list := range islands {
-		n := 0
-		for _, h := range list {
-			if runs[h] {
-				n++
-			}
-		}
-		most = max(most, n)
+		most = max(most, lists.Count(list, func(h int) bool { return runs[h] }))
 	}
 	return most
 }

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -36,10 +36,7 @@ func connect(h *fabric.Host, site string, nat bool) error {
 // firstSite returns the site at which a machine starts, or the zero value.
 func (w *World) firstSite(machine string) scenario.Site {
 	sites := w.scenario.World.Sites
-	if i := slices.IndexFunc(sites, func(s scenario.Site) bool { return s.Name == w.connections[machine].Site }); i >= 0 {
-		return sites[i]
-	}
-	return scenario.Site{}
+	return lists.First(sites, func(s scenario.Site) bool { return s.Name == w.connections[machine].Site })
 }
 
 // startsBehindNAT reports whether one machine starts behind a NAT router that another is not behind.

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
@@ -87,12 +88,7 @@ func (w *World) maySplit() bool {
 
 // operatorNamed returns the named operator, or nil.
 func (w *World) operatorNamed(name string) *operator {
-	for _, o := range clone(w, &w.operators) {
-		if o.name == name {
-			return o
-		}
-	}
-	return nil
+	return lists.First(clone(w, &w.operators), func(o *operator) bool { return o.name == name })
 }
 
 func (o *operator) isJob() bool { return o.releaseKey != nil }

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/disk"
@@ -118,12 +119,7 @@ func (w *World) built() []*release {
 
 // release returns the release with the given digest, or nil.
 func (w *World) release(d manifest.Digest) *release {
-	for _, r := range w.built() {
-		if r.Digest() == d {
-			return r
-		}
-	}
-	return nil
+	return lists.First(w.built(), func(r *release) bool { return r.Digest() == d })
 }
 
 // releaseNamed returns the release with the given name in the scenario.
@@ -181,10 +177,7 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 func (w *World) machines() []*machine {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	list := make([]*machine, 0, len(w.operators)+len(w.bases)+len(w.robots))
-	for _, o := range w.operators {
-		list = append(list, &o.machine)
-	}
+	list := lists.Map(w.operators, func(o *operator) *machine { return &o.machine })
 	for _, r := range w.bases {
 		list = append(list, &r.machine)
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -112,11 +113,7 @@ func (a *archiveSource) checkUnchanged() error {
 }
 
 func (a *archiveSource) close() error {
-	var errs []error
-	for _, f := range a.files {
-		errs = append(errs, f.Close())
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(a.files, (*os.File).Close)...)
 }
 
 // openArchive lists a tar or zip file, or the container image that it contains.

@@ -208,8 +208,7 @@ func (b *build) open(spec Spec) error {
 			continue
 		}
 		t, err := spec.Examined.take(b.ctx, v.Path, Reading{Platform: v.Match[platformLabel], FollowLinks: spec.FollowLinks, Container: v.Driver == ContainerDriver})
-		var faulty *FaultsError
-		if errors.As(err, &faulty) {
+		if faulty, ok := errors.AsType[*FaultsError](err); ok {
 			all.Faults = append(all.Faults, faulty.Faults...)
 			continue
 		}

@@ -38,6 +38,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -134,10 +135,7 @@ func (b *Bundle) load() error {
 // from the order in which the variants first use the manifests and chunks.
 func (b *Bundle) locate() error {
 	b.manifests, b.chunks = map[manifest.Digest]span{}, map[manifest.Digest]span{}
-	stored := int64(0)
-	for _, n := range b.index.Stored {
-		stored += int64(n)
-	}
+	stored := lists.Sum(b.index.Stored, func(n uint32) int64 { return int64(n) })
 	chunksAt, manifestsAt := int64(headerBytes), headerBytes+stored
 	if b.index.Format <= packsFormat {
 		manifestsAt = headerBytes

@@ -7,6 +7,8 @@ import (
 	"io/fs"
 	"os"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A file is the storage of a bundle: a single file, or the parts that split(1) made of it for a USB
@@ -124,9 +126,5 @@ func (p *splitFile) ReadAt(b []byte, at int64) (n int, err error) {
 
 // Close closes all parts.
 func (p *splitFile) Close() error {
-	var errs []error
-	for _, f := range p.parts {
-		errs = append(errs, f.Close())
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(p.parts, (*os.File).Close)...)
 }

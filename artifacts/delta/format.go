@@ -7,6 +7,7 @@ import (
 	"io"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -66,11 +67,7 @@ func (r Range) end() uint64 { return r.Offset + uint64(r.Bytes) }
 
 // base returns the total length of the ranges of the old image that segment s reads.
 func (s *Segment) base() int {
-	n := 0
-	for _, r := range s.Base {
-		n += int(r.Bytes)
-	}
-	return n
+	return lists.Sum(s.Base, func(r Range) int { return int(r.Bytes) })
 }
 
 // bytes returns the total length of the chunks of m that s produces.

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -62,11 +63,7 @@ func files(m *manifest.Manifest) map[string]fileRange {
 }
 
 func digests(m *manifest.Manifest) map[manifest.Digest]bool {
-	out := make(map[manifest.Digest]bool, len(m.Chunks))
-	for _, c := range m.Chunks {
-		out[c.Digest] = true
-	}
-	return out
+	return lists.SetOf(m.Chunks, func(c manifest.Chunk) manifest.Digest { return c.Digest })
 }
 
 // position converts an offset in the old image to the nearest position in the reference.

@@ -1,6 +1,10 @@
 package human
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
+)
 
 // quotes lists the typographic quotes that word processors and chat programs insert. They have no
 // syntactic meaning.
@@ -36,12 +40,7 @@ func Bool(s string) (is, ok bool) {
 // It returns "" if there is none.
 func Key(s string, keys []string) string {
 	same := func(s string) string { return strings.ReplaceAll(Word(s), "-", "_") }
-	for _, k := range keys {
-		if same(k) == same(s) {
-			return k
-		}
-	}
-	return ""
+	return lists.First(keys, func(k string) bool { return same(k) == same(s) })
 }
 
 // Nearest treats key as a misspelling and returns the element of words that was most likely

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // Texts in the reason of a health report that the Go API exports as constants.
@@ -83,10 +84,7 @@ var (
 )
 
 func reportTextOf(code cause.Code) reportText {
-	if i := slices.IndexFunc(reportTexts, func(t reportText) bool { return t.code == code }); i >= 0 {
-		return reportTexts[i]
-	}
-	return reportText{}
+	return lists.First(reportTexts, func(t reportText) bool { return t.code == code })
 }
 
 // reportCode returns the code that a released build sees in a reason.

@@ -1,6 +1,10 @@
 package manifest
 
-import "math/bits"
+import (
+	"math/bits"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
+)
 
 // A Bitmap is a set of small integers. Element i is bit i%8 of byte i/8, counting from the lowest
 // bit. Bytes beyond the slice read as zero. Sets of pieces and of members are sent in this form.
@@ -31,11 +35,7 @@ func (b Bitmap) Without(i int) Bitmap {
 
 // Count returns how many numbers are in the set.
 func (b Bitmap) Count() int {
-	n := 0
-	for _, x := range b {
-		n += bits.OnesCount8(x)
-	}
-	return n
+	return lists.Sum(b, bits.OnesCount8)
 }
 
 // Trim returns the canonical form of the set, without trailing zero bytes.

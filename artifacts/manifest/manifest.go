@@ -20,6 +20,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -144,11 +145,7 @@ func Decode(data []byte) (*Manifest, error) {
 
 // Bytes returns the length of the image's stream.
 func (m *Manifest) Bytes() int64 {
-	var n int64
-	for _, c := range m.Chunks {
-		n += int64(c.Bytes)
-	}
-	return n
+	return lists.Sum(m.Chunks, func(c Chunk) int64 { return int64(c.Bytes) })
 }
 
 // Pieces groups the chunks into pieces. Chunks are added to a piece until its size is at least

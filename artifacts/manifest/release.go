@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -293,10 +294,7 @@ func (r *Release) Describe() string {
 	if len(r.Variants) < 2 {
 		return r.Component + " " + r.Version
 	}
-	names := make([]string, len(r.Variants))
-	for i, v := range r.Variants {
-		names[i] = v.Name
-	}
+	names := lists.Map(r.Variants, func(v Variant) string { return v.Name })
 	return fmt.Sprintf("%s %s (variants %s)", r.Component, r.Version, strings.Join(names, ", "))
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // directIdleTimeout is how long a direct connection may transfer nothing before it is closed. It
@@ -117,12 +118,7 @@ func (h *Host) admitDirect(c *conn) error {
 	if h.ended {
 		return ErrClosed
 	}
-	theirs := 0
-	for _, o := range h.directs {
-		if !o.outbound && o.key == c.key {
-			theirs++
-		}
-	}
+	theirs := lists.Count(h.directs, func(o *conn) bool { return !o.outbound && o.key == c.key })
 	if len(h.directs) >= h.cfg.MaxPeers || !c.outbound && theirs >= max(1, h.cfg.MaxPeers/directShareDivisor) {
 		return fmt.Errorf("%w: %d dedicated connections are open, %d of them to this peer", ErrBusy, len(h.directs), theirs)
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/libp2p/go-libp2p/core/network"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A dial is one attempt to connect to a peer. Concurrent callers share its result.
@@ -205,11 +206,8 @@ func (h *Host) dialPeer(ctx context.Context, addr string, peer envelope.Key) (*c
 	return h.dialShared(ctx, peer, routes)
 }
 
-func (h *Host) directRoutes(peer envelope.Key) (routes []route) {
-	for _, addr := range h.addresses(peer) {
-		routes = append(routes, h.routeTo(addr))
-	}
-	return routes
+func (h *Host) directRoutes(peer envelope.Key) []route {
+	return lists.Map(h.addresses(peer), h.routeTo)
 }
 
 func (h *Host) dialShared(ctx context.Context, peer envelope.Key, routes []route) (*conn, error) {

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -138,9 +139,7 @@ func (s *source) measure(bytes int64, since, now time.Time) {
 	s.stalls = max(0, s.stalls-1)
 	if took := now.Sub(since).Seconds(); took > 0 {
 		r := float64(bytes) / took
-		if s.rate == 0 {
-			s.rate = r
-		}
+		s.rate = cmp.Or(s.rate, r)
 		s.rate += (r - s.rate) / 4
 	}
 }

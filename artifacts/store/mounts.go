@@ -11,6 +11,7 @@ import (
 
 	"github.com/moby/sys/mountinfo"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -46,12 +47,7 @@ func (t *tree) scanMounts() error {
 
 // mountOver returns the mount point at or above p, or "".
 func (t *tree) mountOver(p string) string {
-	for _, m := range *t.mounts.Load() {
-		if strings.HasPrefix(p+"/", m+"/") {
-			return m
-		}
-	}
-	return ""
+	return lists.First(*t.mounts.Load(), func(m string) bool { return strings.HasPrefix(p+"/", m+"/") })
 }
 
 // hasMountBelow reports whether the directory p contains a mount point.

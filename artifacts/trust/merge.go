@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -123,10 +124,7 @@ func (s *Set) trustsSigners(t *Set) bool {
 
 // knownKeys returns the keys that have or had a role.
 func (s *Set) knownKeys(p *parts) map[envelope.Key]bool {
-	known := map[envelope.Key]bool{}
-	for _, k := range slices.AppendSeq(s.activeKeys(), maps.Keys(s.holders)) {
-		known[k] = true
-	}
+	known := lists.Set(slices.AppendSeq(s.activeKeys(), maps.Keys(s.holders)))
 	for _, r := range p.roots {
 		for _, encoded := range r.Signed.Keys {
 			if k, err := publicKey(encoded); err == nil { // other keys cannot have a role

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -52,11 +53,8 @@ func (p *parts) makeRoomForRoot(b *Bundle) error {
 	return nil
 }
 
-func chainBytes(b *Bundle) (size int) {
-	for _, r := range b.Roots {
-		size += len(r)
-	}
-	return size
+func chainBytes(b *Bundle) int {
+	return lists.Sum(b.Roots, func(r []byte) int { return len(r) })
 }
 
 // leastNeededRoot returns the index of the root to omit next, or -1 if all are needed. It prefers
@@ -138,11 +136,7 @@ func (p *parts) chainFormat() uint {
 // RootsSince returns the number of roots that were signed from t on, without the first root and omitted
 // ones. It also returns t, or the signing time of the first root if that is later.
 func (s *Set) RootsSince(t time.Time) (n int, since time.Time) {
-	for _, at := range s.rootDates[1:] {
-		if !at.Before(t) {
-			n++
-		}
-	}
+	n = lists.Count(s.rootDates[1:], func(at time.Time) bool { return !at.Before(t) })
 	return n, later(t, s.rootDates[0])
 }
 
@@ -155,11 +149,7 @@ func (s *Set) RootCapacity() int {
 // OwnerChanges returns the number of all changes of owners, and of those from t on. Their roots cannot be
 // omitted. limit estimates how many fit into the bundle, which is fewer if the roots are large.
 func (s *Set) OwnerChanges(t time.Time) (all, recent, limit int) {
-	for _, at := range s.ownerDates {
-		if !at.Before(t) {
-			recent++
-		}
-	}
+	recent = lists.Count(s.ownerDates, func(at time.Time) bool { return !at.Before(t) })
 	roots := s.bundle.Roots
 	return len(s.ownerDates), recent, min(maxOwnerChanges, maxChainBytes/len(roots[len(roots)-1])-recentRoots)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 )
 
@@ -122,9 +123,7 @@ func replaceOperator(roles order.Roles, old, operator []envelope.Key) order.Role
 			*k = operatorRole(name, operator)
 		default:
 			for _, key := range operator {
-				if !slices.Contains(others, key) {
-					others = append(others, key)
-				}
+				others = lists.AppendNew(others, key)
 			}
 			*k = envelope.Keys{Keys: sorted(others), Threshold: min(k.Threshold, uint(len(others)))}
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -113,11 +114,7 @@ func ownerKeys(r *rootMeta) (owner envelope.Keys, release []envelope.Key, err er
 		return owner, nil, err
 	}
 	targets, err := rootRole(r, metadata.TARGETS)
-	for _, k := range targets.Keys {
-		if !slices.Contains(owner.Keys, k) {
-			release = append(release, k)
-		}
-	}
+	release = lists.Filter(targets.Keys, func(k envelope.Key) bool { return !slices.Contains(owner.Keys, k) })
 	return owner, release, err
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // Signers holds the available private keys. Each document is signed only with the keys that are
@@ -45,11 +46,8 @@ func (s Signers) owners() []crypto.Signer {
 	return all
 }
 
-func asSigners(keys []ed25519.PrivateKey) (all []crypto.Signer) {
-	for _, k := range keys {
-		all = append(all, k)
-	}
-	return all
+func asSigners(keys []ed25519.PrivateKey) []crypto.Signer {
+	return lists.Map(keys, func(k ed25519.PrivateKey) crypto.Signer { return k })
 }
 
 // signerKey returns the public key of an Ed25519 signer.

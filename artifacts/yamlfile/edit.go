@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // An Edit sets or removes the key at Path.
@@ -258,10 +259,7 @@ func formatInline(n *node) string {
 	case n.kind == null:
 		return n.text
 	case n.kind == mapping:
-		var parts []string
-		for _, e := range n.entries {
-			parts = append(parts, Quote(e.key.text)+": "+formatInline(e.value))
-		}
+		parts := lists.Map(n.entries, func(e entry) string { return Quote(e.key.text) + ": " + formatInline(e.value) })
 		return "{" + strings.Join(parts, ", ") + "}"
 	case n.kind == quoted: // it would be another kind without quotes
 		return scalar(n, noText)

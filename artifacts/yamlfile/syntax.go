@@ -14,6 +14,7 @@ import (
 	"go.yaml.in/yaml/v4"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A parser runs the YAML library on a file. The library refuses some text that has only one
@@ -169,10 +170,7 @@ func (p *parser) maskSpecial() error {
 
 // load returns the root of the first document that is not empty, or nil.
 func (p *parser) load() (root *yaml.Node, err error) {
-	lines := make([]string, len(p.lines))
-	for i, line := range p.lines {
-		lines[i] = string(line)
-	}
+	lines := lists.Map(p.lines, func(line []rune) string { return string(line) })
 	in := yaml.NewDecoder(strings.NewReader(strings.Join(lines, "\n")))
 	for {
 		var doc yaml.Node
@@ -297,8 +295,7 @@ func (p *parser) lacksColon(key, value *yaml.Node) bool {
 // explain converts an error of the library to a Problem.
 func (p *parser) explain(err error) error {
 	var e *yaml.LoadError
-	var own *Problem
-	if errors.As(err, &own) {
+	if own, ok := errors.AsType[*Problem](err); ok {
 		return own
 	}
 	if !errors.As(err, &e) {

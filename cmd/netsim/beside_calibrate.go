@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim"
@@ -139,11 +140,7 @@ func trimmedMean(times []float64) (mean float64) {
 
 // robotsIn counts the robots of a run.
 func robotsIn(run []phase) int {
-	all := map[string]bool{}
-	for _, p := range run {
-		all[p.Robot] = true
-	}
-	return len(all)
+	return len(lists.SetOf(run, func(p phase) string { return p.Robot }))
 }
 
 func readMeasured(path string) (runs [][numMilestones]float64, m *measured, err error) {

@@ -17,6 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/gossip"
@@ -237,10 +238,7 @@ func (l *liveSwarm) addFleet(s *scenario.Scenario, radio string) (groups [][]nod
 		}
 	}
 	for i, robots := range groups {
-		var names []string
-		for _, m := range robots {
-			names = append(names, string(m.ID))
-		}
+		names := lists.Map(robots, func(m node.NodeView) string { return string(m.ID) })
 		l.note("Group %s: %s.", s.Fleet[i].Name, strings.Join(names, " "))
 	}
 	if len(voters) > 0 {

@@ -10,6 +10,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim"
 )
 
@@ -85,11 +86,7 @@ func brief(n netsim.Note) string {
 		}
 		return a.Action + " " + shortList(a.Machines)
 	case "groups":
-		var groups []string
-		for _, g := range a.Groups {
-			groups = append(groups, shortList(g))
-		}
-		return fmt.Sprint(groups)
+		return fmt.Sprint(lists.Map(a.Groups, shortList))
 	case "order":
 		text := fmt.Sprintf("rollout %d of %s: %s", a.Rollout, a.Release, a.Progress)
 		if len(a.Machines) > 0 {

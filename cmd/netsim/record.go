@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/netsim"
@@ -220,10 +221,7 @@ func (t *noteConverter) events(notes []netsim.Note) (out []viewmodel.Event) {
 			e.Text, e.Member = describeFault(n.About)
 			e.Text, e.Mark = e.Text+" ended", viewmodel.Done
 		case "groups":
-			var groups []string
-			for _, g := range n.About.Groups {
-				groups = append(groups, strings.Join(g, ", "))
-			}
+			groups := lists.Map(n.About.Groups, func(g []string) string { return strings.Join(g, ", ") })
 			e.Text = "the network is partitioned into " + strings.Join(groups, " | ")
 		case "boot":
 			e.Text, e.Member, e.Mark = n.Machine+" "+n.Text, n.Machine, viewmodel.Done

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -265,10 +266,7 @@ func bands(runs []adoptionCurve) (out []viewmodel.Band) {
 	tenths := math.Floor(10*last/(viewmodel.MaxForecastPoints-1)) + 1
 	for len(out) == 0 || out[len(out)-1].Seconds < last {
 		seconds := float64(len(out)) * tenths / 10
-		var shares []float64
-		for _, a := range runs {
-			shares = append(shares, a.at(seconds))
-		}
+		shares := lists.Map(runs, func(a adoptionCurve) float64 { return a.at(seconds) })
 		slices.Sort(shares)
 		rank := func(tenth int) float64 { return shares[(tenth*len(shares)+9)/10-1] }
 		out = append(out, viewmodel.Band{Seconds: seconds, Low: rank(1), Median: rank(5), High: rank(9)})

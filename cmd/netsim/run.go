@@ -144,8 +144,7 @@ func (e *engine) runAll(n int, one func(i int) (*netsim.Report, error)) ([]*nets
 	}
 	wg.Wait()
 	for _, err := range errs { // the first error suffices: an interrupt fails all runs alike
-		var f *crashError
-		if errors.As(err, &f) {
+		if f, ok := errors.AsType[*crashError](err); ok {
 			return nil, fmt.Errorf("%w%s", f, f.stderrExcerpt())
 		}
 		if err != nil {

@@ -270,8 +270,7 @@ func saveFailure(dir string, s source, seed uint64, what string, err error) erro
 		return err
 	}
 	base := failurePath(dir, s, seed)
-	var f *crashError
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*crashError](err); ok {
 		if err := writeFile(base+".stderr", []byte(f.stderr)); err != nil {
 			return err
 		}

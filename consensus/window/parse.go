@@ -9,6 +9,7 @@ import (
 	_ "time/tzdata" // many robots have no time zone database
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -71,10 +72,7 @@ func parse(text string, now time.Time) (Window, *human.Error) {
 	if zoneErr != nil {
 		return Window{}, zoneErr
 	}
-	var parts []string
-	for _, p := range periods {
-		parts = append(parts, p.format())
-	}
+	parts := lists.Map(periods, Period.format)
 	w := Window{Text: strings.Join(parts, ", ") + " " + zone.String(), Periods: periods, Offsets: offsetsOf(zone, now)}
 	if w.Check() != nil {
 		return Window{}, &human.Error{Why: "has a time zone that is not supported", Write: example}

@@ -4,6 +4,7 @@ package disk
 
 import (
 	"math/rand/v2"
+	"slices"
 	"syscall"
 	"time"
 
@@ -64,12 +65,7 @@ func (f *file) savePages(off, end int64) {
 }
 
 func zero(b []byte) bool {
-	for _, x := range b {
-		if x != 0 {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(b, func(x byte) bool { return x != 0 })
 }
 
 // markSynced records that the current contents of f are durable.

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A Fault describes a network failure as plain data. It is one of the types below. A fault is
@@ -97,10 +99,7 @@ type Partition struct {
 }
 
 func (f Partition) String() string {
-	var groups []string
-	for _, g := range f.Groups {
-		groups = append(groups, strings.Join(g, ","))
-	}
+	groups := lists.Map(f.Groups, func(g []string) string { return strings.Join(g, ",") })
 	if f.OneWay {
 		return "partition one-way " + strings.Join(groups, " | ")
 	}
@@ -375,9 +374,5 @@ func (a *activeFault) hold(p *packet) bool {
 func (n *Net) Faults() []Fault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	var out []Fault
-	for _, a := range n.faults {
-		out = append(out, a.fault)
-	}
-	return out
+	return lists.Map(n.faults, func(a *activeFault) Fault { return a.fault })
 }

@@ -203,9 +203,7 @@ func (n *Net) addSteps(p *path, slow float64, a, b *Host) {
 	} else {
 		p.step(step{server: &a.up, cost: up})
 	}
-	if p.senderSteps == 0 {
-		p.senderSteps = len(p.steps)
-	}
+	p.senderSteps = cmp.Or(p.senderSteps, len(p.steps))
 	p.addUplinkSteps(a, b, slow)
 	switch {
 	case to.AccessPoint: // the access point transmits the packet, even if it came over the air

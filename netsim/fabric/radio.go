@@ -4,8 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A Point is a position in metres.
@@ -133,11 +134,7 @@ func Presets() []Radio {
 // Preset returns the preset with the given name, and reports whether it exists.
 func Preset(name string) (r Radio, ok bool) {
 	all := Presets()
-	i := slices.IndexFunc(all, func(r Radio) bool { return r.Name == name })
-	if i < 0 {
-		return Radio{}, false
-	}
-	return all[i], true
+	return lists.Find(all, func(r Radio) bool { return r.Name == name })
 }
 
 func (r Radio) validate() error {

@@ -131,12 +131,7 @@ func dijkstra(a *Host, next [][]hop) (prev []*Host) {
 
 // blocked reports whether a fault cuts the hop from a to b.
 func (n *Net) blocked(a, b *Host) bool {
-	for _, f := range n.faults {
-		if f.fault.cuts() && f.covers(a.index, b.index) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(n.faults, func(f *activeFault) bool { return f.fault.cuts() && f.covers(a.index, b.index) })
 }
 
 // Reach reports whether packets from the host with index a currently reach the host with index b.

@@ -5,8 +5,9 @@ import (
 	"fmt"
 	"math"
 	"net/netip"
-	"slices"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A Site is a local network with its own subnet. An uplink connects it to the backbone, which is
@@ -93,10 +94,7 @@ func (n *Net) addSite(spec Site) (*site, error) {
 
 // siteNamed returns the site that AddSite has added under a name, or nil.
 func (n *Net) siteNamed(name string) *site {
-	if i := slices.IndexFunc(n.sites, func(s *site) bool { return s.Name == name && s.owner == nil }); i >= 0 {
-		return n.sites[i]
-	}
-	return nil
+	return lists.First(n.sites, func(s *site) bool { return s.Name == name && s.owner == nil })
 }
 
 // MoveToSite connects the host to the named site, or to the backbone if name is empty. The host gets

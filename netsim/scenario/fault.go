@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A Fault describes one failure, with its start, its duration and its target machines. Exactly one
@@ -115,11 +117,7 @@ func (f *Fault) Action() (key string, value any) {
 // action describes the action of f. It reports false unless exactly one action is set.
 func (f *Fault) action() (action, bool) {
 	key, _ := f.Action()
-	i := slices.IndexFunc(faultActions, func(a action) bool { return a.key == key })
-	if i < 0 {
-		return action{}, false
-	}
-	return faultActions[i], true
+	return lists.Find(faultActions, func(a action) bool { return a.key == key })
 }
 
 // soleAction returns the YAML key and the value of the only non-zero field of the struct that v

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -241,10 +242,7 @@ func (s *Scenario) simpler(try func(func(*Scenario))) {
 // pruneReferences removes deleted machines from every pick. It also removes the faults, steps and
 // links that referred only to those machines.
 func (s *Scenario) pruneReferences() {
-	here := map[string]bool{}
-	for _, m := range s.Machines() {
-		here[m.Name] = true
-	}
+	here := lists.SetOf(s.Machines(), func(m Machine) string { return m.Name })
 	for i := range s.Fleet {
 		here[keyModel+"="+s.Fleet[i].Model], here[keyGroup+"="+s.Fleet[i].Name] = true, true
 	}

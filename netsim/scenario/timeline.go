@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -194,10 +195,7 @@ func (x *expander) resolveOtherPicks(f *Fault, draw uint64) {
 // split randomly divides all machines into groups with the given shares. The remaining machines
 // form the partition's implicit last group.
 func (x *expander) split(shares []Share) (groups []Pick) {
-	names := make([]string, len(x.machines))
-	for i, m := range x.machines {
-		names[i] = m.Name
-	}
+	names := lists.Map(x.machines, func(m Machine) string { return m.Name })
 	x.rng.Shuffle(len(names), func(i, j int) { names[i], names[j] = names[j], names[i] })
 	var sum int64
 	at := 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
 
@@ -40,12 +41,7 @@ func (c *checker) faults() {
 
 // timing checks the start and the duration of f.
 func (c *checker) timing(path string, f *Fault, a action) {
-	var starts []string
-	for _, k := range setKeys(f) {
-		if k == "at" || k == "from" || k == "every" || k == "when" {
-			starts = append(starts, k)
-		}
-	}
+	starts := lists.Filter(setKeys(f), func(k string) bool { return k == "at" || k == "from" || k == "every" || k == "when" })
 	switch {
 	case len(starts) == 0:
 		c.fail(path, "the fault has no start: set \"at\", \"from\", \"every\" or \"when\"")

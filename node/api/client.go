@@ -364,9 +364,8 @@ func (c *Client) connectionProblem(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ProblemOf(ctx.Err())
 	}
-	var op *net.OpError
 	reason := "lost the connection to the agent: " + err.Error()
-	if errors.As(err, &op) && op.Op == "dial" {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
 		reason = "cannot connect to the agent at " + c.path + ": " + op.Err.Error()
 	}
 	return &Problem{

@@ -274,8 +274,7 @@ func (s *Server) handle(f handler) http.Handler {
 func (s *Server) fail(w http.ResponseWriter, err error) {
 	p := *ProblemOf(err)
 	p.Cause = cmp.Or(p.Cause, &cause.Cause{Code: cause.Other}) // so that the client never parses the reason
-	var tooBig *http.MaxBytesError
-	if errors.As(err, &tooBig) {
+	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
 		p.Code, p.status = Usage, http.StatusRequestEntityTooLarge
 	}
 	data, err := printableJSON(p)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/consensus/window"
@@ -32,10 +33,7 @@ func (f *faults) bad(at, format string, args ...any) {
 
 // Validate reports all faults together, each wrapping ErrConfig.
 func (c *Config) Validate() error {
-	var errs []error
-	for _, f := range c.faults() {
-		errs = append(errs, fmt.Errorf("%w: %s", ErrConfig, f.text))
-	}
+	errs := lists.Map(c.faults(), func(f fault) error { return fmt.Errorf("%w: %s", ErrConfig, f.text) })
 	return errors.Join(errs...)
 }
 

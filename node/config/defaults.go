@@ -42,9 +42,7 @@ func (c *Config) resolve(base string) {
 		if comp.Driver == "" || comp.Driver == "container" || comp.Driver == "compose" || comp.Driver == "unit" && comp.Unit != "" { // the release selects among these
 			comp.Driver = "dirslot"
 		}
-		if comp.Grace == 0 {
-			comp.Grace = defaultGrace
-		}
+		comp.Grace = cmp.Or(comp.Grace, defaultGrace)
 		if comp.Dir == "" {
 			comp.Dir = filepath.Join(c.Dir, "slots", name)
 		}
@@ -73,9 +71,7 @@ func StateDir(dir string) string {
 
 func (c *Config) fill() {
 	def := func(p *string, v string) {
-		if *p == "" {
-			*p = v
-		}
+		*p = cmp.Or(*p, v)
 	}
 	def(&c.Listen.Gossip, ":7946")
 	def(&c.Listen.Bulk, ":7947")
@@ -84,18 +80,12 @@ func (c *Config) fill() {
 	def(&c.API, filepath.Join(c.Dir, "api.sock"))
 	def(&c.Log.Level, "info")
 	def(&c.Log.Format, "text")
-	if c.Reserve == 0 {
-		c.Reserve = 64 << 20
-	}
+	c.Reserve = cmp.Or(c.Reserve, 64<<20)
 	c.Store.fill()
 }
 
 func (p *Probe) fill() {
-	if p.Every == 0 {
-		p.Every = 2 * time.Second
-	}
-	if p.Timeout == 0 {
-		p.Timeout = 5 * time.Second
-	}
+	p.Every = cmp.Or(p.Every, 2*time.Second)
+	p.Timeout = cmp.Or(p.Timeout, 5*time.Second)
 	p.FailAfter = cmp.Or(p.FailAfter, 3)
 }

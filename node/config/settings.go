@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
@@ -19,11 +20,7 @@ func Settings(data []byte) ([]Setting, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrConfig, err)
 	}
-	var out []Setting
-	for _, p := range pairs {
-		out = append(out, Setting{p.Key, p.Values})
-	}
-	return out, nil
+	return lists.Map(pairs, func(p yamlfile.Pair) Setting { return Setting{p.Key, p.Values} }), nil
 }
 
 // Line returns the line number of a key in a flat YAML file, counting from 1. It returns 0 if the

@@ -31,6 +31,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
@@ -90,12 +91,7 @@ func (c Capabilities) Missing(names []string) string {
 		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
 		fleetconfig.LargeRequirement: c.FleetConfig, syspkg.Requirement: true,
 	}
-	for _, n := range names {
-		if !can[n] {
-			return n
-		}
-	}
-	return ""
+	return lists.First(names, func(n string) bool { return !can[n] })
 }
 
 // A Payload describes what to run, and from which slot.

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 )
@@ -71,9 +72,7 @@ func effective(s manifest.Settings, c robotenv.Config, facts []string) map[strin
 // variables returns the result of effective as NAME=value pairs, followed by Starling's own variables.
 func variables(s manifest.Settings, c robotenv.Config, facts []string) (env []string) {
 	all := effective(s, c, facts)
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		env = append(env, name+"="+all[name])
-	}
+	env = lists.Map(slices.Sorted(maps.Keys(all)), func(name string) string { return name + "=" + all[name] })
 	return slices.Concat(env, facts, c.Own())
 }
 

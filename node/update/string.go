@@ -3,17 +3,13 @@ package update
 import (
 	"fmt"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // words joins the non-empty parts with spaces.
 func words(parts ...string) string {
-	var out []string
-	for _, p := range parts {
-		if p != "" {
-			out = append(out, p)
-		}
-	}
-	return strings.Join(out, " ")
+	return strings.Join(lists.Filter(parts, func(p string) bool { return p != "" }), " ")
 }
 
 // when returns text if on is true, and "" otherwise.

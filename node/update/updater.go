@@ -2,6 +2,7 @@ package update
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -372,10 +373,5 @@ func (u *Updater) allowedSlot() (Slot, bool) {
 // failedBefore reports whether release d failed on this robot in the rollout with the given ID or
 // in a later rollout.
 func (u *Updater) failedBefore(d manifest.Digest, id uint64) bool {
-	for _, f := range u.rec.Failed {
-		if f.Release == d && id <= f.Rollout {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(u.rec.Failed, func(f Failure) bool { return f.Release == d && id <= f.Rollout })
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -151,10 +152,7 @@ func (l *Limiter) Observe(now time.Time, name string, s tcp.Stats) {
 }
 
 func (l *Limiter) stream(name string) *stream {
-	if i := slices.IndexFunc(l.streams, func(t *stream) bool { return t.name == name }); i >= 0 {
-		return l.streams[i]
-	}
-	return nil
+	return lists.First(l.streams, func(t *stream) bool { return t.name == name })
 }
 
 // used returns the bytes in the window as the stream own sees them. It leaves out other streams that

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // maxLanes limits the lanes of one stream. It allows maxLossBasedLanes, plus replacements for
@@ -74,12 +75,7 @@ func (c *Conn) attach(with Lane, number uint16) bool {
 
 // lane returns the lane with this number, or nil. c.mu is held.
 func (c *Conn) lane(number uint16) *lane {
-	for _, l := range c.lanes {
-		if l.number == number {
-			return l
-		}
-	}
-	return nil
+	return lists.First(c.lanes, func(l *lane) bool { return l.number == number })
 }
 
 // detach removes a lane that has ended. The remaining lanes resend the segments that were in flight

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -38,10 +39,7 @@ func (c *Conn) tick() {
 	c.mu.Lock()
 	lanes := c.lanes
 	c.mu.Unlock()
-	stats := make([]tcp.Stats, len(lanes))
-	for i, l := range lanes {
-		stats[i] = l.Link()
-	}
+	stats := lists.Map(lanes, (*lane).Link)
 	if !c.maintain(time.Now(), lanes, stats) {
 		c.fail(errSilent)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
@@ -234,7 +235,7 @@ type remoteCommand struct {
 
 // remoteCommands lists the commands that the robot had received by shortly after the queried time. It
 // merges all recorders, because a receipt reaches only those that are online.
-func remoteCommands(all []*account, m *member.Member, at time.Time) (lines []Line) {
+func remoteCommands(all []*account, m *member.Member, at time.Time) []Line {
 	var commands []*remoteCommand
 	byDigest := map[manifest.Digest]*remoteCommand{}
 	for _, h := range all {
@@ -253,10 +254,7 @@ func remoteCommands(all []*account, m *member.Member, at time.Time) (lines []Lin
 		}
 	}
 	slices.SortStableFunc(commands, func(a, b *remoteCommand) int { return a.Time.Compare(b.Time) })
-	for _, c := range commands {
-		lines = append(lines, c.Line)
-	}
-	return lines
+	return lists.Map(commands, func(c *remoteCommand) Line { return c.Line })
 }
 
 // remoteCommand verifies the robot's signature on a receipt, and the operator's on the command in it.

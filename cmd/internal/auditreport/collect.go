@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
 )
@@ -75,14 +76,9 @@ func (c Collector) Collect(ctx context.Context, f *File) error {
 }
 
 // votersIn returns the current members that were voters at any point in the segment p.
-func (s *swarm) votersIn(p *Segment) (out []member.Member) {
+func (s *swarm) votersIn(p *Segment) []member.Member {
 	w := s.read(envelope.Key{}, []*Segment{p}, time.Time{})
-	for _, m := range s.roster.Members {
-		if w.voters[m.Key] && !m.Revoked {
-			out = append(out, m)
-		}
-	}
-	return out
+	return lists.Filter(s.roster.Members, func(m member.Member) bool { return w.voters[m.Key] && !m.Revoked })
 }
 
 // fetchEarlier adds to f the older audit log segments that show how the robot got its releases. It
@@ -97,10 +93,7 @@ func (c Collector) fetchEarlier(ctx context.Context, f *File, now *swarm) {
 	if m == nil {
 		return
 	}
-	var have []uint64
-	for _, p := range sheet.primary.parts {
-		have = append(have, p.Head.Segment)
-	}
+	have := lists.Map(sheet.primary.parts, func(p *Segment) uint64 { return p.Head.Segment })
 	for _, at := range sheet.earlier[:min(len(sheet.earlier), maxEarlier)] {
 		if !at.Before(sheet.primary.opened) {
 			continue

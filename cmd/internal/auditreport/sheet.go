@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
@@ -118,10 +119,7 @@ func (f *File) Sheet() (*Sheet, error) {
 	if err := s.findRobot(f, now, all); err != nil {
 		return nil, err
 	}
-	var accounts []*account
-	for _, w := range all {
-		accounts = append(accounts, w.accountOf(&s.Robot, s.At))
-	}
+	accounts := lists.Map(all, func(w *recorderLog) *account { return w.accountOf(&s.Robot, s.At) })
 	rank(accounts, s.At)
 	s.fill(accounts)
 	s.Commands = remoteCommands(accounts, &s.Robot, s.At)

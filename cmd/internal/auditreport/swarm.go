@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -160,18 +161,11 @@ func hasRole(set *trust.Set, k envelope.Key) bool {
 }
 
 func names(all []Signer) string {
-	var out []string
-	for _, s := range all {
-		out = append(out, s.Name)
-	}
-	return strings.Join(out, ", ")
+	return strings.Join(lists.Map(all, func(s Signer) string { return s.Name }), ", ")
 }
 
 // memberWith returns the roster entry with key k, or nil if there is none. It also finds revoked
 // members.
 func memberWith(r *member.Roster, k envelope.Key) *member.Member {
-	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.Key == k }); i >= 0 {
-		return &r.Members[i]
-	}
-	return nil
+	return lists.FirstPointer(r.Members, func(m member.Member) bool { return m.Key == k })
 }

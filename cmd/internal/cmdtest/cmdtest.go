@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // AgentReturning starts a fake agent that responds to each request with the JSON of answer's
@@ -39,13 +41,10 @@ func Agent(t *testing.T, agent http.HandlerFunc) string {
 }
 
 // FileNames returns the names in a directory.
-func FileNames(t *testing.T, dir string) (out []string) {
+func FileNames(t *testing.T, dir string) []string {
 	entries, err := os.ReadDir(dir)
 	require.NoError(t, err)
-	for _, e := range entries {
-		out = append(out, e.Name())
-	}
-	return out
+	return lists.Map(entries, os.DirEntry.Name)
 }
 
 // CheckSweeps checks that the function write, which creates the file at path, cleans up its

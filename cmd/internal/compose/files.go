@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -217,10 +218,7 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 
 func (set *fileSet) describe(f localFile, size int64, links []outsideLink) {
 	if len(links) > 0 {
-		var linked int64
-		for _, link := range links {
-			linked += link.size
-		}
+		linked := lists.Sum(links, func(link outsideLink) int64 { return link.size })
 		what := "is a link to " + links[0].target + ", outside the project directory"
 		if len(links) > 1 {
 			what += fmt.Sprintf(" (and %d more in %s)", len(links)-1, f.path)

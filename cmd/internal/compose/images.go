@@ -15,6 +15,7 @@ import (
 	imageref "github.com/distribution/reference"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // An imageUse is a place where a project names an image.
@@ -95,10 +96,7 @@ func repository(ref imageref.Named) string { return strings.TrimPrefix(imageref.
 // saveImages writes the images into dir in the format that "docker load" reads. It also renames the
 // images in the project.
 func saveImages(ctx context.Context, uses []imageUse, platform, dir string, r *report) error {
-	var names []string
-	for _, use := range uses {
-		names = append(names, use.name)
-	}
+	names := lists.Map(uses, func(use imageUse) string { return use.name })
 	e, err := findEngine(ctx, slices.Compact(slices.Sorted(slices.Values(names))), r)
 	if err != nil {
 		return err

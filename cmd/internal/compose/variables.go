@@ -17,6 +17,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/template"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // mark replaces the $ of compose's variable syntax in all strings of a loaded project. A $ in such
@@ -160,10 +161,7 @@ func (v *variables) evaluate(text string, used map[string]string) string {
 // resolve is like fix, but returns an error if a variable remains unresolved.
 func (v *variables) resolve(text string) (string, error) {
 	text = v.fix(text)
-	var unset []string
-	for _, r := range references(text) {
-		unset = append(unset, r.name)
-	}
+	unset := lists.Map(references(text), func(r reference) string { return r.name })
 	if len(unset) > 0 {
 		return "", unsetError(display(text), unset)
 	}

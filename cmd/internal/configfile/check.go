@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -33,11 +34,7 @@ type Problems []Problem
 
 // Error returns one line for each problem.
 func (all Problems) Error() string {
-	var lines []string
-	for _, p := range all {
-		lines = append(lines, p.String())
-	}
-	return strings.Join(human.Shorten(lines, maxProblems), "\n")
+	return strings.Join(human.Shorten(lists.Map(all, Problem.String), maxProblems), "\n")
 }
 
 // Document returns the unsealed document that gives the file's entries to the robots. It omits the
@@ -83,10 +80,7 @@ func build(entries []Entry, robots []member.Member) (*fleetconfig.Document, Prob
 		if round == maxProblems {
 			valid = nil
 		}
-		list := make([]fleetconfig.Entry, len(valid))
-		for n, i := range valid {
-			list[n] = entries[i].Entry
-		}
+		list := lists.Map(valid, func(i int) fleetconfig.Entry { return entries[i].Entry })
 		doc, err := fleetconfig.New(list, robots)
 		if err == nil {
 			slices.SortStableFunc(problems, func(a, b Problem) int { return cmp.Compare(a.index, b.index) })
@@ -105,9 +99,7 @@ func build(entries []Entry, robots []member.Member) (*fleetconfig.Document, Prob
 
 // namesOf returns the sorted names of the robots.
 func namesOf(robots []member.Member) (names []string) {
-	for _, m := range robots {
-		names = append(names, string(m.ID))
-	}
+	names = lists.Map(robots, func(m member.Member) string { return string(m.ID) })
 	slices.Sort(names)
 	return names
 }

@@ -1,6 +1,9 @@
 package configfile
 
-import "github.com/starling-swarm/starling/artifacts/fleetconfig"
+import (
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
+)
 
 // Resealed reports whether a secret has kept its ID, and only has a new ciphertext.
 func Resealed(c fleetconfig.Change) bool {
@@ -27,9 +30,6 @@ func Compare(from, to []fleetconfig.Entry) (all []fleetconfig.Change) {
 }
 
 // Values returns the entries without their origins.
-func (f *File) Values() (all []fleetconfig.Entry) {
-	for _, e := range f.Entries {
-		all = append(all, e.Entry)
-	}
-	return all
+func (f *File) Values() []fleetconfig.Entry {
+	return lists.Map(f.Entries, func(e Entry) fleetconfig.Entry { return e.Entry })
 }

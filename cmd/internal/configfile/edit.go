@@ -6,6 +6,7 @@ import (
 	"strconv"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -32,10 +33,7 @@ func (f *File) Rebase(version uint64) (*File, error) { return f.rewrite(nil, ver
 // merge returns the entries that the changes leave alone, followed by the new entries, of which the
 // first has index firstNew.
 func (f *File) merge(changes []Assignment) (all []Entry, firstNew int) {
-	changed := map[id]bool{}
-	for _, c := range changes {
-		changed[idOf(&c.Entry.Entry)] = true
-	}
+	changed := lists.SetOf(changes, func(c Assignment) id { return idOf(&c.Entry.Entry) })
 	all = slices.DeleteFunc(slices.Clone(f.Entries), func(e Entry) bool { return changed[idOf(&e.Entry)] })
 	firstNew = len(all)
 	for _, c := range changes {
@@ -48,11 +46,8 @@ func (f *File) merge(changes []Assignment) (all []Entry, firstNew int) {
 
 // check returns the problems that the changes would add.
 func (f *File) check(changes []Assignment, robots []member.Member) Problems {
-	known := map[string]bool{}
 	_, before := build(f.Entries, robots)
-	for _, p := range before {
-		known[p.Text] = true
-	}
+	known := lists.SetOf(before, func(p Problem) string { return p.Text })
 	all, firstNew := f.merge(changes)
 	_, problems := build(all, robots)
 	problems = slices.DeleteFunc(problems, func(p Problem) bool { return p.index < firstNew && known[p.Text] })

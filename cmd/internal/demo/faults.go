@@ -6,6 +6,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -70,12 +71,7 @@ func (m *demoFaults) killOperator(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("get the status of the operator's node: %w", err)
 	}
-	safe := 0
-	for _, seed := range s.Seeds {
-		if seed.Release.Version == "1.1" && seed.SafeToLeave {
-			safe++
-		}
-	}
+	safe := lists.Count(s.Seeds, func(seed node.Seed) bool { return seed.Release.Version == "1.1" && seed.SafeToLeave })
 	if safe < len(demoModels) {
 		return nil
 	}

@@ -185,12 +185,7 @@ func (d *demo) check(all map[string]records) {
 }
 
 func subset(a, b []string) bool {
-	for _, x := range a {
-		if !slices.Contains(b, x) {
-			return false
-		}
-	}
-	return true
+	return !slices.ContainsFunc(a, func(x string) bool { return !slices.Contains(b, x) })
 }
 
 // printSummary prints the summary as text.

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/join"
@@ -104,9 +105,7 @@ type report struct {
 // Diagnose returns the findings, sorted by check and then by severity.
 func Diagnose(m *Measurements) []Finding {
 	r := &report{Measurements: m, self: m.Checkup.Self}
-	if r.self.ID == "" {
-		r.self.ID = "this machine"
-	}
+	r.self.ID = cmp.Or(r.self.ID, "this machine")
 	r.checkNode()
 	if m.Joined() {
 		r.checkPorts()
@@ -142,11 +141,6 @@ func (r *report) add(c Check, s Severity, code string, about node.CheckupMember,
 }
 
 // Count returns the number of findings with a severity.
-func Count(all []Finding, s Severity) (n int) {
-	for _, f := range all {
-		if f.Severity == s {
-			n++
-		}
-	}
-	return n
+func Count(all []Finding, s Severity) int {
+	return lists.Count(all, func(f Finding) bool { return f.Severity == s })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -149,9 +150,5 @@ func (r *report) checkVoters() {
 }
 
 func joinIDs(all []member.ID, sep string) string {
-	out := make([]string, len(all))
-	for i, id := range all {
-		out[i] = string(id)
-	}
-	return strings.Join(out, sep)
+	return strings.Join(lists.Strings(all), sep)
 }

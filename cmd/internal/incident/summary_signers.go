@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -30,10 +31,7 @@ func (s *swarm) holders(all []envelope.Key) string {
 	if len(keys.Holders) == 0 && len(keys.Owner.Keys) == 1 && len(keys.Operator) == 1 && founder.Role == member.Operator {
 		keys.Holders[keys.Owner.Keys[0]], keys.Holders[keys.Operator[0]] = string(founder.ID), string(founder.ID)
 	}
-	var out []string
-	for _, k := range all {
-		out = append(out, cmp.Or(keys.Holders[k], "key "+k.String()))
-	}
+	out := lists.Map(all, func(k envelope.Key) string { return cmp.Or(keys.Holders[k], "key "+k.String()) })
 	return strings.Join(out, ", ")
 }
 

@@ -20,6 +20,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -66,11 +67,8 @@ var readers = []reader{
 }
 
 // Names returns the standard names of lock files.
-func Names() (out []string) {
-	for _, r := range readers {
-		out = append(out, r.name)
-	}
-	return out
+func Names() []string {
+	return lists.Map(readers, func(r reader) string { return r.name })
 }
 
 // Find returns the paths of the lock files in dir. It does not search subdirectories.

@@ -98,8 +98,7 @@ func Of(err error) *api.Problem {
 		}
 		return p
 	}
-	var faulty *bundle.FaultsError
-	if errors.As(err, &faulty) {
+	if faulty, ok := errors.AsType[*bundle.FaultsError](err); ok {
 		return faultsProblem(faulty)
 	}
 	p = api.ProblemOf(err)           // wraps err, so that callers can still match it

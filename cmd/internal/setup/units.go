@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
@@ -78,11 +79,7 @@ func Units(argv, confined []string, sysctls string) map[string]string {
 }
 
 func unitCommand(argv []string) string {
-	words := make([]string, len(argv))
-	for i, w := range argv {
-		words[i] = unitWord(w)
-	}
-	return strings.Join(words, " ")
+	return strings.Join(lists.Map(argv, unitWord), " ")
 }
 
 // sandbox drops the privileges that the node does not need. It does not apply to programs, probes

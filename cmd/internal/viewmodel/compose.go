@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -260,10 +261,7 @@ func (l *Responses) ownPrograms(own *node.OwnView, rollouts []*node.RolloutView)
 
 // rolloutOf returns the rollout of a component, or nil.
 func rolloutOf(all []*node.RolloutView, component string) *node.RolloutView {
-	if i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.Component == component }); i >= 0 {
-		return all[i]
-	}
-	return nil
+	return lists.First(all, func(r *node.RolloutView) bool { return r.Component == component })
 }
 
 // markOf returns the status indicator of a healthy program. The result is Done if the program runs

@@ -15,6 +15,7 @@ package viewmodel
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -229,12 +230,7 @@ const (
 
 // Member returns the member with the given name, or nil.
 func (f *Frame) Member(name string) *Member {
-	for _, m := range f.Members {
-		if m.Name == name {
-			return m
-		}
-	}
-	return nil
+	return lists.First(f.Members, func(m *Member) bool { return m.Name == name })
 }
 
 // Rollout returns the rollout with the given ID, or nil.

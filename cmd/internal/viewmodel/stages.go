@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -114,13 +115,8 @@ func (l *Responses) updated(r *node.RolloutView, members map[string]*Member) map
 	return out
 }
 
-func countUpdated(robots []string, updated map[string]bool) (n int) {
-	for _, name := range robots {
-		if updated[name] {
-			n++
-		}
-	}
-	return n
+func countUpdated(robots []string, updated map[string]bool) int {
+	return lists.Count(robots, func(name string) bool { return updated[name] })
 }
 
 // countUnknown counts the named robots about whose programs nothing is known.

@@ -5,6 +5,8 @@ package stats
 import (
 	"math/big"
 	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // MaxGroup is the maximum number of values in each group of a statistical test. The largest
@@ -77,10 +79,7 @@ func rankSumTied(x, all []int64) Chance {
 		}
 		return rank + 1
 	}
-	seen := 0
-	for _, v := range x {
-		seen += doubled(v)
-	}
+	seen := lists.Sum(x, doubled)
 	// ways[k][s] counts the subsets of k values so far whose ranks sum to s. All sums of seen or
 	// more share the last column.
 	ways := make([][]uint64, len(x)+1)
@@ -116,12 +115,7 @@ func Median(values []int64) int64 {
 	nth := func(n int) int64 { // quadratic selection is fine for small groups
 		best := slices.Max(values)
 		for _, v := range values {
-			notAbove := 0
-			for _, w := range values {
-				if w <= v {
-					notAbove++
-				}
-			}
+			notAbove := lists.Count(values, func(w int64) bool { return w <= v })
 			if notAbove > n {
 				best = min(best, v)
 			}

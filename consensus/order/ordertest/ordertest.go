@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -58,9 +59,6 @@ func (v *Voters) Certify(index uint64, voters int, change func(*order.Order)) or
 		change(&o)
 	}
 	s := order.Statement{Swarm: o.Swarm, Generation: o.Generation, Index: index, Order: o.Digest()}
-	var signatures []envelope.Signature
-	for _, k := range v.keys[:voters] {
-		signatures = append(signatures, s.Sign(k))
-	}
+	signatures := lists.Map(v.keys[:voters], s.Sign)
 	return order.Proven{Order: &o, Certificate: order.NewCertificate(s, signatures)}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -76,10 +77,7 @@ func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 
 // robotsOf returns the state of the robots that a plan targets, except for skipped robots.
 func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRobot) {
-	core := map[*Machine]bool{}
-	for _, m := range c.live.core {
-		core[m] = true
-	}
+	core := lists.Set(c.live.core)
 	c.mu.Lock()
 	skipped := c.skipped[keyOf(r)]
 	c.mu.Unlock()

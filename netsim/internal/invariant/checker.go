@@ -1,6 +1,7 @@
 package invariant
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"time"
@@ -141,9 +142,7 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 	}
 	t := h.release(what.Release.Digest)
 	t.activated, t.reverted = true, false
-	if t.from == 0 {
-		t.from = now
-	}
+	t.from = cmp.Or(t.from, now)
 	early := ""
 	if was.Trial && !was.Committed.IsZero() && !h.formality && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
 		early = fmt.Sprintf("%s commits %s after running it for %s", p.Robot.Name, what.Release, h.served+now-h.begun)

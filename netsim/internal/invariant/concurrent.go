@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -129,11 +130,8 @@ func (c *Checker) OnSkip(r *node.RolloutView, set member.Set) (undo func()) {
 
 // UnderWay returns the rollouts that have not ended as of order o, oldest first. Each is in the
 // state in which the Checker last saw it.
-func (c *Checker) UnderWay(o *order.Order) (list []*order.Rollout) {
+func (c *Checker) UnderWay(o *order.Order) []*order.Rollout {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, x := range c.orders.underWay(o) {
-		list = append(list, x.last.Rollout)
-	}
-	return list
+	return lists.Map(c.orders.underWay(o), func(x *rolloutHistory) *order.Rollout { return x.last.Rollout })
 }

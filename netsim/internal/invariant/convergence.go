@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -127,10 +128,7 @@ func (c *Checker) selections(component string, i member.Index) (out []*rolloutHi
 // release. If any such robot is unreachable, the stage's gate is allowed to wait for it. It may also wait
 // for any other robot of a batch, if that robot has shut down cleanly or the plan holds on silence.
 func (c *Checker) allReachable(r *order.Rollout, holdsOnSilence bool) bool {
-	in := map[*Machine]bool{}
-	for _, m := range c.live.core {
-		in[m] = true
-	}
+	in := lists.Set(c.live.core)
 	for _, robot := range c.robots() {
 		v := robot.LastView()
 		if v == nil || !member.Set(r.Opened).Has(int(v.Self)) || in[robot] {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -62,13 +63,8 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 
 // offlineCount counts the robots that activated the release and are now offline. The checker cannot
 // tell whether the swarm treats such a robot as cleanly shut down or as lost.
-func offlineCount(results []robotResult) (n int) {
-	for _, t := range results {
-		if t.activated && !t.present && !t.reverted {
-			n++
-		}
-	}
-	return n
+func offlineCount(results []robotResult) int {
+	return lists.Count(results, func(t robotResult) bool { return t.activated && !t.present && !t.reverted })
 }
 
 // gateOf returns the gate of a stage, and false if the stage has none.

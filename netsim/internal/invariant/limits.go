@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -104,13 +105,7 @@ func membershipProblem(core []coreMember, want []string) string {
 
 // difference returns the elements of a that are not in b.
 func difference(a, b []string) []string {
-	out := []string{}
-	for _, x := range a {
-		if !slices.Contains(b, x) {
-			out = append(out, x)
-		}
-	}
-	return out
+	return lists.Filter(a, func(x string) bool { return !slices.Contains(b, x) })
 }
 
 // stallLimit returns how long a running rollout may go without a new order. The limit applies only

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/update"
@@ -97,10 +98,7 @@ func (c *Checker) checkPair(p *Payload, now pair, settings []manifest.Ref, linke
 }
 
 func describePair(p *Payload, release manifest.Ref, settings []manifest.Ref) string {
-	var versions []string
-	for _, s := range settings {
-		versions = append(versions, s.Version)
-	}
+	versions := lists.Map(settings, func(s manifest.Ref) string { return s.Version })
 	return fmt.Sprintf("%s %s with the values of settings %v", p.Component, release.Version, versions)
 }
 
@@ -149,10 +147,7 @@ func (c *Checker) noteGoodPairs() {
 
 // settings returns the payload of a robot's settings, or nil if the scenario has none.
 func (m *Machine) settings() *Payload {
-	if i := slices.IndexFunc(m.Payloads, (*Payload).isSettings); i >= 0 {
-		return m.Payloads[i]
-	}
-	return nil
+	return lists.First(m.Payloads, (*Payload).isSettings)
 }
 
 // followsProgram reports whether a switch of the settings only completes a joint switch: a program of

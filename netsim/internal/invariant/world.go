@@ -15,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -203,10 +204,5 @@ func (c *Checker) built() []*release {
 
 // release returns the release with the given digest, or nil.
 func (c *Checker) release(d manifest.Digest) *release {
-	for _, r := range c.built() {
-		if r.digest == d {
-			return r
-		}
-	}
-	return nil
+	return lists.First(c.built(), func(r *release) bool { return r.digest == d })
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
@@ -133,10 +134,7 @@ type Seeding struct {
 
 // seedingOf returns the Seeding of a release, or nil.
 func (r *Report) seedingOf(release string) *Seeding {
-	if i := slices.IndexFunc(r.Seeding, func(s Seeding) bool { return s.Release == release }); i >= 0 {
-		return &r.Seeding[i]
-	}
-	return nil
+	return lists.FirstPointer(r.Seeding, func(s Seeding) bool { return s.Release == release })
 }
 
 // sentence describes how long the operator's laptop was needed to seed the release.

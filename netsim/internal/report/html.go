@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -67,9 +68,7 @@ func HTML(out io.Writer, s *scenario.Scenario, reports []*Report) error {
 }
 
 func topSenders(r *Report) (list []topSender) {
-	for _, m := range r.Machines {
-		list = append(list, topSender{m, total(m.Sent)})
-	}
+	list = lists.Map(r.Machines, func(m Machine) topSender { return topSender{m, total(m.Sent)} })
 	slices.SortStableFunc(list, func(a, b topSender) int { return cmp.Compare(b.Sum, a.Sum) })
 	return list[:min(len(list), shownSenders)]
 }

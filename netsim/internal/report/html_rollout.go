@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
@@ -38,9 +39,7 @@ func colorClass(i int) string { return fmt.Sprintf("c%d", i%6) }
 func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 	rows := slices.Clone(x.Canaries)
 	for _, name := range x.Touched {
-		if !slices.Contains(rows, name) {
-			rows = append(rows, name)
-		}
+		rows = lists.AppendNew(rows, name)
 	}
 	left := max(len(rows)-ganttRows, 0)
 	rows = rows[:len(rows)-left]
@@ -136,9 +135,7 @@ func leadershipPlot(r *Report) template.HTML {
 	var names []string
 	for _, e := range r.Voters {
 		for _, v := range e.Voters {
-			if !slices.Contains(names, v) {
-				names = append(names, v)
-			}
+			names = lists.AppendNew(names, v)
 		}
 	}
 	for _, l := range r.Leaders {

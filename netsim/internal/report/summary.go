@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/netsim/internal/format"
@@ -132,10 +133,7 @@ func (r *Report) rollbackSummary(x *RolloutResult) []string {
 
 // completionOf returns the Completion of a release, or the zero value.
 func (r *Report) completionOf(release string) Completion {
-	if i := slices.IndexFunc(r.Completion, func(c Completion) bool { return c.Release == release }); i >= 0 {
-		return r.Completion[i]
-	}
-	return Completion{}
+	return lists.First(r.Completion, func(c Completion) bool { return c.Release == release })
 }
 
 // firstCommits returns each robot's first commit of the rollout's release. It ignores repeated

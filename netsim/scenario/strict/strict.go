@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 )
 
@@ -52,11 +53,7 @@ func convert(err error) error {
 	case *yamlfile.Problem:
 		return (*Problem)(e)
 	case interface{ Unwrap() []error }:
-		var all []error
-		for _, inner := range e.Unwrap() {
-			all = append(all, convert(inner))
-		}
-		return errors.Join(all...)
+		return errors.Join(lists.Map(e.Unwrap(), convert)...)
 	}
 	return err
 }
@@ -78,10 +75,7 @@ func Each[T any](v any, do func(path string, value *T)) { yamlfile.Each(v, do) }
 
 // Join calls [yamlfile.Join].
 func Join(list []*Problem) error {
-	var all []*yamlfile.Problem
-	for _, p := range list {
-		all = append(all, (*yamlfile.Problem)(p))
-	}
+	all := lists.Map(list, func(p *Problem) *yamlfile.Problem { return (*yamlfile.Problem)(p) })
 	return convert(yamlfile.Join(all))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -84,11 +85,7 @@ func DescribeLostRelays(relays []member.ID) string {
 
 // JoinRelays lists the relays of one member, as in "base and r2".
 func JoinRelays(relays []member.ID) string {
-	var names []string
-	for _, id := range relays {
-		names = append(names, string(id))
-	}
-	return strings.Join(names, " and ")
+	return strings.Join(lists.Strings(relays), " and ")
 }
 
 // Online reports whether the member's gossip state is alive or suspect.
@@ -241,10 +238,7 @@ func LabelsWithPlatform(m *member.Member) map[string]string {
 // RosterEntry returns the member with the given name, even if that member is revoked. It returns
 // nil if there is no such member.
 func RosterEntry(r *member.Roster, id member.ID) *member.Member {
-	if i := slices.IndexFunc(r.Members, func(m member.Member) bool { return m.ID == id }); i >= 0 {
-		return &r.Members[i]
-	}
-	return nil
+	return lists.FirstPointer(r.Members, func(m member.Member) bool { return m.ID == id })
 }
 
 // FormerName returns the new name for the roster entry of a computer that was replaced. The name is

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -27,9 +28,5 @@ func DescribeOutdated(since, now time.Time) string {
 
 // JoinIDs lists at most MaxNamed members.
 func JoinIDs(ids []member.ID) string {
-	var names []string
-	for _, id := range ids {
-		names = append(names, string(id))
-	}
-	return human.JoinFirst(names, MaxNamed, ", ")
+	return human.JoinFirst(lists.Strings(ids), MaxNamed, ", ")
 }

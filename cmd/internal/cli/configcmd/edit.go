@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
@@ -144,11 +145,7 @@ func notSet(f *configfile.File, name string, scopes []fleetconfig.Scope, secret 
 }
 
 func describeScopes(scopes []fleetconfig.Scope) string {
-	var all []string
-	for _, s := range scopes {
-		all = append(all, s.String())
-	}
-	return human.JoinFirst(all, settingsbuild.MaxNames, " or ")
+	return human.JoinFirst(lists.Map(scopes, fleetconfig.Scope.String), settingsbuild.MaxNames, " or ")
 }
 
 func configImport(c *cli.Env) *cobra.Command {

@@ -2,6 +2,7 @@ package cosign
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -136,9 +137,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 	before.Holders = base.Keyring().Holders // the first change assigns names to the initial keys
 	after := &keystore.People{Keyring: change.Keyring}
 	for k, name := range after.Holders {
-		if before.Holders[k] == "" {
-			before.Holders[k] = name
-		}
+		before.Holders[k] = cmp.Or(before.Holders[k], name)
 	}
 	return &Review{after, change, keystore.DescribeChange(before, change), needs}, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -96,10 +97,7 @@ type Commands struct {
 
 // NewDrill returns "starling drill".
 func NewDrill(c *cli.Env, commands Commands) *cobra.Command {
-	var all []*cobra.Command
-	for _, d := range definitions() {
-		all = append(all, oneDrill(c, commands, d))
-	}
+	all := lists.Map(definitions(), func(d definition) *cobra.Command { return oneDrill(c, commands, d) })
 	return cli.Group("drill", "Rehearse a failure on parked robots or in the simulator", append(all, drillList(c))...)
 }
 

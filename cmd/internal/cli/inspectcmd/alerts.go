@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -54,9 +55,7 @@ func printAlerts(c *cli.Env, a *api.Alerts) {
 			x.Text += " (last known state)"
 		}
 		rows = append(rows, []string{x.Rule, human.FormatAge(max(0, int64(time.Since(x.Since)/time.Second))), x.Text})
-		if !slices.Contains(next, x.Next) {
-			next = append(next, x.Next)
-		}
+		next = lists.AppendNew(next, x.Next)
 	}
 	if len(a.On) == 0 {
 		c.Print("no alerts are firing")

@@ -215,8 +215,7 @@ func (p *preservation) fetch(ctx context.Context, q node.EvidenceRequest, expect
 
 func (p *preservation) temporary() (*os.File, error) {
 	f, err := os.CreateTemp(filepath.Dir(p.file), safefile.PartPrefix(filepath.Base(p.file))+"*")
-	var failed *fs.PathError
-	if errors.As(err, &failed) {
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
 		err = fmt.Errorf("write %s: %w", p.file, failed.Err)
 	}
 	return f, err

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -123,10 +124,7 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		}
 		rows = append(rows, labelled("Rollout", withoutLabel("Rollout", r.Text), counts)...)
 	}
-	var waits []string
-	for _, w := range s.Waits {
-		waits = append(waits, w.Component+": "+cli.FormatWait(w, s.Time))
-	}
+	waits := lists.Map(s.Waits, func(w node.Wait) string { return w.Component + ": " + cli.FormatWait(w, s.Time) })
 	return append(rows, labelled("Waiting", waits...)...)
 }
 
@@ -255,10 +253,7 @@ func describeLaptop(s *node.Status) string {
 
 // detailRows returns the rows that only --verbose shows.
 func detailRows(s *node.Status) [][]string {
-	var blocked []string
-	for _, q := range s.Quarantine {
-		blocked = append(blocked, q.Component+" "+q.String())
-	}
+	blocked := lists.Map(s.Quarantine, func(q node.ReleaseName) string { return q.Component + " " + q.String() })
 	state := ""
 	if o := s.Order; o != nil {
 		state = fmt.Sprintf("order %d, generation %d, signed %s ago", o.Index, o.Generation, human.FormatAge(o.AgeSeconds))

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
@@ -163,10 +164,7 @@ func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path 
 func printKeys(c *cli.Env, out *KeyList) {
 	rows := [][]string{{"ROLE", "SIGNATURES", "HOLDERS", "RENEW BY", "AUTHORIZES"}}
 	for _, r := range out.Roles {
-		var holders []string
-		for _, k := range r.Keys {
-			holders = append(holders, k.Holder)
-		}
+		holders := lists.Map(r.Keys, func(k listedKey) string { return k.Holder })
 		renew := "-"
 		if !r.Renew.IsZero() {
 			renew = cli.FormatDay(r.Renew)

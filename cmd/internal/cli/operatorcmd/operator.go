@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
@@ -286,7 +287,7 @@ func operatorLs(c *cli.Env) *cobra.Command {
 	}
 }
 
-func operatorsOf(p *keystore.People, roster *member.Roster) (all []listedOperator) {
+func operatorsOf(p *keystore.People, roster *member.Roster) []listedOperator {
 	by := map[string]*listedOperator{}
 	of := func(name string) *listedOperator {
 		if by[name] == nil {
@@ -308,8 +309,5 @@ func operatorsOf(p *keystore.People, roster *member.Roster) (all []listedOperato
 			of(name).Laptops = append(of(name).Laptops, m.ID)
 		}
 	}
-	for _, name := range slices.Sorted(maps.Keys(by)) {
-		all = append(all, *by[name])
-	}
-	return all
+	return lists.Map(slices.Sorted(maps.Keys(by)), func(name string) listedOperator { return *by[name] })
 }

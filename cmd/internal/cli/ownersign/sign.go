@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -61,11 +62,7 @@ func Sign(ctx context.Context, c *cli.Env, base *trust.Bundle, keys trust.Signer
 }
 
 func names(members []member.ID) string {
-	var all []string
-	for _, id := range members {
-		all = append(all, string(id))
-	}
-	return human.JoinFirst(all, 4, ", ")
+	return human.JoinFirst(lists.Strings(members), 4, ", ")
 }
 
 // tooLong returns the signer's error in err if the size of the message may be its cause, or nil.

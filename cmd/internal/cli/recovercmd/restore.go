@@ -106,9 +106,7 @@ func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
 	if err != nil {
 		return err
 	}
-	if o.replaces == "" {
-		o.replaces = string(b.Replaces)
-	}
+	o.replaces = cmp.Or(o.replaces, string(b.Replaces))
 	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: b.Swarm, Dir: string(h), OwnerKey: len(b.Owner) > 0}
 	err = h.Create(func(half swarmdir.Dir) error {
 		for role, key := range map[string][]byte{trust.RoleOwner: b.Owner, trust.RoleOperator: b.Operator} {

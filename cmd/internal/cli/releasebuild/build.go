@@ -94,9 +94,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 	if err != nil {
 		return nil, nil, err
 	}
-	if o.Out == "" {
-		o.Out = o.Component + "-" + o.Version + ".star"
-	}
+	o.Out = cmp.Or(o.Out, o.Component+"-"+o.Version+".star")
 	key := o.Builder
 	if key == nil || o.key != "" {
 		if key, err = keystore.BuilderKey(o.key); err != nil {

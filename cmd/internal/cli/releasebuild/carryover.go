@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -70,10 +71,7 @@ func (k *robotGroup) reason(err error) string {
 // they currently run.
 func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []member.Member) []robotGroup {
 	var out []robotGroup
-	names := map[string]bool{}
-	for _, v := range next {
-		names[v.Name] = true
-	}
+	names := lists.SetOf(next, func(v bundle.VariantSpec) string { return v.Name })
 	for _, m := range robots {
 		old := active.For(m.Labels)
 		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return matchesLabels(v.Robots(), m.Labels) }) {

@@ -6,10 +6,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/compose"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -49,9 +49,7 @@ func (all stagedProjects) in(dir string) stagedProject {
 func (all stagedProjects) warnings(variants []bundle.VariantSpec) (lines []string) {
 	for _, v := range variants {
 		for _, w := range all.in(v.Path).Warnings {
-			if !slices.Contains(lines, w.String()) {
-				lines = append(lines, w.String())
-			}
+			lines = lists.AppendNew(lines, w.String())
 		}
 	}
 	return lines

@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
@@ -33,10 +34,7 @@ var programDrivers = []string{bundle.DefaultDriver, manifest.ContainerDriver, ma
 // file that --lockfile names is an error. A problem with information that was detected automatically is
 // only a warning.
 func (o *Flags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warnings []string, err error) {
-	var paths []string
-	for _, v := range spec.Variants {
-		paths = append(paths, o.origin(v.Path))
-	}
+	paths := lists.Map(spec.Variants, func(v bundle.VariantSpec) string { return o.origin(v.Path) })
 	if o.previousSource != nil {
 		spec.Source = *o.previousSource
 	} else if spec.Source, err = revisionOf(ctx, paths, o.source); err != nil && o.source == "" {

@@ -1,6 +1,7 @@
 package releasecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -55,9 +56,7 @@ other robots can download these packs instead of the larger chunks.`,
 			if err != nil {
 				return err
 			}
-			if out == "" {
-				out = comp + "-" + version + ".star"
-			}
+			out = cmp.Or(out, comp+"-"+version+".star")
 			cl, err := c.Client()
 			if err != nil {
 				return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
@@ -207,10 +208,7 @@ func (s *Source) readHistory(ctx context.Context, current, next *fleetconfig.Doc
 // keepsChanges reports whether next has all the changes that lead from active to failed.
 func keepsChanges(active, failed, next []fleetconfig.Entry) bool {
 	variable := func(d fleetconfig.Change) [2]string { return [2]string{d.Name, cmp.Or(d.New, d.Old).Scope.String()} }
-	changed := map[[2]string]bool{}
-	for _, d := range configfile.Compare(active, failed) {
-		changed[variable(d)] = true
-	}
+	changed := lists.SetOf(configfile.Compare(active, failed), variable)
 	corrects := func(d fleetconfig.Change) bool {
 		return len(changed) == 0 || changed[variable(d)] && !configfile.Resealed(d)
 	}

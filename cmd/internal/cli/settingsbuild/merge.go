@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -140,10 +141,7 @@ func (s *Source) conflictError(m *merge) error {
 	case m.before.BasedOn == 0:
 		why = "the file is based on no version, and these values differ"
 	}
-	var lines []string
-	for _, c := range m.conflicts {
-		lines = append(lines, "  "+describeConflict(c, s.c.Verbose))
-	}
+	lines := lists.Map(m.conflicts, func(c configfile.Conflict) string { return "  " + describeConflict(c, s.c.Verbose) })
 	if !s.c.Verbose {
 		lines = human.Shorten(lines, maxConflicts)
 	}

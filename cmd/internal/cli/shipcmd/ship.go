@@ -2,11 +2,11 @@ package shipcmd
 
 import (
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
@@ -139,8 +139,5 @@ func (f *jobFlags) load(cmd *cobra.Command) (cred *keystore.Credential, err erro
 }
 
 func firstChanged(cmd *cobra.Command, names ...string) string {
-	if i := slices.IndexFunc(names, cmd.Flags().Changed); i >= 0 {
-		return names[i]
-	}
-	return ""
+	return lists.First(names, cmd.Flags().Changed)
 }

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
@@ -94,11 +95,8 @@ func ParseID(text string) (id uint32, is bool) {
 	return uint32(n), err == nil
 }
 
-func (a Account) GroupIDs() (out []string) {
-	for _, g := range a.groups {
-		out = append(out, strconv.FormatUint(uint64(g), 10))
-	}
-	return out
+func (a Account) GroupIDs() []string {
+	return lists.Map(a.groups, func(g uint32) string { return strconv.FormatUint(uint64(g), 10) })
 }
 
 // Credential returns the credential for a child process, or nil for the zero Account.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 )
 
@@ -66,12 +67,9 @@ func applyDefaults(s object, variables map[string]string, o Options) {
 }
 
 // words returns the words of a command, which is either a list or a string in shell syntax.
-func words(command any) (out []string) {
+func words(command any) []string {
 	if text, ok := command.(string); ok {
 		return []string{"sh", "-c", text}
 	}
-	for _, word := range as[[]any](command) {
-		out = append(out, fmt.Sprint(word))
-	}
-	return out
+	return lists.Map(as[[]any](command), func(word any) string { return fmt.Sprint(word) })
 }

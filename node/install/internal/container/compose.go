@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
@@ -122,15 +123,12 @@ func (c *Compose) SelectTool(ctx context.Context, e *Engine) (err error) {
 }
 
 // valueVariables returns the variables in which the tool receives the fleet's values.
-func (c *Compose) valueVariables() (env []string) {
+func (c *Compose) valueVariables() []string {
 	values := c.config.ForHost().Values // the tool resolves the file of an older release itself
 	if c.resolved() {
 		values = c.project.ToolVariables(c.tool.Tool)
 	}
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		env = append(env, name+"="+values[name])
-	}
-	return env
+	return lists.Map(slices.Sorted(maps.Keys(values)), func(name string) string { return name + "=" + values[name] })
 }
 
 // CheckVariables defers a switch to c while a required variable has no value. Even a rollback must wait then,

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/update"
@@ -39,11 +40,8 @@ func (c *Compose) stopOrder(grace time.Duration) []composefile.StopGroup {
 }
 
 // StopTimeout returns the longest time that stopping all services can take.
-func (c *Compose) StopTimeout(grace time.Duration) (total time.Duration) {
-	for _, group := range c.stopOrder(grace) {
-		total += group.Grace
-	}
-	return total
+func (c *Compose) StopTimeout(grace time.Duration) time.Duration {
+	return lists.Sum(c.stopOrder(grace), func(group composefile.StopGroup) time.Duration { return group.Grace })
 }
 
 // hasStopHooks reports whether services have pre_stop hooks, which only the tool can run.

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 	"github.com/starling-swarm/starling/node/update"
@@ -38,10 +39,7 @@ func (p Process) Alive() bool {
 
 // Names formats processes for messages, as in "camera (pid 812), sh (pid 814)".
 func Names(all []Process) string {
-	words := make([]string, len(all))
-	for i, p := range all {
-		words[i] = fmt.Sprintf("%s (pid %d)", p.Name, p.PID)
-	}
+	words := lists.Map(all, func(p Process) string { return fmt.Sprintf("%s (pid %d)", p.Name, p.PID) })
 	slices.Sort(words)
 	return strings.Join(words, ", ")
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // The variables that Config.Own returns.
@@ -84,11 +85,8 @@ func (c Config) Own() (env []string) {
 }
 
 // SecretValues returns the values of the secrets.
-func (c Config) SecretValues() (all []string) {
-	for _, name := range c.Secrets {
-		all = append(all, c.Values[name])
-	}
-	return all
+func (c Config) SecretValues() []string {
+	return lists.Map(c.Secrets, func(name string) string { return c.Values[name] })
 }
 
 // Reserved reports whether a variable describes a program's robot, so that the program must not

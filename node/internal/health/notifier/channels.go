@@ -87,8 +87,7 @@ func (c *Config) post(ctx context.Context, m *api.AlertMessage, _ int) (bool, er
 	}
 	resp, err := client.Do(req)
 	if err != nil {
-		var with *url.Error
-		if errors.As(err, &with) {
+		if with, ok := errors.AsType[*url.Error](err); ok {
 			err = with.Err
 		}
 		return true, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
@@ -63,10 +64,7 @@ func newOutbox(ways []channel, log *slog.Logger) *outbox {
 
 // address returns a queue entry for each message, with all configured channels as its destinations.
 func (o *outbox) address(messages []api.AlertMessage) (out []queuedMessage) {
-	var names []string
-	for _, w := range o.channels {
-		names = append(names, w.name)
-	}
+	names := lists.Map(o.channels, func(w channel) string { return w.name })
 	for _, m := range messages {
 		if names != nil {
 			out = append(out, queuedMessage{Message: m, Channels: names})

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 )
@@ -641,8 +642,5 @@ var Conditions = []Condition{
 
 // ConditionOf returns the entry of Conditions with the given code, or nil.
 func ConditionOf(code string) *Condition {
-	if i := slices.IndexFunc(Conditions, func(c Condition) bool { return c.Code == code }); i >= 0 {
-		return &Conditions[i]
-	}
-	return nil
+	return lists.FirstPointer(Conditions, func(c Condition) bool { return c.Code == code })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -63,10 +64,7 @@ func warnPermits(c *localCheck) {
 		}
 	}
 	for _, component := range slices.Sorted(maps.Keys(robots)) {
-		var names []string
-		for _, w := range robots[component] {
-			names = append(names, string(w.ID))
-		}
+		names := lists.Map(robots[component], func(w *model.NodeView) string { return string(w.ID) })
 		a := c.warn(true, "needs_permit", permitHint(robots[component], component),
 			"%s is down or unhealthy on %s, and does not permit updates: %s", component, nameList(names), lacksPermit)
 		a.warning.About = &model.Subject{Robots: names, Component: component}

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -151,10 +152,7 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 		warn(true, "revoked", model.RejoinHint(sn.OperatorNode), "%s was revoked and is no longer a member of the swarm"+lost, subject)
 		return
 	}
-	var names []string
-	for _, i := range m.RefusedBy {
-		names = append(names, v.NameOf(i))
-	}
+	names := lists.Map(m.RefusedBy, v.NameOf)
 	slices.Sort(names)
 	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -70,10 +71,7 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	if len(way) == 0 && soak != "" && sn.Now.Sub(sn.Started) < expectedWait(r, p)+stallAfter {
 		return // the soak time restarts after a power cut
 	}
-	var blockers []string
-	for _, x := range way {
-		blockers = append(blockers, string(x.Node))
-	}
+	blockers := lists.Map(way, func(x model.Explanation) string { return string(x.Node) })
 	next, why := stallReason(r, way, soak)
 	warn(next != "", "rollout_stands", next, "%s; no progress for %s%s", text, human.FormatDuration(still.Round(time.Minute)), why).about(blockers...)
 }

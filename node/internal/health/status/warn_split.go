@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -33,10 +34,7 @@ func warnUnmerged(c *localCheck) {
 	}
 	c.warn(v.Split.Ordered != nil && !unsigned, "merge_pending", next, "the voters have outdated trust metadata, because operators have made changes while they were apart; no rollout can start")
 	c.warn(len(v.Split.Rosters) > 0, "merge_pending", next, "the member list was changed in two places; all revocations apply, but new members and labels are waiting for a merge")
-	var names []member.ID
-	for _, i := range c.machine.Holdouts {
-		names = append(names, member.ID(v.NameOf(i)))
-	}
+	names := lists.Map(c.machine.Holdouts, func(i member.Index) member.ID { return member.ID(v.NameOf(i)) })
 	c.warn(len(names) > 0 && !unsigned, "trust_rejected", "install the current Starling package there by hand; if it is current, check the disk, or join the robot again",
 		"these members do not accept the swarm's trust metadata, so they receive no new release: %s", model.JoinIDs(names))
 }

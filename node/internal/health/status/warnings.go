@@ -150,8 +150,7 @@ func (sn *Snapshot) warnDisk(m *Machine, warn warnFunc) {
 		warn(true, "disk_full", "free space on the disk that holds "+m.Dir, "the disk is full or was full recently: %d KiB of the emergency reserve remain for the node's own files", m.ReserveLeft>>10)
 	}
 	err := m.SpaceError
-	var full *store.SpaceError
-	if errors.As(err, &full) {
+	if full, ok := errors.AsType[*store.SpaceError](err); ok {
 		warn(true, "disk_reserve", "free space on the disk that holds "+m.Dir+", or "+reduceReserveHint, "not enough disk space to download a release: %d MiB are free, and %d MiB are reserved", full.Free>>20, full.Reserve>>20)
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		warn(true, "disk", "check the disk that holds "+m.Dir, "cannot determine the free disk space: %v", err)

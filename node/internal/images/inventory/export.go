@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -143,10 +144,7 @@ func (s *Cache) openPack(ctx context.Context, d manifest.Digest) (*store.Image, 
 
 // Close releases the images. It is idempotent.
 func (r *Export) Close() error {
-	var errs []error
-	for _, img := range r.opened {
-		errs = append(errs, img.Close())
-	}
+	errs := lists.Map(r.opened, (*store.Image).Close)
 	for _, done := range r.releases {
 		done()
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
@@ -83,9 +84,7 @@ func (s *Cache) CopyTo(into *store.Image) {
 // SpaceNeeded returns the disk space in bytes that importing a bundle needs: the missing parts of its
 // images, plus all its packs.
 func (s *Cache) SpaceNeeded(b *bundle.Bundle) (need int64, err error) {
-	for _, p := range b.Packs() {
-		need += p.Bytes()
-	}
+	need = lists.Sum(b.Packs(), (*bundle.Pack).Bytes)
 	for _, v := range b.Release().Variants {
 		m, err := b.Manifest(v.Manifest)
 		if err != nil {

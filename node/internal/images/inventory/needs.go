@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"maps"
@@ -82,9 +83,7 @@ func (n *Needs) keep(d manifest.Digest, reason string) {
 // document is missing.
 func (n *Needs) keepFallbacks(component string, rel *manifest.Release, reason string) {
 	if rel == nil {
-		if n.undecided[component] == "" {
-			n.undecided[component] = reason
-		}
+		n.undecided[component] = cmp.Or(n.undecided[component], reason)
 		return
 	}
 	for _, f := range rel.Fallbacks {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -60,10 +61,7 @@ func (im *Images) Ping(ctx context.Context) error {
 
 // needs returns the reasons for keeping releases.
 func (im *Images) needs(v *verified.View) *inventory.Needs {
-	var concurrent []*order.Rollout
-	for _, w := range im.Plans.ConcurrentViews(v) {
-		concurrent = append(concurrent, w.Order.Rollout)
-	}
+	concurrent := lists.Map(im.Plans.ConcurrentViews(v), func(w *verified.View) *order.Rollout { return w.Order.Rollout })
 	for _, r := range append(slices.Clip(concurrent), plans.OpenRollout(v)) {
 		if r == nil {
 			continue

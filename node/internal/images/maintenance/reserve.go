@@ -50,8 +50,7 @@ func (rv *Reserve) fill() {
 		return
 	}
 	err := store.Admit(string(rv.Cluster.Dir), minFreeToFill, 0)
-	var full *store.SpaceError
-	if errors.As(err, &full) {
+	if _, ok := errors.AsType[*store.SpaceError](err); ok {
 		return
 	}
 	if err == nil {

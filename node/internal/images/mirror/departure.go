@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/schedule"
@@ -139,10 +140,7 @@ func (c *Checker) queryStations(ctx context.Context, v *verified.View, targets [
 	if len(targets) == 0 {
 		return nil
 	}
-	var queries []query
-	for _, t := range targets {
-		queries = append(queries, query{t.image, c.servedNotice(v, t)})
-	}
+	queries := lists.Map(targets, func(t target) query { return query{t.image, c.servedNotice(v, t)} })
 	bases := slices.DeleteFunc(slices.Clone(v.Roster.Members), func(m member.Member) bool { return m.Role != member.Base || m.Revoked || m.Index == v.Self })
 	ctx, cancel := context.WithTimeout(ctx, c.Cluster.Timing.Call/2)
 	defer cancel()

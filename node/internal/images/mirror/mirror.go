@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/async"
@@ -138,10 +139,7 @@ func (m *Mirror) ahead(t *task) (wait bool, bytes int64) {
 // lacks and that a robot has yet to install.
 func (m *Mirror) View() (out []model.MirroredImage) {
 	m.mu.Lock()
-	var tasks []task
-	for _, t := range m.tasks {
-		tasks = append(tasks, task{target: t.target, state: t.state})
-	}
+	tasks := lists.Map(m.tasks, func(t *task) task { return task{target: t.target, state: t.state} })
 	m.mu.Unlock()
 	for _, t := range tasks {
 		x := model.MirroredImage{Release: *model.ReleaseByRef(t.component, t.release), Variant: t.variant, Bytes: t.bytes, Needed: t.needed, Progress: 1000}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/node/internal/machine/hostpkg"
@@ -142,10 +143,7 @@ func (u *Uses) Resolve(image string, listed syspkg.Record, reference syspkg.Syst
 
 // mistakes returns warnings about declarations that probably do not mean what their author intends.
 func (u *Uses) mistakes(image string, r syspkg.Record, reference syspkg.System, source Source) (out []bundle.Warning) {
-	var names []string
-	for _, v := range u.linkage.Symbols {
-		names = append(names, v.Library)
-	}
+	names := lists.Map(u.linkage.Symbols, func(v syspkg.SymbolVersion) string { return v.Library })
 	for i, s := range syspkg.Compare(r, reference).Packages {
 		if s.State == syspkg.Outdated {
 			out = append(out, bundle.Warning{Name: image, What: fmt.Sprintf("would be deferred by the reference machine: %s", s),

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -71,11 +72,7 @@ func lowerLimits(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
 
 // planConditions returns the download conditions that a plan requires.
 func planConditions(p *rollout.Plan) []model.Condition {
-	var out []model.Condition
-	for _, name := range p.Transfer.OnlyWhen.Names() {
-		out = append(out, model.Condition(name))
-	}
-	return out
+	return lists.Map(p.Transfer.OnlyWhen.Names(), func(name string) model.Condition { return model.Condition(name) })
 }
 
 // BlockedFor returns why the images of a release may not be downloaded now, or "" if they may.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/audit"
 )
@@ -159,11 +160,8 @@ func (s *segmentStore) trim() error {
 	return err
 }
 
-func sizeOf(all []segment) (sum int64) {
-	for _, g := range all {
-		sum += g.bytes
-	}
-	return sum
+func sizeOf(all []segment) int64 {
+	return lists.Sum(all, func(g segment) int64 { return g.bytes })
 }
 
 // openedAt returns the time at which a segment was opened. The result ok is false if the segment is

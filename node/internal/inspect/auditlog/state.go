@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -110,10 +111,7 @@ func (s *state) carryOver(v *verified.View) (out []audit.Record) {
 	for i := range s.robots {
 		s.robotOf(member.Index(i), v)
 	}
-	needed := map[string]bool{}
-	for _, d := range s.releases(v) {
-		needed[d.String()] = true
-	}
+	needed := lists.SetOf(s.releases(v), manifest.Digest.String)
 	var all []held
 	for k, h := range s.current {
 		release, _, _ := strings.Cut(k.name, "/")

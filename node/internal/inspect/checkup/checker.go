@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
@@ -187,9 +188,7 @@ func (ck *Checker) memberOf(v *verified.View, m *member.Member) Member {
 }
 
 func namesOf(v *verified.View, all []member.Index) (out []member.ID) {
-	for _, i := range all {
-		out = append(out, member.ID(v.NameOf(i)))
-	}
+	out = lists.Map(all, func(i member.Index) member.ID { return member.ID(v.NameOf(i)) })
 	slices.Sort(out)
 	return out
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -206,12 +207,7 @@ type MetricTrouble struct {
 
 // Metric returns the metric with the given name.
 func (v *MetricsView) Metric(name string) (MetricView, bool) {
-	for _, m := range v.Metrics {
-		if m.Name == name {
-			return m, true
-		}
-	}
-	return MetricView{}, false
+	return lists.Find(v.Metrics, func(m MetricView) bool { return m.Name == name })
 }
 
 // View returns a member's metrics. An empty id selects this machine, which can be queried at any

@@ -3,6 +3,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -68,9 +69,7 @@ func (hl *Log) Open(path string, self member.ID) error {
 	err := errors.Join(hl.load(path+".1"), hl.load(path))
 	hl.writeErr = hl.reopen()
 	for _, ev := range hl.early {
-		if ev.Member == "" {
-			ev.Member = string(self)
-		}
+		ev.Member = cmp.Or(ev.Member, string(self))
 		hl.writeErr = hl.append(ev)
 	}
 	hl.early = nil

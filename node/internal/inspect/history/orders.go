@@ -6,6 +6,7 @@ import (
 	"maps"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -124,10 +125,7 @@ func decisionEvents(old *order.Order, v *verified.View) []model.Event {
 		out = append(out, model.Event{Kind: model.OrderEvent, Text: fmt.Sprintf("the swarm is at feature level %d", o.Level)})
 	}
 	if o.Electorate.Version != old.Electorate.Version || o.Generation != old.Generation {
-		var names []string
-		for _, s := range o.Electorate.Voters {
-			names = append(names, v.NameOf(s.Member))
-		}
+		names := lists.Map(o.Electorate.Voters, func(s order.Voter) string { return v.NameOf(s.Member) })
 		out = append(out, model.Event{Kind: model.OrderEvent, Text: "the voters are now " + strings.Join(names, ", ")})
 	}
 	return out

@@ -12,6 +12,7 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/procgroup"
 )
@@ -230,10 +231,7 @@ func Units(ctx context.Context, pattern string) (names []string, err error) {
 	if err := m.call("ListUnitsByPatterns", []string{"active", "activating"}, []string{pattern}).Store(&all); err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrManager, err)
 	}
-	for _, unit := range all {
-		names = append(names, fmt.Sprint(unit[0]))
-	}
-	return names, nil
+	return lists.Map(all, func(unit []any) string { return fmt.Sprint(unit[0]) }), nil
 }
 
 // drainTimeout is how long processes that a command left behind may keep its output open.

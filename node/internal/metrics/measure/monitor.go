@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -44,11 +45,8 @@ type monitor struct {
 	breached     time.Time     // start of the run that caused the breach; zero if not breached
 }
 
-func newMonitors(now time.Time, all []manifest.Threshold, every time.Duration) (out []*monitor) {
-	for _, t := range all {
-		out = append(out, &monitor{Threshold: t, created: now, every: every})
-	}
-	return out
+func newMonitors(now time.Time, all []manifest.Threshold, every time.Duration) []*monitor {
+	return lists.Map(all, func(t manifest.Threshold) *monitor { return &monitor{Threshold: t, created: now, every: every} })
 }
 
 // firstValueTimeout returns how long to wait for the metric's first value. The timeout allows for a

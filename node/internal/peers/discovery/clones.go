@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
@@ -48,11 +49,7 @@ func (c *Clones) Recent() []gossip.Conflict {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.all = slices.DeleteFunc(c.all, func(y clone) bool { return time.Since(y.at) > cloneWarningTime })
-	out := make([]gossip.Conflict, len(c.all))
-	for i, y := range c.all {
-		out[i] = y.Conflict
-	}
-	return out
+	return lists.Map(c.all, func(y clone) gossip.Conflict { return y.Conflict })
 }
 
 // RecentClones is like Clones.Recent, but omits two members that had one index until a merge.

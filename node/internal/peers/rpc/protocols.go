@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -43,10 +43,7 @@ func (rc *Client) Register(p ...Protocol) { rc.protocols = append(rc.protocols, 
 
 // protocol returns a registered protocol, or the zero value.
 func (rc *Client) protocol(name string) Protocol {
-	if i := slices.IndexFunc(rc.protocols, func(p Protocol) bool { return p.Name == name }); i >= 0 {
-		return rc.protocols[i]
-	}
-	return Protocol{}
+	return lists.First(rc.protocols, func(p Protocol) bool { return p.Name == name })
 }
 
 // Dispatch calls this node's own handler for a registered protocol, without the network.

@@ -3,6 +3,7 @@ package assign
 import (
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -119,12 +120,7 @@ func (f *Facts) components() []*Component {
 
 // named returns the component with the given name, or nil.
 func (f *Facts) named(name string) *Component {
-	for _, c := range f.components() {
-		if c.Name == name {
-			return c
-		}
-	}
-	return nil
+	return lists.First(f.components(), func(c *Component) bool { return c.Name == name })
 }
 
 func (f *Facts) outdated() bool { return f.Order.Level > f.Level }

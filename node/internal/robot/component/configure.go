@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -82,11 +83,8 @@ func (s Snapshot) Staged() map[manifest.Ref]update.Slot {
 }
 
 // Failed returns the releases for which HasFailed is true.
-func (s Snapshot) Failed() (all []manifest.Digest) {
-	for _, f := range s.record.Failed {
-		all = append(all, f.Release)
-	}
-	return all
+func (s Snapshot) Failed() []manifest.Digest {
+	return lists.Map(s.record.Failed, func(f update.Failure) manifest.Digest { return f.Release })
 }
 
 // RolledBackByHand reports whether the last update ended with a manual rollback.

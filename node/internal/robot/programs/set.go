@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -84,12 +85,7 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 // Named returns the component with the given name, or nil. It also finds the component that updates
 // Starling's own binary (see Set.Agent).
 func (ps *Set) Named(name string) *component.Runner {
-	for _, r := range ps.All() {
-		if r.Name() == name {
-			return r
-		}
-	}
-	return nil
+	return lists.First(ps.All(), func(r *component.Runner) bool { return r.Name() == name })
 }
 
 // All returns all components, including the component that updates Starling's own binary (see

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 )
 
@@ -35,10 +36,7 @@ func (sv *Service) recallSecrets() {
 	if err != nil {
 		sv.Log.Warn("cannot read the earlier secrets; logs may show them", "err", err)
 	}
-	values := make([]string, len(sv.stored))
-	for i, s := range sv.stored {
-		values[i] = s.value
-	}
+	values := lists.Map(sv.stored, func(s storedSecret) string { return s.value })
 	sv.Cluster.Secrets.Add(values...)
 }
 

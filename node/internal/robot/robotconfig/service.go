@@ -22,6 +22,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
@@ -243,12 +244,7 @@ func (sv *Service) knownValues(name string) (all []*values) {
 
 // valuesByDigest returns nil if the robot does not have the values any more.
 func (sv *Service) valuesByDigest(name, digest string) *values {
-	for _, x := range sv.knownValues(name) {
-		if x.digest == digest {
-			return x
-		}
-	}
-	return nil
+	return lists.First(sv.knownValues(name), func(x *values) bool { return x.digest == digest })
 }
 
 // identity returns the swarm's name and this robot's entry in the roster. Programs start before the

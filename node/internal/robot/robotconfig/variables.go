@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
@@ -68,7 +69,7 @@ func (sv *Service) variablesOf(r *component.Runner) model.ProgramVariables {
 }
 
 // layer combines the three sources of variables. Later arguments override earlier ones.
-func layer(release map[string]string, fleet []fleetconfig.Variable, robot map[string]string) (all []fleetconfig.Variable) {
+func layer(release map[string]string, fleet []fleetconfig.Variable, robot map[string]string) []fleetconfig.Variable {
 	byName := map[string]fleetconfig.Variable{}
 	override := func(v fleetconfig.Variable) {
 		v.Origins = slices.Concat(v.Origins, byName[v.Name].Origins)
@@ -83,10 +84,7 @@ func layer(release map[string]string, fleet []fleetconfig.Variable, robot map[st
 	for name, value := range robot {
 		override(fleetconfig.Variable{Name: name, Origins: []fleetconfig.Origin{{Source: "robot.yaml", Value: value}}})
 	}
-	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		all = append(all, byName[name])
-	}
-	return all
+	return lists.Map(slices.Sorted(maps.Keys(byName)), func(name string) fleetconfig.Variable { return byName[name] })
 }
 
 // bound makes p safe to display, and drops the variables that exceed the budget in bytes. A secret may

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -77,9 +78,7 @@ func offeredTrust(v *verified.View) []*trust.Set {
 }
 
 func branchDigests(v *verified.View) (all []manifest.Digest) {
-	for _, s := range offeredTrust(v) {
-		all = append(all, s.Ref().Digest)
-	}
+	all = lists.Map(offeredTrust(v), func(s *trust.Set) manifest.Digest { return s.Ref().Digest })
 	for _, r := range v.Split.Rosters {
 		all = append(all, r.Ref.Digest)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -156,9 +157,7 @@ func (fz *Freezes) Forward(ctx context.Context) error {
 // not relayed, and all members for which this node is a relay.
 func (fz *Freezes) nextHops(v *verified.View) (hops []envelope.Key) {
 	g := fz.Cluster.Gossip
-	for _, i := range g.Relays(v.Self) {
-		hops = append(hops, v.KeyOf(i))
-	}
+	hops = lists.Map(g.Relays(v.Self), v.KeyOf)
 	if len(hops) > 0 {
 		return hops
 	}

@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -65,10 +66,7 @@ func (ws *SignedRollbacks) Withdraw(ctx context.Context, sealed []byte) (*model.
 		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
 	}
 	v := ws.Cluster.View()
-	var online []member.Index
-	for _, key := range ws.Cluster.Reachable(v) {
-		online = append(online, v.Member(key).Index)
-	}
+	online := lists.Map(ws.Cluster.Reachable(v), func(key envelope.Key) member.Index { return v.Member(key).Index })
 	results := ws.spreader().exchangeAll(ctx, v, online)
 	out := &model.RollbackDelivery{Schema: "starling.rollback-delivery/v1", Received: []string{}, Offline: []string{}, TooOld: []string{}}
 	for _, m := range v.Roster.Members {

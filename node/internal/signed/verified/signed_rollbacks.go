@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -49,10 +50,7 @@ type rollbackList struct {
 
 // Of returns the pending rollback that lists a release, or nil.
 func (ws *SignedRollbacks) Of(release manifest.Digest) *SignedRollback {
-	if i := slices.IndexFunc(ws.Pending, func(w SignedRollback) bool { return w.Lists(release) }); i >= 0 {
-		return &ws.Pending[i]
-	}
-	return nil
+	return lists.FirstPointer(ws.Pending, func(w SignedRollback) bool { return w.Lists(release) })
 }
 
 // Encode returns all documents, for OfferRollbacks on another member.

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/feature"
@@ -319,7 +320,7 @@ func sameRoles(a, b *trust.Set) bool {
 // may be nil.
 func unlisted(in, from, base *trust.Set) []trust.Listed {
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
-		return lists(from, l) || lists(base, l) || from.MayHaveRemoved(l)
+		return isListed(from, l) || isListed(base, l) || from.MayHaveRemoved(l)
 	})
 }
 
@@ -327,13 +328,13 @@ func unlisted(in, from, base *trust.Set) []trust.Listed {
 // lists. base, which may be nil, reveals the removals that the first set has forgotten.
 func stillListed(removedBy, in, base *trust.Set) []trust.Listed {
 	return slices.DeleteFunc(in.Releases(), func(l trust.Listed) bool {
-		gone := removedBy.Removed(l.Component, l.Ref.Version) || removedBy.Withdrawn(l.Ref.Digest) || lists(base, l)
-		return !gone || lists(removedBy, l)
+		gone := removedBy.Removed(l.Component, l.Ref.Version) || removedBy.Withdrawn(l.Ref.Digest) || isListed(base, l)
+		return !gone || isListed(removedBy, l)
 	})
 }
 
-// lists reports whether s, which may be nil, lists l.
-func lists(s *trust.Set, l trust.Listed) bool {
+// isListed reports whether s, which may be nil, lists l.
+func isListed(s *trust.Set, l trust.Listed) bool {
 	if s == nil {
 		return false
 	}
@@ -344,10 +345,7 @@ func lists(s *trust.Set, l trust.Listed) bool {
 // LostTrust describes the local changes that the swarm's metadata lacks, and how to publish them.
 // base is as in Extends.
 func LostTrust(ours, swarms, base *trust.Set) string {
-	var names []string
-	for _, l := range unlisted(ours, swarms, base) {
-		names = append(names, l.Component+" "+l.Ref.Version)
-	}
+	names := lists.Map(unlisted(ours, swarms, base), func(l trust.Listed) string { return l.Component + " " + l.Ref.Version })
 	const more = 4 // keep the message to one line
 	switch n := len(names); {
 	case n == 0 && !sameRoles(ours, swarms):

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -179,10 +180,7 @@ func levelOffer(w *model.LevelView) string {
 		text += ", which adds " + w.Brings
 	}
 	if len(w.LeftBehind) > 0 {
-		var names []string
-		for _, id := range w.LeftBehind {
-			names = append(names, string(id))
-		}
+		names := lists.Strings(w.LeftBehind)
 		text += "; the upgrade does not wait for " + human.JoinFirst(names, maxLevelNames, ", ") + " (offline for a month)"
 	}
 	return text + "; on the operator's laptop, run: starling swarm upgrade"
