@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
@@ -130,7 +131,7 @@ func (v *server) retract(piece uint32) (err error) {
 	if v.announcedHave.Has(int(piece)) {
 		v.announcedHave = v.announcedHave.Without(int(piece))
 		err = v.put(wire.Lost{Pieces: []uint32{piece}})
-		notify(v.wake)
+		async.Signal(v.wake)
 	}
 	return errors.Join(err, v.finishRequest(wire.Refuse{Piece: piece}))
 }

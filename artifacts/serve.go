@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/internal/stripe"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -199,7 +200,7 @@ func (v *server) enqueue(f wire.Ask) error {
 	if full || twice {
 		return fmt.Errorf("%w: requested more than %d pieces at once, or the same piece twice", errProtocol, maxRequests(v.s))
 	}
-	notify(v.wake)
+	async.Signal(v.wake)
 	return nil
 }
 
@@ -212,7 +213,7 @@ func (v *server) cancel(f wire.Cancel) {
 		}
 	}
 	v.mu.Unlock()
-	notify(v.wake)
+	async.Signal(v.wake)
 }
 
 // firstRequest returns the request to serve next. The request stays queued until finishRequest.
@@ -324,7 +325,7 @@ func (h *servedImage) setHolds(p schedule.Peer, holds manifest.Bitmap) {
 	v := h.downloaders[p]
 	h.mu.Unlock()
 	if fewer && v != nil {
-		notify(v.wake)
+		async.Signal(v.wake)
 	}
 }
 

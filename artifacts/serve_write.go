@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
@@ -27,7 +28,7 @@ func (v *server) write(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	notify(v.wake) // offers may already be waiting
+	async.Signal(v.wake) // offers may already be waiting
 	for {
 		select {
 		case <-v.wake:
@@ -104,7 +105,7 @@ func (v *server) batchAnnouncements(here manifest.Bitmap) manifest.Bitmap {
 	case fresh.Count() == 0 || v.w.pending() || v.x.cfg.Seed || !v.x.sendSlots.contended():
 	case v.delayedSince.IsZero():
 		v.delayedSince = time.Now()
-		time.AfterFunc(announceDelay, func() { notify(v.wake) })
+		time.AfterFunc(announceDelay, func() { async.Signal(v.wake) })
 		fallthrough
 	case time.Since(v.delayedSince) < announceDelay:
 		return here.Minus(fresh)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -160,9 +161,7 @@ func (h *servedImage) changed() {
 	h.lookups[0]++
 	look := h.lookups[0]
 	h.mu.Unlock()
-	for _, c := range wake {
-		notify(c)
-	}
+	signalAll(wake)
 	if h.offers == nil {
 		return
 	}
@@ -192,9 +191,7 @@ func (h *servedImage) wakeServers() {
 	h.mu.Lock()
 	wake := slices.Clone(h.subscribers)
 	h.mu.Unlock()
-	for _, c := range wake {
-		notify(c)
-	}
+	signalAll(wake)
 }
 
 // setUnavailable records how many missing pieces no connected peer has. While the fetch is
@@ -212,15 +209,6 @@ func (h *servedImage) getCrossing() manifest.Bitmap {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.crossing
-}
-
-// notify signals a channel of capacity 1 without blocking. It does nothing if a signal is already
-// pending.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }
 
 // subscribe registers c to be signaled when the held pieces change, until cancel is called.
@@ -253,11 +241,16 @@ func (h *servedImage) offer(change func(*schedule.Offers)) {
 	h.safe = h.offers.Safe()
 	now := h.safe
 	h.mu.Unlock()
-	for _, c := range wake {
-		notify(c)
-	}
+	signalAll(wake)
 	if now && !was {
 		h.x.cfg.Events(SafeToLeave{Image: h.digest})
+	}
+}
+
+// signalAll wakes the servers that wait on these channels.
+func signalAll(wake []chan struct{}) {
+	for _, c := range wake {
+		async.Signal(c)
 	}
 }
 
@@ -295,18 +288,14 @@ func (x *Exchange) reofferAfter() time.Duration {
 
 // reoffer runs when a seed has seen no activity for reofferAfter; see schedule.Offers.Again.
 func (h *servedImage) reoffer() {
-	select {
-	case <-h.gone:
+	if async.IsClosed(h.gone) {
 		return
-	default:
 	}
 	h.mu.Lock()
 	wake := h.toWake(h.offers.Again())
 	h.resetReoffer()
 	h.mu.Unlock()
-	for _, c := range wake {
-		notify(c)
-	}
+	signalAll(wake)
 }
 
 // outstanding returns the pieces that a seed currently offers to p.

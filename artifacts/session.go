@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/schedule"
@@ -342,7 +343,7 @@ func (s *session) read(ctx context.Context, stream Stream) error {
 	if hello.Seed {
 		s.seed.Store(true)
 		defer s.f.h.subscribe(s.storeChanged)()
-		notify(s.storeChanged)
+		async.Signal(s.storeChanged)
 	}
 	err = s.emit(ctx, func(f *fetch) error {
 		s.established = true

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
@@ -52,10 +53,7 @@ func (w *World) watchNode(ctx context.Context, l *nodeRun, c scenario.Condition,
 			so = so || e.Kind == "phase" && e.Phase == c.Event && w.refOf(e.Component, e.Release) == c.Release
 		}
 		if so {
-			select {
-			case shown <- struct{}{}:
-			default:
-			}
+			async.Signal(shown)
 		}
 		select {
 		case <-changed:

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"log/slog"
 	"path/filepath"
-	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -34,16 +34,10 @@ func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView))
 	}
 	n.programs.Start()
 	n.programs.WaitStarted()
-	tick := time.NewTicker(programs.StatusInterval)
-	defer tick.Stop()
-	for {
+	for range async.Every(ctx, programs.StatusInterval) {
 		report(n.programs.Views())
-		select {
-		case <-ctx.Done():
-			return n.Close()
-		case <-tick.C:
-		}
 	}
+	return n.Close()
 }
 
 // Supervise lets a program that embeds a node update itself, as starlingd does. It returns the

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -116,10 +117,8 @@ func (f *fleet) watch(ctx context.Context, until func(all []*node.Status, since 
 		if w.took = time.Since(began); until(all, w.took) {
 			return w, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 200*time.Millisecond) {
 			return nil, fmt.Errorf("%w; leaders %v, terms %v\n%s", context.Cause(ctx), slices.Collect(maps.Keys(w.leaders)), slices.Collect(maps.Keys(w.terms)), f.logs())
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

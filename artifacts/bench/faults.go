@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
@@ -187,10 +188,8 @@ func (w *swarm) progress(ctx context.Context, permille int) ([]int, error) {
 		if sum >= permille*w.fetchers {
 			return at, nil
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 5*time.Millisecond) {
 			return nil, context.Cause(ctx)
-		case <-time.After(5 * time.Millisecond):
 		}
 	}
 }
@@ -274,10 +273,8 @@ func (w *swarm) settle(ctx context.Context, members []*child) ([]int, error) {
 				}
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 20*time.Millisecond) {
 			return nil, context.Cause(ctx)
-		case <-time.After(20 * time.Millisecond):
 		}
 	}
 	return at, nil

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -238,10 +239,8 @@ func (f *fleet) answers(ctx context.Context, i int) error {
 		if s, err := c.Status(ctx); err == nil && s.Joined {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 50*time.Millisecond) {
 			return fmt.Errorf("member %d does not respond: %w", i, context.Cause(ctx))
-		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }

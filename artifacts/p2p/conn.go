@@ -8,6 +8,7 @@ import (
 
 	"github.com/libp2p/go-libp2p/core/network"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
@@ -114,14 +115,8 @@ func (c *conn) incoming(ctx context.Context, s network.MuxedStream) {
 // closeIfSilent watches c until ctx ends. If c receives nothing for a whole period, it closes c.
 // Use closeIfSilent only while a response is expected.
 func (c *conn) closeIfSilent(ctx context.Context, period time.Duration) {
-	tick := time.NewTicker(period)
-	defer tick.Stop()
-	for heard := c.raw.received(); ; {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	heard := c.raw.received()
+	for range async.Ticks(ctx, period) {
 		now := c.raw.received()
 		if now == heard {
 			c.host.cfg.Log.Debug("connection closed: the peer is not responding", "peer", c.key.Short())

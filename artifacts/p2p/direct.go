@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 const (
@@ -83,7 +85,7 @@ func (d *direct) CloseWithError(network.ConnErrorCode) error {
 }
 
 // IsClosed implements network.MuxedConn.
-func (d *direct) IsClosed() bool { return isDone(d.closed) }
+func (d *direct) IsClosed() bool { return async.IsClosed(d.closed) }
 
 // As implements network.MuxedConn.
 func (d *direct) As(any) bool { return false }
@@ -122,7 +124,7 @@ func (d *direct) AcceptStream() (network.MuxedStream, error) {
 func (d *direct) finish(answer string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if isDone(d.ended) {
+	if async.IsClosed(d.ended) {
 		return
 	}
 	d.refusal, d.writeDeadline = answer, time.Now().Add(lingerTime)
@@ -191,13 +193,4 @@ func (d *direct) endWrites() error {
 	d.mu.Unlock()
 	d.broken = errors.Join(err, d.raw.uncork())
 	return d.broken
-}
-
-func isDone(c <-chan struct{}) bool {
-	select {
-	case <-c:
-		return true
-	default:
-		return false
-	}
 }

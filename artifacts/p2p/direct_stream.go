@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/libp2p/go-libp2p/core/network"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 // A directStream is the single stream of a direct connection.
@@ -74,7 +76,7 @@ func (d *direct) acquire(token chan struct{}) error {
 		case token <- struct{}{}:
 		}
 	}
-	if isDone(d.ended) {
+	if async.IsClosed(d.ended) {
 		<-token
 		return network.ErrReset
 	}
@@ -121,7 +123,7 @@ func (s directStream) SetDeadline(t time.Time) error {
 func (s directStream) SetReadDeadline(t time.Time) error {
 	s.direct.mu.Lock()
 	defer s.direct.mu.Unlock()
-	if isDone(s.direct.ended) {
+	if async.IsClosed(s.direct.ended) {
 		return network.ErrReset
 	}
 	return s.direct.conn.SetReadDeadline(t)
@@ -131,7 +133,7 @@ func (s directStream) SetReadDeadline(t time.Time) error {
 func (s directStream) SetWriteDeadline(t time.Time) error {
 	s.direct.mu.Lock()
 	defer s.direct.mu.Unlock()
-	if isDone(s.direct.ended) {
+	if async.IsClosed(s.direct.ended) {
 		return network.ErrReset
 	}
 	s.direct.writeDeadline = t

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
@@ -185,14 +186,7 @@ func (h *Host) nextRegistration() <-chan struct{} {
 // sweep periodically closes idle connections, connections of non-members that are older than
 // StrangerAge, and connections of former members.
 func (h *Host) sweep(ctx context.Context) {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range async.Ticks(ctx, sweepInterval) {
 		for _, c := range h.expired(time.Now()) {
 			h.cfg.Log.Debug("connection closed: idle, or a non-member reached its time limit", "peer", c.key.Short())
 			c.close()

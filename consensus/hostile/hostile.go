@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -68,16 +69,9 @@ func (v *Voter) ClaimLastTerm(ctx context.Context) error {
 
 // beat sends forged heartbeats to one voter, which is expected to reject them.
 func (v *Voter) beat(ctx context.Context, t *raft.NetworkTransport, to order.Voter, head raft.RPCHeader) {
-	ticker := time.NewTicker(v.Every)
-	defer ticker.Stop()
-	for {
+	for range async.Every(ctx, v.Every) {
 		if v.Lies() {
 			_ = t.AppendEntries(raft.ServerID(to.Server), address(to), &raft.AppendEntriesRequest{RPCHeader: head, Term: math.MaxUint64}, &raft.AppendEntriesResponse{})
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
 		}
 	}
 }

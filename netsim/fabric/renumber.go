@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net"
 	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 // Renumber assigns the host a new address, as a new DHCP lease or another access point would. On the
@@ -41,10 +43,7 @@ func (h *Host) setAddress(s *site, ip [4]byte) {
 		}
 	}
 	for _, w := range h.watchers {
-		select {
-		case w <- struct{}{}:
-		default:
-		}
+		async.Signal(w)
 	}
 }
 

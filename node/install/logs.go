@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node/install/internal/command"
-	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // A Logging driver reports where its payload's output is stored, so that it can be read remotely.

@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
@@ -62,12 +63,7 @@ func newProcess(pid int, started string, slot update.Slot, cmd *exec.Cmd) *proce
 func (p *process) drop() { p.dropOnce.Do(func() { close(p.dropped) }) }
 
 func (p *process) isDropped() bool {
-	select {
-	case <-p.dropped:
-		return true
-	default:
-		return false
-	}
+	return async.IsClosed(p.dropped)
 }
 
 // snapshotSession records the processes that remain in p's Unix session. Call it after p.Wait and

@@ -14,10 +14,10 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 )
 
 // keptInvites is the number of invites above which a book removes expired ones, oldest first. A

@@ -22,6 +22,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 const (
@@ -140,7 +142,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 		}
 		n := c.out.write(b[done:])
 		if done += n; done < len(b) || !c.corked || c.out.written-c.out.sent >= maxBody {
-			signal(c.work)
+			async.Signal(c.work)
 		}
 		if n > 0 {
 			continue
@@ -195,7 +197,7 @@ func (c *Conn) Uncork() error {
 // offerWork wakes a lane if there is something to send. c.mu is held.
 func (c *Conn) offerWork() {
 	if c.out.hasWork() {
-		signal(c.work)
+		async.Signal(c.work)
 	}
 }
 
@@ -204,7 +206,7 @@ func (c *Conn) SetReadDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.readDeadline = t
-	signal(c.readable)
+	async.Signal(c.readable)
 	return nil
 }
 
@@ -213,7 +215,7 @@ func (c *Conn) SetWriteDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.writeDeadline = t
-	signal(c.writable)
+	async.Signal(c.writable)
 	return nil
 }
 
@@ -227,7 +229,7 @@ func (c *Conn) Close() error {
 	}
 	c.closing = true
 	for _, l := range c.lanes {
-		signal(l.kick)
+		async.Signal(l.kick)
 	}
 	linger := time.AfterFunc(lingerTime, func() { c.fail(net.ErrClosed) })
 	context.AfterFunc(c.ctx, func() { linger.Stop() })
@@ -249,8 +251,8 @@ func (c *Conn) Reset() error {
 func (c *Conn) markClosed() bool {
 	was := c.closed
 	c.closed = true
-	signal(c.readable)
-	signal(c.writable)
+	async.Signal(c.readable)
+	async.Signal(c.writable)
 	return !was
 }
 
@@ -268,18 +270,10 @@ func (c *Conn) fail(err error) {
 	}
 	c.mu.Unlock()
 	c.cancel()
-	signal(c.readable)
-	signal(c.writable)
+	async.Signal(c.readable)
+	async.Signal(c.writable)
 	for _, l := range lanes {
 		l.end()
 	}
 	c.endpoint.forget(c)
-}
-
-// signal signals a channel of capacity 1 without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/lists"
 )
@@ -156,8 +157,8 @@ func (c *Conn) readFrame(l *lane, h header) (resume <-chan struct{}, err error) 
 		err = c.onAck(h.offset, body, now)
 	case frameEnd:
 		c.in.end = h.offset
-		signal(c.readable)
-		signal(c.writable)
+		async.Signal(c.readable)
+		async.Signal(c.writable)
 	}
 	if c.resume == nil && c.in.unread() >= maxUnread {
 		c.resume = make(chan struct{})
@@ -172,12 +173,12 @@ func (c *Conn) onData(l *lane, offset int64, body []byte, now time.Time) error {
 	}
 	if c.in.received > before {
 		c.path.received.add(now, int(c.in.received-before))
-		signal(c.readable)
+		async.Signal(c.readable)
 	}
 	l.received++
 	c.lastReceived, c.ackPending = l, true
 	if len(body) == 0 || c.in.received-c.ackedUpTo >= c.in.window/4 {
-		signal(l.kick)
+		async.Signal(l.kick)
 	}
 	c.armTimer()
 	return nil
@@ -189,7 +190,7 @@ func (c *Conn) onAck(offset int64, body []byte, now time.Time) error {
 		return err
 	}
 	c.path.acked.add(now, int(c.out.acked-before))
-	signal(c.writable)
+	async.Signal(c.writable)
 	for b := body[1:]; len(b) > 0; b = b[laneAckBytes:] {
 		l := c.lane(binary.BigEndian.Uint16(b))
 		if l == nil {
@@ -332,7 +333,7 @@ func (c *Conn) nextFrames(l *lane, buf []byte) (head, body []byte, last bool) {
 	}
 	if fresh {
 		c.path.sent.add(now, segment.len())
-		signal(c.writable)
+		async.Signal(c.writable)
 	}
 	if segment.len() > smallWrite {
 		c.lastBulk.Store(now.UnixNano())

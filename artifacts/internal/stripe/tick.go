@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/lists"
 )
@@ -64,7 +65,7 @@ func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
 	}
 	// With one lane, the dialer's next request usually carries the acknowledgement.
 	if c.ackPending && (c.ackWaited || c.dial == nil || c.striping()) {
-		signal(c.ackLane().kick)
+		async.Signal(c.ackLane().kick)
 	}
 	c.ackWaited = c.ackPending
 	if c.ackPending || c.redial.probeDue() || slices.ContainsFunc(c.lanes, func(l *lane) bool { return len(l.flights) > 0 }) {
@@ -100,7 +101,7 @@ func (c *Conn) findStalls(now time.Time) {
 	for _, l := range c.lanes {
 		was := l.stalled
 		if l.stalled = working && stalled(l); was && !l.stalled || len(l.flights) >= maxFlights/2 {
-			signal(l.kick)
+			async.Signal(l.kick)
 		}
 		for i := 0; working && len(c.lanes) > 1 && i < len(l.flights); i++ {
 			if f := &l.flights[i]; !f.repeated && (l.stalled || now.Sub(f.sent) > overdueStalls*timeout) {

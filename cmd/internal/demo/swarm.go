@@ -18,6 +18,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
@@ -267,16 +268,10 @@ func (r *demoRobot) follow(ctx context.Context) {
 			r.mu.Lock()
 			r.status = s
 			r.mu.Unlock()
-			select {
-			case r.changed <- struct{}{}:
-			default:
-			}
+			async.Signal(r.changed)
 		}
 		c.Close()
-		select {
-		case <-ctx.Done():
-		case <-time.After(100 * time.Millisecond):
-		}
+		async.Sleep(ctx, 100*time.Millisecond)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -25,10 +26,8 @@ func Poll(ctx context.Context, cl *api.Client, late time.Time, so func(*node.Sta
 		if err != nil || so(s, all.Nodes) {
 			return err == nil, err
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, pollInterval) {
 			return false, ctx.Err()
-		case <-time.After(pollInterval):
 		}
 	}
 	return false, nil

@@ -8,6 +8,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/evidence"
 )
@@ -83,10 +84,8 @@ func (f *Download) Run(ctx context.Context, file *os.File, q node.EvidenceReques
 			}
 			continue
 		}
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, retryDelay-time.Since(asked)) {
 			return ctx.Err()
-		case <-time.After(retryDelay - time.Since(asked)):
 		}
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
@@ -239,11 +240,9 @@ const joinPollInterval = 200 * time.Millisecond
 // node's latest status, and passes every status before that to the callback. It returns an error if
 // the node never responded, or if it cannot join without a person's help.
 func (m Machine) AwaitJoined(ctx context.Context, socket string, waiting func(*node.Status)) (*node.Status, error) {
-	tick := time.NewTicker(joinPollInterval)
-	defer tick.Stop()
 	var last *node.Status
 	var lastErr error
-	for {
+	for range async.Every(ctx, joinPollInterval) {
 		s, err := m.Status(ctx, socket)
 		switch {
 		case err == nil && s.Joined:
@@ -259,12 +258,8 @@ func (m Machine) AwaitJoined(ctx context.Context, socket string, waiting func(*n
 				return nil, &p
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return last, lastErr
-		}
 	}
+	return last, lastErr
 }
 
 // PackagedDaemon is the path of starlingd in the Debian package.

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -82,23 +83,9 @@ func (w *Watcher) current() (*api.Client, *Frame) {
 	return w.client, w.frame
 }
 
-// sleep waits for d, and reports false if ctx ended first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return false
-	case <-t.C:
-		return true
-	}
-}
-
 func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
-	tick := time.NewTicker(frameEvery)
-	defer tick.Stop()
 	var before *Frame
-	for {
+	for range async.Every(ctx, frameEvery) {
 		w.mu.Lock()
 		look, events := w.look, w.pending // read first, so that the frame is not older than the events
 		w.pending = nil
@@ -125,12 +112,8 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 			return err
 		}
 		before = f
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
 	}
+	return nil
 }
 
 // queryAnyNode queries the current node. If the query fails, or if that node receives no reports
@@ -205,7 +188,7 @@ func (w *Watcher) followEvents(ctx context.Context) error {
 	var number uint64
 	var since time.Time
 	newest, began := w.After, time.Now()
-	for sleep(ctx, frameEvery/5) {
+	for async.Sleep(ctx, frameEvery/5) {
 		cl, f := w.current()
 		if cl == nil {
 			continue

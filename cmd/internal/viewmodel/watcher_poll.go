@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -59,7 +60,7 @@ func (f *Frame) open() bool {
 func (w *Watcher) explain(ctx context.Context) error {
 	var last time.Time
 	var explained []string
-	for sleep(ctx, frameEvery/5) {
+	for async.Sleep(ctx, frameEvery/5) {
 		cl, f := w.current()
 		if cl == nil {
 			continue
@@ -133,7 +134,7 @@ func (w *Watcher) poll(ctx context.Context) error {
 	defer queries.Wait()
 	slots := make(chan struct{}, maxInFlight)
 	queried := map[string]lastQuery{}
-	for wait := frameEvery; sleep(ctx, wait); {
+	for wait := frameEvery; async.Sleep(ctx, wait); {
 		cl, f := w.current()
 		if wait = frameEvery; cl == nil {
 			continue

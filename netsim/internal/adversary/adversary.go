@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -216,16 +217,6 @@ func fill(seed [32]byte, b []byte) {
 	_, _ = rand.NewChaCha8(seed).Read(b) // never fails
 }
 
-// sleep waits for d. It returns an error if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
 // shouldLie randomly decides whether the next message is a lie, and counts the lies.
 func (v *adversary) shouldLie() bool {
 	v.mu.Lock()
@@ -241,7 +232,7 @@ func (v *adversary) shouldLie() bool {
 func repeat(ctx context.Context, every time.Duration, f func()) {
 	for {
 		f()
-		if sleep(ctx, every) != nil {
+		if !async.Sleep(ctx, every) {
 			return
 		}
 	}

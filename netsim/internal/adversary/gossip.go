@@ -6,6 +6,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -84,7 +85,7 @@ func (v *adversary) impersonate(ctx context.Context, as member.Index) error {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() { done <- g.Run(ctx) }()
-	if sleep(ctx, impersonateFor) == nil {
+	if async.Sleep(ctx, impersonateFor) {
 		bye, enough := context.WithTimeout(ctx, callTimeout)
 		err = g.Leave(bye)
 		enough()

@@ -7,6 +7,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
@@ -48,7 +49,7 @@ func announceFuture(ctx context.Context, v *adversary) error {
 		v.mu.Lock()
 		v.oldOrders = old
 		v.mu.Unlock()
-		if err := sleep(ctx, lieEvery); err != nil {
+		if !async.Sleep(ctx, lieEvery) {
 			return nil // the fault ended before the first lie
 		}
 	}

@@ -19,6 +19,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
@@ -166,10 +167,8 @@ func (p *program) complete(ctx context.Context) error {
 // until polls the condition until it is true or ctx ends.
 func until(ctx context.Context, so func() bool) error {
 	for !so() {
-		select {
-		case <-ctx.Done():
+		if !async.Sleep(ctx, 10*time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(10 * time.Millisecond):
 		}
 	}
 	return nil

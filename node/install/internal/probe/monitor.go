@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -81,13 +82,9 @@ func (p *Monitor) Run(ctx context.Context, further []Watch, start func() Start) 
 
 // alwaysHealthy reports success periodically, for a payload without probes.
 func (p *Monitor) alwaysHealthy(ctx context.Context) error {
-	tick := time.NewTicker(DefaultProbeEvery)
-	defer tick.Stop()
-	for p.send(ctx, update.Probe{OK: true}) {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
+	for range async.Every(ctx, DefaultProbeEvery) {
+		if !p.send(ctx, update.Probe{OK: true}) {
+			break
 		}
 	}
 	return nil

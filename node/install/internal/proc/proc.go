@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/launchers"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -55,16 +55,7 @@ func Union(a, b []Process) []Process {
 
 // poll waits for the process to exit by checking it periodically.
 func (p Process) poll(ctx context.Context) error {
-	tick := time.NewTicker(200 * time.Millisecond)
-	defer tick.Stop()
-	for p.Alive() {
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-tick.C:
-		}
-	}
-	return nil
+	return async.Poll(ctx, 200*time.Millisecond, func() bool { return !p.Alive() })
 }
 
 const (

@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
@@ -206,9 +207,7 @@ func (u *Supervisor) stop(ctx context.Context) error {
 
 // awaitStopped waits until the given invocation of the unit has stopped.
 func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error {
-	tick := time.NewTicker(min(settleTime, u.Every))
-	defer tick.Stop()
-	for {
+	for range async.Every(ctx, min(settleTime, u.Every)) {
 		s, err := u.State(ctx)
 		switch {
 		case err != nil:
@@ -218,12 +217,8 @@ func (u *Supervisor) awaitStopped(ctx context.Context, invocation string) error 
 		case s.runs() && s["InvocationID"] != invocation:
 			return fmt.Errorf("%s was started while it was being stopped", u.Name)
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return ctx.Err()
 }
 
 // These files hold systemd invocation IDs of the unit: the invocation that the Supervisor last

@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -64,22 +64,16 @@ func (rv *Reserve) fill() {
 // Run periodically refills the reserve, and checks whether a disk that refused writes accepts them
 // again.
 func (rv *Reserve) Run(ctx context.Context) error {
-	tick := time.NewTicker(rv.Cluster.Timing.Pull)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			if rv.file != nil {
-				rv.fill()
-			}
-			if refused := rv.History.WriteError(); refused != nil && rv.History.RetryWrite() == nil {
-				rv.Log.Info("the disk is writable again")
-				rv.OnWritable()
-			}
+	for range async.Ticks(ctx, rv.Cluster.Timing.Pull) {
+		if rv.file != nil {
+			rv.fill()
+		}
+		if refused := rv.History.WriteError(); refused != nil && rv.History.RetryWrite() == nil {
+			rv.Log.Info("the disk is writable again")
+			rv.OnWritable()
 		}
 	}
+	return nil
 }
 
 // Used reports whether part of the reserve has been used, and how many bytes are left.

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 const (

@@ -13,6 +13,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 // An Address is a local IP address and its interface.
@@ -96,15 +98,8 @@ const pollEvery = 5 * time.Second
 
 // poll calls the callback whenever the result of Addresses changes, until ctx ends.
 func poll(ctx context.Context, changed func()) {
-	tick := time.NewTicker(pollEvery)
-	defer tick.Stop()
 	last, _ := Addresses() // after an error, the first successful listing counts as a change
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range async.Ticks(ctx, pollEvery) {
 		now, err := Addresses()
 		if err == nil && !slices.Equal(now, last) {
 			last = now

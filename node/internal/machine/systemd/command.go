@@ -12,8 +12,8 @@ import (
 
 	"github.com/godbus/dbus/v5"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/procgroup"
 )
 

@@ -22,7 +22,7 @@ import (
 	sdbus "github.com/coreos/go-systemd/v22/dbus"
 	"github.com/godbus/dbus/v5"
 
-	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 // ErrManager is wrapped when systemd does not respond or rejects a request. The command is not at

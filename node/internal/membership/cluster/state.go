@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -85,12 +86,10 @@ func (cl *State) View() *verified.View { return cl.Keeper.View() }
 // LoadedView returns the newest verified metadata, even before the node is ready. It returns nil
 // until the stored metadata is loaded.
 func (cl *State) LoadedView() *verified.View {
-	select {
-	case <-cl.loaded:
-		return cl.Keeper.View()
-	default:
+	if !async.IsClosed(cl.loaded) {
 		return nil
 	}
+	return cl.Keeper.View()
 }
 
 // ReadyView returns the newest verified metadata, or nil until the node is ready.
@@ -103,12 +102,7 @@ func (cl *State) ReadyView() *verified.View {
 
 // IsReady reports whether the node takes part in the swarm, so that all fields may be read.
 func (cl *State) IsReady() bool {
-	select {
-	case <-cl.ready:
-		return true
-	default:
-		return false
-	}
+	return async.IsClosed(cl.ready)
 }
 
 // ID returns this node's name in the roster, or "" if it has none yet.

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -77,21 +78,15 @@ func (s *Server) Amend(to *node.Status) {
 
 // Run serves until ctx is cancelled, and then returns nil. It retries while it cannot listen.
 func (s *Server) Run(ctx context.Context, n Node, alerts api.Alerter) error {
-	tick := time.NewTicker(s.retry)
-	defer tick.Stop()
-	for {
+	for range async.Every(ctx, s.retry) {
 		err := s.serve(ctx, n, alerts)
 		if ctx.Err() != nil {
 			return nil
 		}
 		s.listening.Store(&listenState{fault: err.Error()})
 		s.log.Warn("cannot serve Prometheus metrics; retrying", "err", err)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
 	}
+	return nil
 }
 
 // serve listens and serves, and returns the error that ended it.

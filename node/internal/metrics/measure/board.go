@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
@@ -190,13 +191,9 @@ func (b *Collector) Report(now time.Time, d Detail) *Report {
 
 // repeat calls f immediately and then periodically until ctx ends.
 func repeat(ctx context.Context, every time.Duration, f func(now time.Time)) error {
-	tick := time.NewTicker(every)
-	defer tick.Stop()
-	for ctx.Err() == nil {
-		f(time.Now())
-		select {
-		case <-ctx.Done():
-		case <-tick.C:
+	for now := range async.Every(ctx, every) {
+		if ctx.Err() == nil {
+			f(now)
 		}
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/starling-swarm/starling/node/internal/async"
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"

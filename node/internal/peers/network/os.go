@@ -9,8 +9,8 @@ import (
 	"net/netip"
 	"syscall"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/pace"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
 	"github.com/starling-swarm/starling/node/internal/model"

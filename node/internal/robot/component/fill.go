@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -99,20 +100,13 @@ func (r *Runner) fetchFromPeers(ctx context.Context, img *store.Image, progress 
 }
 
 func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
-	tick := time.NewTicker(availabilityPollInterval)
-	defer tick.Stop()
 	since, reported := time.Now(), 0 // the number of pieces
 	defer func() {
 		if reported > 0 {
 			r.setWaitCause(cause.Cause{})
 		}
 	}()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
+	for range async.Ticks(ctx, availabilityPollInterval) {
 		missing, all := r.node.Downloads.UnavailablePieces(img.Digest())
 		var c cause.Cause
 		if missing == 0 {
@@ -163,17 +157,10 @@ func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, f
 
 // watchConditions cancels a download when one of its conditions stops holding.
 func watchConditions(ctx context.Context, lacks func() string, end context.CancelCauseFunc) {
-	tick := time.NewTicker(conditionPollInterval)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
+	for range async.Ticks(ctx, conditionPollInterval) {
+		if lacks() != "" {
+			end(errConditions)
 			return
-		case <-tick.C:
-			if lacks() != "" {
-				end(errConditions)
-				return
-			}
 		}
 	}
 }

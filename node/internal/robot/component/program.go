@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -38,7 +39,7 @@ func (r *Runner) Stop(ctx context.Context, only bool) error {
 
 // awaitStopped waits for a requested stop. unsaved is the error of saving its marker.
 func (r *Runner) awaitStopped(ctx context.Context, unsaved error) error {
-	if err := poll(ctx, func() bool { return !r.Status().Up }); err != nil {
+	if err := async.Poll(ctx, stopPollInterval, func() bool { return !r.Status().Up }); err != nil {
 		return fmt.Errorf("%s has not stopped yet: %w", r.cfg.Name, err)
 	}
 	if err := r.stopErr.Load(); err != nil {
@@ -110,7 +111,7 @@ func (r *Runner) AwaitRunning(ctx context.Context) error {
 	_, limit := r.TrialTimes()
 	began := time.Now()
 	var failure error
-	err := poll(ctx, func() bool {
+	err := async.Poll(ctx, stopPollInterval, func() bool {
 		switch s := r.Status(); {
 		case s.Program == member.ProgramStopped:
 			failure = fmt.Errorf("%s was %s", r.cfg.Name, s.ProgramCause)
@@ -127,20 +128,6 @@ func (r *Runner) AwaitRunning(ctx context.Context) error {
 		return fmt.Errorf("%s is still starting: %w", r.cfg.Name, err)
 	}
 	return failure
-}
-
-// poll checks a condition until it holds or ctx ends.
-func poll(ctx context.Context, done func() bool) error {
-	tick := time.NewTicker(stopPollInterval)
-	defer tick.Stop()
-	for !done() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }
 
 // Switching reports whether an update or a rollback is about to replace the program, or is testing it.
@@ -194,7 +181,7 @@ func (r *Runner) Restart(ctx context.Context) error {
 		return err
 	}
 	var s *Snapshot
-	if err := poll(ctx, func() bool { s = r.current.Load(); return !s.busy }); err != nil {
+	if err := async.Poll(ctx, stopPollInterval, func() bool { s = r.current.Load(); return !s.busy }); err != nil {
 		return fmt.Errorf("%s has not restarted yet: %w", r.cfg.Name, err)
 	}
 	if s.startError != "" {

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -66,9 +67,7 @@ func (r *Runner) Control(ctx context.Context, a control.Action, stop cause.Cause
 
 // exclusively runs a remote command if the action is allowed, and no other command is running.
 func (r *Runner) exclusively(ctx context.Context, a control.Action, run func() error) error {
-	select {
-	case <-r.ready:
-	default:
+	if !async.IsClosed(r.ready) {
 		return ErrNoProgram
 	}
 	if r.remote.busy.Swap(true) {
@@ -76,7 +75,7 @@ func (r *Runner) exclusively(ctx context.Context, a control.Action, run func() e
 	}
 	defer r.remote.busy.Store(false)
 	// The commit hooks of an earlier stop must not overlap with this command's hooks.
-	if err := poll(ctx, func() bool { return !r.remote.quiesced.Load() || r.current.Load().StopCause.Code.ManualStop() }); err != nil {
+	if err := async.Poll(ctx, stopPollInterval, func() bool { return !r.remote.quiesced.Load() || r.current.Load().StopCause.Code.ManualStop() }); err != nil {
 		return err
 	}
 	if err := r.checkDriver(ctx); err != nil {
@@ -189,7 +188,7 @@ func (r *Runner) dispatchRemote(ctx context.Context, a control.Action, act func(
 	if refusal != nil {
 		return refusal
 	}
-	return poll(ctx, func() bool { return !r.current.Load().busy })
+	return async.Poll(ctx, stopPollInterval, func() bool { return !r.current.Load().busy })
 }
 
 // checkDriver detects a manual stop that the driver has not reported yet.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -44,9 +45,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 	if r.IsSelf() {
 		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
 	}
-	select {
-	case <-r.Ready():
-	default:
+	if !async.IsClosed(r.Ready()) {
 		return nil, model.ErrNotReady
 	}
 	switch q.Action {
@@ -132,9 +131,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-r.Ready():
-	default:
+	if !async.IsClosed(r.Ready()) {
 		return nil, model.ErrNotReady
 	}
 	if !slices.Contains(ps.Visible(), r) {

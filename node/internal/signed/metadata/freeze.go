@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -212,21 +213,15 @@ func (fz *Freezes) SyncWithService(ctx context.Context) *verified.View {
 
 // WatchService calls SyncWithService periodically, and tells the service which members are metered.
 func (fz *Freezes) WatchService(ctx context.Context) error {
-	tick := time.NewTicker(servicePollInterval)
-	defer tick.Stop()
 	var listed time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-			fz.SyncWithService(ctx)
-		}
+	for range async.Ticks(ctx, servicePollInterval) {
+		fz.SyncWithService(ctx)
 		if fz.Cluster.IsReady() && time.Since(listed) >= listMeteredInterval {
 			listed = time.Now()
 			fz.listMetered()
 		}
 	}
+	return nil
 }
 
 func (fz *Freezes) listMetered() {

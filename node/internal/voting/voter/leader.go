@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
@@ -16,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -194,12 +194,9 @@ func (ab *arbiter) isUnlogged(v *verified.View, a *order.Armed) bool {
 func (ab *arbiter) awaitLogged(ctx context.Context, a *order.Armed) {
 	ctx, cancel := context.WithTimeout(ctx, ab.Cluster.Timing.Call/2)
 	defer cancel()
-	tick := time.NewTicker(ab.Cluster.Timing.Heartbeat / 30)
-	defer tick.Stop()
-	for ctx.Err() == nil && ab.isUnlogged(ab.Cluster.View(), a) {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
+	for range async.Every(ctx, ab.Cluster.Timing.Heartbeat/30) {
+		if ctx.Err() != nil || !ab.isUnlogged(ab.Cluster.View(), a) {
+			return
 		}
 	}
 }

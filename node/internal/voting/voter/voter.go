@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -24,7 +25,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -386,14 +386,8 @@ func (vt *Voter) awaitUpToDate(ctx context.Context) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2)
 	defer cancel()
-	tick := time.NewTicker(vt.Cluster.Timing.Heartbeat / 4)
-	defer tick.Stop()
-	for !vt.upToDate() {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return vt.upToDate()
-		}
+	if async.Poll(ctx, vt.Cluster.Timing.Heartbeat/4, vt.upToDate) != nil {
+		return vt.upToDate()
 	}
 	vt.wasUpToDate.Store(true)
 	return true

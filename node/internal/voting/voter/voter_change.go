@@ -10,13 +10,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/async"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
@@ -36,19 +36,13 @@ const (
 
 // watchVoters periodically probes the other voters.
 func (vt *Voter) watchVoters(ctx context.Context, r *consensus.Replica) error {
-	tick := time.NewTicker(vt.Liveness.Interval)
-	defer tick.Stop()
-	for {
+	for range async.Every(ctx, vt.Liveness.Interval) {
 		if e := r.State().Electorate; e.Seat(vt.Cluster.Key()) >= 0 {
 			vt.probeVoters(ctx, &e)
 		}
 		async.Signal(vt.wakeLeader)
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-tick.C:
-		}
 	}
+	return nil
 }
 
 // recallUnseated invites the members again that a change has left in Raft's configuration. With one
