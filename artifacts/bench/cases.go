@@ -14,6 +14,8 @@ import (
 	"strings"
 	"text/tabwriter"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A benchCase is one experiment, which prints its results as a table.
@@ -240,11 +242,7 @@ func median(values []float64) float64 {
 
 // medianOf returns the median of one measurement over several runs.
 func medianOf[R any](runs []R, figure func(R) float64) float64 {
-	var values []float64
-	for _, r := range runs {
-		values = append(values, figure(r))
-	}
-	return median(values)
+	return median(lists.Map(runs, figure))
 }
 
 // medians returns the median of each measurement over several runs.

@@ -9,6 +9,9 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A linkCase is a transfer from one laptop to several robots over an emulated link.
@@ -216,12 +219,8 @@ func (c linkCase) impair(ctx context.Context, w *netnsNetwork) error {
 	if err := w.emulator.set(c.link); err != nil {
 		return err
 	}
-	select {
-	case <-time.After(leadIn):
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
+	async.Sleep(ctx, leadIn)
+	return context.Cause(ctx)
 }
 
 func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *image) error {
@@ -245,10 +244,7 @@ func (c linkCase) print(b *bench, systems []system, runs [][]linkResult, im *ima
 				aim += fmt.Sprintf("; no slower than %s: %s", c.noSlowerThan, verdict(seconds <= timeOf(rival) && !math.IsInf(seconds, 1)))
 			}
 		}
-		var rounds []string
-		for _, r := range runs[i] {
-			rounds = append(rounds, r.String())
-		}
+		rounds := lists.Map(runs[i], linkResult.String)
 		t.add(s.name, b.duration(seconds), ratio, aim, cpu, strings.Join(rounds, ", "))
 	}
 	err := t.print(b.out)

@@ -25,6 +25,16 @@ func ReadFile(path, kind string, limit int64) ([]byte, error) {
 	return Read(f, path, kind, limit)
 }
 
+// ReadHead returns the first n bytes of a file, or the whole file if it is shorter.
+func ReadHead(path string, n int64) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, n))
+}
+
 // Read is like ReadFile, but reads an input that is already open. The parameter name identifies the
 // input in errors, for example "standard input". If the input is a regular file that exceeds the
 // limit, Read rejects it without reading it.

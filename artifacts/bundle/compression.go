@@ -14,6 +14,8 @@ import (
 	"strings"
 
 	"github.com/klauspost/compress/zstd"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A compression is a supported compression format.
@@ -69,12 +71,7 @@ func RegisterArchive(name, magic string, list func(r io.ReaderAt, size int64) ([
 
 // archiveFormatOf returns the format of an archive that starts with head, or nil for tar.
 func archiveFormatOf(head string) *archiveFormat {
-	for i := range archiveFormats {
-		if strings.HasPrefix(head, archiveFormats[i].magic) {
-			return &archiveFormats[i]
-		}
-	}
-	return nil
+	return lists.FirstPointer(archiveFormats, func(f archiveFormat) bool { return strings.HasPrefix(head, f.magic) })
 }
 
 // decompressor returns a reader of the decompressed contents of r, or nil if r is not compressed.

@@ -1,6 +1,7 @@
 package delta
 
 import (
+	"maps"
 	"slices"
 	"sort"
 
@@ -43,9 +44,7 @@ func newReference(old Image, fresh *manifest.Manifest) *reference {
 			g.starts = append(g.starts, g.starts[len(g.starts)-1]+int64(m.Chunks[k].Bytes))
 		}
 	}
-	for path, f := range files(m) {
-		g.paths[path] = f
-	}
+	maps.Copy(g.paths, files(m))
 	return g
 }
 

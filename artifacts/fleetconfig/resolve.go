@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -96,9 +97,7 @@ func sameValue(a, b *Entry) bool {
 func (d *Document) components() []string {
 	names := []string{""}
 	for i := 0; d != nil && i < len(d.Entries); i++ {
-		if c := d.Entries[i].Component; !slices.Contains(names, c) {
-			names = append(names, c)
-		}
+		names = lists.AppendNew(names, d.Entries[i].Component)
 	}
 	slices.Sort(names)
 	return names

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 )
 
@@ -164,12 +165,7 @@ func checkProbes(all []Probe, bad func(at, format string, args ...any)) {
 	seen := map[string]bool{}
 	for i, p := range all {
 		at := fmt.Sprintf("probes/%d", i)
-		n := 0
-		for _, set := range []bool{len(p.Exec) > 0, p.HTTP != "", p.File != ""} {
-			if set {
-				n++
-			}
-		}
+		n := lists.Count([]bool{len(p.Exec) > 0, p.HTTP != "", p.File != ""}, func(set bool) bool { return set })
 		if n != 1 || !ValidName(p.Name) {
 			bad(at, "probe %d (%q): expected a name (a-z 0-9 . - _) and exactly one of the keys \"exec\", \"http\" and \"file\"", i+1, p.Name)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -313,10 +314,5 @@ func (h *Host) connsTo(peer envelope.Key) []*conn {
 func (h *Host) Connected() []envelope.Key {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	keys := make([]envelope.Key, 0, len(h.conns))
-	for k := range h.conns {
-		keys = append(keys, k)
-	}
-	slices.SortStableFunc(keys, compareKeys)
-	return keys
+	return slices.SortedFunc(maps.Keys(h.conns), compareKeys)
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -162,12 +163,8 @@ func (i *Image) writeExtent(t *tree, x manifest.Extent, data []byte) error {
 
 // isConflict reports whether err means that the tree differs from what prepare created.
 func isConflict(err error) bool {
-	for _, e := range []error{errKind, errShort, unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EISDIR, unix.EACCES, unix.EPERM, unix.ENXIO} {
-		if errors.Is(err, e) {
-			return true
-		}
-	}
-	return false
+	causes := []error{errKind, errShort, unix.ENOENT, unix.ENOTDIR, unix.ELOOP, unix.EISDIR, unix.EACCES, unix.EPERM, unix.ENXIO}
+	return slices.ContainsFunc(causes, func(e error) bool { return errors.Is(err, e) })
 }
 
 // markWritten marks chunk n as held but not yet synced.

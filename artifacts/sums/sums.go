@@ -15,6 +15,8 @@ import (
 	"fmt"
 	"hash"
 	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // Of returns the SHA-256 digest of each part. It hashes several parts in parallel where the
@@ -23,11 +25,7 @@ func Of(parts [][]byte) [][sha256.Size]byte {
 	if len(kernels) > 0 && len(parts) >= kernels[0].minLanes {
 		return kernels[0].of(parts)
 	}
-	out := make([][sha256.Size]byte, len(parts))
-	for i, p := range parts {
-		out[i] = sha256.Sum256(p)
-	}
-	return out
+	return lists.Map(parts, sha256.Sum256)
 }
 
 // A kernel is an implementation that hashes several parts in parallel, one per lane.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // Bytes is a size: "8MiB", "500kB", "512B" or a plain number of bytes.
@@ -115,12 +116,7 @@ func (a Amount) Of(n int) int {
 
 // Check returns an error if a is invalid.
 func (a Amount) Check() error {
-	set := 0
-	for _, is := range []bool{a.Count != 0, a.Share != 0, a.Majority} {
-		if is {
-			set++
-		}
-	}
+	set := lists.Count([]bool{a.Count != 0, a.Share != 0, a.Majority}, func(is bool) bool { return is })
 	if set > 1 || a.Count < 0 || a.Count > maxMachines || a.Share.Check() != nil {
 		return fmt.Errorf("expected a number up to %d, a percentage such as 25%%, or majority", maxMachines)
 	}

@@ -17,10 +17,7 @@ func (c *checker) faults() {
 		f, path := &c.s.Faults[i], fmt.Sprintf("faults[%d]", i)
 		a, ok := f.action()
 		if !ok {
-			keys := make([]string, len(faultActions))
-			for i := range faultActions {
-				keys[i] = faultActions[i].key
-			}
+			keys := lists.Map(faultActions, func(a action) string { return a.key })
 			set := slices.DeleteFunc(setKeys(f), func(k string) bool { return !slices.Contains(keys, k) })
 			c.failActionCount(path, "fault", set, strings.Join(keys, ", "))
 			continue

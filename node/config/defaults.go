@@ -70,9 +70,7 @@ func StateDir(dir string) string {
 }
 
 func (c *Config) fill() {
-	def := func(p *string, v string) {
-		*p = cmp.Or(*p, v)
-	}
+	def := func(p *string, v string) { *p = cmp.Or(*p, v) }
 	def(&c.Listen.Gossip, ":7946")
 	def(&c.Listen.Bulk, ":7947")
 	def(&c.Listen.Control, ":7948")

@@ -78,10 +78,8 @@ func (s *swarm) release(d manifest.Digest) (rel *manifest.Release, by *trust.Set
 // version returns the display name of a release.
 func (s *swarm) version(d manifest.Digest) string {
 	for _, set := range s.sets {
-		for _, l := range set.Releases() {
-			if l.Ref.Digest == d {
-				return l.Ref.Version
-			}
+		if l, ok := set.ReleaseByDigest(d); ok {
+			return l.Ref.Version
 		}
 	}
 	return unreleased(d)

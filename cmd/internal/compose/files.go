@@ -161,9 +161,8 @@ func (set *fileSet) add(f localFile) string {
 		set.err = errors.Join(set.err, err)
 		return f.path
 	}
-	if f.path = rel; !slices.Contains(set.files, f) {
-		set.files = append(set.files, f)
-	}
+	f.path = rel
+	set.files = lists.AppendNew(set.files, f)
 	return strings.TrimSuffix(slotDir+"/"+inRelease(rel), "/.")
 }
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // A report collects the findings for a Result, without duplicates.
@@ -31,9 +32,7 @@ func groupFinding(list *[]bundle.Warning, name, what, advice string) {
 }
 
 func addFinding(list *[]bundle.Warning, name, what, advice string) {
-	if w := (bundle.Warning{Name: display(name), What: what, Advice: advice}); !slices.Contains(*list, w) {
-		*list = append(*list, w)
-	}
+	*list = lists.AppendNew(*list, bundle.Warning{Name: display(name), What: what, Advice: advice})
 }
 
 // needPath records that robots must provide the file or directory at path. The caller must have

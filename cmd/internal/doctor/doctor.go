@@ -135,9 +135,7 @@ func (r *report) add(c Check, s Severity, code string, about node.CheckupMember,
 	if i < 0 {
 		i, r.findings = len(r.findings), append(r.findings, Finding{Check: c, Severity: s, Code: code, Text: text, Hint: hint})
 	}
-	if f := &r.findings[i]; !slices.Contains(f.Members, string(about.ID)) {
-		f.Members = append(f.Members, string(about.ID))
-	}
+	r.findings[i].Members = lists.AppendNew(r.findings[i].Members, string(about.ID))
 }
 
 // Count returns the number of findings with a severity.

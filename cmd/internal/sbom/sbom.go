@@ -20,6 +20,7 @@ import (
 	"github.com/package-url/packageurl-go"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
@@ -63,9 +64,8 @@ func New(rel *manifest.Release, records []Records) (*Document, error) {
 		aggregate := cdx.CompositionAggregateUnknown
 		for _, gap := range records[i].gaps(rel, v) {
 			aggregate = cdx.CompositionAggregateIncomplete
-			if addProperty(&part, "incomplete", gap); !slices.Contains(doc.Warnings, gap) {
-				doc.Warnings = append(doc.Warnings, gap)
-			}
+			addProperty(&part, "incomplete", gap)
+			doc.Warnings = lists.AppendNew(doc.Warnings, gap)
 		}
 		if refs := all.add(records[i], v.Name); len(refs) > 0 { // an empty list would mean "has no dependencies"
 			graph = append(graph, cdx.Dependency{Ref: part.BOMRef, Dependencies: &refs})

@@ -9,6 +9,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -47,12 +48,8 @@ func (s *screen) rows(lines int) []row {
 	for robots := max(lines, minRobots); ; {
 		all := branchesOf(s.scene, s.rollout)
 		selectVisible(all, robots, s.selected.robot, s.unfolded)
-		rows, chosen := s.rowsOf(all), 0
-		for _, r := range rows {
-			if r.id.robot != "" && !s.unfolded[r.id.branch] {
-				chosen++
-			}
-		}
+		rows := s.rowsOf(all)
+		chosen := lists.Count(rows, func(r row) bool { return r.id.robot != "" && !s.unfolded[r.id.branch] })
 		if len(rows) <= lines || robots == minRobots {
 			return rows
 		}

@@ -188,10 +188,7 @@ func (m *Member) setHealth(h *node.MemberHealth) {
 	m.Presence, m.Health, m.State, m.Detail = string(h.Presence), h.Health, h.State, h.Warning
 	p := m.Program(h.Component)
 	if h.Health == node.HealthHealthy { // only a pending or failed update is notable
-		p = nil
-		if i := slices.IndexFunc(m.Programs, func(p Program) bool { return p.Mark == Waiting || p.Mark == Failed }); i >= 0 {
-			p = &m.Programs[i]
-		}
+		p = lists.FirstPointer(m.Programs, func(p Program) bool { return p.Mark == Waiting || p.Mark == Failed })
 	}
 	switch {
 	case p != nil && len(m.Programs) > 1:

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -51,12 +52,7 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 		return fmt.Sprintf("%d robots are out of service, but the plan allows %d", n, limit)
 	}
 	for i, floor := range p.plan.Floors {
-		covered, away := p.floors[i].Count(), 0
-		for _, m := range p.floors[i].All() {
-			if out.Has(m) {
-				away++
-			}
-		}
+		covered, away := p.floors[i].Count(), lists.Count(p.floors[i].All(), out.Has)
 		if left := covered - away; away > 0 && left < int(floor.MinAvailable) {
 			return fmt.Sprintf("the number of robots with %s=%s in service is %d, but the plan requires %d", floor.Label, floor.Value, left, floor.MinAvailable)
 		}
@@ -68,12 +64,8 @@ func (p *signedPlan) tooManyOut(out member.Set) string {
 // describes the violation, or returns "". One voter may always be out of service, so that a swarm
 // without a spare voter can update too.
 func quorumAtRisk(e *order.Electorate, out member.Set) string {
-	n, away := len(e.Voters), 0
-	for _, v := range e.Voters {
-		if out.Has(int(v.Member)) {
-			away++
-		}
-	}
+	n := len(e.Voters)
+	away := lists.Count(e.Voters, func(v order.Voter) bool { return out.Has(int(v.Member)) })
 	if q := quorumOf(n); away > 1 && n-away < q {
 		return fmt.Sprintf("%d of %d voters are updating at once, but the quorum is %d", away, n, q)
 	}

@@ -9,11 +9,11 @@ package recordfile
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -57,12 +57,7 @@ func (f *File) Load() (update.Record, error) {
 }
 
 func (f *File) read(path string) (update.Record, error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return update.Record{}, err
-	}
-	defer in.Close()
-	data, err := io.ReadAll(io.LimitReader(in, update.MaxRecordBytes+1))
+	data, err := bounded.ReadHead(path, update.MaxRecordBytes+1)
 	if err != nil {
 		return update.Record{}, err
 	}

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"maps"
 	"runtime"
 	"slices"
 	"strings"
@@ -229,9 +230,7 @@ func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
 // platform.
 func LabelsWithPlatform(m *member.Member) map[string]string {
 	out := map[string]string{member.PlatformLabel: Platform()}
-	for k, v := range policy.OrdinaryLabels(m.Labels) {
-		out[k] = v
-	}
+	maps.Copy(out, policy.OrdinaryLabels(m.Labels))
 	return out
 }
 

@@ -122,7 +122,7 @@ func (p *program) fetch(ctx context.Context) error {
 	if err := p.start(p.spec.Dir, p.seed.Addr, "--on-bt-download-complete="+hook); err != nil {
 		return err
 	}
-	return until(ctx, func() bool {
+	return async.Poll(ctx, 10*time.Millisecond, func() bool {
 		_, err := os.Stat(hook + ".yes")
 		return err == nil
 	})
@@ -158,20 +158,10 @@ func (p *program) start(dir, tracker string, more ...string) error {
 
 // complete waits until the seed has checked its file.
 func (p *program) complete(ctx context.Context) error {
-	return until(ctx, func() bool {
+	return async.Poll(ctx, 10*time.Millisecond, func() bool {
 		s, err := p.status()
 		return err == nil && s.Total > 0 && s.Completed == s.Total
 	})
-}
-
-// until polls the condition until it is true or ctx ends.
-func until(ctx context.Context, so func() bool) error {
-	for !so() {
-		if !async.Sleep(ctx, 10*time.Millisecond) {
-			return ctx.Err()
-		}
-	}
-	return nil
 }
 
 // freePort returns an unused port to pass to aria2c.

@@ -8,6 +8,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"net"
 	"os"
@@ -135,11 +136,7 @@ func (r *robot) Stats() (peer.Stats, error) {
 	s, _ := r.exchange.Stats(r.image.Digest())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	out := peer.Stats{SentBytes: s.SentBytes, ReceivedBytes: -1, From: map[int]int64{}}
-	for i, n := range r.from {
-		out.From[i] = n
-	}
-	return out, nil
+	return peer.Stats{SentBytes: s.SentBytes, ReceivedBytes: -1, From: maps.Clone(r.from)}, nil
 }
 
 // Close implements peer.System.

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/lockfile"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -79,9 +80,8 @@ func (d *Demand) Check(component string, b *Build) error {
 	}
 	var lacks, next []string
 	lack := func(todo, format string, args ...any) {
-		if lacks = append(lacks, fmt.Sprintf(format, args...)); !slices.Contains(next, todo) {
-			next = append(next, todo)
-		}
+		lacks = append(lacks, fmt.Sprintf(format, args...))
+		next = lists.AppendNew(next, todo)
 	}
 	const importFile = "import the release on this machine: starling release import FILE.star"
 	if b.Unverified != "" {

@@ -38,10 +38,8 @@ func SubmitReport(ctx context.Context, c *cli.Env, v *operator.Operator, data []
 
 // releaseName returns the component and version of a release, or its short digest if it is not signed.
 func releaseName(v *operator.Operator, d manifest.Digest) string {
-	for _, l := range v.Trust.Releases() {
-		if l.Ref.Digest == d {
-			return l.Component + " " + l.Ref.Version
-		}
+	if l, ok := v.Trust.ReleaseByDigest(d); ok {
+		return l.Component + " " + l.Ref.Version
 	}
 	return d.Short()
 }

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
@@ -43,12 +44,7 @@ func Diagnose(e Exit, program string) string {
 
 // diagnoseExec returns why the system cannot execute an existing program, or "".
 func diagnoseExec(program string) string {
-	f, err := os.Open(program)
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, executable.HeadBytes))
+	head, err := bounded.ReadHead(program, executable.HeadBytes)
 	if err != nil {
 		return ""
 	}

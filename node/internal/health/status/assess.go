@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -372,10 +373,7 @@ func failingState(r *model.ReportView) member.ProgramState {
 
 // assessReport assesses one component of a robot that is online.
 func assessReport(s *model.Status, r *model.ReportView) (health Health, state, caveat string) {
-	var active *model.ReleaseName
-	if i := slices.IndexFunc(s.Components, func(c model.SwarmComponent) bool { return c.Name == r.Component }); i >= 0 {
-		active = s.Components[i].Active
-	}
+	active := lists.First(s.Components, func(c model.SwarmComponent) bool { return c.Name == r.Component }).Active
 	blocked := func(q model.ReleaseName) bool { return q.Digest == r.Release.Digest }
 	switch phase, failing := r.PhaseValue(), failingState(r); {
 	case failing != "":

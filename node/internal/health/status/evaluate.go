@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
@@ -298,10 +299,7 @@ func OwnWarnings(s *model.Status) []model.Warning {
 // member has not responded.
 func (c *check) memberWarning(w *model.NodeView, code string) (_ *model.Warning, known bool) {
 	all, known := c.Monitor.Warnings[string(w.ID)]
-	if i := slices.IndexFunc(all, func(x model.Warning) bool { return x.Code == code }); i >= 0 {
-		return &all[i], true
-	}
-	return nil, known
+	return lists.FirstPointer(all, func(x model.Warning) bool { return x.Code == code }), known
 }
 
 // WithTexts gives the warnings that arrived without texts those of their conditions.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -262,11 +263,6 @@ func (sn *Snapshot) Quorum() model.Quorum {
 // stillDiscovering reports whether the quorum may be missing only because this node has just
 // started and has not contacted all voters yet.
 func (sn *Snapshot) stillDiscovering(q *model.Quorum) bool {
-	may := q.Alive
-	for _, w := range q.Voters {
-		if !w.Alive && w.State == model.Unheard {
-			may++
-		}
-	}
+	may := q.Alive + lists.Count(q.Voters, func(w model.Voter) bool { return !w.Alive && w.State == model.Unheard })
 	return !q.OK && may >= q.Need && sn.Now.Sub(sn.Started) < discoveryGrace
 }

@@ -68,6 +68,15 @@ type servedImage struct {
 	readOnly bool
 }
 
+// close stops serving the image and closes it. It does nothing for the zero value.
+func (h servedImage) close() error {
+	if h.img == nil {
+		return nil
+	}
+	h.release()
+	return h.img.Close()
+}
+
 // New returns a Cache that stores images in dir and their manifests in docs.
 func New(dir string, docs verified.Documents, reserve int64, want func(join.DocumentKind, manifest.Digest) bool, log *slog.Logger) *Cache {
 	return &Cache{
@@ -164,11 +173,7 @@ func (s *Cache) swap(d manifest.Digest, next servedImage) error {
 		s.all[d] = next
 	}
 	s.mu.Unlock()
-	if old.img == nil {
-		return nil
-	}
-	old.release()
-	return old.img.Close()
+	return old.close()
 }
 
 // Close stops serving all images.

@@ -82,11 +82,7 @@ func (s *Slots) drop(slot update.Slot) error {
 	h := s.held[slot]
 	s.held[slot] = servedImage{}
 	s.mu.Unlock()
-	if h.img == nil {
-		return nil
-	}
-	h.release()
-	return h.img.Close()
+	return h.close()
 }
 
 // At returns the image in a slot, complete or not, or nil if the slot is not served.
@@ -257,11 +253,7 @@ func (s *Slots) releasePack() error {
 	h := s.pack
 	s.pack, s.into = servedImage{}, manifest.Digest{}
 	s.mu.Unlock()
-	if h.img == nil {
-		return nil
-	}
-	h.release()
-	return h.img.Close()
+	return h.close()
 }
 
 // DropPack removes the component's delta pack, unless the pack produces the image whose digest is

@@ -3,7 +3,6 @@ package hostpkg
 import (
 	"context"
 	"debug/elf"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -11,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 )
@@ -51,12 +51,7 @@ func isLoadable(file, platform string) bool {
 	} else if platform != thisPlatform {
 		return true
 	}
-	f, err := os.Open(file)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, executable.HeadBytes))
+	head, err := bounded.ReadHead(file, executable.HeadBytes)
 	return err == nil && executable.Of(head).Platform == platform
 }
 

@@ -10,6 +10,8 @@ import (
 	"slices"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // MkdirAll is like os.MkdirAll with mode 0755. Whatever the umask, all users can traverse dir and
@@ -70,10 +72,6 @@ func MakePrivate(paths ...string) (err error) {
 
 // Fault returns the cause of err if the disk or its mount is at fault, and nil otherwise.
 func Fault(err error) error {
-	for _, cause := range []error{unix.EROFS, unix.ENOSPC, unix.EDQUOT, unix.EIO} {
-		if errors.Is(err, cause) {
-			return cause
-		}
-	}
-	return nil
+	causes := []error{unix.EROFS, unix.ENOSPC, unix.EDQUOT, unix.EIO}
+	return lists.First(causes, func(cause error) bool { return errors.Is(err, cause) })
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -56,12 +57,8 @@ func (ad *Service) awaitFounders(ctx context.Context, want int) {
 		if v == nil || v.Roster == nil || v.Order != nil {
 			return
 		}
-		may, members := 0, ad.Cluster.Members()
-		for _, m := range v.Roster.Members {
-			if cluster.MayVote(&m) && !members[m.Index].Relayed {
-				may++
-			}
-		}
+		members := ad.Cluster.Members()
+		may := lists.Count(v.Roster.Members, func(m member.Member) bool { return cluster.MayVote(&m) && !members[m.Index].Relayed })
 		if len(founders(v, members, want)) >= min(want, may) {
 			return
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -86,19 +87,10 @@ func (cl *State) IsMetered(peer envelope.Key) bool {
 // MissesMembers reports whether other members of the roster are offline. If the parameter any is
 // false, all other members must be offline. If it is true, one offline member is enough.
 func (cl *State) MissesMembers(v *verified.View, any bool) bool {
-	alive := 0
-	for _, m := range cl.Gossip.Members() {
-		if m.State <= gossip.Suspect && m.Index != v.Self {
-			alive++
-		}
-	}
+	alive := lists.Count(cl.Gossip.Members(), func(m gossip.Member) bool { return m.State <= gossip.Suspect && m.Index != v.Self })
 	members := 0
 	if v.Roster != nil {
-		for _, m := range v.Roster.Members {
-			if !m.Revoked && m.Index != v.Self {
-				members++
-			}
-		}
+		members = lists.Count(v.Roster.Members, func(m member.Member) bool { return !m.Revoked && m.Index != v.Self })
 	}
 	return members > 0 && (alive == 0 || (any && alive < members))
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // An expression is a term, optionally divided by another term or by a constant.
@@ -131,10 +133,7 @@ func parseLabels(text string) (all []matcher, rest string, err error) {
 // matches reports whether t selects s. A missing label counts as empty, as in Prometheus.
 func (t *term) matches(s *sample) bool {
 	for _, m := range t.labels {
-		value := ""
-		if i := slices.IndexFunc(s.labels, func(l matcher) bool { return l.label == m.label }); i >= 0 {
-			value = s.labels[i].value
-		}
+		value := lists.First(s.labels, func(l matcher) bool { return l.label == m.label }).value
 		if (value == m.value) == m.not {
 			return false
 		}

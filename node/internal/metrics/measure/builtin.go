@@ -3,7 +3,6 @@ package measure
 import (
 	"cmp"
 	"context"
-	"io"
 	"io/fs"
 	"maps"
 	"math"
@@ -17,6 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/metrics/extract"
@@ -131,12 +131,7 @@ type linux struct {
 
 // text returns the trimmed content of a file, or "" if it cannot be read.
 func (l *linux) text(name ...string) string {
-	f, err := os.Open(filepath.Join(l.root, path.Join(name...)))
-	if err != nil {
-		return ""
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, maxKernelFile))
+	data, err := bounded.ReadHead(filepath.Join(l.root, path.Join(name...)), maxKernelFile)
 	if err != nil { // for example, a sensor that is powered off
 		return ""
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
@@ -117,11 +118,7 @@ func (OSNetwork) Host(addr string) (string, error) {
 // Addresses lists the addresses of interfaces that have a link.
 func (OSNetwork) Addresses() ([]netip.Addr, error) {
 	list, err := netif.Addresses()
-	out := make([]netip.Addr, len(list))
-	for i, a := range list {
-		out[i] = a.IP
-	}
-	return out, err
+	return lists.Map(list, func(a netif.Address) netip.Addr { return a.IP }), err
 }
 
 // WatchAddresses calls the callback whenever the result of Addresses may have changed, until ctx
@@ -149,11 +146,7 @@ func (o OSNetwork) Find(ctx context.Context, swarm string) ([]Neighbour, error) 
 		return nil, nil
 	}
 	found, err := dnssd.Find(ctx, swarm)
-	out := make([]Neighbour, len(found))
-	for i, n := range found {
-		out[i] = Neighbour(n)
-	}
-	return out, err
+	return lists.Map(found, func(n dnssd.Neighbour) Neighbour { return Neighbour(n) }), err
 }
 
 var (

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -29,10 +30,7 @@ func (rc *Client) Member(id member.ID) (*member.Member, error) {
 	if m := v.Roster.ByID(id); m != nil {
 		return m, nil
 	}
-	var names []string
-	for i := range v.Roster.Members {
-		names = append(names, string(v.Roster.Members[i].ID))
-	}
+	names := lists.Map(v.Roster.Members, func(m member.Member) string { return string(m.ID) })
 	if near := human.Nearest(string(id), names); near != "" && near != string(id) {
 		return nil, fmt.Errorf("%w: %q; did you mean %s?", model.ErrNoMember, id, near)
 	}

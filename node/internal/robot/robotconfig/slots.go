@@ -76,13 +76,7 @@ func (sv *Service) emptySlot(s update.Slot) error {
 }
 
 func (sv *Service) readDocument(s update.Slot) ([]byte, error) {
-	path := sv.slotsPath(s.String(), fleetconfig.File)
-	in, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	return bounded.Read(in, path, "a fleet configuration", fleetconfig.MaxLargeBytes)
+	return bounded.ReadFile(sv.slotsPath(s.String(), fleetconfig.File), "a fleet configuration", fleetconfig.MaxLargeBytes)
 }
 
 // load resolves the document in a slot. If stage is set, the slot has just been verified, and load
