@@ -21,15 +21,15 @@ type Edit struct {
 }
 
 // Apply edits the YAML file in data, and returns the result. It keeps comments and the lines of
-// other keys, and fails if any other value would change, for example through an anchor. An edited
+// other keys, but expands the aliases of an edited value, so that no other value changes. An edited
 // mapping that is an alias or in braces is rewritten with one key per line. New keys are appended,
 // but the top-level key last stays at the end. The file may be Large.
 func Apply(data []byte, edits []Edit, last string) ([]byte, error) {
 	return (&editor{last: last, large: true}).apply(data, edits)
 }
 
-// Set is like Apply for one value. It keeps braces, and also finds keys in the alternative
-// spellings that human.Key accepts.
+// Set is like Apply for one value. It keeps braces, fails instead of expanding an alias, and also
+// finds keys in the alternative spellings that human.Key accepts.
 func Set(data []byte, value string, path ...string) ([]byte, error) {
 	if strings.TrimSpace(value) == "" {
 		value = " " // null
@@ -43,8 +43,9 @@ type editor struct {
 	keepBraces, anySpelling, large bool
 	last                           string
 
-	doc *Document
-	out []string // by line number: the text that replaces the line, including line breaks
+	doc     *Document
+	out     []string // by line number: the text that replaces the line, including line breaks
+	changed changedValues
 }
 
 func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
@@ -61,7 +62,7 @@ func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
 	if n := len(ed.doc.lines); ed.doc.lines[n-1] == "" {
 		ed.doc.lines = ed.doc.lines[:n-1]
 	}
-	ed.out = []string{""}
+	ed.out, ed.changed = []string{""}, changedValues{}
 	for _, line := range ed.doc.lines {
 		ed.out = append(ed.out, line+"\n")
 	}
@@ -169,14 +170,22 @@ func (n *node) precedes(other *node) bool {
 func (ed *editor) patchBlock(old, want *node) {
 	own := map[string]entry{}
 	indent, at := old.col-1, len(ed.doc.lines) // new entries follow line at
+	unmerge := false                           // the merged keys are written out
+	if m := old.merge; m != nil {
+		indent, at, unmerge = m.key.col-1, ed.end(m.key), !ed.keepBraces && ed.changed.affect(m.value)
+	}
 	for _, e := range old.entries {
 		if e.key.precedes(old) {
+			unmerge = unmerge || want.get(e.key.text) == nil
 			continue
 		}
 		own[e.key.text], indent, at = e, e.key.col-1, ed.end(e.key)
 		if want.get(e.key.text) == nil {
 			ed.remove(e)
 		}
+	}
+	if unmerge {
+		ed.erase(*old.merge)
 	}
 	if len(own) == 0 && at > 0 && isDocumentEnd(ed.doc.lines[at-1]) {
 		at--
@@ -186,7 +195,7 @@ func (ed *editor) patchBlock(old, want *node) {
 		if isOwn {
 			ed.patchValue(e, w.value)
 			at = ed.end(e.key)
-		} else if !equal(w.value, old.get(w.key.text)) {
+		} else if unmerge || !equal(w.value, old.get(w.key.text)) {
 			if i > 0 && indent == 0 && w.value.kind == mapping {
 				ed.out[at] += "\n" // set a new section apart
 			}
@@ -198,10 +207,12 @@ func (ed *editor) patchBlock(old, want *node) {
 // patchValue changes the value of an entry of a block mapping.
 func (ed *editor) patchValue(e entry, want *node) {
 	inPlace := e.value.kind == mapping && !e.value.precedes(e.key) && want.source == ""
+	same, affected := equal(e.value, want), !ed.keepBraces && ed.changed.affect(e.value)
 	switch {
-	case equal(e.value, want):
+	case same && !affected:
 	case inPlace && !e.value.flow:
 		ed.patchBlock(e.value, want)
+		ed.changed[position{e.value.line, e.value.col}] = !same
 	case inPlace && ed.keepBraces:
 		ed.patchBraces(e.value, want)
 	default:
@@ -328,6 +339,7 @@ func (ed *editor) hasComment(key *node) bool {
 
 // erase empties the lines of an entry, except for comments on lines of their own.
 func (ed *editor) erase(e entry) {
+	ed.changed.addAll(e.value, e.key)
 	for line, end := e.key.line, ed.end(e.key); line <= end; line++ {
 		if e.value.block || !isComment(ed.out[line]) {
 			ed.out[line] = ""

@@ -33,6 +33,7 @@ type node struct {
 	source    string // only for editing: a new value as the caller wrote it
 	items     []*node
 	entries   []entry
+	merge     *entry // the key "<<" of a mapping, or nil
 }
 
 // An entry is a key of a mapping with its value.
@@ -197,9 +198,9 @@ func (b *builder) mapping(n *node, y *yaml.Node, depth int) error {
 		case n.flow && !b.lenient && b.lacksColon(pair[0], pair[1]):
 			return b.bad(pair[0], "%s", loneKey(key.text, len(lines) == 0))
 		case isMerge && value.kind == list:
-			merged = value.items
+			merged, n.merge = value.items, &entry{key, value}
 		case isMerge:
-			merged = []*node{value}
+			merged, n.merge = []*node{value}, &entry{key, value}
 		default:
 			n.entries = append(n.entries, entry{key, value})
 		}

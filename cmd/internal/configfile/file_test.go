@@ -115,12 +115,33 @@ func TestEditChangesOnlyItsOwnLines(t *testing.T) {
 }
 
 func TestEditDoesNotChangeValuesThroughAnAnchor(t *testing.T) {
-	f := parse(t, "robots:\n  r01: &same\n    A: 1\n  r02: *same\n")
-	_, err := f.Edit([]Assignment{set("A", "2", r01)}, robots)
-	require.ErrorContains(t, err, "edit the file by hand")
-	f, err = f.Edit([]Assignment{set("A", "2", r02)}, robots)
-	require.NoError(t, err)
-	require.Equal(t, []string{"A=1 for robot r01", "A=2 for robot r02"}, describe(f))
+	const (
+		alias  = "robots:\n  r01: &same\n    A: 1\n  r02: *same # too\n"
+		merge  = "robots:\n  r01: &same\n    A: 1\n  r02:\n    <<: *same\n    B: 3 # own\n"
+		scalar = "robots:\n  r01:\n    A: &v 1\n  r02:\n    A: *v\n"
+		other  = "fleet: &f\n  C: 1\nlabels:\n  site=north: *f\n"
+	)
+	for _, c := range []struct {
+		before string
+		change Assignment
+		after  string
+	}{
+		{alias, set("A", "x", r01), "robots:\n  r01: &same\n    A: x\n  r02: # too\n    A: 1\n"},
+		{alias, set("B", "x", r01), "robots:\n  r01: &same\n    A: 1\n    B: x\n  r02: # too\n    A: 1\n"},
+		{alias, set("A", "x", r02), "robots:\n  r01: &same\n    A: 1\n  r02: # too\n    A: x\n"},
+		{alias, unset("A", r01), "robots:\n  r02: # too\n    A: 1\n"},
+		{merge, set("C", "x", r01), "robots:\n  r01: &same\n    A: 1\n    C: x\n  r02:\n    B: 3 # own\n    A: 1\n"},
+		{merge, unset("A", r02), "robots:\n  r01: &same\n    A: 1\n  r02:\n    B: 3 # own\n"},
+		{scalar, set("A", "x", r01), "robots:\n  r01:\n    A: x\n  r02:\n    A: 1\n"},
+		{"robots:\n  r01: &same {A: 1}\n  r02: {<<: *same}\n", set("A", "x", r01), "robots:\n  r01:\n    A: x\n  r02:\n    A: 1\n"},
+		{"robots:\n  r01: &same\n    A: 1\n  r02:\n    <<: *same\n", set("A", "x", r01), "robots:\n  r01: &same\n    A: x\n  r02:\n    A: 1\n"},
+	} {
+		for _, text := range []string{"%s", other + "%s", "%s" + other} { // an unrelated alias stays
+			f, err := parse(t, strings.Replace(text, "%s", c.before, 1)).Edit([]Assignment{c.change}, robots)
+			require.NoError(t, err, c.before)
+			require.Equal(t, strings.Replace(text, "%s", c.after, 1), string(f.Data))
+		}
+	}
 }
 
 func TestRemovingAValueKeepsCommentsAndMergedKeys(t *testing.T) {
