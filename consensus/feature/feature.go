@@ -81,4 +81,6 @@ const (
 	PreviousSelection = 8
 	// SkipOfflineUpdate lets an operator skip a robot that went offline in the middle of its update.
 	SkipOfflineUpdate = 8
+	// ExtraPins lets a roster hold a member's pins in addition to member.MaxLabels labels.
+	ExtraPins = 8
 )

@@ -19,8 +19,10 @@ const (
 	RosterFormat = 1
 	// MaxMembers bounds a roster.
 	MaxMembers = 1024
-	// MaxLabels bounds the labels of one member.
+	// MaxLabels bounds the labels of one member. Builds below feature level 8 also count its pins.
 	MaxLabels = 8
+	// MaxLabelBytes bounds the value of a label.
+	MaxLabelBytes = 64
 	// MaxSwarmBytes bounds a swarm's id.
 	MaxSwarmBytes = 32
 	// PlatformLabel is the label that a robot reports itself, with a value such as "linux/arm64".
@@ -99,6 +101,7 @@ func (r *Roster) Check() error {
 	}
 	ids, keys := map[ID]bool{}, map[envelope.Key]bool{}
 	for i, m := range r.Members {
+		labels := len(m.Labels) - min(countPins(m.Labels), MaxComponents)
 		switch {
 		case int(m.Index) != i:
 			return fmt.Errorf("%w member list: member %d is at the wrong position (%d)", ErrInvalid, m.Index, i)
@@ -106,11 +109,11 @@ func (r *Roster) Check() error {
 			return fmt.Errorf("%w member list: member %d has an invalid name, role or key", ErrInvalid, i)
 		case ids[m.ID] || keys[m.Key]:
 			return fmt.Errorf("%w member list: %s or its key is listed twice", ErrInvalid, m.ID)
-		case len(m.Labels) > MaxLabels:
-			return fmt.Errorf("%w member list: %s has %d labels, the limit is %d", ErrInvalid, m.ID, len(m.Labels), MaxLabels)
+		case labels > MaxLabels:
+			return fmt.Errorf("%w member list: %s has %d labels, the limit is %d", ErrInvalid, m.ID, labels, MaxLabels)
 		}
 		for k, v := range m.Labels {
-			if !manifest.ValidName(k) || v == "" || len(v) > 64 {
+			if !manifest.ValidName(k) || v == "" || len(v) > MaxLabelBytes {
 				return fmt.Errorf("%w member list: %s has the invalid label %s=%q: expected a key of 1 to 32 characters (a-z 0-9 . - _) and a value of 1 to 64 bytes", ErrInvalid, m.ID, k, v)
 			}
 		}

@@ -23,6 +23,15 @@ const pinDay = "2006-01-02"
 // PinLabel returns the name of the label that holds a component's pin.
 func PinLabel(component string) string { return "pin." + component }
 
+func countPins(labels map[string]string) (n int) {
+	for name := range labels {
+		if strings.HasPrefix(name, PinLabel("")) {
+			n++
+		}
+	}
+	return n
+}
+
 // Label returns p as a label value, such as "1.4 2027-10-01 customer's acceptance".
 func (p Pin) Label() string {
 	day := "-"

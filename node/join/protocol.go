@@ -45,6 +45,9 @@ const (
 	Wait      Refusal = 6 // admitted, but the swarm does not have the new roster yet; retry
 	// Withdrawn is used only in the book and never sent; see Sent.
 	Withdrawn Refusal = 7
+	// TooOld means that the robot's build cannot read the roster. Builds that do not know this code
+	// advise an update.
+	TooOld Refusal = 8
 )
 
 // Sent returns the refusal to put in a Reply. A withdrawn invite is reported as expired, which

@@ -49,8 +49,9 @@ func Pin(ctx context.Context, c *cli.Env, id member.ID, component string, p memb
 			"cannot pin %s to %s: it runs %s %s, and a pin does not change the release", id, p.Version, component, runs)
 	}
 	p.Version = runs
-	if label := p.Label(); len(label) > 64 {
-		return problem.Usage(fmt.Sprintf("invalid --reason: too long by %s; the limit is 64 bytes, including the pin's version and date", human.Count(len(label)-64, "byte")))
+	if excess := len(p.Label()) - member.MaxLabelBytes; excess > 0 { // the pin matters more than its reason
+		p.Reason = strings.TrimSpace(human.Clip(p.Reason, len(p.Reason)-excess-len("..."))) + "..."
+		c.Warn("--reason is shortened to %q, because a pin holds %d bytes, including its version and date", p.Reason, member.MaxLabelBytes)
 	}
 	if operator.MayIgnorePins(w) {
 		c.Warn("%s runs an older version of Starling that may not support pins; until you update Starling there, %s may still install new releases", id, id)

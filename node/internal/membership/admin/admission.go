@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -28,6 +29,7 @@ const joinWaitDivisor = 2
 // Only these are recorded in the history. Only the holder of an invite can cause them, so unknown
 // peers cannot fill the history.
 var refusals = map[join.Refusal]string{
+	join.TooOld:    "its version of Starling cannot read a member list in which a robot has more than 8 labels and pins; update Starling on it, or remove a pin",
 	join.ExpiredAt: "its invite has expired",
 	join.UsedUp:    "its invite has no uses left",
 	join.Withdrawn: "its invite was canceled",
@@ -179,6 +181,9 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 	}
 	if e.Replaces != "" && v.Roster.ByID(e.Replaces) != nil { // already replaced through another laptop's invite
 		return refuse(join.UsedUp), nil
+	}
+	if j.request.Level < feature.ExtraPins && hasExtraPins(v.Roster) {
+		return refuse(join.TooOld), nil
 	}
 	invite, next := &e.Invite, nextRoster(v.Roster)
 	slot, former, ok := allocateReplacementSlot(next, e.Replaces)

@@ -179,6 +179,11 @@ func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[strin
 		if err := next.Check(); err != nil {
 			return fmt.Errorf("%w: %w", model.ErrRequest, err)
 		}
+		if hasExtraPins(next) && !hasExtraPins(v.Roster) {
+			if err := checkExtraPins(v, ad.Cluster.Members(), id); err != nil {
+				return err
+			}
+		}
 		if err := ad.SignRoster(ctx, v, next); err != nil {
 			return err
 		}
