@@ -25,7 +25,8 @@ const referenceHead = `# Command reference
 
 <!-- Generated from the help texts by: go test ./cmd/starling -run TestReference -update -->
 
-This page lists every ` + "`starling`" + ` command and flag, with the same text as ` + "`starling COMMAND --help`" + `.
+This page lists every ` + "`starling`" + ` command and flag, with the same text as ` + "`starling COMMAND --help`" + `
+and ` + "`starling help COMMAND flags`" + `.
 For tutorials and guides, see the [manual](../README.md).
 
 ## Contents

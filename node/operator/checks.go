@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	robot "github.com/starling-swarm/starling/node/update"
@@ -38,6 +39,18 @@ func (v *Operator) checkNotActive(p *rollout.Plan) error {
 		return nil
 	}
 	return problem(api.Refused, "to retry the release on a robot where it failed, run: starling node retry ROBOT", "%s %s is already the active release", p.Component, p.Release.Version)
+}
+
+// checkHasTargets rejects a release that no robot can install. No change of the plan would help.
+func checkHasTargets(v *Operator, r *manifest.Release) error {
+	robots := v.Roster.Robots()
+	if len(robots) == 0 {
+		return problem(api.Usage, "add a robot first: starling invite", "cannot roll out %s %s: the swarm has no robots", r.Component, r.Version)
+	}
+	if slices.ContainsFunc(robots, func(m member.Member) bool { return r.For(m.Labels) != nil }) {
+		return nil
+	}
+	return problem(api.Usage, "build a --variant for the labels in use: "+v.Swarm().LabelsInUse(), "no variant of %s %s matches any robot", r.Component, r.Version)
 }
 
 // checkLimits rejects the limits of a plan that this swarm cannot keep.

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -179,7 +180,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 		return nil, err
 	}
 	if p.extract, err = rollout.NewExtract(p.Plan, p.Release, v.Roster, v.RosterRef, v.Trust.Ref().Digest); err != nil {
-		return nil, err
+		return nil, cmp.Or(checkHasTargets(v, p.Release), err)
 	}
 	if err = v.CheckNeeds(ctx, len(p.Release.Needs)); err != nil {
 		return nil, err

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -110,8 +111,8 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 }
 
 // ExplainUnreachable adds the likely cause to an error about an unreachable local node. The cause
-// is either missing permissions or, if the node runs as the system service, the service state that
-// systemd reports.
+// is missing permissions, a directory that holds no swarm or, if the node runs as the system service,
+// the service state that systemd reports.
 func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 	if p.Code != api.Unreachable {
 		return p
@@ -123,6 +124,12 @@ func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
 		stopped := *p
 		stopped.Next = "start the agent: starling agent --detach" + c.DirFlag(h)
 		return &stopped
+	}
+	if h := c.GivenHome(); h != "" && c.Addr == "" && c.Swarm == "" {
+		_, noState := node.SwarmOf(config.StateDir(string(h)))
+		if _, err := h.ConfigFile(); err != nil && noState != nil {
+			return problem.Make(p.Code, problem.Of(err).Next, "%s", problem.Of(err).Reason)
+		}
 	}
 	if c.Addr != "unix:"+c.Machine.Path(setup.StateDir)+"/api.sock" {
 		if c.Addr != "" || c.Dir != "" || os.Getenv("STARLING_HOME") != "" {

@@ -4,11 +4,11 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -139,28 +139,8 @@ func HelpOrUnknown(cmd *cobra.Command, args []string) error {
 
 // UnknownCommand returns the error for an unknown subcommand, with a suggestion.
 func UnknownCommand(cmd *cobra.Command, name string) error {
-	next := cmd.CommandPath() + " --help"
-	if s := suggestCommand(cmd, name); s != "" {
-		next = cmd.CommandPath() + " " + s
-	}
+	next := cmp.Or(suggestCommand(cmd, name), cmd.CommandPath()+" --help")
 	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: fmt.Sprintf("unknown command %q for %q", name, cmd.CommandPath()), Next: next}
-}
-
-// suggestCommand returns the subcommand of cmd that the user probably meant, or "". A mistyped
-// former name yields the current name.
-func suggestCommand(cmd *cobra.Command, typed string) string {
-	if s := cmd.SuggestionsFor(typed); len(s) > 0 {
-		return s[0]
-	}
-	current := map[string]string{}
-	for _, sub := range cmd.Commands() {
-		if sub.IsAvailableCommand() {
-			for _, name := range append([]string{sub.Name()}, sub.Aliases...) {
-				current[name] = sub.Name()
-			}
-		}
-	}
-	return current[human.Nearest(typed, slices.Sorted(maps.Keys(current)))]
 }
 
 // NotANumber matches the part of an error that comes from package strconv.
@@ -183,7 +163,7 @@ func usageError(err error, root *cobra.Command, args []string) error {
 		text = "wrong number of arguments, usage: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}
 	text = NotANumber.ReplaceAllString(text, ": expected a number") // external text: strconv
-	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text, Next: cmd.CommandPath() + " --help"}
+	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text + suggestFlag(cmd, err), Next: cmd.CommandPath() + " --help"}
 }
 
 // Group returns a command that only groups others.

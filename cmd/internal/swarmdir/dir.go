@@ -71,6 +71,9 @@ func (h Dir) ConfigFile() (string, error) {
 	if !safefile.Missing(h.KeyFile(trust.RoleOperator)) {
 		return "", h.unconfigured()
 	}
+	if s, err := Find(string(h)); err == nil {
+		return "", problem.New(api.Usage, "select the swarm by its name: --swarm "+human.ShellQuote(s.Name), "%s is the name of a swarm, not its directory", h)
+	}
 	return "", problem.New(api.Usage, "create a swarm (starling init NAME), join a swarm (starling join FILE), or select its directory with --dir",
 		"no swarm found in %s: it contains neither %s nor %s", h, OperatorFile, RobotFile)
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/operator"
 )
 
 // NewNode returns "starling node".
@@ -28,16 +29,20 @@ func NewNode(c *cli.Env) *cobra.Command {
 }
 
 func nodeLs(c *cli.Env) *cobra.Command {
-	return &cobra.Command{
+	var only string
+	cmd := &cobra.Command{
 		Use:   "ls",
 		Short: "List the members of the swarm, as seen by this node",
 		Example: `  starling node ls
-  starling node ls --json
+  starling node ls --only site=north --json
   starling node ls --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
 		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
 			all, err := cl.Nodes(ctx)
 			if err != nil {
+				return err
+			}
+			if all.Nodes, err = selectNodes(all.Nodes, only); err != nil {
 				return err
 			}
 			s, err := cl.Status(ctx)
@@ -47,6 +52,29 @@ func nodeLs(c *cli.Env) *cobra.Command {
 			return c.Result(all, func() { printNodes(c, vocabularyOf(c), s, all) })
 		}),
 	}
+	cmd.Flags().StringVar(&only, "only", "", "list only these `members`: a label (site=north) or names (r03,r11)")
+	return cmd
+}
+
+// selectNodes returns the members that the value of --only selects.
+func selectNodes(all []node.NodeView, only string) ([]node.NodeView, error) {
+	s, err := operator.ParseSelector(only)
+	if err != nil {
+		return nil, problem.Usage("invalid --only " + err.Error())
+	}
+	for _, name := range s.Names {
+		if !slices.ContainsFunc(all, func(w node.NodeView) bool { return string(w.ID) == name }) {
+			return nil, problem.New(api.Usage, "starling node ls", "--only %s: there is no member named %s", s, name)
+		}
+	}
+	return slices.DeleteFunc(all, func(w node.NodeView) bool {
+		for key, value := range s.Labels {
+			if w.Labels[key] != value {
+				return true
+			}
+		}
+		return len(s.Names) > 0 && !slices.Contains(s.Names, string(w.ID))
+	}), nil
 }
 
 // printNodes prints the members, sorted by name.
@@ -262,9 +290,9 @@ func nodeLabel(c *cli.Env) *cobra.Command {
   starling node label r07 model=mk2 --json`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			labels, err := human.Labels(args[1:]...)
+			labels, err := parseLabelArguments(c, args)
 			if err != nil {
-				return problem.Usage(err.Error())
+				return err
 			}
 			hasSettings := false
 			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.Outcome, error) {
@@ -279,6 +307,25 @@ func nodeLabel(c *cli.Env) *cobra.Command {
 			})
 		},
 	}
+}
+
+// parseLabelArguments returns the labels that follow the member's name in args.
+func parseLabelArguments(c *cli.Env, args []string) (map[string]string, error) {
+	if i := slices.IndexFunc(args, func(a string) bool { return !strings.Contains(a, "=") }); i > 0 {
+		return nil, problem.New(api.Usage, "starling node label "+human.ShellQuote(args[i])+" KEY=VALUE", "the member's name must come before the labels")
+	}
+	labels, err := human.Labels(args[1:]...)
+	if err != nil {
+		return nil, problem.Usage(err.Error())
+	}
+	// Scripts pass several labels in one argument, but a person who quotes a space usually means one value.
+	for _, arg := range args[1:] {
+		if own, err := human.Labels(arg); err == nil && len(own) > 1 && !strings.ContainsAny(arg, `,;"`) {
+			key, value, _ := strings.Cut(arg, "=")
+			c.Warn("%q is %d labels; for a single label, write %s", arg, len(own), human.ShellQuote(fmt.Sprintf("%s=%q", key, value)))
+		}
+	}
+	return labels, nil
 }
 
 func nodeRevoke(c *cli.Env) *cobra.Command {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -27,6 +28,9 @@ import (
 // Stage converts compose files and Starling packages into temporary directories from which a
 // release can be built. The returned function removes those directories.
 func Stage(ctx context.Context, c *cli.Env, args []string, o *Flags) (done func(), err error) {
+	if i := slices.IndexFunc(args, looksLikeVersion); i >= 0 && len(args) > 1 {
+		return func() {}, problem.New(api.Usage, "if it is the version, write --version "+args[i]+" (-v means --verbose)", "unexpected argument %s: no such file or directory", args[i])
+	}
 	warnPackageMismatch(c, args, o)
 	if o.Component != manifest.AgentComponent || len(args) == 0 {
 		if len(args) > 1 {

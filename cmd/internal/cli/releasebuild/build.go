@@ -63,7 +63,7 @@ func (o *Flags) DefineImageFlags(cmd *cobra.Command) {
 	f.StringArrayVar(&o.variants, "variant", nil, "add a variant for robots with matching labels, as `NAME=PATH[,LABEL=VALUE…][,driver=D]`, such as mk1=./arm,model=mk1,platform=linux/arm64 (can be repeated)")
 	f.StringVar(&o.run, "run", "", "shell `command` that starts the program in the release's directory; a colcon or catkin workspace is set up automatically (default ./run, if it exists)")
 	f.StringVar(&o.driver, "driver", bundle.DefaultDriver, "driver that installs the release, such as container (run by podman or docker), compose, or data (files without a program)")
-	f.StringVar(&o.settings, "settings", "", "read the program's probes, limits and environment from `FILE.yaml` (default "+operator.SettingsFiles[0]+" in PATH, or next to the compose file)")
+	f.StringVar(&o.settings, "settings", "", "read the probes, limits and environment that are built into the release from `FILE.yaml`, which is not the fleet configuration (default "+operator.SettingsFiles[0]+" in PATH, or next to the compose file)")
 	f.StringArrayVar(&o.packagesFrom, "packages-from", nil, "record the versions of system packages from `[VARIANT=]SOURCE`: a robot, a file with the output of \"dpkg -l\", or \"none\" (can be repeated; default this machine)")
 	f.BoolVar(&o.follow, "follow-links", false, "copy the targets of symlinks that point outside PATH into the release, as needed for a Python venv or colcon build --symlink-install")
 }
@@ -174,7 +174,7 @@ func (o *Flags) Spec(args []string) (*bundle.Spec, error) {
 		return nil, problem.New(api.Usage, "add a version, such as --version 1.0; to list the versions in use, run: starling release ls", "--version is required")
 	}
 	if !manifest.ValidVersion(o.Version) {
-		return nil, problem.Usage(fmt.Sprintf("invalid --version %q: expected 1 to 32 characters (letters, digits and . + - _)", o.Version))
+		return nil, invalidVersion(o.Version)
 	}
 	if !manifest.ValidName(o.Component) {
 		return nil, problem.Usage(fmt.Sprintf("invalid --component %q: expected 1 to 32 characters (a-z 0-9 . - _)", o.Component))

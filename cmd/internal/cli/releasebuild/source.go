@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
@@ -57,10 +58,11 @@ func (o *Flags) addBuildInfo(ctx context.Context, spec *bundle.Spec) (warnings [
 		return nil, err
 	}
 	if len(record) > bundle.MaxLocksBytes {
+		why := fmt.Sprintf("the lockfiles list too many dependencies: their record has %s, and the limit is %s", human.FormatBytes(int64(len(record))), human.FormatBytes(bundle.MaxLocksBytes))
 		if len(o.locks) > 0 {
-			return nil, problem.New(api.Usage, "select fewer files with --lockfile", "the lockfiles list too many dependencies to record in a release")
+			return nil, problem.New(api.Usage, "select fewer files with --lockfile", "%s", why)
 		}
-		return append(warnings, "the lockfiles list too many dependencies, so none are recorded; select fewer files with --lockfile"), nil
+		return append(warnings, why+"; none are recorded, so select fewer files with --lockfile"), nil
 	}
 	for i := range spec.Variants {
 		if v := &spec.Variants[i]; len(o.locks) > 0 || slices.Contains(programDrivers, v.Driver) {

@@ -7,6 +7,7 @@ import (
 	"os"
 	"runtime"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -37,12 +38,16 @@ func exitCodesCommand() *cobra.Command {
 func helpCommand(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:   "help [COMMAND]",
-		Short: "Show help for a command, or for exit-codes",
+		Short: "Show help for a command, all flags of a command, or the exit codes",
 		Example: `  starling help ship
-  starling help rollout start
+  starling help rollout start flags
   starling help exit-codes`,
 		RunE: func(_ *cobra.Command, args []string) error {
 			cmd, rest, err := root.Find(args)
+			if err == nil && slices.Equal(rest, []string{"flags"}) {
+				_, err := io.WriteString(root.OutOrStdout(), usage(cmd, helpWidth(root.OutOrStdout()), true))
+				return err
+			}
 			if err != nil || len(rest) > 0 {
 				return cli.UnknownCommand(root, strings.Join(args, " "))
 			}
@@ -113,7 +118,7 @@ func helpWidth(out io.Writer) int {
 }
 
 // usage returns the part of a command's help that follows its description.
-func usage(cmd *cobra.Command, width int) string {
+func usage(cmd *cobra.Command, width int, allFlags bool) string {
 	p := &usagePage{width: width}
 	p.WriteString("Usage:\n")
 	commands := CommandGroups(cmd)
@@ -136,7 +141,11 @@ func usage(cmd *cobra.Command, width int) string {
 		fmt.Fprintf(p, "\nExamples:\n%s\n", cmd.Example)
 	}
 	lists = nil
-	for _, g := range FlagGroups(cmd) {
+	groups, omitted := briefFlags(cmd)
+	if allFlags {
+		groups, omitted = FlagGroups(cmd), nil
+	}
+	for _, g := range groups {
 		l := list{title: g.Title}
 		for _, f := range g.Flags {
 			syntax, text := DescribeFlag(f)
@@ -148,6 +157,10 @@ func usage(cmd *cobra.Command, width int) string {
 		lists = append(lists, l)
 	}
 	p.lists(lists)
+	if len(omitted) > 0 {
+		fmt.Fprintf(p, "\nMore flags (see \"%s flags\"):\n", strings.Replace(cmd.CommandPath(), " ", " help ", 1))
+		p.wrap("  ", strings.Join(omitted, ", "))
+	}
 	if !cmd.HasParent() {
 		return p.String() + rootFooter
 	}

@@ -55,14 +55,20 @@ var subcommandOrder = map[string]string{
 // maxPlainFlags is the largest number of flags that is shown as one list, without topics.
 const maxPlainFlags = 10
 
+// maxShownFlags is the largest number of flags that --help lists completely.
+const maxShownFlags = 24
+
+// The topics that --help always shows.
+const commonFlags, otherFlags = "Common flags", "Other flags"
+
 // flagTopics lists the flags of all commands that have more than maxPlainFlags.
 var flagTopics = []section{
-	{"Common flags", "version run component with-config config-file file now quick careful plan logs detach overwrite out write"},
+	{commonFlags, "version run component with-config file only now quick careful plan logs detach overwrite out write"},
 	{"Signing and CI jobs", "signer credential peer wait previous"},
-	{"Release contents", "notes settings variant driver follow-links packages-from no-compress"},
+	{"Release contents", "notes settings config-file variant driver follow-links packages-from no-compress"},
 	{"Release compatibility", "from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
-	{"Robots and stages", "only canary canary-min waves batch together floor window hold-after replace"},
+	{"Robots and stages", "canary canary-min waves batch together floor window hold-after replace"},
 	{"Soak times and metrics", "soak wave-soak final-soak robot-hours soak-in-use metrics"},
 	{"Failure handling", "on-canary-fail on-wave-fail on-silence canary-max-failures max-failures"},
 	{"Health checks and deadlines", "min-healthy healthy-deadline silence-deadline install-deadline expires lease on-operator-lost"},
@@ -128,7 +134,7 @@ func FlagGroups(cmd *cobra.Command) (groups []FlagGroup) {
 		return []FlagGroup{{"Global flags", rest}}
 	}
 	if len(rest) > maxPlainFlags {
-		title = "Other flags"
+		title = otherFlags
 		for _, topic := range flagTopics {
 			g := FlagGroup{Title: topic.title}
 			for name := range strings.FieldsSeq(topic.names) {
@@ -146,6 +152,25 @@ func FlagGroups(cmd *cobra.Command) (groups []FlagGroup) {
 		groups = append(groups, FlagGroup{title, rest})
 	}
 	return groups
+}
+
+// briefFlags returns the flags that --help shows for cmd, and the topics that it omits. A command with
+// many flags shows the common ones, and those in its usage line and examples.
+func briefFlags(cmd *cobra.Command) (shown []FlagGroup, omitted []string) {
+	if len(visibleFlags(cmd.LocalFlags())) <= maxShownFlags {
+		return FlagGroups(cmd), nil
+	}
+	mentioned := strings.FieldsFunc(cmd.Use+" "+cmd.Example, func(r rune) bool { return strings.ContainsRune(" \n=[]|", r) })
+	common := FlagGroup{Title: commonFlags}
+	for _, g := range FlagGroups(cmd) {
+		flags := slices.DeleteFunc(slices.Clone(g.Flags), func(f *pflag.Flag) bool {
+			return g.Title != commonFlags && g.Title != otherFlags && !slices.Contains(mentioned, "--"+f.Name)
+		})
+		if common.Flags = append(common.Flags, flags...); len(flags) < len(g.Flags) {
+			omitted = append(omitted, g.Title)
+		}
+	}
+	return []FlagGroup{common}, omitted
 }
 
 func visibleFlags(set *pflag.FlagSet) (flags []*pflag.Flag) {

@@ -72,8 +72,50 @@ func TestShipHelpStartsWithCommonFlags(t *testing.T) {
 	_, out := execute(t, "ship", "--help")
 	_, flags, _ := strings.Cut(out, "\nCommon flags:\n")
 	require.True(t, strings.HasPrefix(flags, "      --version "), out)
-	require.Contains(t, flags, "\nFailure handling:\n")
+	require.Contains(t, flags, "--only ")
+	require.Contains(t, flags, "\nMore flags (see \"starling help ship flags\"):\n")
 	require.NotContains(t, flags, "--passphrase-file file", "global flags are only named")
+}
+
+// --help is short, and names the topic that has the other flags. The man page has them all.
+func TestEveryFlagIsInTheHelpTopicAndTheManPage(t *testing.T) {
+	eachCommand(New(&cli.Env{}), func(cmd *cobra.Command) {
+		if !cmd.HasParent() {
+			return
+		}
+		path := strings.TrimPrefix(cmd.CommandPath(), "starling ")
+		brief := helpOf(t, cmd)
+		require.Less(t, strings.Count(brief, "\n"), 100, path)
+		code, all := execute(t, strings.Fields("help "+path+" flags")...)
+		require.Zero(t, code, all)
+		for _, f := range visibleFlags(cmd.LocalFlags()) {
+			syntax, _ := DescribeFlag(f)
+			require.Contains(t, all, "  "+syntax, path)
+			require.Contains(t, manPage(cmd, "2027-01-01"), roffText(syntax), path)
+			if !strings.Contains(brief, "  "+syntax) {
+				require.Contains(t, brief, `"starling help `+path+` flags"`)
+			}
+		}
+	})
+}
+
+func TestCompletionNeedsNoAgentForFixedWords(t *testing.T) {
+	t.Setenv("STARLING_HOME", t.TempDir())
+	for line, want := range map[string]string{
+		"init x --profile m": "mesh", "voters set l": "laptop", "voters set r1 a": "auto", "swarm power i": "intermittent",
+		"ship --packages-from n": "none", "ship --wave-s": "--wave-soak",
+	} {
+		_, out := execute(t, strings.Fields("__completeNoDesc "+line)...)
+		require.True(t, strings.HasPrefix(out, want+"\n:"), "%s: %s", line, out)
+	}
+}
+
+func TestMistypedFlagGetsASuggestion(t *testing.T) {
+	for typed, want := range map[string]string{"ship --verison 1": "--version", "status --jsno": "--json", "--verison": `"starling version"`} {
+		code, out := execute(t, strings.Fields(typed)...)
+		require.Equal(t, 2, code)
+		require.Contains(t, out, "; did you mean "+want+"?\n")
+	}
 }
 
 func TestHelpShowsNoFormerName(t *testing.T) {
@@ -100,7 +142,7 @@ func TestHelpShowsNoFormerName(t *testing.T) {
 			}
 		}
 		pattern := regexp.MustCompile(`(` + strings.Join(former, "|") + `)([^\w-]|$)`)
-		require.Empty(t, pattern.FindAllString(strings.Join(strings.Fields(helpOf(t, cmd)), " "), -1), cmd.CommandPath())
+		require.Empty(t, pattern.FindAllString(strings.Join(strings.Fields(helpOf(t, cmd)+usage(cmd, maxHelpWidth, true)), " "), -1), cmd.CommandPath())
 	})
 }
 
@@ -114,7 +156,12 @@ func TestFormerNamesKeepWorking(t *testing.T) {
 }
 
 func TestMistypedCommandGetsASuggestion(t *testing.T) {
-	for typed, want := range map[string]string{"stauts": "status", "begn": "bootstrap", "rollout watsh": "rollout watch", "frobnicate": "--help"} {
+	for typed, want := range map[string]string{
+		"stauts": "status", "begn": "bootstrap", "rollout watsh": "rollout watch", "frobnicate": "--help",
+		"unfreeze": "freeze --clear", "unfreze": "freeze --clear", "unpin": "pin ROBOT --clear", "unjoin": "--help", "secret unseal": "secret --help",
+		"deploy": "ship", "list": "node ls", "robots": "node ls", "key list": "key ls", "node remove": "node revoke",
+		"rollout abort": "rollout rollback", "rollout status": "rollout show",
+	} {
 		code, out := execute(t, strings.Fields(typed)...)
 		require.Equal(t, 2, code)
 		require.Contains(t, out, "hint: starling "+want+"\n")

@@ -86,7 +86,7 @@ Getting started:
 	root.SetHelpCommand(helpCommand(root))
 	groupCommands(root)
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
-		cmd.Print(usage(cmd, helpWidth(c.Out)))
+		cmd.Print(usage(cmd, helpWidth(c.Out), false))
 		return nil
 	})
 	return root

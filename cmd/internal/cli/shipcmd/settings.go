@@ -38,7 +38,7 @@ type pendingSettings struct {
 func (p *pendingSettings) define(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.BoolVar(&p.include, "with-config", false, "roll out the unapplied settings and secrets together with the release")
-	set.StringVar(&p.file, "config-file", "", "the source `file` of the settings (default $"+swarmdir.FleetConfigVariable+", or "+swarmdir.FleetConfigFile+" in the swarm's directory)")
+	set.StringVar(&p.file, "config-file", "", "read the fleet configuration, which \"starling config\" edits, from this `file` (default $"+swarmdir.FleetConfigVariable+", or "+swarmdir.FleetConfigFile+" in the swarm's directory)")
 	flagrules.RequireValue(set.Lookup("config-file"))
 }
 
