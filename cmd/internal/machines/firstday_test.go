@@ -17,7 +17,7 @@ func TestFirstDay(t *testing.T) {
 	equip(s.robots...)
 	s.Boot(s.all()...)
 	start := time.Now()
-	s.found()
+	s.foundOnOneTerminal(s.readme(makeSwarm), "assphrase", passphrase)
 	adopt(s.robots...)
 	t.Logf("%5.2f min: %d robots have joined, and their programs are adopted", time.Since(start).Minutes(), len(s.robots))
 

@@ -9,7 +9,7 @@ import (
 
 // The commands of the README's quick start, in order.
 const (
-	makeSwarm = iota // on the laptop; starts its node
+	makeSwarm = iota // on the laptop
 	makeInvite
 	joinSwarm    // on each robot
 	adoptUnit    // on each robot

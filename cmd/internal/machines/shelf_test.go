@@ -104,7 +104,7 @@ func (s *shelf) join() {
 		configure(r, "app: {min_healthy: 3s, user: user}")
 	}
 	s.Boot(append([]*Machine{s.laptop}, s.pairs[0]...)...)
-	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Repeat the passphrase", passphrase, "assphrase", passphrase)
+	s.initWithAgent()
 	s.answers()
 	s.laptop.Type(s.readme(makeInvite))
 	s.laptop.CopyTo("invite.json", s.robots...)

@@ -76,10 +76,28 @@ func program(version string) string { return "#!/bin/sh\nexec sleep infinity " +
 // all returns the laptop and the robots.
 func (s *swarm) all() []*Machine { return append([]*Machine{s.laptop}, s.robots...) }
 
-// found creates the swarm as described in the README.
+// initWithAgent creates the swarm on the laptop, and runs its node on a terminal.
+func (s *swarm) initWithAgent() {
+	s.t.Helper()
+	s.laptop.Start(s.readme(makeSwarm)+" && starling agent", "New passphrase", passphrase, "Repeat the passphrase", passphrase, "assphrase", passphrase)
+}
+
+// foundOnOneTerminal creates a swarm of at most six robots with the given init command. The invite
+// starts the laptop's node in the background, and dialogue answers any further prompts of the invite.
+func (s *swarm) foundOnOneTerminal(init string, dialogue ...string) {
+	s.t.Helper()
+	s.laptop.Type(init, "New passphrase", passphrase, "Repeat the passphrase", passphrase)
+	s.laptop.Type(s.readme(makeInvite), append([]string{"Start it in the background?", "y"}, dialogue...)...)
+	s.laptop.CopyTo("invite.json", s.robots...)
+	for _, r := range s.robots {
+		r.Type(s.readme(joinSwarm), "Which Unix group", "")
+	}
+}
+
+// found creates the swarm as described in the README, but with the laptop's node in the foreground.
 func (s *swarm) found() {
 	s.t.Helper()
-	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Repeat the passphrase", passphrase, "assphrase", passphrase)
+	s.initWithAgent()
 	s.answers()
 	const uses = 6 // the use limit of the README's invitation
 	for i, r := range s.robots {

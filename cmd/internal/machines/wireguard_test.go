@@ -165,7 +165,7 @@ func copiesSince(crossed func() (payload, total int64)) func() (payload, total f
 // joinAll creates the swarm, and joins the robots from north to south.
 func (s *twoSites) joinAll() {
 	s.t.Helper()
-	s.laptop.Start(s.readme(makeSwarm), "New passphrase", passphrase, "Repeat the passphrase", passphrase, "assphrase", passphrase)
+	s.initWithAgent()
 	s.answers()
 	s.laptop.Type(fmt.Sprintf("starling invite --uses %d", len(s.robots)))
 	s.laptop.CopyTo("invite.json", s.robots...)
