@@ -51,7 +51,7 @@ func BenchmarkRollback(b *testing.B) {
 		b.ReportMetric(joined.Seconds(), "join-s")
 		s.reportIdle()
 		began = time.Now()
-		s.ship()
+		s.reportGrowth("rollout-cpu-s", func(n *idleNode) float64 { return n.cpu(b).Seconds() }, s.ship)
 		b.ReportMetric(time.Since(began).Seconds(), "rollout-s")
 		began = time.Now()
 		s.starling("rollback", "--yes", "--reason", "benchmark")
@@ -119,26 +119,35 @@ func (s *largeSwarm) awaitAll(what string, done func(node.NodeView) bool) {
 	}
 }
 
-// reportIdle reports the CPU time and the memory of the nodes, while nothing polls them.
+// reportIdle reports the CPU time, the wake-ups and the memory of the nodes, while nothing polls them.
 func (s *largeSwarm) reportIdle() {
 	time.Sleep(idleSettle)
-	nodes := append([]*idleNode{s.operator}, s.robots...)
-	var before []time.Duration
-	for _, n := range nodes {
-		before = append(before, n.cpu(s.b))
+	s.reportGrowth("cpu-%", func(n *idleNode) float64 { return 100 * float64(n.cpu(s.b)) / float64(idleWindow) }, func() {
+		s.reportGrowth("wakeups/s", func(n *idleNode) float64 { return n.wakeups(s.b) / idleWindow.Seconds() }, func() { time.Sleep(idleWindow) })
+	})
+	s.report("memory-MiB", func(n *idleNode) float64 { return n.residentMiB(s.b) })
+}
+
+// reportGrowth reports by how much a counter of each node grows during an action.
+func (s *largeSwarm) reportGrowth(unit string, counter func(*idleNode) float64, action func()) {
+	before := map[*idleNode]float64{s.operator: counter(s.operator)}
+	for _, n := range s.robots {
+		before[n] = counter(n)
 	}
-	time.Sleep(idleWindow)
-	var cpu, memory []float64
-	for i, n := range nodes {
-		cpu = append(cpu, 100*float64(n.cpu(s.b)-before[i])/float64(idleWindow))
-		memory = append(memory, n.residentMiB(s.b))
+	action()
+	s.report(unit, func(n *idleNode) float64 { return counter(n) - before[n] })
+}
+
+// report reports a value of the operator's node, of the median robot, and of the robot with the highest.
+func (s *largeSwarm) report(unit string, value func(*idleNode) float64) {
+	var robots []float64
+	for _, n := range s.robots {
+		robots = append(robots, value(n))
 	}
-	for unit, values := range map[string][]float64{"cpu-%": cpu, "memory-MiB": memory} {
-		robots := slices.Sorted(slices.Values(values[1:]))
-		s.b.ReportMetric(values[0], "operator-"+unit)
-		s.b.ReportMetric(robots[len(robots)/2], "robot-median-"+unit)
-		s.b.ReportMetric(robots[len(robots)-1], "robot-max-"+unit)
-	}
+	slices.Sort(robots)
+	s.b.ReportMetric(value(s.operator), "operator-"+unit)
+	s.b.ReportMetric(robots[len(robots)/2], "robot-median-"+unit)
+	s.b.ReportMetric(robots[len(robots)-1], "robot-max-"+unit)
 }
 
 // freeze freezes updates, and returns the time from the start of the command until the last robot

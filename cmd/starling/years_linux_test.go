@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"crypto/rand"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -27,6 +28,11 @@ import (
 
 // The idle cost of a node is measured for idleWindow, after a pause of idleSettle.
 const idleSettle, idleWindow = 20 * time.Second, time.Minute
+
+var (
+	benchCommand = flag.String("command", "starling", "the program that the benchmarks run; TestMain puts this test binary on the PATH")
+	benchDataKiB = flag.Int("data-kib", 16, "new data in each release of the benchmarks")
+)
 
 // BenchmarkIdle measures an idle operator's node and an idle robot after 10 and after 1,000
 // releases. Both swarms run at the same time, so that other load affects them equally.
@@ -77,6 +83,20 @@ func (n *idleNode) cpu(b *testing.B) time.Duration {
 	return time.Duration(t.Nano())
 }
 
+// wakeups returns how often the node's threads have blocked so far.
+func (n *idleNode) wakeups(b *testing.B) (sum float64) {
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", n.pid))
+	require.NoError(b, err)
+	for _, thread := range threads {
+		status, err := os.ReadFile(thread)
+		require.NoError(b, err)
+		count, err := strconv.Atoi(string(regexp.MustCompile(`\nvoluntary_ctxt_switches:\s*(\d+)`).FindSubmatch(status)[1]))
+		require.NoError(b, err)
+		sum += float64(count)
+	}
+	return sum
+}
+
 // residentMiB returns the resident memory, without the pages of the executable.
 func (n *idleNode) residentMiB(b *testing.B) float64 {
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.pid))
@@ -111,7 +131,7 @@ func newAgedSwarm(b *testing.B) *agedSwarm {
 }
 
 func (s *agedSwarm) command(args ...string) *exec.Cmd {
-	cmd := exec.Command("starling", args...) // TestMain has put this test binary on the PATH
+	cmd := exec.Command(*benchCommand, args...)
 	cmd.Dir = s.dir
 	cmd.Env = append(os.Environ(), "STARLING_HOME="+filepath.Join(s.dir, "home"), "XDG_CONFIG_HOME="+s.dir, "STARLING_PASSPHRASE="+agedPassphrase)
 	return cmd
@@ -151,10 +171,10 @@ func (s *agedSwarm) startCommand(role, dir string, cmd *exec.Cmd) *idleNode {
 	return &idleNode{role: role, dir: filepath.Join(s.dir, dir), pid: cmd.Process.Pid}
 }
 
-// next writes the source of the next release, with 16 KiB of new data.
+// next writes the source of the next release, with new data.
 func (s *agedSwarm) next() (dir, version string) {
 	s.releases++
-	dir, data := filepath.Join(s.dir, "app"), make([]byte, 16<<10)
+	dir, data := filepath.Join(s.dir, "app"), make([]byte, *benchDataKiB<<10)
 	rand.Read(data)
 	require.NoError(s.b, os.MkdirAll(dir, 0o755))
 	require.NoError(s.b, os.WriteFile(filepath.Join(dir, "run"), []byte("#!/bin/sh\nwhile [ -d \"$STARLING_SLOT\" ]; do sleep 60; done\n"), 0o755))
