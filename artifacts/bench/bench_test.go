@@ -16,13 +16,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
 )
 
-// TestSmoke runs small comparison and fault cases from the command line to the result table, with
+// TestSmoke runs small comparisons from the command line to the result table, with
 // rate limits that do not need root. Building the member programs makes the first run slow.
 func TestSmoke(t *testing.T) {
 	var out bytes.Buffer
-	args := []string{"-n", "1", "-scale", "64", "-own", "-systems", "starling,torrent", "-dir", t.TempDir(), "unlimited", "uplinks-4", "killed"}
+	args := []string{"-n", "1", "-scale", "64", "-own", "-systems", "starling,torrent", "-dir", t.TempDir(), "unlimited", "uplinks-4"}
 	require.NoError(t, command(t.Context(), args, &out), out.String())
-	for _, want := range []string{`unlimited: `, `starling +\d+\.\d\d s +-`, `torrent +\d+\.\d\d s +\d\.`, `killed at \[`, `lost: \d`} {
+	for _, want := range []string{`unlimited: `, `starling +\d+\.\d\d s +-`, `torrent +\d+\.\d\d s +\d\.`} {
 		require.Regexp(t, want, out.String())
 	}
 }

@@ -40,10 +40,6 @@ func init() { // a package-level initializer would cause an initialization cycle
 		{"uplinks-12", "64 MiB from one seed to 12 robots, every uplink 8 MiB/s", race(64, 12, 8*mib)},
 		{"unlimited", "256 MiB from one seed to 4 robots, loopback, no limit", race(256, 4, 0)},
 		{"memory", "1 GiB from one seed to 1 robot, loopback, no limit, to measure peak memory", race(1024, 1, 0)},
-		{"liar", "64 MiB to 10 robots, one of which corrupts a tenth of the pieces that it uploads", (*bench).liar},
-		{"leave", "64 MiB to 6 robots, the seed stops as soon as it reports that leaving is safe", (*bench).leave},
-		{"killed", "64 MiB to 4 robots, all processes are killed at 50% and restarted", (*bench).killed},
-		{"split", "64 MiB to 8 robots, network partitioned at 40% and then healed", (*bench).partition},
 		{"bulk", "full nodes, 128 MiB to 6 robots over links of 2 MiB/s that gossip and Raft share", (*bench).bulk},
 		{"rollout-4", "full nodes, timed from the ship command, 32 MiB to 4 robots, every uplink 20 Mbit/s", rollouts(32, 4, 20)},
 		{"rollout-12", "full nodes, 32 MiB to 12 robots, every uplink 20 Mbit/s", rollouts(32, 12, 20)},
@@ -290,3 +286,5 @@ func load() string {
 	first, _, _ := strings.Cut(string(b), " ")
 	return first
 }
+
+func (b *bench) say(format string, args ...any) { fmt.Fprintf(b.out, "  "+format+"\n", args...) }

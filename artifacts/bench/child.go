@@ -21,7 +21,6 @@ type child struct {
 	stderr  bytes.Buffer
 	addr    peer.Address
 	ended   bool
-	seen    []heard // every notice consumed so far
 }
 
 // heard is a message from a child process, with the time at which it arrived.
@@ -86,7 +85,6 @@ func (c *child) await(ctx context.Context, at string) (heard, error) {
 	for {
 		select {
 		case n, ok := <-c.notices:
-			c.seen = append(c.seen, n)
 			switch {
 			case !ok:
 				return heard{}, fmt.Errorf("member %d exited before it printed %q: %s", c.spec.Index, at, c.stderr.String())
@@ -110,7 +108,7 @@ func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Addres
 	return c.await(ctx, answer)
 }
 
-// kill kills the process without warning, to simulate a power failure.
+// kill kills the process.
 func (c *child) kill() {
 	if c.ended {
 		return
@@ -138,15 +136,3 @@ func (c *child) leave() {
 
 // leaveTimeout is how long a member may take to close its files.
 const leaveTimeout = 10 * time.Second
-
-// heard returns the next message from the child process without blocking. ok is false if no message
-// is waiting.
-func (c *child) heard() (n heard, ok bool) {
-	select {
-	case n, ok = <-c.notices:
-		c.seen = append(c.seen, n)
-		return n, ok
-	default:
-		return heard{}, false
-	}
-}

@@ -88,7 +88,7 @@ func (w *swarm) open(ctx context.Context) (err error) {
 	return w.connect(ctx)
 }
 
-// start starts the process of member i, or restarts it after it was killed.
+// start starts the process of member i.
 func (w *swarm) start(ctx context.Context, i int) error {
 	spec := peer.Spec{
 		Index: i, Seed: i == 0, Dir: filepath.Join(w.dir, fmt.Sprint(i)), Source: w.image.path, Meta: w.image.meta,

@@ -35,7 +35,7 @@ import (
 type Spec struct {
 	Index  int    // index in the swarm; 0 is the seed
 	Seed   bool   // the seed serves Source; other members download into Dir
-	Dir    string // the member's directory; it may hold files from an earlier process
+	Dir    string // the member's directory
 	Source string // the file to distribute; only the seed reads it
 	// Meta is the path prefix of the metadata that all members need: the torrent file, or files
 	// that the seed writes before it reports "open".
@@ -56,18 +56,16 @@ type Address struct {
 
 // An Order is a command from the harness to a member.
 type Order struct {
-	Do    string    // connect, go, cut, heal, stats, leave
-	Peers []Address `json:",omitempty"` // connect: all other members; cut: the members to disconnect
+	Do    string    // connect, go, stats, leave
+	Peers []Address `json:",omitempty"` // connect: all other members
 }
 
 // A Notice is a message from a member to the harness.
 type Notice struct {
-	At       string // open, ready, progress, done, safe, rejected, stats, failed
+	At       string // open, ready, progress, done, stats, failed
 	Addr     string `json:",omitempty"`
 	ID       string `json:",omitempty"`
 	Permille int    `json:",omitempty"` // progress: the verified fraction of the file
-	Peer     int    `json:",omitempty"` // rejected: the member that sent corrupt data
-	Out      bool   `json:",omitempty"` // rejected: that member is banned as a result
 	Text     string `json:",omitempty"` // failed: the error
 	Stats    *Stats `json:",omitempty"`
 }
@@ -92,12 +90,6 @@ type System interface {
 	Fetch(ctx context.Context, tell func(Notice)) error
 	Stats() (Stats, error)
 	Close() error
-}
-
-// A Cutter is a System that can simulate a network partition.
-type Cutter interface {
-	Cut(others []Address)
-	Heal()
 }
 
 // Main runs a member until the harness orders it to exit, and returns the exit code.
@@ -170,17 +162,6 @@ func (m *member) handleOrder(ctx context.Context, o Order) error {
 	case "go":
 		m.started = CPUSeconds()
 		go m.fetch(ctx)
-	case "cut", "heal":
-		c, ok := m.system.(Cutter)
-		if !ok {
-			return errors.New("this system does not support partitions")
-		}
-		if o.Do == "cut" {
-			c.Cut(o.Peers)
-		} else {
-			c.Heal()
-		}
-		m.tell(Notice{At: "ready"})
 	case "stats":
 		s, err := m.system.Stats()
 		if err != nil {

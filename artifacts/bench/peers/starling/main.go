@@ -41,15 +41,12 @@ type robot struct {
 
 	mu     sync.Mutex // guards the fields below
 	others map[envelope.Key]peer.Address
-	lost   map[envelope.Key]bool // members on the other side of the partition
-	from   map[int]int64         // bytes read from each member
-	tell   func(peer.Notice)
+	from   map[int]int64 // bytes read from each member
 }
 
 // Open implements peer.System.
 func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
-	r.spec, r.tell = spec, func(peer.Notice) {}
-	r.others, r.lost, r.from = map[envelope.Key]peer.Address{}, map[envelope.Key]bool{}, map[int]int64{}
+	r.spec, r.others, r.from = spec, map[envelope.Key]peer.Address{}, map[int]int64{}
 	pub, key, err := ed25519.GenerateKey(nil)
 	if err != nil {
 		return "", "", err
@@ -59,16 +56,14 @@ func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
 	if err != nil {
 		return "", "", err
 	}
-	cfg := p2p.Config{Key: r.key, Listener: l, Resolve: r.resolve, Known: r.known, Admit: r.admit}
-	if spec.Options["lie"] == "" { // a liar edits the frames of an unstriped stream
-		cfg.DirectProtocols = []string{artifacts.StripedProtocol}
-	}
-	r.host, err = p2p.New(cfg)
+	r.host, err = p2p.New(p2p.Config{
+		Key: r.key, Listener: l, Resolve: r.resolve, Known: r.known, DirectProtocols: []string{artifacts.StripedProtocol},
+	})
 	if err != nil {
 		return "", "", err
 	}
 	r.exchange, err = artifacts.New(artifacts.Config{
-		Peers: neighbours{r}, Self: envelope.Key(pub), Seed: spec.Seed, UploadBytesPerSec: spec.UploadBytesPerSec, Events: r.event,
+		Peers: neighbours{r}, Self: envelope.Key(pub), Seed: spec.Seed, UploadBytesPerSec: spec.UploadBytesPerSec,
 	})
 	if err != nil {
 		return "", "", err
@@ -77,11 +72,7 @@ func (r *robot) Open(spec peer.Spec) (addr, id string, err error) {
 		return "", "", err
 	}
 	serve := func(ctx context.Context, s *p2p.Stream) {
-		var to artifacts.Stream = s
-		if spec.Options["lie"] != "" {
-			to = &liar{Stream: s, m: r.image.Manifest()}
-		}
-		_ = r.exchange.Serve(ctx, to, s.Peer()) // the downloader reports any error that matters
+		_ = r.exchange.Serve(ctx, s, s.Peer()) // the downloader reports any error that matters
 	}
 	r.host.Handle(artifacts.Protocol, serve)
 	r.host.Handle(artifacts.StripedProtocol, serve)
@@ -108,9 +99,6 @@ func (r *robot) Connect(others []peer.Address) error {
 
 // Fetch implements peer.System.
 func (r *robot) Fetch(ctx context.Context, tell func(peer.Notice)) error {
-	r.mu.Lock()
-	r.tell = tell
-	r.mu.Unlock()
 	if r.spec.Seed {
 		return nil
 	}
@@ -118,17 +106,6 @@ func (r *robot) Fetch(ctx context.Context, tell func(peer.Notice)) error {
 		return err
 	}
 	return r.exchange.Fetch(ctx, r.image, func(permille int) { tell(peer.Notice{At: "progress", Permille: permille}) })
-}
-
-func (r *robot) event(e artifacts.Event) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	switch e := e.(type) {
-	case artifacts.SafeToLeave:
-		r.tell(peer.Notice{At: "safe"})
-	case artifacts.ChunkRejected:
-		r.tell(peer.Notice{At: "rejected", Peer: r.others[e.From].Index, Out: e.Out})
-	}
 }
 
 // Stats implements peer.System.
@@ -148,42 +125,6 @@ func (r *robot) Close() error {
 	return errors.Join(<-r.stopped, r.closeImages())
 }
 
-// Cut implements peer.Cutter. It blocks connections to and from the given members.
-func (r *robot) Cut(others []peer.Address) {
-	r.mu.Lock()
-	var keys []envelope.Key
-	for _, a := range others {
-		for k, b := range r.others {
-			if b.Index == a.Index {
-				r.lost[k] = true
-				keys = append(keys, k)
-			}
-		}
-	}
-	r.mu.Unlock()
-	for _, k := range keys {
-		r.host.Disconnect(k)
-	}
-}
-
-// Heal implements peer.Cutter.
-func (r *robot) Heal() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	clear(r.lost)
-}
-
-var errCut = errors.New("cut off")
-
-func (r *robot) admit(k envelope.Key, _ string) error {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.lost[k] {
-		return errCut
-	}
-	return nil
-}
-
 func (r *robot) known(k envelope.Key) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -194,7 +135,7 @@ func (r *robot) known(k envelope.Key) bool {
 func (r *robot) resolve(k envelope.Key) []string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a, ok := r.others[k]; ok && !r.lost[k] {
+	if a, ok := r.others[k]; ok {
 		return []string{a.Addr}
 	}
 	return nil
