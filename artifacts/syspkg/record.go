@@ -6,11 +6,13 @@
 package syspkg
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
 	"slices"
+	"strings"
 )
 
 const (
@@ -153,4 +155,74 @@ func (p *Package) check() (err error) {
 		err = errors.Join(err, c.check())
 	}
 	return err
+}
+
+// ParseSources returns the source packages in dpkg's status file, as in System.Sources. It returns nil for
+// the other lists that ParseList reads, which do not name them.
+func ParseSources(text string) (sources map[string]string) {
+	for field := range installedStanzas(normalize(text)) {
+		if sources == nil {
+			sources = map[string]string{}
+		}
+		if source := strings.NewReplacer(" (", "@", ")", "").Replace(field["Source"]); validSource(source) {
+			sources[field["Package"]] = source
+		}
+	}
+	return sources
+}
+
+func validSource(s string) bool {
+	name, version, versioned := strings.Cut(s, "@")
+	return ValidName(name) && (!versioned || CheckVersion(version) == nil)
+}
+
+var (
+	releasePattern  = regexp.MustCompile(`^[a-z0-9._-]{0,32}$`)
+	debianBaseFiles = regexp.MustCompile(`\+deb(\d{1,2})u\d+$`)
+	// ubuntuReleases maps the versions of base-files, without their updates, to the LTS releases.
+	ubuntuReleases = map[string]string{"10.1ubuntu2": "18.04", "11ubuntu5": "20.04", "12ubuntu4": "22.04", "13ubuntu10": "24.04"}
+)
+
+// DistributionOf infers a machine's distribution and its release from the version of the package base-files.
+// A result is empty if it is unknown.
+func DistributionOf(versions map[string]string) (distribution, release string) {
+	version := versions["base-files"]
+	if debian, ubuntu, found := strings.Cut(version, "ubuntu"); found {
+		ubuntu, _, _ = strings.Cut(ubuntu, ".")
+		return "ubuntu", ubuntuReleases[debian+"ubuntu"+ubuntu]
+	}
+	if m := debianBaseFiles.FindStringSubmatch(version); m != nil {
+		return "debian", m[1]
+	}
+	return "", ""
+}
+
+// A SymbolVersion is a version that a shared library must define, or the dynamic loader refuses a program.
+type SymbolVersion struct {
+	Library string `json:"library" cbor:"0,keyasint"` // "libc.so.6"
+	Version string `json:"version" cbor:"1,keyasint"` // "GLIBC_2.38"
+}
+
+// Valid reports whether v can be recorded.
+func (v SymbolVersion) Valid() bool { return ValidLibrary(v.Library) && ValidLibrary(v.Version) }
+
+// Compare orders by library, and then by version, so that GLIBC_2.4 precedes GLIBC_2.38.
+func (v SymbolVersion) Compare(w SymbolVersion) int {
+	byLength := func(a, b string) int { return cmp.Or(cmp.Compare(len(a), len(b)), cmp.Compare(a, b)) }
+	return cmp.Or(cmp.Compare(v.Library, w.Library), slices.CompareFunc(strings.Split(v.Version, "."), strings.Split(w.Version, "."), byLength))
+}
+
+func allValid(all []SymbolVersion) bool {
+	return !slices.ContainsFunc(all, func(v SymbolVersion) bool { return !v.Valid() })
+}
+
+// compareSymbols returns a status for each library of s that is too old, with the last version that it lacks.
+func compareSymbols(r *Record, s *System) (out []Status) {
+	for _, v := range r.Symbols {
+		if slices.Contains(s.Undefined, v) {
+			out = slices.DeleteFunc(out, func(x Status) bool { return x.Name == v.Library })
+			out = append(out, Status{Name: v.Library, State: Outdated, Needs: v.Version})
+		}
+	}
+	return out
 }

@@ -5,13 +5,17 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -65,4 +69,59 @@ func ExplainOutdated(err error, now *trust.Set) error {
 	}
 	return problem.New(api.Refused, "run the command that created the draft again, and collect new signatures",
 		"the draft is outdated or was modified: it does not match the current trust metadata, which %s published on %s", cmp.Or(now.Publisher(), "an operator"), now.SignedAt().Local().Format("2006-01-02 15:04"))
+}
+
+// Current is the newest trust metadata on this machine: that of the local node or, if the node is
+// unreachable, the copy in the swarm directory.
+type Current struct {
+	Home   swarmdir.Dir
+	Bundle *trust.Bundle
+	Set    *trust.Set
+	Client *api.Client  // nil if the node is unreachable
+	Status *node.Status // nil if the node is unreachable
+}
+
+// LoadCurrent returns the newest trust metadata.
+func LoadCurrent(ctx context.Context, c *cli.Env) (t *Current, err error) {
+	t = &Current{}
+	if t.Home, err = c.Home(); err != nil {
+		return nil, err
+	}
+	if t.Client, err = c.Client(); err != nil {
+		return nil, err
+	}
+	var data []byte
+	if _, err = cli.CatchUp(ctx, c); err == nil {
+		data, err = t.Client.Trust(ctx)
+	}
+	if problem.HasCode(err, api.Unreachable) {
+		t.Client = nil
+		t.Bundle, err = t.Home.TrustBundle()
+	} else if err == nil {
+		if t.Bundle, err = trust.DecodeBundle(data); err == nil {
+			t.Status, err = t.Client.Status(ctx)
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.Set, err = trust.Open(manifest.Sum(t.Bundle.Roots[0]), t.Bundle, nil, time.Time{})
+	return t, err
+}
+
+// Merge merges the trust metadata of split histories.
+func Merge(ctx context.Context, c *cli.Env) error {
+	a, err := Begin(ctx, c, false)
+	if err != nil {
+		return err
+	}
+	change, now, err := a.Operator.DraftMerge(ctx, a.now)
+	if err != nil {
+		return err
+	}
+	if change == nil {
+		return a.finish(ctx, &Result{Changes: []string{}, Text: "this node knows of nothing to merge"})
+	}
+	a.releases, a.people.Keyring, a.renewRoot, a.now = *change, change.Keyring, change.RenewRoot, now
+	return a.propose(ctx)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -184,4 +185,50 @@ func printKeys(c *cli.Env, out *KeyList) {
 	for _, r := range out.Roles[:2] {
 		c.Print("If an %s key is lost, %s", r.Role, r.IfLost)
 	}
+}
+
+func keyMerge(c *cli.Env) *cobra.Command {
+	return &cobra.Command{
+		Use:   "merge",
+		Short: "Merge trust metadata that was changed in two places",
+		Long: `Combine the releases, withdrawals and changes of keys that owners have signed
+while they were apart. Run it when "starling status" names it. The command shows
+the changes, and needs the owner key but no quorum.
+
+A key that either side has removed stays removed. If two releases have the same
+version or release counter, the release that the swarm uses stays.`,
+		Example: `  starling key merge
+  starling key merge --yes
+  starling key merge --yes --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return keychange.Merge(cmd.Context(), c) },
+	}
+}
+
+// NewRenew returns "starling key renew".
+func NewRenew(c *cli.Env) *cobra.Command {
+	var today string
+	cmd := &cobra.Command{
+		Use:   "renew",
+		Short: "Extend the expiry date of the trust metadata",
+		Long: `Sign the trust metadata again to extend its expiry date. The operator key renews
+its part for 30 days. If the owner-signed part expires within two months, the
+owner key renews that part for a year. Signing a release also renews the
+metadata.
+
+Expired metadata does not block rollouts. Robots only lose the assurance that
+their metadata is the latest version.
+
+Use --today to repair metadata that was signed with a wrong clock. Give today's
+date, which must match this machine's clock. Metadata with a later date is
+signed again with the owner key, and the swarm is re-bootstrapped with the
+correct date. Nothing else changes.`,
+		Example: `  starling key renew
+  starling key renew --today 2027-03-01
+  starling key renew --json`,
+		Args: cobra.NoArgs,
+		RunE: func(cmd *cobra.Command, _ []string) error { return keychange.Renew(cmd.Context(), c, today) },
+	}
+	cmd.Flags().StringVar(&today, "today", "", "confirm today's `DATE`, such as 2027-03-01, if the swarm's date differs from this machine's clock")
+	return cmd
 }

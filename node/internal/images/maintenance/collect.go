@@ -2,15 +2,21 @@ package maintenance
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -249,4 +255,26 @@ func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
 		return 0, err
 	}
 	return im.StoreLow.excess(all.Free, all.Disk, all.bytes()) - out.Bytes, nil
+}
+
+// Sweep removes the temporary files of writes that a power loss interrupted. It only removes files
+// with names that the node itself generates.
+func Sweep(dir statedir.Dir, log *slog.Logger) {
+	folders := []string{dir.Path(), dir.Path("images"), dir.Path("invites"), dir.Path("raft"), dir.Path("chain")}
+	for _, above := range []string{"docs", "state", "slots"} { // one subdirectory per document kind or component
+		entries, err := os.ReadDir(dir.Path(above))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Warn("cannot scan a directory for temporary files", "err", err)
+		}
+		for _, e := range entries {
+			if e.IsDir() {
+				folders = append(folders, dir.Path(above, e.Name()))
+			}
+		}
+	}
+	for _, f := range folders {
+		if err := durable.Sweep(f); err != nil {
+			log.Warn("cannot remove temporary files left by a power cut", "err", err)
+		}
+	}
 }

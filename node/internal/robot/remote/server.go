@@ -14,8 +14,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -24,6 +26,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // maxJobs bounds the commands whose receipts a Server keeps. The oldest finished command is dropped.
@@ -297,4 +300,87 @@ func refusedReceipt(j *job, robot string, err error) (control.Receipt, cause.Cod
 		Outcome: control.Refused, Text: fmt.Sprintf(legacy.CommandRefusedFormat, robot, j.Action.Verb(), j.Component, err),
 		Next: legacy.CommandHint(code, robot, model.StartCommand(robot, j.Component, j.sole)),
 	}, code, ok
+}
+
+// signedByPerson reports whether e has a signature by a key with the role plan and another role. A job's
+// key has only the role plan. Signatures by keys without that role have not been verified.
+func signedByPerson(roles order.Roles, e *envelope.Envelope) bool {
+	others := slices.Concat(roles.Roster.Keys, roles.Genesis.Keys, roles.Report.Keys, roles.Estop.Keys, roles.EstopClear.Keys)
+	return slices.ContainsFunc(e.Signatures, func(s envelope.Signature) bool {
+		return slices.Contains(roles.Plan.Keys, s.Key) && slices.Contains(others, s.Key)
+	})
+}
+
+// executeOnLock is like execute, for a command on the update lock. It changes nothing but the lock, so a
+// freeze, a window, a manual stop and the locks of other components still apply.
+func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
+	gate := j.program.Gate()
+	lock := gate.State()
+	done := func(format string, args ...any) control.Receipt {
+		return control.Receipt{Outcome: control.Done, Text: fmt.Sprintf(format, args...)}
+	}
+	refused := func(why any) control.Receipt {
+		return control.Receipt{Outcome: control.Refused, Text: fmt.Sprintf(legacy.CommandRefusedFormat, robot, j.Action, j.Component, why)}
+	}
+	overridden := slices.ContainsFunc(lock.Leases, func(l install.Lease) bool { return l.Owner == install.OverrideOwner })
+	switch {
+	case j.Action == control.Release && (lock.Mode != install.GatePermit || !overridden):
+		return done("%s has no operator's permit for %s", robot, j.Component), ""
+	case j.Action == control.Release:
+		if err := gate.Release(install.OverrideOwner); err != nil {
+			return refused(err), ""
+		}
+		return done("%s has released the operator's permit for %s", robot, j.Component), ""
+	case lock.Mode == install.GateNone:
+		return done("%s has no update lock for %s, and needs no permit", robot, j.Component), cause.CommandWithoutLock
+	case lock.Mode == install.GateHold:
+		return refused(human.WithCause("the update lock is in mode hold, which an operator cannot override", lock.Reason)), cause.CommandLocked
+	case j.program.Status().StopCause.Code == cause.StoppedLocally:
+		return refused(component.ErrStoppedLocally), cause.CommandAfterLocalStop
+	}
+	if err := gate.Override(j.Duration(), j.operator+": "+j.Reason); err != nil {
+		return refused(err), ""
+	}
+	return done("%s permits updates and restarts of %s for %s, or until its node restarts", robot, j.Component, human.FormatDuration(j.Duration())), ""
+}
+
+// executeRollback is like execute, for a rollback.
+func executeRollback(ctx context.Context, j *job, robot string, view func() *verified.View) (control.Receipt, cause.Code) {
+	r := j.program
+	from, to, err := r.RollBack(ctx, human.WithCause("rolled back by "+j.operator, j.Reason), func(to manifest.Ref) error {
+		return checkTarget(view(), j.Component, to)
+	})
+	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
+		return receipt, code
+	}
+	state := "stays stopped"
+	if err == nil && !r.Status().StopCause.Code.ManualStop() {
+		state, err = "is running", r.AwaitRunning(ctx)
+	}
+	if s := r.Status(); err == nil && s.Running != to {
+		err = fmt.Errorf("%s is still installed: %s", s.Running.Version, cause.DescribeRobot(s.Cause))
+	}
+	if err != nil {
+		return control.Receipt{Outcome: control.Failed, Text: fmt.Sprintf("the rollback of %s to %s on %s failed: %v", j.Component, to.Version, robot, err)}, ""
+	}
+	return control.Receipt{Outcome: control.Done, Text: fmt.Sprintf("%s has rolled back %s from %s to %s, and it %s", robot, j.Component, from.Version, to.Version, state)}, ""
+}
+
+// checkTarget refuses a release that an operator could not roll the swarm back to either. Unlike a person at
+// the robot, an operator may not go below the owners' security floor.
+func checkTarget(v *verified.View, name string, to manifest.Ref) error {
+	why := ""
+	switch {
+	case v.Withdrawn(to.Digest):
+		why = "withdrawn"
+	case v.Order == nil:
+	case v.Order.Quarantined(to.Digest):
+		why = "blocked"
+	case v.Order.Component(name) != nil && to.Counter < v.Order.Component(name).Floor:
+		why = "below the security floor"
+	}
+	if why == "" {
+		return nil
+	}
+	return fmt.Errorf("%w: %s is %s", component.ErrNoPrevious, to.Version, why)
 }
