@@ -30,10 +30,7 @@ type deltaMethod struct {
 var deltaMethods = []deltaMethod{
 	{"starling, pack", starlingPack},
 	{"starling, chunks", starlingChunks},
-	{"desync, chunks", desyncChunks},
 	{"rsync -z", rsyncDelta},
-	{"zsync", zsyncPlain},
-	{"zsync -z", zsyncPacked},
 	{"zstd --patch-from -3", zstdPatch("-3")},
 	{"zstd --patch-from -19", zstdPatch("-19")},
 	{"bsdiff", bsdiffPatch},
@@ -76,20 +73,6 @@ func measureCommand(ctx context.Context, argv ...string) (out string, u usage, e
 			u.peakRSS = max(u.peakRSS, peer.PeakRSS(strconv.Itoa(cmd.Process.Pid)))
 		}
 	}
-}
-
-func desyncChunks(ctx context.Context, b *bench, p *pair) (d delta, err error) {
-	argv, err := b.argv(ctx, system{name: "desync", pkg: "desync"})
-	if err != nil {
-		return d, err
-	}
-	out, u, err := measureCommand(ctx, argv[0], p.olderOne, p.newOne)
-	if err != nil {
-		return d, err
-	}
-	d.apply = u
-	d.wire, err = strconv.ParseInt(strings.TrimSpace(out), 10, 64)
-	return d, err
 }
 
 // rsyncDelta updates a copy of the old file with rsync, using the delta algorithm as it would over
