@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -350,12 +351,7 @@ func (w *World) safeToLeave(name scenario.Ref) bool {
 		if err != nil {
 			continue
 		}
-		safe := 0
-		for _, s := range n.Status().Seeds {
-			if s.Release.Digest == r.Digest() && s.SafeToLeave {
-				safe++
-			}
-		}
+		safe := lists.Count(n.Status().Seeds, func(s node.Seed) bool { return s.Release.Digest == r.Digest() && s.SafeToLeave })
 		if safe == len(r.files) {
 			w.observer.markReached(scenario.Condition{Event: scenario.SafeToLeave, Release: name})
 			return true

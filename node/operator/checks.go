@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -128,10 +129,7 @@ func checkFallback(active, to *manifest.Release) error {
 	}
 	may := "has no fallback releases"
 	if len(active.Fallbacks) > 0 {
-		var names []string
-		for _, f := range active.Fallbacks {
-			names = append(names, f.Version)
-		}
+		names := lists.Map(active.Fallbacks, func(f manifest.Ref) string { return f.Version })
 		may = "can roll back only to " + strings.Join(names, ", ")
 	}
 	return problem(api.Refused, fmt.Sprintf("ship the files of %s with a new --version; to allow rollbacks in future, build releases with --fallback", to.Version),

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -230,10 +231,7 @@ func (v *Operator) currentRollout(id uint64) (*node.RolloutView, error) {
 		return nil, problem(api.Usage, "starling rollout start RELEASE", "no rollout has been started in swarm %s yet", v.Status.Swarm)
 	}
 	if open := v.Status.Open(); id == 0 && len(open) > 1 {
-		var list []string
-		for _, o := range open {
-			list = append(list, fmt.Sprintf("%d (%s %s)", o.ID, o.Component, &o.Release))
-		}
+		list := lists.Map(open, func(o *node.RolloutView) string { return fmt.Sprintf("%d (%s %s)", o.ID, o.Component, &o.Release) })
 		return nil, problem(api.Usage, fmt.Sprintf("specify the rollout's ID, such as %d", open[0].ID), "%d rollouts are in progress: %s", len(open), strings.Join(list, ", "))
 	}
 	if found := LatestRollout(v.Status, id); found != nil {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -63,10 +64,7 @@ func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.
 }
 
 func (v *Operator) unknownRobot(id member.ID) error {
-	var names []string
-	for _, m := range v.Roster.Robots() {
-		names = append(names, string(m.ID))
-	}
+	names := lists.Map(v.Roster.Robots(), func(m member.Member) string { return string(m.ID) })
 	text := fmt.Sprintf("swarm %s has no robot %q", v.Status.Swarm, id)
 	if near := human.Nearest(string(id), names); near != "" {
 		text += "; did you mean " + near + "?"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
@@ -50,13 +51,8 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.
 // Voters that have failed or left are not expected to return within seconds.
 func quorumPossible(q *node.Quorum) bool {
-	n := q.Alive
-	for _, w := range q.Voters {
-		if !w.Alive && w.State == "unheard" {
-			n++
-		}
-	}
-	return n >= q.Need
+	unheard := lists.Count(q.Voters, func(w node.Voter) bool { return !w.Alive && w.State == "unheard" })
+	return q.Alive+unheard >= q.Need
 }
 
 // noQuorum returns an error that states the outcome of the request and names the missing voters.

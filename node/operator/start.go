@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -91,10 +92,7 @@ func (v *Operator) publishDrafted(ctx context.Context, p *Draft, publish func(co
 // checkComponentLimit returns an error if the swarm cannot add the component. Before the bootstrap,
 // the swarm's components are those that have a signed release.
 func (v *Operator) checkComponentLimit(component string) error {
-	var names []string
-	for _, c := range v.Status.Components {
-		names = append(names, c.Name)
-	}
+	names := lists.Map(v.Status.Components, func(c node.SwarmComponent) string { return c.Name })
 	if v.Status.Order == nil && v.Trust != nil {
 		for _, l := range v.Trust.Releases() { // sorted by component
 			names = append(names, l.Component)

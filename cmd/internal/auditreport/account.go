@@ -122,10 +122,7 @@ func (h *account) addReport(e entry, r *member.Health) {
 // summary lists the version of each component that the robot ran, according to the audit log behind
 // h. Two members' logs agree about the robot if their summaries are equal.
 func (h *account) summary() string {
-	var all []string
-	for _, name := range slices.Sorted(maps.Keys(h.runs)) {
-		all = append(all, name+" "+h.versionOf(name, h.runs[name].report.Running))
-	}
+	all := lists.Map(slices.Sorted(maps.Keys(h.runs)), func(name string) string { return name + " " + h.versionOf(name, h.runs[name].report.Running) })
 	return strings.Join(all, ", ")
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -140,10 +141,7 @@ func (s *history) evidence(e entry) string {
 	for _, id := range slices.Sorted(maps.Keys(last)) {
 		robots[last[id]] = append(robots[last[id]], string(id))
 	}
-	var parts []string
-	for _, result := range slices.Sorted(maps.Keys(robots)) {
-		parts = append(parts, human.JoinFirst(robots[result], maxNamed, " ")+" "+result)
-	}
+	parts := lists.Map(slices.Sorted(maps.Keys(robots)), func(result string) string { return human.JoinFirst(robots[result], maxNamed, " ") + " " + result })
 	if len(parts) > 0 {
 		text += "; based on signed reports: " + strings.Join(parts, ", ")
 	}

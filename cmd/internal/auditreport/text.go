@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -43,10 +44,7 @@ func (p *page) row(name, format string, args ...any) {
 func (s *Sheet) Text() string {
 	p := &page{Sheet: s}
 	p.printf("Audit of %s in swarm %s at %s", s.Robot.ID, s.Swarm, s.At.Format("Mon 2 January 2006 15:04:05 MST (UTC-07:00)"))
-	var labels []string
-	for _, k := range slices.Sorted(maps.Keys(s.Robot.Labels)) {
-		labels = append(labels, human.FormatLabels(map[string]string{k: s.Robot.Labels[k]}))
-	}
+	labels := lists.Map(slices.Sorted(maps.Keys(s.Robot.Labels)), func(k string) string { return human.FormatLabels(map[string]string{k: s.Robot.Labels[k]}) })
 	if len(labels) > 0 {
 		p.row("labels", "%s", strings.Join(labels, ", "))
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,12 +64,7 @@ func (c *Credential) derive(purpose string) ed25519.PrivateKey {
 // Extends reports whether set includes the root that was newest when the credential was created.
 // Other metadata may come from owner keys that had been removed by then.
 func (c *Credential) Extends(set *trust.Set) bool {
-	for _, root := range set.Bundle().Roots {
-		if manifest.Sum(root) == c.LastRoot {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(set.Bundle().Roots, func(root []byte) bool { return manifest.Sum(root) == c.LastRoot })
 }
 
 // Encode returns the text form, with a final newline.

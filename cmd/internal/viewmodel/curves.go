@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
+	"github.com/starling-swarm/starling/node"
 )
 
 const (
@@ -124,12 +125,7 @@ func groups(f *Frame, r *Rollout) map[string]Groups {
 }
 
 func watches(r *Rollout, metric string) bool {
-	for _, m := range r.Metrics {
-		if m.Name == metric {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(r.Metrics, func(m node.CourseMetric) bool { return m.Name == metric })
 }
 
 func spread(values []float64) *Spread {

@@ -235,12 +235,7 @@ func (f *Frame) Member(name string) *Member {
 
 // Rollout returns the rollout with the given ID, or nil.
 func (f *Frame) Rollout(id uint64) *Rollout {
-	for i := range f.Head.Rollouts {
-		if r := &f.Head.Rollouts[i]; r.ID == id {
-			return r
-		}
-	}
-	return nil
+	return lists.FirstPointer(f.Head.Rollouts, func(r Rollout) bool { return r.ID == id })
 }
 
 // Program returns the member's program for a component, or nil. m may be nil.

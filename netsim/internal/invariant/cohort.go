@@ -169,12 +169,7 @@ func (p *signedPlan) skippedCanaries(skipped member.Set) map[string]int {
 // hasSubstitute reports whether another robot could replace one of the skipped canaries.
 func (p *signedPlan) hasSubstitute(skipped member.Set) bool {
 	missing := p.skippedCanaries(skipped)
-	for _, i := range p.eligible.Minus(skipped).Minus(p.plan.Choice.Together).All() {
-		if missing[p.variants[i]] > 0 {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(p.eligible.Minus(skipped).Minus(p.plan.Choice.Together).All(), func(i int) bool { return missing[p.variants[i]] > 0 })
 }
 
 // outsideCohorts describes the robots that have been in a batch although the plan assigns them to

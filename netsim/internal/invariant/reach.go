@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -27,13 +28,10 @@ func (c *Checker) voters(v *node.View) (list []*Machine) {
 }
 
 // reachableVoters returns the other voters with which m has two-way connectivity.
-func (c *Checker) reachableVoters(m *Machine, v *node.View) (list []*Machine) {
-	for _, voter := range c.voters(v) {
-		if c.cfg.Network.Reach(m.Host, voter.Host) && c.cfg.Network.Reach(voter.Host, m.Host) {
-			list = append(list, voter)
-		}
-	}
-	return list
+func (c *Checker) reachableVoters(m *Machine, v *node.View) []*Machine {
+	return lists.Filter(c.voters(v), func(voter *Machine) bool {
+		return c.cfg.Network.Reach(m.Host, voter.Host) && c.cfg.Network.Reach(voter.Host, m.Host)
+	})
 }
 
 // noteReachable records when each robot that is waiting for permission to switch could last reach a

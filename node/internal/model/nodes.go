@@ -184,12 +184,7 @@ func OptionalCause(c cause.Cause) *cause.Cause {
 
 // ReportOf returns a member's report for a component, or nil.
 func ReportOf(w *NodeView, component string) *ReportView {
-	for i := range w.Reports {
-		if w.Reports[i].Component == component {
-			return &w.Reports[i]
-		}
-	}
-	return nil
+	return lists.FirstPointer(w.Reports, func(r ReportView) bool { return r.Component == component })
 }
 
 // TrialWaits reports whether the release on trial is not running, either because it cannot be

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/bench"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -295,12 +296,9 @@ func robotText(n *node.NodeView, r *node.RolloutView) string {
 
 // reportOn returns a robot's report on the rollout's release, or nil.
 func reportOn(n *node.NodeView, r *node.RolloutView) *node.ReportView {
-	for i := range n.Reports {
-		if rep := &n.Reports[i]; rep.Component == r.Component && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
-			return rep
-		}
-	}
-	return nil
+	return lists.FirstPointer(n.Reports, func(rep node.ReportView) bool {
+		return rep.Component == r.Component && rep.Release != nil && rep.Release.Digest == r.Release.Digest
+	})
 }
 
 // HintNext prints the next step after a rollout has ended.

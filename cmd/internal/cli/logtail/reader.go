@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -114,13 +115,8 @@ func (r *Reader) tail(ctx context.Context, follow bool) (*node.Logs, error) {
 }
 
 // countLines counts the lines that are not gap markers.
-func countLines(lines []node.LogLine) (n int) {
-	for _, l := range lines {
-		if !l.Gap {
-			n++
-		}
-	}
-	return n
+func countLines(lines []node.LogLine) int {
+	return lists.Count(lines, func(l node.LogLine) bool { return !l.Gap })
 }
 
 // isOnline reports whether the machine whose logs are requested is online.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
@@ -133,12 +134,7 @@ func rebootstrapCommand(ctx context.Context, cl *api.Client, s *node.Status, old
 	if err != nil {
 		return "", err
 	}
-	left := 0
-	for _, w := range all.Nodes {
-		if w.Voter && !w.Revoked && w.Index != old.Index {
-			left++
-		}
-	}
+	left := lists.Count(all.Nodes, func(w node.NodeView) bool { return w.Voter && !w.Revoked && w.Index != old.Index })
 	if left >= s.Quorum.Need {
 		return "", nil
 	}

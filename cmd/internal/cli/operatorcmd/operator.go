@@ -101,13 +101,10 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o enroll.Invit
 
 // laptopsOf returns the members that belong to the named person. It omits robots and revoked
 // members.
-func laptopsOf(r *member.Roster, name string) (all []member.Member) {
-	for _, m := range r.Members {
-		if !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name {
-			all = append(all, m)
-		}
-	}
-	return all
+func laptopsOf(r *member.Roster, name string) []member.Member {
+	return lists.Filter(r.Members, func(m member.Member) bool {
+		return !m.Revoked && m.Role != member.Robot && m.Labels[operator.PersonLabel] == name
+	})
 }
 
 // JoinResult is the output of "starling operator join".

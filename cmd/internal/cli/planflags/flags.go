@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
@@ -111,10 +112,7 @@ func (k *Flags) Define(cmd *cobra.Command) {
 
 // optionTexts returns the times, choices and waves of p as flag values, by flag name.
 func optionTexts(p *rollout.Plan) map[string]string {
-	var waves []string
-	for _, w := range p.Waves {
-		waves = append(waves, cli.FormatPermille(int(w)))
-	}
+	waves := lists.Map(p.Waves, func(w uint16) string { return cli.FormatPermille(int(w)) })
 	all := map[string]string{"waves": strings.Join(waves, ",")}
 	for _, t := range planopts.Times(p) {
 		all[t.Name] = human.FormatDuration(time.Duration(*t.Seconds) * time.Second)

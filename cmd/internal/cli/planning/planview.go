@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli/buildverify"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -113,9 +114,6 @@ func deadlineWarning(p *rollout.Plan, o *node.OrderView) string {
 
 // formatMetrics describes the metrics that a plan watches.
 func formatMetrics(p *rollout.Plan) string {
-	var all []string
-	for _, w := range p.Metrics {
-		all = append(all, w.String())
-	}
+	all := lists.Map(p.Metrics, func(w rollout.Watch) string { return w.String() })
 	return strings.Join(all, ", ") + " (compared after each soak; a regression holds the rollout)"
 }

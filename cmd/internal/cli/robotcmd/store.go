@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
@@ -218,9 +219,6 @@ func countFiles(files []swarmdir.ReleaseFile) string {
 }
 
 func nameFiles(files []swarmdir.ReleaseFile) string {
-	var names []string
-	for _, f := range files {
-		names = append(names, filepath.Base(f.Path))
-	}
+	names := lists.Map(files, func(f swarmdir.ReleaseFile) string { return filepath.Base(f.Path) })
 	return strings.Join(human.Shorten(names, maxNamedFiles), ", ")
 }

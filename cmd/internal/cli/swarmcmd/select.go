@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/background"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
@@ -67,10 +68,7 @@ The health and the releases of a swarm are known only while its node is running.
 				} else if err != nil {
 					l.Node, l.Text = "unknown", "unknown: "+problem.Of(err).Reason
 				}
-				var releases []string
-				for _, r := range l.Releases {
-					releases = append(releases, r.Component+" "+r.Version)
-				}
+				releases := lists.Map(l.Releases, func(r node.ReleaseName) string { return r.Component + " " + r.Version })
 				out.Swarms = append(out.Swarms, l)
 				rows = append(rows, []string{map[bool]string{true: "*"}[l.Selected], l.Name, cli.OrDash(strings.Join(releases, ", ")), l.Text})
 			}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -71,12 +72,7 @@ func (s *Cache) BuildPacks(ctx context.Context, v *verified.View, key ed25519.Pr
 // VariantBefore returns the variant of the old release that corresponds to v. This is the variant
 // with the same name as v or, if the old release has only one variant, that variant.
 func VariantBefore(old *manifest.Release, v *manifest.Variant) *manifest.Variant {
-	for i := range old.Variants {
-		if old.Variants[i].Name == v.Name || len(old.Variants) == 1 {
-			return &old.Variants[i]
-		}
-	}
-	return nil
+	return lists.FirstPointer(old.Variants, func(o manifest.Variant) bool { return o.Name == v.Name || len(old.Variants) == 1 })
 }
 
 // makePack builds one delta pack. It stores the pack only if the pack reduces the download size
