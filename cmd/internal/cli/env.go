@@ -216,7 +216,7 @@ func (c *Env) finish(err error) int {
 	}
 	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(legacy.WithoutPackages(p.Reason)))
 	if p.Next != "" {
-		fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(p.Next))
+		printHint(c, c.Err, plain.Message(p.Next))
 	}
 	return p.Code.Info().Exit
 }

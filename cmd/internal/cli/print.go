@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -73,8 +74,19 @@ func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\
 // Hint prints the suggested next step, unless --quiet or --json is set.
 func (c *Env) Hint(format string, args ...any) {
 	if !c.Quiet && !c.JSON {
-		plain.Fprintf(c.Out, "hint: "+format+"\n", args...)
+		printHint(c, c.Out, plain.Sprintf(format, args...))
 	}
+}
+
+// printHint adds --swarm to a hint if its commands would otherwise act on another swarm.
+func printHint(c *Env, w io.Writer, hint plain.Safe) {
+	// any wording: it only looks for commands
+	if h, err := c.Home(); err == nil && c.Swarm != "" && strings.Contains(string(hint), "starling ") && !strings.Contains(string(hint), "--swarm") {
+		if flag := c.DirFlag(h); flag != "" {
+			hint += plain.Sprintf(" (with%s)", flag)
+		}
+	}
+	plain.Fprintf(w, "hint: %s\n", hint)
 }
 
 // HintFor prints the next step of an explanation, unless no action is needed.
