@@ -5,6 +5,8 @@ import (
 	"sync"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // Followers sign an order after applying it. Raft sends them the commit index only with its next
@@ -31,12 +33,7 @@ type follower struct {
 
 // find returns a server's entry, or nil. The caller must hold mu.
 func (fs *followers) find(id raft.ServerID) *follower {
-	for _, f := range fs.all {
-		if f.id == id {
-			return f
-		}
-	}
-	return nil
+	return lists.First(fs.all, func(f *follower) bool { return f.id == id })
 }
 
 // accepted records a request that a server has accepted.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -179,12 +180,7 @@ func isTransitional(c raft.Configuration, e *order.Electorate) bool {
 	for _, v := range e.Voters {
 		seats[address(v)] = true
 	}
-	have := 0
-	for _, s := range c.Servers {
-		if seats[s.Address] {
-			have++
-		}
-	}
+	have := lists.Count(c.Servers, func(s raft.Server) bool { return seats[s.Address] })
 	return have > 0 && have >= len(e.Voters)-1 && len(c.Servers)-have <= 2
 }
 

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -254,12 +255,7 @@ func (p Pointer) String() string { return fmt.Sprintf("g%d/%d", p.Generation, p.
 
 // Component returns the component called name, or nil.
 func (o *Order) Component(name string) *Component {
-	for i := range o.Components {
-		if o.Components[i].Name == name {
-			return &o.Components[i]
-		}
-	}
-	return nil
+	return lists.FirstPointer(o.Components, func(c Component) bool { return c.Name == name })
 }
 
 // Quarantined reports whether the release with digest d may not run.

@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -326,11 +327,5 @@ func (s *State) end(status order.Status, why cause.Reason) {
 		s.keep(r)
 		return // it may still be rolled back
 	}
-	var kept []Record
-	for _, rec := range r.Records {
-		if rec.Result == member.Failed {
-			kept = append(kept, rec)
-		}
-	}
-	r.Records = kept
+	r.Records = lists.Filter(r.Records, func(rec Record) bool { return rec.Result == member.Failed })
 }

@@ -1,6 +1,8 @@
 package rollout
 
 import (
+	"slices"
+
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -69,12 +71,7 @@ func (r *Rollout) floorsAllow(away member.Set, i int) bool {
 
 // votersIn reports whether robots includes a voter.
 func votersIn(robots member.Set, e *order.Electorate) bool {
-	for _, v := range e.Voters {
-		if robots.Has(int(v.Member)) {
-			return true
-		}
-	}
-	return false
+	return slices.ContainsFunc(e.Voters, func(v order.Voter) bool { return robots.Has(int(v.Member)) })
 }
 
 // all returns the robots of the canary stage and of all waves. These are all robots that the

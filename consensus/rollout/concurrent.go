@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
@@ -24,12 +25,7 @@ import (
 
 // unfinishedRollouts returns the rollouts whose status is not final, newest first.
 func (s *State) unfinishedRollouts() []*Rollout {
-	var out []*Rollout
-	for _, r := range append(s.Beside[:len(s.Beside):len(s.Beside)], s.Rollout) {
-		if !r.ended() {
-			out = append(out, r)
-		}
-	}
+	out := lists.Filter(append(s.Beside[:len(s.Beside):len(s.Beside)], s.Rollout), func(r *Rollout) bool { return !r.ended() })
 	slices.SortFunc(out, func(a, b *Rollout) int { return cmp.Compare(b.ID, a.ID) })
 	return out
 }
@@ -245,12 +241,7 @@ func (s *State) releaseRecalled() {
 
 // unfinishedOf returns the unfinished rollout of a component, or nil.
 func (s *State) unfinishedOf(component string) *Rollout {
-	for _, r := range s.openRollouts() {
-		if r.Plan.Component == component {
-			return r
-		}
-	}
-	return nil
+	return lists.First(s.openRollouts(), func(r *Rollout) bool { return r.Plan.Component == component })
 }
 
 // isDowngrade reports whether p installs an older release. A downgrade cannot run concurrently with

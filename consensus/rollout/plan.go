@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -404,11 +405,6 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 // never contain two voters. It may contain one voter and other robots only if the plan requires all
 // of them to switch together.
 func (r *Rollout) violatesVoterRule(batch member.Set, e *order.Electorate) bool {
-	n := 0
-	for _, v := range e.Voters {
-		if batch.Has(int(v.Member)) {
-			n++
-		}
-	}
+	n := lists.Count(e.Voters, func(v order.Voter) bool { return batch.Has(int(v.Member)) })
 	return n > 1 || (n == 1 && batch.Count() > 1 && !subset(batch, r.Plan.Choice.Together))
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -59,12 +60,7 @@ func (p *Plan) changesSettings() bool {
 
 // settingsRollout returns the open rollout that installs settings, or nil.
 func (s *State) settingsRollout() *Rollout {
-	for _, r := range s.openRollouts() {
-		if r.Plan.changesSettings() {
-			return r
-		}
-	}
-	return nil
+	return lists.First(s.openRollouts(), func(r *Rollout) bool { return r.Plan.changesSettings() })
 }
 
 // activeSettings returns the active release of the fleet configuration, or zero.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -182,12 +183,7 @@ func (r *Rollout) checkFloors() error {
 
 // component returns the component called name, or nil.
 func (s *State) component(name string) *order.Component {
-	for i := range s.Components {
-		if s.Components[i].Name == name {
-			return &s.Components[i]
-		}
-	}
-	return nil
+	return lists.FirstPointer(s.Components, func(c order.Component) bool { return c.Name == name })
 }
 
 // addComponent adds a component without a release, unless it exists.
