@@ -45,16 +45,6 @@ func TestRollout(t *testing.T) {
 	}
 }
 
-// TestLarge runs the case "large" at a hundredth of its size.
-func TestLarge(t *testing.T) {
-	if err := canUseNetns(); err != nil {
-		t.Skip(err)
-	}
-	var out bytes.Buffer
-	require.NoError(t, command(t.Context(), []string{"-scale", "100", "-dir", t.TempDir(), "large"}, &out), out.String())
-	require.Regexp(t, `new +\d+\.\d\d s +[1-9]\d* +none\n *changed +\d+\.\d\d s +[1-9]\d* `, out.String())
-}
-
 // TestCPUSecondsOf checks that /proc and getrusage report the same CPU time for this process.
 func TestCPUSecondsOf(t *testing.T) {
 	for peer.CPUSeconds() < 0.2 {

@@ -45,7 +45,6 @@ func init() { // a package-level initializer would cause an initialization cycle
 		{"rollout-12", "full nodes, 32 MiB to 12 robots, every uplink 20 Mbit/s", rollouts(32, 12, 20)},
 		{"rollout-12-slow", "full nodes, 32 MiB to 12 robots at 10 Mbit/s, for machines that are CPU-bound at 20 Mbit/s", rollouts(32, 12, 10)},
 		{"rollout-4-fast", "full nodes, 128 MiB to 4 robots, every uplink 100 Mbit/s", rollouts(128, 4, 100)},
-		{"large", "full nodes, 1.6 GiB of random data to 4 robots, then the same with 40 changes", (*bench).large},
 		{"change", "one changed line in Go's source tree, to 4 robots, beside rsync and ostree", smallChange(0, 0)},
 		{"change-bytes", "the same with ten times the bytes", smallChange(1100, 0)},
 		{"change-files", "the same with ten times the files", smallChange(0, 103_000)},
