@@ -33,6 +33,9 @@ func (d *Demand) Define(cmd *cobra.Command) {
 // SkipLockfiles drops the demand for lockfiles, for a release that has no dependencies.
 func (d *Demand) SkipLockfiles() { d.locks = false }
 
+// SkipBuilderKeys accepts any builder key, for a release whose original builder has been checked.
+func (d *Demand) SkipBuilderKeys() { d.builders = nil }
+
 // String implements pflag.Value.
 func (d *Demand) String() string {
 	var out []string

@@ -45,6 +45,10 @@ type Flags struct {
 	Cache   *bundle.Cache                               // makes the file thin
 	Builder ed25519.PrivateKey                          // replaces the default builder key
 
+	// Existing replaces the paths: it adds images that were inspected when they were first built, and
+	// their provenance. Only "starling promote" sets it.
+	Existing func(*bundle.Spec)
+
 	run, notes, source, key, driver, settings string
 	variants, from, fallbacks, locks          []string
 	packagesFrom                              []string
@@ -116,8 +120,10 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 				return err
 			}
 		}
-		gathered, err := o.addBuildInfo(ctx, spec)
-		if err != nil {
+		var gathered []string
+		if o.Existing != nil {
+			o.Existing(spec)
+		} else if gathered, err = o.addBuildInfo(ctx, spec); err != nil {
 			return err
 		}
 		warnings = o.staged.warnings(spec.Variants)
@@ -186,7 +192,7 @@ func (o *Flags) Spec(args []string) (*bundle.Spec, error) {
 		Component: o.Component, Version: o.Version, Counter: o.Counter, From: o.from, SecurityFloor: o.floor, Notes: o.notes, Source: o.source,
 		Plain: o.plain, Cache: o.Cache, FollowLinks: o.follow,
 	}
-	if spec.Variants = slices.Clone(o.agents); len(o.agents) > 0 {
+	if spec.Variants = slices.Clone(o.agents); len(o.agents) > 0 || o.Existing != nil {
 		return spec, nil
 	}
 	if len(args) == 1 && len(o.variants) > 0 || len(args)+len(o.variants) == 0 {

@@ -21,7 +21,7 @@ const otherCommands = "Other commands"
 // commandGroups lists the top-level commands by role.
 var commandGroups = []section{
 	{"Set up a swarm", "init agent invite join adopt bootstrap voters swarm"},
-	{"Ship releases (operator)", "ship watch rollback freeze pin release rollout"},
+	{"Ship releases (operator)", "ship promote watch rollback freeze pin release rollout"},
 	{"Configure robots (operator)", "config secret"},
 	{"Monitor and diagnose", "status doctor node program logs metrics alerts ui record audit preserve"},
 	{"On a robot", "lock condition store"},
@@ -63,17 +63,17 @@ const commonFlags, otherFlags = "Common flags", "Other flags"
 
 // flagTopics lists the flags of all commands that have more than maxPlainFlags.
 var flagTopics = []section{
-	{commonFlags, "version run component with-config file only now quick careful plan logs detach overwrite out write"},
+	{commonFlags, "version release run component with-config file only now quick careful plan logs detach overwrite out write"},
 	{"Signing and CI jobs", "signer credential peer wait previous"},
 	{"Release contents", "notes settings config-file variant driver follow-links packages-from no-compress"},
-	{"Release compatibility", "from needs requires fallback counter security-floor"},
+	{"Release compatibility", "from upgrade-from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
 	{"Robots and stages", "canary canary-min waves batch together floor window hold-after replace"},
 	{"Soak times and metrics", "soak wave-soak final-soak robot-hours soak-in-use metrics"},
 	{"Failure handling", "on-canary-fail on-wave-fail on-silence canary-max-failures max-failures"},
 	{"Health checks and deadlines", "min-healthy healthy-deadline silence-deadline install-deadline expires lease on-operator-lost"},
 	{"Downloads", "max-rate only-when prefetch"},
-	{"Required tests and overrides", "sim bench-result waived allow-blocked reason"},
+	{"Required tests and overrides", "sim bench-result waived allow-untested allow-blocked reason"},
 }
 
 // groupCommands assigns the top-level commands to their groups.
