@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	mrand "math/rand/v2"
 	"sync/atomic"
 
@@ -294,7 +293,7 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 			return nil
 		}
 		voters := v.Electorate.Voters
-		to := voters[rand.IntN(len(voters))]
+		to := voters[mrand.IntN(len(voters))]
 		sealed, err := pm.armRequest(v, component, release, false)
 		if err != nil {
 			return err
