@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -54,7 +55,7 @@ func (d *deferrals) valid() bool {
 
 // misses returns the number of turns that robot i has missed, at most maxMissedTurns.
 func (d *deferrals) misses(i member.Index) int {
-	return countFunc(d.Missed, func(s member.Set) bool { return s.Has(int(i)) })
+	return lists.Count(d.Missed, func(s member.Set) bool { return s.Has(int(i)) })
 }
 
 // addMiss counts a missed turn of robot i.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/internal/stats"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -221,7 +222,7 @@ func (f *Finding) byControls(x, y []int64, base, limit int64, alpha stats.Chance
 // in byControls, a smaller but statistically significant change does not count, because without
 // controls its cause could be weather or workload.
 func (f *Finding) byHistory(changes []int64, base, limit int64, alpha stats.Chance) bool {
-	up, moved := countFunc(changes, func(c int64) bool { return c > 0 }), countFunc(changes, func(c int64) bool { return c != 0 })
+	up, moved := lists.Count(changes, func(c int64) bool { return c > 0 }), lists.Count(changes, func(c int64) bool { return c != 0 })
 	f.WorsePermille, f.OneIn = stats.Permille(stats.Median(changes), base), stats.Sign(up, moved).OneIn()
 	f.Provable = stats.Sign(len(changes), len(changes)).AtMost(alpha.Cases, alpha.Of)
 	return f.WorsePermille >= limit && 4*up >= 3*len(changes)

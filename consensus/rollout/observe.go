@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -236,19 +237,9 @@ func (s *State) markFailed(rec *Record, h *member.Health, why string) {
 	if h.Reason != "" {
 		why = singleLine(h.Reason)
 	}
-	if reasons := countFunc(s.Rollout.Records, func(o Record) bool { return o.Reason != "" }); reasons < MaxReasons {
+	if reasons := lists.Count(s.Rollout.Records, func(o Record) bool { return o.Reason != "" }); reasons < MaxReasons {
 		rec.Reason = why
 	}
-}
-
-func countFunc[T any](list []T, f func(T) bool) int {
-	n := 0
-	for _, x := range list {
-		if f(x) {
-			n++
-		}
-	}
-	return n
 }
 
 // A robotStatus is the status of one robot of a batch, derived from its record, the plan's

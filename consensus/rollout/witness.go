@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -61,7 +62,7 @@ func (s *State) countWitnesses(all []Witness) {
 			}
 		}
 		r.Confirmed = setOf(slices.DeleteFunc(members(s.Offline), func(i member.Index) bool {
-			return countFunc(s.Electorate.Voters, func(v order.Voter) bool { return lists[v.Key].Has(int(i)) }) <= s.tolerated()
+			return lists.Count(s.Electorate.Voters, func(v order.Voter) bool { return lists[v.Key].Has(int(i)) }) <= s.tolerated()
 		})...)
 	}
 }
