@@ -55,14 +55,14 @@ func (s *State) NeedsWitnesses() (rollout uint64, ok bool) {
 // It ignores invalid and outdated witnesses.
 func (s *State) countWitnesses(all []Witness) {
 	for _, r := range s.openRollouts() {
-		lists := map[envelope.Key]member.Set{}
+		offline := map[envelope.Key]member.Set{}
 		for _, w := range all {
 			if k := w.Signature.Key; w.Rollout == r.ID && s.Electorate.Seat(k) >= 0 && ed25519.Verify(k[:], w.signed(s), w.Signature.Sig[:]) {
-				lists[k] = w.Offline
+				offline[k] = w.Offline
 			}
 		}
 		r.Confirmed = setOf(slices.DeleteFunc(members(s.Offline), func(i member.Index) bool {
-			return lists.Count(s.Electorate.Voters, func(v order.Voter) bool { return lists[v.Key].Has(int(i)) }) <= s.tolerated()
+			return lists.Count(s.Electorate.Voters, func(v order.Voter) bool { return offline[v.Key].Has(int(i)) }) <= s.tolerated()
 		})...)
 	}
 }
