@@ -14,7 +14,6 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
-	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/api"
@@ -165,7 +164,10 @@ func usage(cmd *cobra.Command, width int, allFlags bool) string {
 	if !cmd.HasParent() {
 		return p.String() + rootFooter
 	}
-	global := lists.Map(visibleFlags(cmd.InheritedFlags()), func(f *pflag.Flag) string { return "--" + f.Name })
+	var global []string
+	for _, f := range visibleFlags(cmd.InheritedFlags()) {
+		global = append(global, "--"+f.Name)
+	}
 	p.WriteString("\nGlobal flags (see \"starling --help\"):\n")
 	p.wrap("  ", strings.Join(global, ", "))
 	return p.String()
