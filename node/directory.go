@@ -25,11 +25,12 @@ func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25
 	return verified.InitSwarm(path, swarm, name, b, operatorKey)
 }
 
-// FoundAsVoter is like Found, but the operator's node is the swarm's only voter from its first start.
-// Such a swarm needs no bootstrap, and makes no decisions while that node is offline.
-func FoundAsVoter(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
+// FoundForDevelopment is like Found, but the operator's node is the swarm's only voter from its first start.
+// Such a swarm needs no bootstrap, and makes no decisions while that node is offline. Its robots
+// keep a release after a trial of three seconds, unless a plan or their configuration sets that time.
+func FoundForDevelopment(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	founder := make([]member.Member, 1)
-	policy.Policy{FixedVoters: true}.Store(founder)
+	policy.Policy{FixedVoters: true, Development: true}.Store(founder)
 	return verified.InitSwarmWith(path, swarm, name, b, operatorKey, founder[0].Labels)
 }
 

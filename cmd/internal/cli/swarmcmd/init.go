@@ -141,7 +141,7 @@ func createSwarm(h swarmdir.Dir, name string, o initOptions, passphrase []byte, 
 	out.TrustRoot = manifest.Sum(b.Roots[0])
 	found := node.Found
 	if o.development {
-		found = node.FoundAsVoter
+		found = node.FoundForDevelopment
 		if err := safefile.Write(h.Path(keystore.DevelopmentFile), nil, 0o600); err != nil {
 			return nil, err
 		}

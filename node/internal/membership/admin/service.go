@@ -164,7 +164,7 @@ func (ad *Service) serve(ctx context.Context) error {
 		ad.founding.observe(now, members)
 		voters, probe := chooseFounders(ad.founding.candidates(now, v, members))
 		reason := "enough robots have joined"
-		if policy.Of(v.Roster).FixedVoters { // see node.FoundAsVoter
+		if policy.Of(v.Roster).FixedVoters { // see node.FoundForDevelopment
 			voters, probe, reason = []order.Voter{{Member: v.Self, Key: ad.Cluster.Key(), Server: string(v.ID)}}, nil, "the operator has chosen the voters"
 		}
 		if tick {

@@ -17,6 +17,7 @@ import (
 const (
 	VotersLabel, votersFixed      = "swarm.voters", "fixed"
 	powerLabel, powerIntermittent = "swarm.power", "intermittent"
+	purposeLabel, development     = "swarm.purpose", "development"
 	// EpochsLabel records the rosters that an operator's node has signed; see package rostermerge.
 	EpochsLabel = "swarm.epochs"
 	// SpareLabel, SpareCI and PersonLabel are described in package cluster.
@@ -31,6 +32,8 @@ type Policy struct {
 	// IntermittentPower is true if the operator has declared that the robots' power is cut
 	// routinely. To find out how the swarm behaves, use ExpectsPowerCuts.
 	IntermittentPower bool
+	// Development is true in a swarm for trying changes, whose robots use shorter trials.
+	Development bool
 }
 
 // Of returns the choices in r, which may be nil.
@@ -39,7 +42,7 @@ func Of(r *member.Roster) Policy {
 		return Policy{}
 	}
 	labels := r.Members[0].Labels
-	return Policy{FixedVoters: labels[VotersLabel] == votersFixed, IntermittentPower: labels[powerLabel] == powerIntermittent}
+	return Policy{FixedVoters: labels[VotersLabel] == votersFixed, IntermittentPower: labels[powerLabel] == powerIntermittent, Development: labels[purposeLabel] == development}
 }
 
 // Store writes p into the members of a roster that is not signed yet. It does not modify the label
@@ -55,18 +58,21 @@ func (p Policy) Store(members []member.Member) {
 	if p.IntermittentPower {
 		labels[powerLabel] = powerIntermittent
 	}
+	if p.Development {
+		labels[purposeLabel] = development
+	}
 	members[0].Labels = labels
 }
 
 // IsLabel reports whether the label with this name is reserved, and hidden from users.
 func IsLabel(name string) bool {
-	return name == VotersLabel || name == powerLabel || name == EpochsLabel
+	return name == VotersLabel || name == powerLabel || name == EpochsLabel || name == purposeLabel
 }
 
 // OrdinaryLabels returns a member's labels without the reserved ones. The result may be the
 // argument itself.
 func OrdinaryLabels(labels map[string]string) map[string]string {
-	if labels[VotersLabel] == "" && labels[powerLabel] == "" && labels[EpochsLabel] == "" {
+	if labels[VotersLabel] == "" && labels[powerLabel] == "" && labels[EpochsLabel] == "" && labels[purposeLabel] == "" {
 		return labels
 	}
 	labels = maps.Clone(labels)

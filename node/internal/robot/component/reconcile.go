@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -61,14 +62,20 @@ func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, e
 	if back, ok := e.(update.Back); ok {
 		return e, r.awaitRollbackTurn(ctx, v, back)
 	}
-	return r.withDefaultHealthTimes(e), err
+	return r.withDefaultHealthTimes(v, e), err
 }
+
+// developmentTrial replaces update.DefaultMinHealthy in a development swarm, where the next release waits for it.
+const developmentTrial = 3 * time.Second
 
 // withDefaultHealthTimes returns e with default health check durations. If no rollout plan sets the
 // durations for the release's trial, they are taken from the component's configuration.
-func (r *Runner) withDefaultHealthTimes(e update.Event) update.Event {
+func (r *Runner) withDefaultHealthTimes(v *verified.View, e update.Event) update.Event {
 	if w, ok := e.(update.Wanted); ok && w.MinHealthy == 0 {
 		w.MinHealthy, w.HealthyDeadline = r.cfg.MinHealthy, r.cfg.HealthyDeadline
+		if policy.Of(v.Roster).Development {
+			w.MinHealthy = cmp.Or(w.MinHealthy, developmentTrial)
+		}
 		return w
 	}
 	return e
