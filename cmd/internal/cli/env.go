@@ -216,7 +216,7 @@ func (c *Env) finish(err error) int {
 	}
 	fmt.Fprintf(c.Err, "error: %s\n", plain.Message(legacy.WithoutPackages(p.Reason)))
 	if p.Next != "" {
-		printHint(c, c.Err, plain.Message(p.Next))
+		fmt.Fprintf(c.Err, "hint: %s\n", WithSwarm(c, plain.Message(p.Next)))
 	}
 	return p.Code.Info().Exit
 }

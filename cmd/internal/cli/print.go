@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"text/tabwriter"
@@ -74,19 +73,18 @@ func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\
 // Hint prints the suggested next step, unless --quiet or --json is set.
 func (c *Env) Hint(format string, args ...any) {
 	if !c.Quiet && !c.JSON {
-		printHint(c, c.Out, plain.Sprintf(format, args...))
+		plain.Fprintf(c.Out, "hint: %s\n", WithSwarm(c, plain.Sprintf(format, args...)))
 	}
 }
 
-// printHint adds --swarm to a hint if its commands would otherwise act on another swarm.
-func printHint(c *Env, w io.Writer, hint plain.Safe) {
+// WithSwarm adds --swarm to the laptop's commands in a hint, if they would otherwise act on another swarm.
+func WithSwarm[S ~string](c *Env, hint S) S {
+	h, err := c.Home()
 	// any wording: it only looks for commands
-	if h, err := c.Home(); err == nil && c.Swarm != "" && strings.Contains(string(hint), "starling ") && !strings.Contains(string(hint), "--swarm") {
-		if flag := c.DirFlag(h); flag != "" {
-			hint += plain.Sprintf(" (with%s)", flag)
-		}
+	if err != nil || c.Swarm == "" || strings.Contains(string(hint), "--swarm") {
+		return hint
 	}
-	plain.Fprintf(w, "hint: %s\n", hint)
+	return S(strings.NewReplacer("sudo starling ", "sudo starling ", "starling ", "starling"+c.DirFlag(h)+" ").Replace(string(hint)))
 }
 
 // HintFor prints the next step of an explanation, unless no action is needed.

@@ -72,6 +72,9 @@ ok       mtu     Starling's largest packets pass between lee and r1
 func TestWithoutANode(t *testing.T) {
 	out, code := run(t)
 	require.Equal(t, 7, code)
+	require.Regexp(t, `error +node +no swarm found.*\n +hint: create a swarm`, out)
+	out, code = run(t, "--addr", filepath.Join(t.TempDir(), "api.sock"))
+	require.Equal(t, 7, code)
 	require.Regexp(t, `error +node +cannot connect to the agent.*\n +hint: start the agent`, out)
 	require.Regexp(t, `ok +disk`, out)
 

@@ -288,7 +288,9 @@ func robotText(n *node.NodeView, r *node.RolloutView) string {
 		}
 		return "is " + state + ", and its batch is waiting; for details, run: starling rollout explain " + string(n.ID)
 	}
-	if rep := reportOn(n, r); rep != nil {
+	if rep := reportOn(n, r); rep != nil && rep.Held && rep.PhaseValue() == member.Staged && rep.Reason == "" {
+		return viewmodel.DescribeReport(rep) + ", but its update lock is locked"
+	} else if rep != nil {
 		return viewmodel.DescribeReport(rep)
 	}
 	return ""

@@ -36,11 +36,11 @@ func printStatus(c *cli.Env, s *node.Status, members []node.NodeView, departure 
 		}
 		c.Print("%s %s", c.Color(cli.Yellow, "!"), p.Text)
 		if p.Next != "" && !c.Quiet {
-			c.Print("  hint: %s", p.Next)
+			c.Print("  hint: %s", cli.WithSwarm(c, p.Next))
 		}
 		for _, w := range p.Consequences {
 			if c.Print("  related: %s", w.Text); w.Next != "" && c.Verbose {
-				c.Print("    hint: %s", w.Next)
+				c.Print("    hint: %s", cli.WithSwarm(c, w.Next))
 			}
 		}
 	}

@@ -93,7 +93,7 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 				return err
 			}
 			page.Logs[0].Lines, reader.prefix = linesBefore(page.Logs[0].Lines, rep.Cause().Detail), "  "
-			c.Print("Last output on %s (more: starling logs %[1]s):", n.ID)
+			c.Print("Last output on %s (more: %s %[1]s):", n.ID, cli.WithSwarm(c, "starling logs"))
 			reader.print(page)
 			return nil
 		}

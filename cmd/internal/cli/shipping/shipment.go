@@ -95,7 +95,11 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	}
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
-			return planning.Confirm(c, k, fmt.Sprintf("Sign %s and roll it out to %s", subject, human.Count(p.Preview.Robots, "robot")))
+			action := fmt.Sprintf("Sign %s and roll it out to %s", subject, human.Count(p.Preview.Robots, "robot"))
+			if old := v.Swarm().OpenRollout(rel.Component); old != nil {
+				action += fmt.Sprintf(" in place of rollout %d (%s)", old.ID, old.Subject())
+			}
+			return planning.Confirm(c, k, action)
 		},
 		Publish: func(ctx context.Context) error {
 			err := s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0))
