@@ -94,7 +94,8 @@ func (w *Watcher) frames(ctx context.Context, take func(*Change) error) error {
 		if ctx.Err() != nil {
 			return nil
 		}
-		f, profile := before, ""
+		var f *Frame
+		profile := ""
 		if err != nil {
 			f = MarkStale(before, time.Now(), api.ProblemOf(err).Reason)
 		} else {
