@@ -106,6 +106,7 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
 	end, longest := len(lines), 0
 	for i, l := range lines {
+		// external text: the output of the program
 		if text := strings.TrimSpace(l.Text); text != "" && len(text) >= longest && strings.HasSuffix(detail, text) {
 			end, longest = i+1, len(text)
 		}
