@@ -1,6 +1,9 @@
 package yamlfile
 
-import "slices"
+import (
+	"slices"
+	"strings"
+)
 
 // A position identifies a value of a document. An alias has the position of its anchor.
 type position struct{ line, col int }
@@ -34,4 +37,17 @@ func (n *node) children() []*node {
 		out = append(out, n.merge.value)
 	}
 	return out
+}
+
+// withoutUnusedAnchors returns the text of doc without the anchors in doc.unused.
+func withoutUnusedAnchors(text []byte, doc *Document) []byte {
+	lines := strings.Split(string(text), "\n")
+	for _, at := range slices.Backward(slices.Compact(doc.unused)) {
+		if at.line <= len(lines) { // the parser also breaks lines at a lone carriage return
+			line := []rune(lines[at.line-1])
+			head, rest := string(line[:min(at.col-1, len(line))]), string(line[min(at.col-1, len(line)):])
+			lines[at.line-1] = head + rest[len(anchorsAndTags.FindString(rest)):]
+		}
+	}
+	return []byte(strings.Join(lines, "\n"))
 }

@@ -75,7 +75,12 @@ func (ed *editor) apply(data []byte, edits []Edit) (_ []byte, err error) {
 	if lines, limit := bytes.Count(out, []byte("\n")), format.limits(); len(out) > limit.bytes || lines > limit.lines {
 		return nil, fmt.Errorf("it would have %d bytes in %d lines, and the limits are %d bytes and %d lines", len(out), lines, limit.bytes, limit.lines)
 	}
-	if after, err := format.parse("", out); err != nil || !equal(want, after.root) {
+	after, err := format.parse("", out)
+	if err == nil && len(after.unused) > 0 && len(ed.doc.unused) == 0 { // the edit has replaced an anchor's last alias
+		out = withoutUnusedAnchors(out, after)
+		after, err = format.parse("", out)
+	}
+	if err != nil || !equal(want, after.root) {
 		return nil, errors.New("the edit would change other values, for example because of a YAML anchor")
 	}
 	if bytes.Contains(data, []byte("\r\n")) {

@@ -128,6 +128,10 @@ func (b *builder) admit(y *yaml.Node, depth int) error {
 	b.values, b.bytes = b.values+1, b.bytes+len(y.Value)
 	source := b.rest(y.Line, y.Column)
 	tagged := y.Style&yaml.TaggedStyle != 0 || y.Kind == yaml.ScalarNode && len(source) > 0 && source[0] == '!'
+	unused := y.Anchor != "" && y.Kind == yaml.ScalarNode && y.Style == 0 && !b.aliased[y]
+	if unused {
+		b.doc.unused = append(b.doc.unused, position{y.Line, y.Column})
+	}
 	switch {
 	case depth > maxDepth:
 		return b.bad(y, "%s", tooDeep)
@@ -138,7 +142,7 @@ func (b *builder) admit(y *yaml.Node, depth int) error {
 	case b.lenient:
 	case tagged && (y.Style&yaml.TaggedStyle == 0 || !slices.Contains(coreTags, y.Tag)):
 		return b.bad(y, `"!" starts a YAML tag: if this is text, put it in quotes`)
-	case y.Anchor != "" && (isEmpty(y) || y.Kind == yaml.ScalarNode && y.Style == 0 && !b.aliased[y]):
+	case unused || y.Anchor != "" && isEmpty(y):
 		return b.bad(y, `"&" starts a YAML anchor: if this is text, put it in quotes`)
 	}
 	return nil

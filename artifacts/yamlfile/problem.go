@@ -54,6 +54,7 @@ type Document struct {
 	lines   []string
 	root    *node
 	changed []string
+	unused  []position // anchors of plain scalars that have no alias, which Strict rejects
 }
 
 func (doc *Document) problem(line, col int, format string, args ...any) *Problem {

@@ -133,6 +133,8 @@ func TestEditDoesNotChangeValuesThroughAnAnchor(t *testing.T) {
 		{merge, set("C", "x", r01), "robots:\n  r01: &same\n    A: 1\n    C: x\n  r02:\n    B: 3 # own\n    A: 1\n"},
 		{merge, unset("A", r02), "robots:\n  r01: &same\n    A: 1\n  r02:\n    B: 3 # own\n"},
 		{scalar, set("A", "x", r01), "robots:\n  r01:\n    A: x\n  r02:\n    A: 1\n"},
+		{scalar, set("A", "x", r02), "robots:\n  r01:\n    A: 1\n  r02:\n    A: x\n"},
+		{scalar, unset("A", r02), "robots:\n  r01:\n    A: 1\n"},
 		{"robots:\n  r01: &same {A: 1}\n  r02: {<<: *same}\n", set("A", "x", r01), "robots:\n  r01:\n    A: x\n  r02:\n    A: 1\n"},
 		{"robots:\n  r01: &same\n    A: 1\n  r02:\n    <<: *same\n", set("A", "x", r01), "robots:\n  r01: &same\n    A: x\n  r02:\n    A: 1\n"},
 	} {
