@@ -101,7 +101,7 @@ func (r *Roster) Check() error {
 	}
 	ids, keys := map[ID]bool{}, map[envelope.Key]bool{}
 	for i, m := range r.Members {
-		labels := len(m.Labels) - min(countPins(m.Labels), MaxComponents)
+		labels := CountLabels(m.Labels)
 		switch {
 		case int(m.Index) != i:
 			return fmt.Errorf("%w member list: member %d is at the wrong position (%d)", ErrInvalid, m.Index, i)

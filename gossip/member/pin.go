@@ -23,13 +23,15 @@ const pinDay = "2006-01-02"
 // PinLabel returns the name of the label that holds a component's pin.
 func PinLabel(component string) string { return "pin." + component }
 
-func countPins(labels map[string]string) (n int) {
+// CountLabels returns how many labels count towards MaxLabels: all except one pin for each component.
+func CountLabels(labels map[string]string) int {
+	n := 0
 	for name := range labels {
 		if strings.HasPrefix(name, PinLabel("")) {
 			n++
 		}
 	}
-	return n
+	return len(labels) - min(n, MaxComponents)
 }
 
 // Label returns p as a label value, such as "1.4 2027-10-01 customer's acceptance".

@@ -86,15 +86,16 @@ func (out *Result) mergeEntry(m, theirs, was *member.Member) {
 	if m.ID == was.ID {
 		m.ID = theirs.ID
 	}
+	extraPins := max(len(m.Labels), len(theirs.Labels)) > member.MaxLabels // the signer has checked that all members read them
 	for _, name := range differences(m, theirs) {
 		ours, value := m.Labels[name], theirs.Labels[name]
 		switch {
 		case name == policy.SpareLabel && m.Role == member.Operator: // one side has restored a backup
-			setLabel(m, name, "")
+			setLabel(m, name, "", false)
 		case name == policy.PersonLabel && m.Role == member.Operator: // a change of keys adds it without a stamp
-			setLabel(m, name, cmp.Or(ours, value))
+			setLabel(m, name, cmp.Or(ours, value), false)
 		case value == was.Labels[name]:
-		case ours != was.Labels[name] || !setLabel(m, name, value):
+		case ours != was.Labels[name] || !setLabel(m, name, value, extraPins):
 			out.Conflicts = append(out.Conflicts, fmt.Sprintf("the label %s=%s of %s", name, value, m.ID))
 		}
 	}

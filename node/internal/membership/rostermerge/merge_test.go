@@ -83,7 +83,7 @@ func free(name string) func(*member.Roster) {
 }
 
 func label(name, key, value string) func(*member.Roster) {
-	return edit(name, func(m *member.Member) { setLabel(m, key, value) })
+	return edit(name, func(m *member.Member) { setLabel(m, key, value, true) })
 }
 
 func robots(r *member.Roster) (names []string) {
@@ -117,6 +117,19 @@ func TestLabelsMergeFromTheCommonAncestor(t *testing.T) {
 	require.Empty(t, out.Roster.ByID("r2").Labels)
 	require.Equal(t, []string{"the label team=blue of r1"}, out.Conflicts)
 	require.False(t, Lacks(out.Roster, earlier), "a robot that was off may still bring it")
+}
+
+func TestMergeKeepsPinsBeyondTheLabelLimit(t *testing.T) {
+	h := history{}
+	base := h.start(lee)
+	for i := range member.MaxLabels {
+		base = h.sign(base, lee, label("r1", string(rune('a'+i)), "x"))
+	}
+	ours := h.sign(base, lee, label("r2", "site", "north"), label("r2", "team", "red"))
+	theirs := h.sign(base, ana, label("r1", member.PinLabel("app"), "1.0"))
+	out := h.merge(t, ours, theirs, lee)
+	require.Empty(t, out.Conflicts)
+	require.Equal(t, "1.0", out.Roster.ByID("r1").Labels[member.PinLabel("app")])
 }
 
 func TestANameThatBothSidesAssignedGetsASuffix(t *testing.T) {

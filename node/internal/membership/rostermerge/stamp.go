@@ -39,20 +39,25 @@ func (s stamp) max(t stamp) stamp {
 // store writes s into m. If the label does not fit, the node signs like an older build.
 func (s stamp) store(m *member.Member) {
 	if text := fmt.Sprintf(stampFormat, s.signed, s.edited, s.freed, s.horizon); s != (stamp{}) && len(text) <= 64 {
-		setLabel(m, policy.EpochsLabel, text)
+		setLabel(m, policy.EpochsLabel, text, false)
 	}
 }
 
-// setLabel sets or, with an empty value, removes a label. It reports false if m has too many. It does not
-// modify the map, which rosters share.
-func setLabel(m *member.Member, name, value string) bool {
-	if value != "" && m.Labels[name] == "" && len(m.Labels) >= member.MaxLabels {
+// setLabel sets or, with an empty value, removes a label. It reports false if m would have too many.
+// Pins do not count if extraPins is set. It does not modify the map, which rosters share.
+func setLabel(m *member.Member, name, value string, extraPins bool) bool {
+	labels := maps.Collect(maps.All(m.Labels))
+	if labels[name] = value; value == "" {
+		delete(labels, name)
+	}
+	n := len(labels)
+	if extraPins {
+		n = member.CountLabels(labels)
+	}
+	if n > member.MaxLabels && len(labels) > len(m.Labels) {
 		return false
 	}
-	m.Labels = maps.Collect(maps.All(m.Labels))
-	if m.Labels[name] = value; value == "" {
-		delete(m.Labels, name)
-	}
+	m.Labels = labels
 	return true
 }
 
