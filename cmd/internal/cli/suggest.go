@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"slices"
@@ -10,12 +11,15 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 // synonyms maps the words that users know from other tools to command lines. The first line that
-// starts with a subcommand of the current command applies.
+// starts with a subcommand or a flag of the current command applies.
 var synonyms = map[string][]string{
 	"unfreeze thaw":                    {"freeze --clear"},
+	"use switch context":               {"swarm use NAME"},
+	"start up":                         {"--detach"},
 	"unpin":                            {"pin ROBOT --clear"},
 	"unlock":                           {"lock release"},
 	"deploy push update upload":        {"ship", "start", "apply"},
@@ -40,7 +44,9 @@ func suggestCommand(cmd *cobra.Command, typed string) string {
 	names := slices.Sorted(maps.Keys(lines))
 	var words []string
 	for group, meant := range synonyms {
-		i := slices.IndexFunc(meant, func(line string) bool { return slices.Contains(names, strings.Fields(line)[0]) })
+		i := slices.IndexFunc(meant, func(line string) bool {
+			return slices.Contains(names, strings.Fields(line)[0]) || strings.HasPrefix(line, "--") && cmd.Flags().Lookup(line[2:]) != nil
+		})
 		for word := range strings.FieldsSeq(group) {
 			if i >= 0 && lines[word] == "" {
 				lines[word], words = meant[i], append(words, word)
@@ -78,7 +84,12 @@ func suggestFlag(cmd *cobra.Command, err error) string {
 			meant[f.Name] = "--" + f.Name
 		}
 	})
-	if near := human.Nearest(unknown.GetSpecifiedName(), slices.Sorted(maps.Keys(meant))); near != "" {
+	if meant["from"] != "" && meant["to"] == "" {
+		meant["to"] = meant["swarm"]
+	}
+	typed, names := unknown.GetSpecifiedName(), slices.Sorted(maps.Keys(meant))
+	abbreviated := lists.First(names, func(name string) bool { return len(typed) > 2 && strings.HasPrefix(name, typed) })
+	if near := cmp.Or(human.Nearest(typed, names), abbreviated); near != "" {
 		return "; did you mean " + meant[near] + "?"
 	}
 	return ""
