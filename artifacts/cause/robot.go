@@ -21,6 +21,8 @@ const (
 	StoppedRemotely Code = "stopped_remotely"
 	// TrialResumed accompanies the result Deferred while an interrupted trial continues.
 	TrialResumed Code = "trial_resumed"
+	// ManualRollback is a rollback of one robot that a person has requested.
+	ManualRollback Code = "manual_rollback"
 	// NoPreviousRelease is a requested rollback that had no target.
 	NoPreviousRelease Code = "no_previous_release"
 
@@ -100,6 +102,7 @@ var robotSentences = map[Code]string{
 	StoppedLocally:            "stopped by hand: ",
 	StoppedRemotely:           "stopped remotely ",
 	TrialResumed:              "the trial resumed after a shutdown",
+	ManualRollback:            "manual rollback: ",
 	NoPreviousRelease:         "no previous release to roll back to: ",
 	DownloadPaused:            "download paused: ",
 	AwaitsComponent:           "waits for ",

@@ -47,6 +47,7 @@ var reportTexts = []reportText{
 	{cause.StoppedLocally, ReportStoppedByHand, ": ", ""},
 	{cause.StoppedRemotely, "stopped remotely", " ", ""},
 	{cause.TrialResumed, ReportTrialResumed, "", ""},
+	{cause.ManualRollback, "manual rollback: ", "", ""},
 	{cause.NoPreviousRelease, "nothing to go back to: ", "", ""},
 	{cause.PiecesUnavailable, "waits with fetching: nobody who is there has ", "", ""},
 	{cause.DownloadPaused, "waits with fetching: ", "", ""},

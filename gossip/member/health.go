@@ -276,7 +276,7 @@ var causeCodes = [...]cause.Code{
 	cause.OutsideWindow, cause.WindowUnusable, cause.WindowsDisjoint, cause.WindowClockUnsynchronized, cause.WindowClockWrong,
 	cause.ClockUnsynchronized, cause.ClockWrong,
 	cause.NoDiskSpace, cause.NoInodes, cause.DiskUnwritable, cause.FilesModified, cause.FilesAdded, cause.FormerComponents,
-	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive, cause.MissingPackages,
+	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive, cause.MissingPackages, cause.ManualRollback,
 }
 
 func isExtra(m Metric) bool { return m.Name == extraMetric }

@@ -89,6 +89,9 @@ type Wanted struct {
 	// Unrelated is true if Rollout is the swarm's latest rollout, but is about another release. It is then
 	// no reason to retry a release that has failed.
 	Unrelated bool
+	// Replaces is the ID of a rollout that Rollout has replaced, or zero. A trial of that rollout ends at once
+	// unless its payload is healthy, because it could delay the new release until its deadline.
+	Replaces uint64
 	// MinHealthy is how long a trial must run without a failed probe to commit. HealthyDeadline is
 	// the time after activation at which an uncommitted trial rolls back. Both are rounded up to
 	// seconds. Zero means DefaultMinHealthy and DefaultHealthyDeadline.

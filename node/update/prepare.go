@@ -22,9 +22,12 @@ func (u *Updater) onWanted(w Wanted) {
 		u.prepAt, u.rec.Result = u.saveRetryAt, member.Unknown
 	}
 	u.want, u.wanted = w, true
-	if u.rec.Phase == member.Trial && u.rec.HasCommitted &&
-		w.Release.Digest == u.rec.Slots[u.rec.Committed].Release.Digest {
+	switch r := &u.rec; {
+	case r.Phase != member.Trial:
+	case r.HasCommitted && w.Release.Digest == r.Slots[r.Committed].Release.Digest:
 		u.revert(textf("the swarm returned to %s", w.Release), member.Unknown)
+	case w.Replaces != 0 && w.Replaces == r.Rollout && r.Kind == Rollout && w.Release != r.Target && u.healthyAt.IsZero():
+		u.revert(textf("replaced by %s before it was healthy", w.Release.Version), member.Unknown)
 	}
 }
 

@@ -26,7 +26,7 @@ func (u *Updater) revert(reason cause.Cause, result member.Result) {
 func (u *Updater) onBack(e Back) {
 	reason, result := cause.Text(e.Reason), member.Unknown
 	if e.ByHand {
-		result, u.forced = member.Failed, true
+		reason, result, u.forced = cause.Cause{Code: cause.ManualRollback, Detail: e.Reason}, member.Failed, true
 		u.rec.Retries, u.retryAt = retriesOver, noTime
 	} else { // the rollback order supersedes what was wanted
 		u.want, u.wanted, u.retryAt = Wanted{}, false, noTime

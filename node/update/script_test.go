@@ -113,6 +113,9 @@ func (s *script) line(f []string) {
 			if v, ok := strings.CutPrefix(a, "rollout="); ok {
 				w.Rollout, _ = strconv.ParseUint(v, 10, 64)
 			}
+			if v, ok := strings.CutPrefix(a, "replaces="); ok {
+				w.Replaces, _ = strconv.ParseUint(v, 10, 64)
+			}
 			if v, ok := strings.CutPrefix(a, "image="); ok {
 				w.Variant = variant(v)
 			}

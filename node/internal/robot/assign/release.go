@@ -91,6 +91,9 @@ func (f *Facts) addRollout(w *update.Wanted, c *Component, t rollout.Target) boo
 	default:
 		w.MinHealthy = time.Duration(p.MinHealthySeconds) * time.Second
 		w.HealthyDeadline = time.Duration(p.HealthyDeadlineSeconds) * time.Second
+		if !f.Halted && f.Alarm == "" && f.Releases[w.Release.Digest].MayReplace(c.Runs) {
+			w.Replaces = p.Choice.Replaces
+		}
 	}
 	return true
 }

@@ -137,7 +137,7 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 	if !slices.Contains(ps.Visible(), r) {
 		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", model.ErrRequest)
 	}
-	reason = cmp.Or(reason, "rolled back by hand")
+	reason = cmp.Or(reason, "requested on the robot")
 	s, v := r.Status(), ps.Cluster.ReadyView()
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && (v.Order.Quarantined(s.Before.Digest) || v.Withdrawn(s.Before.Digest)) {
 		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, model.ErrBlocked)

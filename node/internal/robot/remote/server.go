@@ -347,7 +347,7 @@ func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
 // executeRollback is like execute, for a rollback.
 func executeRollback(ctx context.Context, j *job, robot string, view func() *verified.View) (control.Receipt, cause.Code) {
 	r := j.program
-	from, to, err := r.RollBack(ctx, human.WithCause("rolled back by "+j.operator, j.Reason), func(to manifest.Ref) error {
+	from, to, err := r.RollBack(ctx, human.WithCause("requested by "+j.operator, j.Reason), func(to manifest.Ref) error {
 		return checkTarget(view(), j.Component, to)
 	})
 	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
