@@ -39,6 +39,8 @@ type Status struct {
 	// IntermittentPower is true if the robots' power is cut routinely, so that a robot which stops
 	// reporting has probably been switched off.
 	IntermittentPower bool `json:"intermittent_power,omitempty"`
+	// Development is true in a swarm for trying changes.
+	Development bool `json:"development,omitempty"`
 
 	Quorum     Quorum           `json:"quorum"`
 	Members    MemberCounts     `json:"members"`

@@ -319,7 +319,7 @@ func HintMissing(c *cli.Env, r *node.RolloutView) {
 	case r.StatusValue() != order.Finished:
 		c.Hint("to see why a robot has not rolled back, run: starling rollout explain %s", r.Missing[0])
 	default:
-		c.Hint("pending robots update automatically when they can, for example when their update window opens; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])
+		c.Hint("pending robots update automatically when they can, for example when they are online again; to see why a robot is waiting, run: starling rollout explain %s", r.Missing[0])
 	}
 }
 

@@ -74,7 +74,7 @@ func withoutLabel(label, text string) string {
 
 // swarmRows returns the rows about the swarm as a whole.
 func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]string {
-	var relayed, metered, stopped []string
+	var relayed, metered, locked, stopped []string
 	for i := range members {
 		w := &members[i]
 		if a.Members[i].Presence != node.PresenceOnline || w.RoleValue() == member.Operator {
@@ -85,6 +85,9 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		}
 		if w.Metered {
 			metered = append(metered, string(w.ID))
+		}
+		if slices.ContainsFunc(w.Reports, func(r node.ReportView) bool { return r.Held }) {
+			locked = append(locked, string(w.ID))
 		}
 		for _, r := range w.Reports {
 			if r.Program == member.ProgramStopped && !w.Self {
@@ -105,7 +108,7 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		remedy = "to ship without these voters, run: starling voters set laptop"
 	}
 	rows := slices.Concat(labelled("Robots", a.DescribePresence()), labelled("Health", health), labelled("Relayed", nameList(relayed)), labelled("Metered", nameList(metered)),
-		labelled("Voters", voters, remedy), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
+		labelled("Locked", nameList(locked)), labelled("Voters", voters, remedy), labelled("Release", describeReleases(s)...), labelled("Settings", describeSettings(s)...))
 	if at := s.OutdatedSince; at != nil {
 		rows = append(rows, labelled("Contact", fmt.Sprintf("none since %s; this laptop knows of no later changes", at.Local().Format("2006-01-02 15:04")))...)
 	}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -379,6 +380,9 @@ func assessReport(s *model.Status, r *model.ReportView) (health Health, state, c
 	case failing != "":
 		return HealthFailing, string(failing), "program failing on"
 	case rolledBack(r) && r.Release.Counter >= active.Ref().Counter && !slices.ContainsFunc(s.Quarantine, blocked): // the swarm still wants the release
+		if r.Cause().Code == cause.ManualRollback {
+			return HealthWarning, "rolled back", "manual rollback on"
+		}
 		return HealthWarning, "update failed", "update failed on"
 	case r.Program == member.ProgramStopped:
 		return HealthWarning, string(r.Program), "program stopped on"

@@ -44,7 +44,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
-	s.IntermittentPower = policy.ExpectsPowerCuts(v.Roster, v.Electorate)
+	s.IntermittentPower, s.Development = policy.ExpectsPowerCuts(v.Roster, v.Electorate), policy.Of(v.Roster).Development
 	s.Self.Voter, s.Self.Relayed = v.IsVoter(), sn.Members[v.Self].Relayed
 	for _, i := range m.Relay.Relays {
 		s.Self.Relays = append(s.Self.Relays, member.ID(v.NameOf(i)))

@@ -189,6 +189,9 @@ func findRobotRollback(c *check) {
 		switch active := r.Release.Digest == component.Active.Digest; {
 		case active != (c.condition.Code == "failed_active"):
 			return
+		case active && r.Cause().Code == cause.ManualRollback:
+			d.Text = fmt.Sprintf("%s has left the active release %s %s, and now %s: %s", robot, r.Component, r.Release, r.Describe(), r.Why())
+			d.Next = "to return to the active release, run: starling node retry " + robot
 		case active:
 			d.Text = fmt.Sprintf("the active release %s %s failed on %s, which now %s: %s", r.Component, r.Release, robot, r.Describe(), r.Why())
 		case r.Release.Counter > component.Active.Counter && !c.Order.Quarantined(r.Release.Digest):

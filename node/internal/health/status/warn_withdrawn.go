@@ -47,7 +47,8 @@ func (c *check) lastRollout(component string) (*model.RolloutView, time.Time) {
 
 // findRolloutRollback finds the rollouts that a gate has rolled back.
 func findRolloutRollback(c *check) {
-	if c.Order == nil || c.Status.Self.RoleValue() == member.Robot { // a robot reports only its own rollback
+	// A robot reports only its own rollback. In a development swarm, a failed try is routine.
+	if c.Order == nil || c.Status.Self.RoleValue() == member.Robot || c.Status.Development {
 		return
 	}
 	for _, component := range c.Order.Components {
