@@ -46,7 +46,7 @@ func (k *Flags) ReplaceImmediate(ctx context.Context, c *cli.Env, v *operator.Op
 		return nil
 	}
 	p, err := v.FetchPlan(ctx, open)
-	if err != nil || !isImmediate(p) {
+	if err != nil || !IsImmediate(p) {
 		return err
 	}
 	if open.StatusValue() != order.RollingOff {
@@ -60,7 +60,7 @@ func (k *Flags) ReplaceImmediate(ctx context.Context, c *cli.Env, v *operator.Op
 	return v.Refresh(ctx)
 }
 
-// isImmediate reports whether a plan has no canaries, no test stage, no soak time and a single wave.
-func isImmediate(p *rollout.Plan) bool {
+// IsImmediate reports whether a plan has no canaries, no test stage, no soak time and a single wave.
+func IsImmediate(p *rollout.Plan) bool {
 	return p.CanaryPermille == 0 && p.CanaryMin == 0 && !p.Sim && !p.HIL && len(p.Waves) == 1 && p.WaveGate.SoakSeconds == 0 && p.SoakGate.SoakSeconds == 0
 }

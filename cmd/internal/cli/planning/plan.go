@@ -38,6 +38,17 @@ func (p *Plan) risks(v *operator.Operator) []string {
 	return slices.DeleteFunc(p.allWarnings(v), func(w string) bool { return slices.Contains(p.Preview.Coverage, w) })
 }
 
+// Present prints the whole plan if that is wanted and the output is text. Otherwise it prints the warnings.
+func (p *Plan) Present(c *cli.Env, v *operator.Operator, whole bool) {
+	if whole && !c.JSON {
+		Print(c, v, p)
+		return
+	}
+	for _, w := range p.risks(v) {
+		c.Warn("%s", w)
+	}
+}
+
 // Show prints the plan for a release. If the function save is not nil, Show also signs the
 // plan and calls that function with the result.
 func Show(ctx context.Context, c *cli.Env, release string, k *planflags.Flags, save func(signed []byte) error) error {
@@ -140,14 +151,8 @@ func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context
 	}
 	NoteFrozen(c, v)
 	r, err := Start(ctx, c, v, p.Draft, operator.StartOptions{Confirm: func() error {
-		if c.Yes {
-			for _, w := range p.risks(v) {
-				c.Warn("%s", w)
-			}
-		} else if !c.JSON {
-			Print(c, v, p)
-		}
-		return c.Confirm(fmt.Sprintf("Start the rollout of %s %s?", p.Plan.Component, p.Plan.Release.Version))
+		p.Present(c, v, !c.Yes)
+		return p.Confirm(c, fmt.Sprintf("Start the rollout of %s %s", p.Plan.Component, p.Plan.Release.Version))
 	}})
 	if err != nil {
 		return err
@@ -175,12 +180,9 @@ func Start(ctx context.Context, c *cli.Env, v *operator.Operator, p *operator.Dr
 	return r, err
 }
 
-// Confirm asks whether to carry out the action that starts a rollout, unless the rollout is unattended.
-func Confirm(c *cli.Env, k *planflags.Flags, action string) error {
-	if k.Unattended(c) {
-		return nil
-	}
-	if k.Immediate(c) {
+// Confirm asks whether to carry out the action that starts the plan's rollout.
+func (p *Plan) Confirm(c *cli.Env, action string) error {
+	if planflags.IsImmediate(p.Plan) {
 		action += " NOW, without canaries or soak times"
 	}
 	return c.Confirm(action + "?")

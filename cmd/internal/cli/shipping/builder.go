@@ -199,7 +199,9 @@ func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, e
 			return nil, err
 		}
 		b.file.Written()
-		c.Note("Built %s", rel.Describe())
+		if !ownersign.IsGenerated(rel.Ref()) { // such a release is discarded if nothing has changed
+			c.Note("Built %s", rel.Describe())
+		}
 	}
 	return &Shipment{Release: rel, File: b.file, Plan: k, prebuilt: o.Built != nil}, nil
 }

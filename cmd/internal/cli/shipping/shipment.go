@@ -88,18 +88,18 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 	if p.Release.Ref() != rel.Ref() { // the checks above were of rel
 		return problem.New(api.Refused, "run the command again with a different --out file", "%s was overwritten while it was being shipped", file.Path)
 	}
-	if p.Built = built; !c.JSON && !k.Unattended(c) {
-		planning.Print(c, v, p)
-	} else if p.Undeliverable != "" {
-		c.Warn("%s", p.Undeliverable)
-	}
+	p.Built = built
+	p.Present(c, v, !k.Unattended(c))
 	r, err := planning.Start(ctx, c, v, p.Draft, operator.StartOptions{
 		Confirm: func() error {
+			if k.Unattended(c) {
+				return nil
+			}
 			action := fmt.Sprintf("Sign %s and roll it out to %s", subject, human.Count(p.Preview.Robots, "robot"))
 			if old := v.Swarm().OpenRollout(rel.Component); old != nil {
 				action += fmt.Sprintf(" in place of rollout %d (%s)", old.ID, old.Subject())
 			}
-			return planning.Confirm(c, k, action)
+			return p.Confirm(c, action)
 		},
 		Publish: func(ctx context.Context) error {
 			err := s.signAndImport(ctx, c, v, time.Unix(plan.Created, 0))
@@ -126,6 +126,12 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 		return s.follow(r)
 	}
 	file.removeObsolete(ctx, v.Client)
+	return s.await(ctx, c, v, r)
+}
+
+// await follows the shipment's rollout unless Detach is set, and prints the command's result.
+func (s *Shipment) await(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView) (err error) {
+	file, k := s.File, s.Plan
 	if s.Detach {
 		follow.NoteIfNeeded(ctx, c, v.Client)
 		return c.Result(follow.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })

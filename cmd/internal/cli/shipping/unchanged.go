@@ -2,10 +2,13 @@ package shipping
 
 import (
 	"context"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -22,8 +25,11 @@ type UnchangedResult struct {
 // shipment's content. If so, it prints the command's result.
 func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.Operator) (bool, error) {
 	component := s.Release.Component
-	if v.Status.Order == nil || v.Swarm().OpenRollout(component) != nil {
+	if v.Status.Order == nil {
 		return false, nil
+	}
+	if open := v.Swarm().OpenRollout(component); open != nil {
+		return s.rejoin(ctx, c, v, open)
 	}
 	robots, err := selectedRobots(ctx, v, s.Plan.Only)
 	if err != nil {
@@ -65,6 +71,28 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 			c.Hint("that release does not run on %s; to see why, run: starling rollout explain %s", human.JoinFirst(out.Pending, 4, ", "), out.Pending[0])
 		}
 	})
+}
+
+// rejoin follows an open rollout instead of replacing it, if it has the shipment's content and robots. It
+// reports whether that is so.
+func (s *Shipment) rejoin(ctx context.Context, c *cli.Env, v *operator.Operator, open *node.RolloutView) (bool, error) {
+	only, err := v.Swarm().Select("--only", s.Plan.Only)
+	if err != nil || !s.Plan.Replace || open.StatusValue() != order.Running {
+		return false, err
+	}
+	plan, err := v.FetchPlan(ctx, open)
+	if err != nil || !planflags.IsImmediate(plan) || !slices.Equal(plan.Choice.Only.All(), only.All()) {
+		return false, err
+	}
+	old, _, err := v.FetchRelease(ctx, open.Release.Ref())
+	if err != nil || !sameContent(*s.Release, old) {
+		return false, err
+	}
+	c.Note("Nothing new to ship: rollout %d (%s) has the same files", open.ID, open.Subject())
+	if s.starting != nil {
+		s.starting()
+	}
+	return true, s.await(ctx, c, v, open)
 }
 
 // sameContent reports whether two releases differ at most in their names, notes and provenance.
