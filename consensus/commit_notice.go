@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
@@ -54,7 +55,7 @@ func (fs *followers) accepted(id raft.ServerID, addr raft.ServerAddress, q *raft
 	}
 	f.addr, f.next = addr, next
 	if next.LeaderCommitIndex < next.PrevLogEntry {
-		notify(fs.wake)
+		async.Signal(fs.wake)
 	}
 }
 
@@ -89,7 +90,7 @@ func (fs *followers) sent(id raft.ServerID) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.find(id).sending = false
-	notify(fs.wake)
+	async.Signal(fs.wake)
 }
 
 // sendCommitNotices sends commit notices while this voter is the leader.

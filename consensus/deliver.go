@@ -3,6 +3,7 @@ package consensus
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -76,24 +77,18 @@ func (r *Replica) deliver(ctx context.Context, e *engine) error {
 				}
 			})
 		}
-		r.forgetRecipients(to, voters)
+		forgetRecipients(to, voters)
 	}
 }
 
 // forgetRecipients drops the delivery state of removed voters.
-func (r *Replica) forgetRecipients(to map[envelope.Key]*recipient, voters []order.Voter) {
+func forgetRecipients(to map[envelope.Key]*recipient, voters []order.Voter) {
 	if len(to) <= len(voters) {
 		return
 	}
-	for k, a := range to {
-		isVoter := false
-		for _, v := range voters {
-			isVoter = isVoter || v.Key == k
-		}
-		if !isVoter && !a.busy {
-			delete(to, k)
-		}
-	}
+	maps.DeleteFunc(to, func(k envelope.Key, a *recipient) bool {
+		return !a.busy && !slices.ContainsFunc(voters, func(v order.Voter) bool { return v.Key == k })
+	})
 }
 
 // record stores the result of a push and sets the backoff.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -20,7 +21,7 @@ type machine Replica
 // Apply implements raft.FSM. It returns the error of a rejected decision, or nil.
 func (m *machine) Apply(l *raft.Log) any {
 	r := (*Replica)(m)
-	notify(r.wakeNotice)
+	async.Signal(r.wakeNotice)
 	next := r.State().Clone()
 	err := next.ApplyLog(l.Index, l.Data)
 	switch {
@@ -37,15 +38,15 @@ func (m *machine) Apply(l *raft.Log) any {
 		return err
 	})
 	if ask {
-		notify(r.wakeSign)
+		async.Signal(r.wakeSign)
 	}
 	if err != nil {
 		r.log.Info("decision refused", "index", l.Index, "err", err)
 	} else if r.cfg.Applied != nil {
 		r.cfg.Applied(l.Index, l.Data)
 	}
-	notify(r.wakeCompact)
-	notify(r.changed)
+	async.Signal(r.wakeCompact)
+	async.Signal(r.changed)
 	return err
 }
 
@@ -77,8 +78,8 @@ func (m *machine) Restore(from io.ReadCloser) error {
 	r.state.Store(s)
 	r.lastSnapshot.Store(s.Index)
 	r.restored.Store(s.Index)
-	notify(r.wakeSave)
-	notify(r.changed)
+	async.Signal(r.wakeSave)
+	async.Signal(r.changed)
 	return nil
 }
 
@@ -101,8 +102,8 @@ func (r *Replica) updateTally(f func(*tally) error) {
 		r.fail(err)
 	}
 	if moved {
-		notify(r.wakeSave)
-		notify(r.wakeDeliver)
+		async.Signal(r.wakeSave)
+		async.Signal(r.wakeDeliver)
 	}
 }
 
@@ -159,7 +160,7 @@ func (r *Replica) AddSignature(from envelope.Key, s SignedStatement) error {
 		r.mu.Lock()
 		r.lackCertificate[from] = s.Certified
 		r.mu.Unlock()
-		notify(r.wakeDeliver)
+		async.Signal(r.wakeDeliver)
 	}
 	return nil
 }

@@ -33,6 +33,7 @@ import (
 	"github.com/gofrs/flock"
 	"github.com/hashicorp/raft"
 
+	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -156,7 +157,7 @@ func (r *Replica) open() error {
 // loadProof loads the certificate file. An unreadable file is ignored, because other voters can
 // resend the certificates.
 func (r *Replica) loadProof() {
-	data, err := readLimited(filepath.Join(r.cfg.Dir, proofFile), int64(maxProofBytes))
+	data, err := bounded.ReadHead(filepath.Join(r.cfg.Dir, proofFile), int64(maxProofBytes)+1)
 	if errors.Is(err, os.ErrNotExist) {
 		r.publish()
 		return
@@ -306,14 +307,6 @@ func (r *Replica) Leader() (order.Voter, bool) {
 		}
 	}
 	return order.Voter{}, false
-}
-
-// notify signals a channel of capacity 1 without blocking.
-func notify(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default: // a signal is already pending
-	}
 }
 
 // Current reports whether this voter has applied an entry of the current Raft term. Such a voter

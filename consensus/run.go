@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
 )
@@ -127,6 +128,25 @@ func (r *Replica) fail(err error) {
 	}
 }
 
+// beats yields at each heartbeat and at each signal of wake, until ctx ends.
+func (r *Replica) beats(ctx context.Context, wake <-chan struct{}) func(yield func() bool) {
+	return func(yield func() bool) {
+		ticker := time.NewTicker(r.cfg.Heartbeat)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-wake:
+			case <-ticker.C:
+			}
+			if !yield() {
+				return
+			}
+		}
+	}
+}
+
 // watchElections logs elections and signals Changed.
 func (r *Replica) watchElections(ctx context.Context, notices <-chan raft.Observation) error {
 	for {
@@ -140,22 +160,14 @@ func (r *Replica) watchElections(ctx context.Context, notices <-chan raft.Observ
 			case raft.LeaderObservation:
 				r.log.Info("leader", "server", string(d.LeaderID), "term", r.Term())
 			}
-			notify(r.changed)
+			async.Signal(r.changed)
 		}
 	}
 }
 
 // saveCertified writes new certificates to disk and then publishes them.
 func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
-	ticker := time.NewTicker(r.cfg.Heartbeat)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.wakeSave:
-		case <-ticker.C: // a full disk may have space again
-		}
+	for range r.beats(ctx, r.wakeSave) { // at a heartbeat, a full disk may have space again
 		r.mu.Lock()
 		newest, chain := r.tally.ledger.Newest(), slices.Clip(r.tally.ledger.Chain())
 		r.mu.Unlock()
@@ -170,13 +182,14 @@ func (r *Replica) saveCertified(ctx context.Context, e *engine) error {
 		voters := r.Certified().Order.Electorate.Version
 		r.proven.Store(&provenance{newest: newest, chain: chain})
 		if newest.Order.Electorate.Version != voters { // a removed voter may be about to shut down
-			notify(r.wakeReconfigure)
+			async.Signal(r.wakeReconfigure)
 		}
 		r.log.Info("order certified", "index", newest.Order.Index, "order", newest.Order.Digest().Short())
 		e.layer.prune()
-		notify(r.fresh)
-		notify(r.wakeCompact)
+		async.Signal(r.fresh)
+		async.Signal(r.wakeCompact)
 	}
+	return nil
 }
 
 // await waits for a Raft future or for ctx. The waiting goroutine does not leak, because Raft

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -22,17 +23,10 @@ const documentBeats = 3
 
 // sign signs the applied orders that pass the Checker, until ctx ends.
 func (r *Replica) sign(ctx context.Context) error {
-	ticker := time.NewTicker(r.cfg.Heartbeat)
-	defer ticker.Stop()
 	logged := uint64(0)        // last index whose rejection was logged
 	var missingSince time.Time // since when a document has been missing
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.wakeSign:
-		case <-ticker.C: // the Checker may have new information
-		}
+	// At a heartbeat, the Checker may have new information.
+	for range r.beats(ctx, r.wakeSign) {
 		todo := r.unsigned()
 		since := cmp.Or(missingSince, time.Now())
 		missingSince = time.Time{}
@@ -54,14 +48,15 @@ func (r *Replica) sign(ctx context.Context) error {
 			}
 		}
 		if len(todo) > 0 {
-			notify(r.wakeDeliver)
+			async.Signal(r.wakeDeliver)
 		}
 	}
+	return nil
 }
 
 // Recheck makes the replica retry rejected orders immediately instead of at the next heartbeat.
 // Call it when the Checker has new information.
-func (r *Replica) Recheck() { notify(r.wakeSign) }
+func (r *Replica) Recheck() { async.Signal(r.wakeSign) }
 
 // unsigned returns the candidates that need this voter's signature, by ascending index.
 func (r *Replica) unsigned() []candidate {

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
@@ -144,10 +144,8 @@ func (v *signingLog) record(s order.Statement) error {
 		return fmt.Errorf("%w: the signing log is damaged", ErrVow)
 	}
 	w := signedEntry{index: s.Index, statement: manifest.Sum(canonical.Encode(&s))}
-	for _, k := range v.entries {
-		if k.index == w.index && k.statement == w.statement {
-			return nil
-		}
+	if slices.Contains(v.entries, w) {
+		return nil
 	}
 	if w.index <= v.highest {
 		return fmt.Errorf("%w: cannot sign index %d, because the highest signed index is %d", ErrVow, w.index, v.highest)
@@ -208,20 +206,4 @@ func (v *signingLog) close() error {
 	err := v.file.Close()
 	v.file = nil
 	return err
-}
-
-// readLimited reads a file of at most limit bytes.
-func readLimited(path string, limit int64) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	data, err := io.ReadAll(io.LimitReader(f, limit+1))
-	if err = errors.Join(err, f.Close()); err != nil {
-		return nil, err
-	}
-	if int64(len(data)) > limit {
-		return nil, fmt.Errorf("%s: more than %d bytes", filepath.Base(path), limit)
-	}
-	return data, nil
 }

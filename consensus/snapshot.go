@@ -252,27 +252,19 @@ func (f encodedSnapshot) Release() {}
 // certificate could be forged by the leader. If the current state is not certified, the leader
 // proposes a checkpoint and blocks other proposals for up to two heartbeats.
 func (r *Replica) compact(ctx context.Context, e *engine) error {
-	h := r.cfg.Heartbeat
-	ticker := time.NewTicker(h)
-	defer ticker.Stop()
 	var tried time.Time
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-r.wakeCompact:
-		case <-ticker.C:
-		}
+	for range r.beats(ctx, r.wakeCompact) {
 		switch {
 		case r.State().Index < r.lastSnapshot.Load()+r.cfg.SnapshotEvery:
 			continue
 		case r.atCertified():
 			r.snapshot(ctx, e)
-		case r.IsLeader() && time.Since(tried) > 10*h:
+		case r.IsLeader() && time.Since(tried) > 10*r.cfg.Heartbeat:
 			tried = time.Now()
 			r.checkpoint(ctx, e)
 		}
 	}
+	return nil
 }
 
 // atCertified reports whether the current state is certified and can be snapshotted.

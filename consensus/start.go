@@ -109,10 +109,7 @@ func (r *Replica) reconcile(e *engine, has bool) error {
 	if !has && lost != nil {
 		return lost
 	}
-	last, err := e.disk.LastIndex()
-	if err != nil {
-		return fmt.Errorf("%w: %v", ErrDamaged, err)
-	}
+	last := e.disk.end()
 	metas, err := e.store.List()
 	if err != nil {
 		return fmt.Errorf("%w: list snapshots: %v", ErrDamaged, err)
@@ -174,14 +171,8 @@ const maxLostTail = 3
 // go missing if Raft truncated them and then failed to store their replacements, or if a snapshot
 // replaced them. In that state Raft rejects every new entry until Raft is restarted.
 func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
-	ticker := time.NewTicker(r.cfg.Heartbeat)
-	defer ticker.Stop()
-	for n := 0; ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		}
+	n := 0
+	for range r.beats(ctx, nil) {
 		believed, held := e.raft.LastIndex(), max(e.disk.end(), r.restored.Load(), r.lastSnapshot.Load())
 		if believed <= held {
 			n = 0
@@ -191,6 +182,7 @@ func (r *Replica) checkLogTail(ctx context.Context, e *engine) error {
 			return fmt.Errorf("%w: the log ends at %d, but Raft still refers to entry %d, which was replaced", ErrDiverged, held, believed)
 		}
 	}
+	return nil
 }
 
 // end returns the last index after waiting for any write in progress.

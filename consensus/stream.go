@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -101,12 +102,7 @@ func (l *streamLayer) hello(server string) []byte {
 func (l *streamLayer) track(c *conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	n := 0
-	for _, o := range l.conns {
-		if o.inbound && c.inbound && o.key == c.key {
-			n++
-		}
-	}
+	n := lists.Count(l.conns, func(o *conn) bool { return o.inbound && c.inbound && o.key == c.key })
 	if l.shut || n >= maxInbound {
 		return false
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -259,7 +260,7 @@ func (s *swarm) run(i int, r *Replica) {
 			case <-ctx.Done():
 				return
 			}
-			notify(s.moved)
+			async.Signal(s.moved)
 		}
 	}()
 }

@@ -1,11 +1,13 @@
 package consensus
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 )
@@ -162,15 +164,7 @@ func diverged(index uint64) error {
 func (t *tally) add(s SignedStatement) (bool, error) {
 	k := s.Signature.Key
 	of := t.pool[k]
-	at, found := slices.BinarySearchFunc(of, s.Statement.Index, func(s SignedStatement, i uint64) int {
-		switch {
-		case s.Statement.Index < i:
-			return -1
-		case s.Statement.Index > i:
-			return 1
-		}
-		return 0
-	})
+	at, found := slices.BinarySearchFunc(of, s.Statement.Index, func(s SignedStatement, i uint64) int { return cmp.Compare(s.Statement.Index, i) })
 	if found {
 		if of[at].Statement != s.Statement {
 			t.recordEquivocation(of[at], s)
@@ -271,12 +265,10 @@ func (t *tally) certifiable() (candidate, bool) {
 
 // quorum reports whether a quorum of e has signed s.
 func (t *tally) quorum(s order.Statement, e *order.Electorate) bool {
-	n := 0
-	for _, v := range e.Voters {
-		if _, ok := t.signatureOf(v.Key, s); ok {
-			n++
-		}
-	}
+	n := lists.Count(e.Voters, func(v order.Voter) bool {
+		_, signed := t.signatureOf(v.Key, s)
+		return signed
+	})
 	return n >= order.Quorum(len(e.Voters))
 }
 

@@ -186,15 +186,7 @@ func (r *Replica) mayChange(ctx context.Context, e *engine, d *rollout.SetVoters
 // reconfigure keeps Raft's configuration in line with the certified electorate while this voter is
 // the leader.
 func (r *Replica) reconfigure(ctx context.Context, e *engine) error {
-	ticker := time.NewTicker(r.cfg.Heartbeat)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-		case <-r.wakeReconfigure:
-		}
+	for range r.beats(ctx, r.wakeReconfigure) {
 		if !r.IsLeader() {
 			continue
 		}
@@ -205,6 +197,7 @@ func (r *Replica) reconfigure(ctx context.Context, e *engine) error {
 			r.log.Debug("cannot change the raft configuration; retrying", "err", err)
 		}
 	}
+	return nil
 }
 
 func (r *Replica) reconfigureOnce(ctx context.Context, e *engine) error {
