@@ -4,11 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -55,21 +57,21 @@ func Replace(b *Bundle, remove []Listed, releases []*manifest.Release, signers S
 		return nil, err
 	}
 	files, known := p.targets.Signed.Targets, set.Releases()
-	for _, r := range slices.SortedFunc(slices.Values(releases), func(a, b *manifest.Release) int { return byCounter(listing(a), listing(b)) }) {
+	for _, r := range slices.SortedFunc(slices.Values(releases), func(a, b *manifest.Release) int { return byCounter(Listing(a), Listing(b)) }) {
 		if err := r.Check(); err != nil {
 			return nil, err
 		}
-		if err := set.checkNotWithdrawn(listing(r)); err != nil {
+		if err := set.checkNotWithdrawn(Listing(r)); err != nil {
 			return nil, err
 		}
-		fresh, err := checkVacant(known, set.removed, listing(r))
+		fresh, err := checkVacant(known, set.removed, Listing(r))
 		if err != nil {
 			return nil, err
 		}
 		if !fresh {
 			continue
 		}
-		known = append(known, listing(r))
+		known = append(known, Listing(r))
 		if files[r.Target()], err = targetOf(r); err != nil {
 			return nil, err
 		}
@@ -178,13 +180,8 @@ func (p *parts) signAndFinish(signers Signers, at time.Time) (*Bundle, error) {
 
 // missingSigners formats the keys that have not signed yet.
 func missingSigners(d Need) string {
-	s := ""
-	for _, k := range d.Keys.Keys {
-		if !slices.Contains(d.Signed, k) {
-			s += " " + k.Short()
-		}
-	}
-	return s[min(1, len(s)):]
+	missing := lists.Filter(d.Keys.Keys, func(k envelope.Key) bool { return !slices.Contains(d.Signed, k) })
+	return strings.Join(lists.Map(missing, envelope.Key.Short), " ")
 }
 
 // finished encodes p as a bundle and checks that Open accepts it.
@@ -225,8 +222,8 @@ func (p *parts) renewTargets(at time.Time) {
 	t.Signed.UnrecognizedFields[signedAtField] = at.Format(time.RFC3339)
 }
 
-// listing returns the targets entry for r.
-func listing(r *manifest.Release) Listed {
+// Listing returns the targets entry for r.
+func Listing(r *manifest.Release) Listed {
 	return Listed{Ref: r.Ref(), Component: r.Component, Bytes: int64(len(r.Encode()))}
 }
 
@@ -266,7 +263,7 @@ func targetOf(r *manifest.Release) (*metadata.TargetFiles, error) {
 	if len(doc) > manifest.MaxReleaseBytes {
 		return nil, fmt.Errorf("%w: release %s has %d bytes, the limit is %d", ErrInvalid, r.Target(), len(doc), manifest.MaxReleaseBytes)
 	}
-	return targetOfListed(listing(r))
+	return targetOfListed(Listing(r))
 }
 
 func targetOfListed(l Listed) (*metadata.TargetFiles, error) {

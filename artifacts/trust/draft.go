@@ -11,6 +11,7 @@ import (
 	"github.com/theupdateframework/go-tuf/v2/metadata"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -44,9 +45,6 @@ type Change struct {
 	// unrecorded is true for the draft of an older version, which records no signers.
 	unrecorded bool
 }
-
-// Listing returns the targets entry for r.
-func Listing(r *manifest.Release) Listed { return listing(r) }
 
 // Draft returns b with the unsigned change c applied. CoSign adds the owners' signatures. Changing
 // the owner or operator keys creates a new root, which both the old and the new owners must sign.
@@ -133,10 +131,7 @@ func (p *parts) changeReleases(set *Set, c Change) error {
 // removedBy returns the Remove and Counters of the change that leads from base to the targets t,
 // whose releases are given as listed.
 func removedBy(base *Set, t *targetsMeta, listed []Listed) (remove []Listed, counters map[string]uint64) {
-	stays, implied := map[Listed]bool{}, maps.Clone(base.removed)
-	for _, l := range listed {
-		stays[l] = true
-	}
+	stays, implied := lists.Set(listed), maps.Clone(base.removed)
 	for _, l := range base.releases {
 		if !stays[l] {
 			remove, implied[l.Component] = append(remove, l), implied[l.Component].with(l.Ref)
@@ -265,12 +260,8 @@ func Review(b *Bundle) (*Preview, error) {
 		Root: manifest.Sum(b.Roots[0]), Version: uint64(p.root().Signed.Version),
 		Targets: uint64(p.targets.Signed.Version), Bound: p.snapshotIsCurrent(),
 	}
-	if v.Owner, v.Release, err = ownerKeys(p.root()); err != nil {
-		return nil, err
-	}
-	if v.Operator, err = rootRole(p.root(), metadata.TIMESTAMP); err != nil {
-		return nil, err
-	}
+	v.Owner, v.Release = ownerKeys(p.root())
+	v.Operator = rootRole(p.root(), metadata.TIMESTAMP)
 	if v.Roles, err = delegated(p.targets); err != nil {
 		return nil, err
 	}

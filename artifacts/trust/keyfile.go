@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/secure-systems-lab/go-securesystemslib/encrypted"
 
@@ -100,13 +101,9 @@ func OpenKey(data, passphrase []byte) (ed25519.PrivateKey, string, error) {
 			return nil, "", fmt.Errorf("%w: the private key is not %d bytes in hexadecimal", ErrKeyFile, ed25519.SeedSize)
 		}
 	} else {
-		var plain []byte
-		err := recoverPanic(func() (err error) {
-			plain, err = encrypted.Decrypt(f.Sealed, passphrase)
-			return err
-		})
+		plain, err := decrypt(f.Sealed, passphrase)
 		if err != nil {
-			return nil, "", fmt.Errorf("%w, or the file is damaged: %v", ErrPassphrase, err)
+			return nil, "", err
 		}
 		if len(plain) < ed25519.SeedSize || string(plain[ed25519.SeedSize:]) != f.Role {
 			return nil, "", fmt.Errorf("%w: the key was not encrypted for role %s", ErrKeyFile, f.Role)
@@ -163,11 +160,7 @@ func readKeyFile(data []byte) (*keyFile, error) {
 }
 
 func validRole(role string) bool {
-	switch role {
-	case RoleOwner, RoleOperator, RoleBuilder, RoleRobot, RoleSpare:
-		return true
-	}
-	return false
+	return slices.Contains([]string{RoleOwner, RoleOperator, RoleBuilder, RoleRobot, RoleSpare}, role)
 }
 
 const (
@@ -223,9 +216,13 @@ func OpenBackup(file, passphrase []byte) ([]byte, error) {
 	if f.Format > BackupFormat {
 		return nil, fmt.Errorf("backup: %w: format %d, this build reads up to %d; update starling", canonical.ErrFuture, f.Format, BackupFormat)
 	}
-	var data []byte
-	err := recoverPanic(func() (err error) {
-		data, err = encrypted.Decrypt(f.Sealed, passphrase)
+	return decrypt(f.Sealed, passphrase)
+}
+
+// decrypt opens the sealed part of a key file or backup. The library may panic on damaged input.
+func decrypt(sealed, passphrase []byte) (data []byte, err error) {
+	err = recoverPanic(func() (err error) {
+		data, err = encrypted.Decrypt(sealed, passphrase)
 		return err
 	})
 	if err != nil {

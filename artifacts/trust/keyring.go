@@ -71,11 +71,7 @@ func (s *Set) FormerOperators() (all []envelope.Keys, err error) {
 		return nil, err
 	}
 	for _, root := range p.roots[:len(p.roots)-1] {
-		keys, err := rootRole(root, metadata.TIMESTAMP)
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, keys)
+		all = append(all, rootRole(root, metadata.TIMESTAMP))
 	}
 	return all, nil
 }
@@ -105,12 +101,7 @@ func setHolders(t *targetsMeta, holders map[envelope.Key]string) {
 
 // publisher returns an operator key that has signed the timestamp.
 func (p *parts) publisher() (envelope.Key, error) {
-	root := p.root().Signed
-	held, err := holders(root.Keys, root.Roles[metadata.TIMESTAMP].KeyIDs)
-	if err != nil {
-		return envelope.Key{}, err
-	}
-	signed, err := signedBy(p.timestamp, held)
+	signed, err := signedBy(p.timestamp, roleHolders(p.root(), metadata.TIMESTAMP))
 	if len(signed) == 0 {
 		return envelope.Key{}, err
 	}
@@ -137,9 +128,9 @@ func (s *Set) TakenOut(e *envelope.Envelope) (root uint64, at time.Time) {
 	root = s.ref.Root
 	at, _ = signedAt(p.targets) // parse has validated the time
 	for i := len(p.roots) - 2; i >= 0; i-- {
-		operators, err := rootRole(p.roots[i], metadata.TIMESTAMP)
+		operators := rootRole(p.roots[i], metadata.TIMESTAMP)
 		operators.Keys = slices.DeleteFunc(operators.Keys, func(k envelope.Key) bool { return slices.Contains(s.operator.Keys, k) })
-		if operators.Threshold = 1; err == nil && e.Verify(e.Scope, operators) == nil {
+		if operators.Threshold = 1; e.Verify(e.Scope, operators) == nil {
 			at, _ = signedAt(p.roots[i+1])
 			return uint64(p.roots[i+1].Signed.Version), at
 		}

@@ -3,6 +3,7 @@ package trust
 import (
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -68,10 +69,7 @@ func (s *Set) Obsolete(u Usage) []Listed {
 // required returns the releases that u names or depends on. For each component, it also returns the
 // highest counter of a release whose document is unavailable.
 func (s *Set) required(u Usage) (stays map[manifest.Digest]bool, unknownBelow map[string]uint64) {
-	stays, unknownBelow = map[manifest.Digest]bool{}, map[string]uint64{}
-	for _, d := range u.Keep {
-		stays[d] = true
-	}
+	stays, unknownBelow = lists.Set(u.Keep), map[string]uint64{}
 	visited := map[manifest.Digest]bool{}
 	for step, next := 0, u.Targets; len(next) > 0; step++ {
 		current := next

@@ -42,14 +42,13 @@ func isJob(roles order.Roles, k envelope.Key) bool {
 // signersInRole returns the keys of a top-level role that have signed m. Parsing has validated the role
 // and the payload, so errors cannot occur.
 func signersInRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role string) []envelope.Key {
-	held, _ := holders(root.Signed.Keys, root.Signed.Roles[role].KeyIDs)
-	keys, _ := signedBy(m, held)
+	keys, _ := signedBy(m, roleHolders(root, role))
 	return keys
 }
 
 // signedByReleaseKey reports whether release keys, and no owner, have signed the targets.
 func (p *parts) signedByReleaseKey() bool {
-	owner, release, _ := ownerKeys(p.root()) // parsing has validated the root
+	owner, release := ownerKeys(p.root())
 	if len(release) == 0 {
 		return false
 	}
@@ -140,7 +139,7 @@ func (s *Set) PromotedKeys() []envelope.Key { return slices.Clone(s.promoted) }
 func (p *parts) promotedKeys(owners []envelope.Key) []envelope.Key {
 	was := map[envelope.Key]bool{}
 	for _, r := range p.roots {
-		_, release, _ := ownerKeys(r) // parsing has validated the roots
+		_, release := ownerKeys(r)
 		for _, k := range release {
 			was[k] = true
 		}

@@ -21,19 +21,9 @@ var roleNames = [...]string{"plan", "roster", "genesis", "report", "estop", "est
 // roleField returns the field of r that holds the named role. It returns nil if this build does not
 // know the role.
 func roleField(r *order.Roles, name string) *envelope.Keys {
-	switch name {
-	case "plan":
-		return &r.Plan
-	case "roster":
-		return &r.Roster
-	case "genesis":
-		return &r.Genesis
-	case "report":
-		return &r.Report
-	case "estop":
-		return &r.Estop
-	case "estop-clear":
-		return &r.EstopClear
+	fields := [len(roleNames)]*envelope.Keys{&r.Plan, &r.Roster, &r.Genesis, &r.Report, &r.Estop, &r.EstopClear}
+	if i := slices.Index(roleNames[:], name); i >= 0 {
+		return fields[i]
 	}
 	return nil
 }
@@ -61,6 +51,19 @@ func tufKey(k envelope.Key) (*metadata.Key, string, error) {
 	}
 	id, err := key.ID()
 	return key, id, err
+}
+
+// addKeys adds keys to the key table of a document, and returns their IDs, sorted by key.
+func addKeys(table map[string]*metadata.Key, keys []envelope.Key) ([]string, error) {
+	ids := []string{}
+	for _, k := range sorted(slices.Clone(keys)) {
+		key, id, err := tufKey(k)
+		if err != nil {
+			return nil, err
+		}
+		table[id], ids = key, append(ids, id)
+	}
+	return ids, nil
 }
 
 // holders looks up each of the given key IDs in the map keys. It returns a map from each public key
@@ -131,17 +134,13 @@ func setDelegated(t *targetsMeta, roles order.Roles) error {
 		if len(keys.Keys) == 0 {
 			continue
 		}
-		role := metadata.DelegatedRole{Name: name, KeyIDs: []string{}, Threshold: int(keys.Threshold), Terminating: true}
+		ids, err := addKeys(d.Keys, keys.Keys)
+		if err != nil {
+			return err
+		}
+		role := metadata.DelegatedRole{Name: name, KeyIDs: ids, Threshold: int(keys.Threshold), Terminating: true}
 		// TUF requires a path for a delegated role. No component can be named "_".
 		role.Paths = []string{"_/" + name}
-		for _, k := range sorted(slices.Clone(keys.Keys)) {
-			key, id, err := tufKey(k)
-			if err != nil {
-				return err
-			}
-			d.Keys[id] = key
-			role.KeyIDs = append(role.KeyIDs, id)
-		}
 		d.Roles = append(d.Roles, role)
 	}
 	if old := t.Signed.Delegations; old != nil {

@@ -62,10 +62,7 @@ func chainBytes(b *Bundle) int {
 // roots around the addition of a current operator always stay, because the credential of a CI job
 // names one of them.
 func (p *parts) leastNeededRoot() int {
-	operators := func(r *rootMeta) []envelope.Key {
-		keys, _ := rootRole(r, metadata.TIMESTAMP) // checkRoot has validated the role
-		return keys.Keys
-	}
+	operators := func(r *rootMeta) []envelope.Key { return rootRole(r, metadata.TIMESTAMP).Keys }
 	current, fallback := operators(p.root()), -1
 	for i := 1; i < len(p.roots)-recentRoots; i++ {
 		if !sameOwners(p.roots[i-1], p.roots[i]) {
@@ -86,8 +83,7 @@ func (p *parts) leastNeededRoot() int {
 }
 
 func sameOwners(a, b *rootMeta) bool {
-	x, _ := rootRole(a, metadata.ROOT) // checkRoot has validated the role
-	y, _ := rootRole(b, metadata.ROOT)
+	x, y := rootRole(a, metadata.ROOT), rootRole(b, metadata.ROOT)
 	return x.Threshold == y.Threshold && sameKeys(x.Keys, y.Keys)
 }
 
@@ -142,14 +138,12 @@ func (s *Set) RootsSince(t time.Time) (n int, since time.Time) {
 
 // RootCapacity estimates the root version after which the bundle needs ShortenedFormat.
 func (s *Set) RootCapacity() int {
-	roots := s.bundle.Roots
-	return min(MaxRoots, len(roots)+(maxChainBytes-chainBytes(s.bundle))/len(roots[len(roots)-1]))
+	return min(MaxRoots, len(s.bundle.Roots)+(maxChainBytes-chainBytes(s.bundle))/len(s.newestRoot()))
 }
 
 // OwnerChanges returns the number of all changes of owners, and of those from t on. Their roots cannot be
 // omitted. limit estimates how many fit into the bundle, which is fewer if the roots are large.
 func (s *Set) OwnerChanges(t time.Time) (all, recent, limit int) {
 	recent = lists.Count(s.ownerDates, func(at time.Time) bool { return !at.Before(t) })
-	roots := s.bundle.Roots
-	return len(s.ownerDates), recent, min(maxOwnerChanges, maxChainBytes/len(roots[len(roots)-1])-recentRoots)
+	return len(s.ownerDates), recent, min(maxOwnerChanges, maxChainBytes/len(s.newestRoot())-recentRoots)
 }

@@ -76,27 +76,15 @@ func setRootRoles(root *rootMeta, owner []envelope.Key, threshold int, release, 
 		return err
 	}
 	keys := map[string]*metadata.Key{}
-	ids := func(of []envelope.Key) ([]string, error) {
-		out := []string{}
-		for _, k := range sorted(slices.Clone(of)) {
-			key, id, err := tufKey(k)
-			if err != nil {
-				return nil, err
-			}
-			keys[id] = key
-			out = append(out, id)
-		}
-		return out, nil
-	}
-	own, err := ids(owner)
+	own, err := addKeys(keys, owner)
 	if err != nil {
 		return err
 	}
-	targets, err := ids(slices.Concat(owner, release))
+	targets, err := addKeys(keys, slices.Concat(owner, release))
 	if err != nil {
 		return err
 	}
-	op, err := ids(operator)
+	op, err := addKeys(keys, operator)
 	if err != nil {
 		return err
 	}

@@ -82,12 +82,8 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	for i, l := range slices.Backward(s.releases) { // the first of two equal keys wins
 		s.byName[releaseName{l.Component, l.Ref.Version}], s.byDigest[l.Ref.Digest] = i, i
 	}
-	if s.owner, s.releaseKeys, err = ownerKeys(p.root()); err != nil {
-		return nil, err
-	}
-	if s.operator, err = rootRole(p.root(), metadata.TIMESTAMP); err != nil {
-		return nil, err
-	}
+	s.owner, s.releaseKeys = ownerKeys(p.root())
+	s.operator = rootRole(p.root(), metadata.TIMESTAMP)
 	if s.holders = holdersOf(p.targets); len(s.holders) > 0 {
 		if s.publisher, err = p.publisher(); err != nil {
 			return nil, err
@@ -109,23 +105,21 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 }
 
 // ownerKeys returns the keys of r that sign the root, and the further keys that sign the targets.
-func ownerKeys(r *rootMeta) (owner envelope.Keys, release []envelope.Key, err error) {
-	if owner, err = rootRole(r, metadata.ROOT); err != nil {
-		return owner, nil, err
-	}
-	targets, err := rootRole(r, metadata.TARGETS)
-	release = lists.Filter(targets.Keys, func(k envelope.Key) bool { return !slices.Contains(owner.Keys, k) })
-	return owner, release, err
+func ownerKeys(r *rootMeta) (owner envelope.Keys, release []envelope.Key) {
+	owner = rootRole(r, metadata.ROOT)
+	return owner, lists.Filter(rootRole(r, metadata.TARGETS).Keys, func(k envelope.Key) bool { return !slices.Contains(owner.Keys, k) })
 }
 
 // rootRole returns the keys that r assigns to a top-level role.
-func rootRole(r *rootMeta, name string) (envelope.Keys, error) {
-	role := r.Signed.Roles[name]
-	held, err := holders(r.Signed.Keys, role.KeyIDs)
-	if err != nil {
-		return envelope.Keys{}, fmt.Errorf("%w: role %s: %v", ErrMalformed, name, err)
-	}
-	return keysOf(held, role.Threshold), nil
+func rootRole(r *rootMeta, name string) envelope.Keys {
+	return keysOf(roleHolders(r, name), r.Signed.Roles[name].Threshold)
+}
+
+// roleHolders returns the keys of a top-level role, with their IDs. Every root has passed checkRoot
+// or setRootRoles, so the role is valid. An invalid role would have no keys, and could sign nothing.
+func roleHolders(r *rootMeta, name string) map[envelope.Key]string {
+	held, _ := holders(r.Signed.Keys, r.Signed.Roles[name].KeyIDs)
+	return held
 }
 
 // signedAt returns the latest signing time of the newest root, the targets, the snapshot and the

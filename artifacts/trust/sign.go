@@ -117,11 +117,8 @@ func signedBy[T metadata.Roles](m *metadata.Metadata[T], held map[envelope.Key]s
 	}
 	var out []envelope.Key
 	for k, id := range held {
-		for _, s := range m.Signatures {
-			if verifies(s, k, id, msg) {
-				out = append(out, k)
-				break
-			}
+		if slices.ContainsFunc(m.Signatures, func(s metadata.Signature) bool { return verifies(s, k, id, msg) }) {
+			out = append(out, k)
 		}
 	}
 	return sorted(out), nil
@@ -138,16 +135,8 @@ type Need struct {
 func (n Need) Met() bool { return uint(len(n.Signed)) >= n.Keys.Threshold }
 
 func need[T metadata.Roles](document string, m *metadata.Metadata[T], root *rootMeta, role string) (Need, error) {
-	keys, err := rootRole(root, role)
-	if err != nil {
-		return Need{}, err
-	}
-	held, err := holders(root.Signed.Keys, root.Signed.Roles[role].KeyIDs)
-	if err != nil {
-		return Need{}, err
-	}
-	signed, err := signedBy(m, held)
-	return Need{Document: document, Keys: keys, Signed: signed}, err
+	signed, err := signedBy(m, roleHolders(root, role))
+	return Need{Document: document, Keys: rootRole(root, role), Signed: signed}, err
 }
 
 // needs returns the owner signatures that the newest root and the targets require. A new root needs
@@ -189,11 +178,7 @@ func (p *parts) signOwner(keys []crypto.Signer) (int, error) {
 	if lacks(fmt.Sprintf("root %d", root.Signed.Version)) {
 		held := map[envelope.Key]string{}
 		for _, by := range p.roots[max(0, n-2):] {
-			more, err := holders(by.Signed.Keys, by.Signed.Roles[metadata.ROOT].KeyIDs)
-			if err != nil {
-				return 0, err
-			}
-			maps.Copy(held, more)
+			maps.Copy(held, roleHolders(by, metadata.ROOT))
 		}
 		k, err := sign(root, held, keys)
 		if err != nil {
@@ -202,11 +187,7 @@ func (p *parts) signOwner(keys []crypto.Signer) (int, error) {
 		added += k
 	}
 	if lacks(fmt.Sprintf("targets %d", p.targets.Signed.Version)) {
-		held, err := holders(root.Signed.Keys, root.Signed.Roles[metadata.TARGETS].KeyIDs)
-		if err != nil {
-			return 0, err
-		}
-		k, err := sign(p.targets, held, keys)
+		k, err := sign(p.targets, roleHolders(root, metadata.TARGETS), keys)
 		if err != nil {
 			return 0, err
 		}
@@ -248,11 +229,7 @@ func (p *parts) renewSnapshot(keys []ed25519.PrivateKey, at time.Time) error {
 // signRole signs m, and fails unless the signatures reach the role's threshold.
 func signRole[T metadata.Roles](m *metadata.Metadata[T], root *rootMeta, role string, keys []ed25519.PrivateKey) error {
 	r := root.Signed.Roles[role]
-	held, err := holders(root.Signed.Keys, r.KeyIDs)
-	if err != nil {
-		return err
-	}
-	n, err := sign(m, held, asSigners(keys))
+	n, err := sign(m, roleHolders(root, role), asSigners(keys))
 	if err == nil && n < r.Threshold {
 		err = fmt.Errorf("%w: %s requires %d operator signatures, but has %d", ErrSigner, role, r.Threshold, n)
 	}
