@@ -3,6 +3,7 @@ package bundle
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -54,15 +55,12 @@ type sourceWith struct {
 
 func (s sourceWith) open(e *manifest.Entry) (treeFile, error) {
 	if e.Path == s.name {
-		return memoryFile{bytes.NewReader(s.data)}, nil
+		return packedFile{io.NewSectionReader(bytes.NewReader(s.data), 0, int64(len(s.data)))}, nil
 	}
 	return s.source.open(e)
 }
 
-type memoryFile struct{ *bytes.Reader }
-
 // Close implements io.Closer.
-func (memoryFile) Close() error { return nil }
 
 const (
 	// LocksFile is the file in an image that records the dependencies pinned by the build's lock

@@ -127,7 +127,10 @@ func (t *tree) openArchive(real string) error {
 	if err != nil {
 		return fmt.Errorf("read image: %w", err)
 	}
-	body, err := a.openDecompressed(f)
+	body, err := a.track(f)
+	if err == nil {
+		body, err = a.decompress(body)
+	}
 	if err != nil {
 		return fmt.Errorf("read image %s: %w", t.path, err)
 	}
@@ -213,7 +216,7 @@ func (l *layer) readFormat(form *archiveFormat, r *io.SectionReader) error {
 // addArchiveEntries adds all entries in names to the tree. It also adds parent directories that
 // have no entry of their own in the archive.
 func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntry) error {
-	for _, p := range sortedPaths(names) {
+	for _, p := range slices.Sorted(maps.Keys(names)) {
 		if err := t.ctx.Err(); err != nil {
 			return err
 		}
@@ -236,7 +239,7 @@ func (t *tree) addArchiveEntries(a *archiveSource, names map[string]*archiveEntr
 		}
 	}
 	a.entries = names
-	for _, p := range sortedPaths(names) {
+	for _, p := range slices.Sorted(maps.Keys(names)) {
 		n := names[p]
 		if n.mode.IsRegular() {
 			t.modes.own(p, n.owner)
@@ -281,20 +284,14 @@ func (t *tree) normalizeTarget(p, target string, names map[string]*archiveEntry)
 	return relative(path.Dir(p), at)
 }
 
-func sortedPaths(names map[string]*archiveEntry) []string {
-	out := slices.Collect(maps.Keys(names))
-	slices.Sort(out)
-	return out
-}
-
-// openDecompressed returns the decompressed contents of f and takes ownership of f.
-func (a *archiveSource) openDecompressed(f *os.File) (*io.SectionReader, error) {
+// track returns a reader for f. The source closes f in the end, and checkUnchanged checks it.
+func (a *archiveSource) track(f *os.File) (*io.SectionReader, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
 	a.files, a.before = append(a.files, f), append(a.before, info)
-	return a.decompress(io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()))
+	return io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()), nil
 }
 
 // decompress returns the uncompressed contents of r. If r is compressed, it decompresses r into a

@@ -171,15 +171,6 @@ func (b *build) close() {
 	}
 }
 
-// compressorFactory returns the function that creates compressors for chunkStream, or nil if chunks
-// are stored uncompressed.
-func (b *build) compressorFactory() func() compressor {
-	if b.to.plain {
-		return nil
-	}
-	return b.to.newCompressor
-}
-
 func (b *build) writeBlock(k *block) error {
 	if err := b.to.writeBlock(k); err != nil {
 		return err
@@ -348,12 +339,9 @@ func (b *build) writeImage(i *image) (*manifest.Manifest, error) {
 		return b.chunkCached(i.tree, i.name)
 	}
 	if i.built == nil {
-		return i.tree.chunk(b.ctx, b.compressorFactory(), b.writeBlock)
+		return i.tree.chunk(b.ctx, b.to.newCompressor, b.writeBlock)
 	}
-	var pack compressor
-	if p := b.compressorFactory(); p != nil {
-		pack = p()
-	}
+	pack := b.to.newCompressor()
 	m, buf := i.built.Manifest(), make([]byte, manifest.MaxChunkBytes)
 	for n, c := range m.Chunks {
 		if b.ctx.Err() != nil {

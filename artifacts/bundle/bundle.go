@@ -122,10 +122,7 @@ func (b *Bundle) load() error {
 	} else if err != nil {
 		return b.damaged("release", err)
 	}
-	if manifest.Sum(b.index.Provenance) != b.release.Provenance {
-		return b.damaged("provenance", errors.New("checksum does not match the release"))
-	}
-	if b.provenance, b.builder, err = openProvenance(b.index.Provenance, b.release); err != nil {
+	if b.provenance, b.builder, err = OpenProvenance(b.index.Provenance, b.release); err != nil {
 		return b.damaged("provenance", err)
 	}
 	return b.locate()
@@ -301,10 +298,7 @@ func (b *Bundle) Verify(ctx context.Context) error {
 // VerifyTelling is like Verify, but calls progress with the chunk bytes read so far and the total.
 func (b *Bundle) VerifyTelling(ctx context.Context, progress func(done, total int64)) error {
 	done := make(map[manifest.Digest]bool, len(b.chunks))
-	var read, total int64
-	for _, v := range b.release.Variants {
-		total += int64(v.Bytes)
-	}
+	read, total := int64(0), lists.Sum(b.release.Variants, func(v manifest.Variant) int64 { return int64(v.Bytes) })
 	for _, v := range b.release.Variants {
 		m, err := b.Manifest(v.Manifest)
 		if err != nil {

@@ -91,7 +91,7 @@ func (f *Found) File(p string) *manifest.Entry {
 		var part string
 		part, rest, _ = strings.Cut(rest, "/")
 		at = path.Join(at, part)
-		i, ok := slices.BinarySearchFunc(f.Entries, at, func(e manifest.Entry, p string) int { return strings.Compare(e.Path, p) })
+		i, ok := entryAt(f.Entries, at)
 		if !ok {
 			return nil
 		}

@@ -43,7 +43,7 @@ func (b *build) chunkCached(t *tree, name string) (m *manifest.Manifest, err err
 	if u := t.unchangedSince(path, stamps); u != nil {
 		m, err = b.chunkChanged(t, u)
 	} else {
-		m, err = t.chunk(b.ctx, b.compressorFactory(), b.writeBlock)
+		m, err = t.chunk(b.ctx, b.to.newCompressor, b.writeBlock)
 	}
 	if err != nil || stamps == nil {
 		return m, err
@@ -104,10 +104,7 @@ func (t *tree) unchangedSince(path string, stamps []fileindex.Stamp) *fileindex.
 // the end of a chunk depends only on its own bytes and on the byte that follows.
 func (b *build) chunkChanged(t *tree, u *fileindex.Unchanged) (*manifest.Manifest, error) {
 	m, in := t.newManifest(), newStreamAt(t)
-	var pack compressor
-	if p := b.compressorFactory(); p != nil {
-		pack = p()
-	}
+	pack := b.to.newCompressor()
 	buf, k := make([]byte, manifest.MaxChunkBytes), &block{}
 	var ahead []byte // the bytes that were read beyond the last chunk
 	for at := int64(0); at < t.bytes; {

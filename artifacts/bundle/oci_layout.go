@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -82,12 +81,7 @@ func (t *tree) openLayout(real string) error {
 		if err != nil {
 			return nil, err
 		}
-		info, err := f.Stat()
-		if err != nil {
-			return nil, errors.Join(err, f.Close())
-		}
-		a.files, a.before = append(a.files, f), append(a.before, info)
-		return io.NewSectionReader(cancellableFile{a.ctx, f}, 0, info.Size()), nil
+		return a.track(f)
 	})
 }
 

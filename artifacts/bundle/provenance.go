@@ -66,17 +66,12 @@ func (p *Provenance) seal(builder ed25519.PrivateKey) *envelope.Envelope {
 	return envelope.New(envelope.Builder, ProvenanceFormat, BuildScope, p).Sign(builder)
 }
 
-// OpenProvenance verifies that data is the provenance that r refers to, and returns it with the
-// builder's key.
+// OpenProvenance verifies that data is the provenance that r refers to, signed by exactly one
+// builder, and returns it with the builder's key.
 func OpenProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	if manifest.Sum(data) != r.Provenance {
 		return nil, envelope.Key{}, errors.New("checksum does not match the release")
 	}
-	return openProvenance(data, r)
-}
-
-// openProvenance verifies that data is a provenance for r, signed by exactly one builder.
-func openProvenance(data []byte, r *manifest.Release) (*Provenance, envelope.Key, error) {
 	e, err := envelope.Decode(data, envelope.Builder)
 	if err != nil {
 		return nil, envelope.Key{}, err

@@ -1,7 +1,6 @@
 package bundle
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"errors"
@@ -217,11 +216,7 @@ func readDocument(r *io.SectionReader) (*document, error) {
 		return nil, fmt.Errorf("the image index or manifest is too large (%d bytes)", r.Size())
 	}
 	var d document
-	data, err := io.ReadAll(io.NewSectionReader(r, 0, r.Size()))
-	if err == nil {
-		err = json.NewDecoder(bytes.NewReader(data)).Decode(&d)
-	}
-	if err != nil {
+	if err := json.NewDecoder(io.NewSectionReader(r, 0, r.Size())).Decode(&d); err != nil {
 		return nil, fmt.Errorf("cannot parse the image index or manifest: %w", err)
 	}
 	return &d, nil

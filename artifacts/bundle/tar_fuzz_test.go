@@ -60,7 +60,10 @@ func (t *tree) openTwice(real string) error {
 	if err != nil {
 		return err
 	}
-	body, err := a.openDecompressed(f)
+	body, err := a.track(f)
+	if err == nil {
+		body, err = a.decompress(body)
+	}
 	if err != nil {
 		return err
 	}

@@ -214,11 +214,10 @@ func validPath(p string) bool {
 // fault.
 func cleanTarget(p, raw string) (target string, why faultKind) {
 	clean := path.Clean(raw)
-	to := path.Join(path.Dir(p), clean)
 	switch {
 	case path.IsAbs(raw) && isSystem(clean):
 		return "", linkSystem
-	case path.IsAbs(raw), hasInnerDotDot(raw), to == "..", strings.HasPrefix(to, "../"):
+	case path.IsAbs(raw), escapes(p, raw):
 		return "", linkOut
 	case len(clean) > manifest.MaxPathBytes || !utf8.ValidString(clean) || strings.Contains(clean, "\x00"):
 		return "", linkBad

@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/executable"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -78,11 +79,7 @@ func (w *warnings) all(path string) []Warning {
 }
 
 func texts(all []Warning) []string {
-	var out []string
-	for i := range all {
-		out = append(out, all[i].String())
-	}
-	return out
+	return lists.Map(all, func(w Warning) string { return w.String() })
 }
 
 // inspectName adds the warnings that depend only on the file name p, and reports whether it added

@@ -50,9 +50,12 @@ func (w *writer) hasChunk(d manifest.Digest) bool {
 	return ok
 }
 
-// newCompressor returns a compressor for chunkStream. Each chunk is compressed independently, so
-// the output does not depend on the number of compressors.
+// newCompressor returns a compressor for chunkStream, or nil if chunks are stored uncompressed. Each
+// chunk is compressed independently, so the output does not depend on the number of compressors.
 func (w *writer) newCompressor() compressor {
+	if w.plain {
+		return nil
+	}
 	z, err := newEncoder()
 	if err != nil {
 		panic(err) // only invalid options cause this
