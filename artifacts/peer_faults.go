@@ -2,6 +2,7 @@ package artifacts
 
 import (
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -151,12 +152,7 @@ func (x *Exchange) addDownloader(v *server) {
 func (x *Exchange) removeDownloader(v *server) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	for i, t := range x.downloaders {
-		if t == v {
-			x.downloaders = append(x.downloaders[:i:i], x.downloaders[i+1:]...)
-			return
-		}
-	}
+	x.downloaders = slices.DeleteFunc(x.downloaders, func(t *server) bool { return t == v })
 }
 
 // evictIdle closes the stream that has been without requests the longest, provided that it has been

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/internal/delay"
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
@@ -47,11 +48,11 @@ type shaper struct {
 	score      int // the health score last given to s
 	limits     Limits
 	lastHealth time.Time
-	changed    chan struct{} // closed and replaced when the limits change
+	changed    async.Broadcast // woken when the limits change
 }
 
 func newShaper(look func() pace.Look, l Limits) *shaper {
-	p := &shaper{health: look, s: pace.NewShaper(pace.Limits{}), changed: make(chan struct{})}
+	p := &shaper{health: look, s: pace.NewShaper(pace.Limits{})}
 	p.setLimits(l)
 	return p
 }
@@ -64,8 +65,7 @@ func (p *shaper) setLimits(l Limits) (before Limits) {
 	p.unlimited.Store(p.health == nil && l == Limits{Down: l.Down})
 	before, p.limits = p.limits, l
 	p.s.SetLimits(pace.Limits{Node: l.Up, Peer: l.Peer, Control: l.Control})
-	close(p.changed)
-	p.changed = make(chan struct{})
+	p.changed.Wake()
 	return before
 }
 
@@ -168,7 +168,7 @@ func (p *shaper) wait(ctx context.Context, c pace.Class, peer string, n int) err
 func (p *shaper) take(c pace.Class, peer string, n int) (wait time.Duration, changed <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.s.Take(time.Now(), c, peer, n), p.changed
+	return p.s.Take(time.Now(), c, peer, n), p.changed.Next()
 }
 
 func (p *shaper) refund(c pace.Class, peer string, n int) {

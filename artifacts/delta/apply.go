@@ -9,6 +9,7 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -41,10 +42,7 @@ func (p *Pack) Apply(ctx context.Context, old Image, into Slot, progress func(do
 	if err := p.index.fits(old.Manifest(), m); err != nil {
 		return a, err
 	}
-	var total, done int64
-	for i := range p.index.Segments {
-		total += p.index.Segments[i].bytes(m)
-	}
+	total, done := lists.Sum(p.index.Segments, func(s Segment) int64 { return s.bytes(m) }), int64(0)
 	d, err := newDecoder()
 	if err != nil {
 		return a, fmt.Errorf("apply delta pack: %w", err)

@@ -1,7 +1,6 @@
 package delta
 
 import (
-	"maps"
 	"slices"
 	"sort"
 
@@ -33,7 +32,7 @@ type fileRange struct{ offset, bytes int64 }
 // whose manifest is given as fresh.
 func newReference(old Image, fresh *manifest.Manifest) *reference {
 	m := old.Manifest()
-	g := &reference{old: old, m: m, layout: manifest.NewLayout(m), paths: map[string]fileRange{}, starts: []int64{0}}
+	g := &reference{old: old, m: m, layout: manifest.NewLayout(m), paths: files(m), starts: []int64{0}}
 	has := digests(fresh)
 	near := func(k int) bool {
 		return k >= 0 && k < len(m.Chunks) && old.HasChunk(k) && !has[m.Chunks[k].Digest]
@@ -44,7 +43,6 @@ func newReference(old Image, fresh *manifest.Manifest) *reference {
 			g.starts = append(g.starts, g.starts[len(g.starts)-1]+int64(m.Chunks[k].Bytes))
 		}
 	}
-	maps.Copy(g.paths, files(m))
 	return g
 }
 

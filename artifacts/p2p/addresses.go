@@ -30,11 +30,8 @@ func (h *Host) Ends() map[netip.Addr]int {
 func (h *Host) From(key envelope.Key) []netip.Addr {
 	var out []netip.Addr
 	for _, c := range h.allConns() {
-		if c.key != key || c.outbound || c.raw.RemoteAddr() == nil {
-			continue
-		}
-		if at, err := netip.ParseAddrPort(c.raw.RemoteAddr().String()); err == nil && !slices.Contains(out, at.Addr().Unmap()) {
-			out = append(out, at.Addr().Unmap())
+		if at, ok := c.remoteAddr(); ok && c.key == key && !c.outbound && !slices.Contains(out, at) {
+			out = append(out, at)
 		}
 	}
 	return out

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/time/rate"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
@@ -40,7 +41,7 @@ type Host struct {
 	dials          map[envelope.Key]*dial   // dials in progress; one per peer
 	inbound        map[envelope.Key]int     // open incoming streams
 	circuits       map[envelope.Key]int     // open incoming streams of circuits, which inbound does not count
-	registered     chan struct{}            // see nextRegistration
+	registered     async.Broadcast          // woken when a connection is added to conns
 	lastGood       map[envelope.Key]string  // the last address that worked; at most MaxPeers entries
 	handshakesFrom map[string]int           // incoming handshakes in progress, by remote host
 	handshakes     int                      // sum of handshakesFrom
@@ -64,7 +65,7 @@ func New(cfg Config) (*Host, error) {
 		conns:    map[envelope.Key][]*conn{}, dials: map[envelope.Key]*dial{},
 		inbound: map[envelope.Key]int{}, lastGood: map[envelope.Key]string{}, handshakesFrom: map[string]int{},
 	}
-	h.circuits, h.registered = map[envelope.Key]int{}, make(chan struct{})
+	h.circuits = map[envelope.Key]int{}
 	if cfg.Relay != nil {
 		h.Handle(CircuitProtocol, h.serveCircuit)
 		h.Handle(circuitEndProtocol, h.acceptCircuit)

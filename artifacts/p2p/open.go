@@ -67,22 +67,17 @@ func (h *Host) tryOpen(ctx context.Context, addr string, peer envelope.Key, prot
 		return nil, err
 	}
 	const attempts = 3 // at most two existing connections, then a new one
-	for range attempts - 1 {
+	for attempt := 1; ; attempt++ {
 		c, fresh, err := h.connect(ctx, addr, peer)
 		if err != nil {
 			return nil, err
 		}
 		s, err := h.openOn(ctx, c, protocol, early)
-		if err == nil || fresh || !c.mux.IsClosed() || ctx.Err() != nil {
+		if err == nil || fresh || attempt == attempts || !c.mux.IsClosed() || ctx.Err() != nil {
 			return s, err
 		}
 		h.drop(c)
 	}
-	c, _, err := h.connect(ctx, addr, peer)
-	if err != nil {
-		return nil, err
-	}
-	return h.openOn(ctx, c, protocol, early)
 }
 
 // ready validates peer and protocol, and waits until Run has started.

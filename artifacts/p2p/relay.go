@@ -100,7 +100,7 @@ func (h *Host) awaitConnectBack(ctx context.Context, peer envelope.Key, ask func
 	}
 	timeout := time.After(h.cfg.DialTimeout) // the end of the handshake may arrive after the response
 	for {
-		registered := h.nextRegistration()
+		registered := h.registered.Next()
 		if c := h.best(peer); c != nil {
 			return c, nil
 		}

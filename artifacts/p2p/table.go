@@ -68,8 +68,7 @@ func (h *Host) registerLocked(c *conn, stranger bool) (closes []*conn, err error
 	}
 	c.lastUse = time.Now()
 	h.conns[c.key] = append(h.conns[c.key], c)
-	close(h.registered)
-	h.registered = make(chan struct{})
+	h.registered.Wake()
 	return closes, nil
 }
 
@@ -174,13 +173,6 @@ func (s *Stream) uncount() {
 		delete(counts, s.c.key)
 	}
 	s.countedIn = nil
-}
-
-// nextRegistration returns a channel that is closed when the next shared connection is added.
-func (h *Host) nextRegistration() <-chan struct{} {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.registered
 }
 
 // sweep periodically closes idle connections, connections of non-members that are older than

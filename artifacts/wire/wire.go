@@ -270,39 +270,30 @@ func parse(t byte, body []byte) (Frame, error) {
 		err := canonical.DecodeFormat(body, maxSmallBytes, "hello", Format, &f)
 		return checked(f, err, len(f.Have) <= MaxBitmapBytes)
 	case 2:
-		var f Have
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, len(f.Pieces) <= MaxHave)
+		return decode(body, func(f Have) bool { return len(f.Pieces) <= MaxHave })
 	case 3:
-		var f Offer
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, true)
+		return decode[Offer](body, nil)
 	case 4:
-		var f Ask
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, len(f.Chunks) <= MaxBitmapBytes)
+		return decode(body, func(f Ask) bool { return len(f.Chunks) <= MaxBitmapBytes })
 	case 6:
-		var f Sent
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, true)
+		return decode[Sent](body, nil)
 	case 7:
-		var f Refuse
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, true)
+		return decode[Refuse](body, nil)
 	case 8:
-		var f Lost
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, len(f.Pieces) <= MaxHave)
+		return decode(body, func(f Lost) bool { return len(f.Pieces) <= MaxHave })
 	case 9:
-		var f Cancel
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, true)
+		return decode[Cancel](body, nil)
 	case 10:
-		var f Soon
-		err := canonical.Decode(body, maxSmallBytes, &f)
-		return checked(f, err, len(f.Pieces) <= MaxHave)
+		return decode(body, func(f Soon) bool { return len(f.Pieces) <= MaxHave })
 	}
 	return nil, fmt.Errorf("%w: unknown type %d", ErrFrame, t)
+}
+
+// decode decodes a frame of type F. fits checks its length, and is nil for a frame of a fixed size.
+func decode[F Frame](body []byte, fits func(F) bool) (Frame, error) {
+	var f F
+	err := canonical.Decode(body, maxSmallBytes, &f)
+	return checked(f, err, fits == nil || fits(f))
 }
 
 // checked returns f if err is nil and ok is true. Otherwise it returns an error that wraps
