@@ -41,14 +41,6 @@ func (s *Server) getLinks(r *http.Request) (any, error) {
 	return s.n.Links(r.Context(), member.ID(r.PathValue("id")))
 }
 
-func (s *Server) getCourse(r *http.Request) (any, error) {
-	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("%w: invalid rollout %q: expected a number", node.ErrRequest, r.PathValue("id"))
-	}
-	return s.n.Course(r.Context(), id)
-}
-
 // Own requests the details that only a member itself knows: its network links, downloaded image
 // pieces, probe results, update lock, disk usage and metrics.
 func (c *Client) Own(ctx context.Context, id member.ID) (*node.OwnView, error) {
@@ -98,7 +90,7 @@ func (s *Server) postMetrics(r *http.Request) (any, error) {
 			values[name], kept = *value, kept+1
 		}
 	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("values recorded: %d", kept)}, s.n.Record(values)
+	return outcome(s.n.Record(values), fmt.Sprintf("values recorded: %d", kept))
 }
 
 // Metrics returns a member's current metrics. An empty id selects the machine that the Starling

@@ -134,6 +134,27 @@ func withBytes(limit int64, f func(*http.Request, []byte) (any, error)) handler 
 	}
 }
 
+// forward passes the argument of a request, such as its body, to a method of the node.
+func forward[Q, R any](f func(context.Context, Q) (R, error)) func(*http.Request, Q) (any, error) {
+	return func(r *http.Request, q Q) (any, error) { return f(r.Context(), q) }
+}
+
+// withRollout passes the rollout ID in the request's path to f.
+func withRollout(f func(*http.Request, uint64) (any, error)) handler {
+	return func(r *http.Request) (any, error) {
+		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("%w: invalid rollout %q: expected a number", node.ErrRequest, r.PathValue("id"))
+		}
+		return f(r, id)
+	}
+}
+
+// outcome returns the response to an operation that has ended with err. text describes its success.
+func outcome(err error, text string) (any, error) {
+	return &Outcome{Schema: DoneSchema, Text: text}, err
+}
+
 // A nodeDoc is the response that describes one member.
 type nodeDoc struct {
 	Schema string `json:"schema"`
@@ -146,14 +167,6 @@ func (s *Server) getNode(r *http.Request) (any, error) {
 		return nil, err
 	}
 	return nodeDoc{"starling.node/v1", w}, nil
-}
-
-func (s *Server) getRollout(r *http.Request) (any, error) {
-	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("%w: invalid rollout %q: expected a number", node.ErrRequest, r.PathValue("id"))
-	}
-	return s.n.Rollout(id)
 }
 
 func (s *Server) getExplain(r *http.Request) (any, error) {
@@ -187,10 +200,7 @@ func (s *Server) postDecision(r *http.Request, data []byte) (any, error) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
-	if err := s.n.Propose(ctx, d); err != nil {
-		return nil, err
-	}
-	return &Outcome{Schema: DoneSchema, Text: fmt.Sprintf("the voters have applied the request (type %q)", d.Kind)}, nil
+	return outcome(s.n.Propose(ctx, d), fmt.Sprintf("the voters have applied the request (type %q)", d.Kind))
 }
 
 // postLevel proposes raising the swarm's feature level. Unlike the requests of postDecision, this
@@ -210,10 +220,7 @@ func (s *Server) postLevel(r *http.Request, q levelRequest) (any, error) {
 }
 
 func (s *Server) postPower(r *http.Request, q powerRequest) (any, error) {
-	if err := s.n.SetIntermittentPower(r.Context(), q.Intermittent); err != nil {
-		return nil, err
-	}
-	return &Outcome{Schema: DoneSchema, Text: "the power mode is stored in the member list"}, nil
+	return outcome(s.n.SetIntermittentPower(r.Context(), q.Intermittent), "the power mode is stored in the member list")
 }
 
 func (s *Server) postTrust(r *http.Request, data []byte) (any, error) {
@@ -257,10 +264,6 @@ type packRequest struct {
 	Beside bool `json:"beside,omitempty"`
 }
 
-func (s *Server) postInvite(r *http.Request, q node.InviteRequest) (any, error) {
-	return s.n.Invite(r.Context(), q)
-}
-
 func (s *Server) postLabels(r *http.Request, q labelsRequest) (any, error) {
 	id := member.ID(r.PathValue("id"))
 	was := s.labelsOf(id)
@@ -299,15 +302,9 @@ func (s *Server) postBegin(r *http.Request, q beginRequest) (any, error) {
 		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with the same " + human.Count(len(o.Electorate.Voters), "voter")}, nil
 	}
 	if q.After > 0 {
-		if err := s.n.BeginAnew(r.Context(), q.After, q.Voters); err != nil {
-			return nil, err
-		}
-		return &Outcome{Schema: DoneSchema, Text: "re-bootstrapping the swarm with " + human.Count(q.Voters, "voter")}, nil
+		return outcome(s.n.BeginAnew(r.Context(), q.After, q.Voters), "re-bootstrapping the swarm with "+human.Count(q.Voters, "voter"))
 	}
-	if err := s.n.Begin(r.Context(), q.Voters); err != nil {
-		return nil, err
-	}
-	return &Outcome{Schema: DoneSchema, Text: "bootstrapping the swarm with " + human.Count(q.Voters, "voter")}, nil
+	return outcome(s.n.Begin(r.Context(), q.Voters), "bootstrapping the swarm with "+human.Count(q.Voters, "voter"))
 }
 
 func (s *Server) postReach(r *http.Request, q reachRequest) (any, error) {
@@ -325,18 +322,6 @@ func (s *Server) postConditions(r *http.Request, q node.ConditionsRequest) (any,
 
 func (s *Server) postRollback(r *http.Request, q rollbackRequest) (any, error) {
 	return s.n.Rollback(r.Context(), q.Component, q.Reason)
-}
-
-func (s *Server) postProgram(r *http.Request, q node.ProgramRequest) (any, error) {
-	return s.n.SetProgram(r.Context(), q)
-}
-
-func (s *Server) postSignedRollback(r *http.Request, data []byte) (any, error) {
-	return s.n.Withdraw(r.Context(), data)
-}
-
-func (s *Server) postHalt(r *http.Request, data []byte) (any, error) {
-	return s.n.Halt(r.Context(), data)
 }
 
 // postHandover responds with the data that a new operator's node needs to join the swarm. It only

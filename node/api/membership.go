@@ -14,17 +14,11 @@ import (
 func (s *Server) postSuccession(r *http.Request, data []byte) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), decisionTimeout)
 	defer cancel()
-	if err := s.n.Succeed(ctx, data); err != nil {
-		return nil, err
-	}
-	return &Outcome{Schema: DoneSchema, Text: "this node has applied the key rotation and forwards it to the other members"}, nil
+	return outcome(s.n.Succeed(ctx, data), "this node has applied the key rotation and forwards it to the other members")
 }
 
 func (s *Server) postOperatorKey(r *http.Request, key []byte) (any, error) {
-	if err := s.n.SetOperatorKey(key); err != nil {
-		return nil, err
-	}
-	return &Outcome{Schema: DoneSchema, Text: "the node now signs with this key"}, nil
+	return outcome(s.n.SetOperatorKey(key), "the node now signs with this key")
 }
 
 // Succeed sends a key rotation (a "succession") to the node; see node.Node.Succeed.
@@ -46,10 +40,6 @@ func (s *Server) postReplace(r *http.Request, q node.ReplaceRequest) (any, error
 // that takes over its name.
 func (c *Client) Replace(ctx context.Context, id member.ID, q node.ReplaceRequest) (*node.Replacement, error) {
 	return post[node.Replacement](ctx, c, "/v1/nodes/"+url.PathEscape(string(id))+"/replace", q)
-}
-
-func (s *Server) postVoters(r *http.Request, q node.VotersRequest) (any, error) {
-	return s.n.SetVoters(r.Context(), q)
 }
 
 // SetVoters chooses the swarm's voters; see [node.Node.SetVoters].

@@ -210,10 +210,8 @@ func ProblemOf(err error) *Problem {
 		p.Next = "remount the file system: sudo mount -o remount,rw / (findmnt -O ro lists the read-only mounts); then, on a robot: sudo systemctl restart starlingd"
 	}
 	p.status = p.Code.Info().HTTP
-	for _, e := range notFound {
-		if errors.Is(err, e) {
-			p.status = http.StatusNotFound
-		}
+	if slices.ContainsFunc(notFound, func(e error) bool { return errors.Is(err, e) }) {
+		p.status = http.StatusNotFound
 	}
 	return p
 }

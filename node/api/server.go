@@ -86,10 +86,7 @@ type Server struct {
 
 // New returns a Server for n. It starts no goroutines.
 func New(n *node.Node, opts Options) *Server {
-	s := &Server{n: n, opts: opts, log: opts.Log, mux: &router{}}
-	if s.log == nil {
-		s.log = slog.New(slog.DiscardHandler)
-	}
+	s := &Server{n: n, opts: opts, log: cmp.Or(opts.Log, slog.New(slog.DiscardHandler)), mux: &router{}}
 	s.routes()
 	return s
 }
@@ -171,8 +168,8 @@ func (s *Server) routes() {
 	get("/v1/delivery", func(r *http.Request) (any, error) { return s.n.Delivery(r.Context()) })
 	get("/v1/store", func(*http.Request) (any, error) { return s.n.Stored() })
 	get("/v1/rollouts", func(*http.Request) (any, error) { return s.n.Rollouts(), nil })
-	get("/v1/rollouts/{id}", s.getRollout)
-	get("/v1/rollouts/{id}/course", s.getCourse)
+	get("/v1/rollouts/{id}", withRollout(func(_ *http.Request, id uint64) (any, error) { return s.n.Rollout(id) }))
+	get("/v1/rollouts/{id}/course", withRollout(forward(s.n.Course)))
 	get("/v1/explain", s.getExplain)
 	get("/v1/trust", func(*http.Request) (any, error) { return orNotReady(s.n.TrustBytes()) })
 	get("/v1/roster", func(*http.Request) (any, error) { return orNotReady(s.n.RosterBytes()) })
@@ -197,7 +194,7 @@ func (s *Server) routes() {
 	post("/v1/releases/{component}/{version}/rm", func(r *http.Request) (any, error) {
 		return s.n.RemoveRelease(r.Context(), r.PathValue("component"), r.PathValue("version"))
 	})
-	post("/v1/invites", withJSON(s.postInvite))
+	post("/v1/invites", withJSON(forward(s.n.Invite)))
 	post("/v1/nodes/{id}/labels", withJSON(s.postLabels))
 	post("/v1/nodes/{id}/revoke", s.postRevoke)
 	post("/v1/nodes/{id}/replace", withJSON(s.postReplace))
@@ -205,15 +202,15 @@ func (s *Server) routes() {
 	post("/v1/nodes/{id}/program/ticket", withJSON(s.postProgramTicket))
 	post("/v1/nodes/{id}/program", withBytes(int64(envelope.MaxBytes(envelope.Command)), s.postProgramCommand))
 	post("/v1/begin", withJSON(s.postBegin))
-	post("/v1/voters", withJSON(s.postVoters))
+	post("/v1/voters", withJSON(forward(s.n.SetVoters)))
 	post("/v1/catch-up", func(r *http.Request) (any, error) { return s.n.CatchUp(r.Context()) })
 	post("/v1/gate", withJSON(s.postGate))
 	post("/v1/reach", withJSON(s.postReach))
 	post("/v1/conditions", withJSON(s.postConditions))
 	post("/v1/rollback", withJSON(s.postRollback))
-	post("/v1/program", withJSON(s.postProgram))
-	post("/v1/halt", withBytes(int64(envelope.MaxBytes(envelope.Halt)), s.postHalt))
-	post("/v1/withdrawals", withBytes(int64(envelope.MaxBytes(envelope.Withdrawal)), s.postSignedRollback))
+	post("/v1/program", withJSON(forward(s.n.SetProgram)))
+	post("/v1/halt", withBytes(int64(envelope.MaxBytes(envelope.Halt)), forward(s.n.Halt)))
+	post("/v1/withdrawals", withBytes(int64(envelope.MaxBytes(envelope.Withdrawal)), forward(s.n.Withdraw)))
 	post("/v1/publish", withBytes(node.MaxPublicationBytes, s.postPublish))
 	post("/v1/succession", withBytes(node.MaxPublicationBytes, s.postSuccession))
 	post("/v1/operator-key", withBytes(ed25519.PrivateKeySize, s.postOperatorKey))

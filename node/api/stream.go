@@ -3,8 +3,10 @@ package api
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"iter"
 	"net/http"
@@ -240,85 +242,60 @@ func (c *Client) Events(ctx context.Context, since uint64) iter.Seq2[Happening, 
 	if since > 0 {
 		path += "?since=" + strconv.FormatUint(since, 10)
 	}
-	return func(yield func(Happening, error) bool) {
-		c.stream(ctx, path, func(name string, data []byte) error {
-			var h Happening
-			var into any
-			if name == "gap" {
-				h.Gap = &Gap{}
-				into = h.Gap
-			} else {
-				h.Event = &node.Event{}
-				into = h.Event
-			}
-			if err := json.Unmarshal(data, into); err != nil {
-				return fmt.Errorf("cannot decode an event from the agent: %w", err)
-			}
-			if !yield(h, nil) {
-				return errIterationStopped
-			}
-			return nil
-		}, func(err error) { yield(Happening{}, err) })
-	}
+	return subscribe(ctx, c, path, "an event from the agent", func(name string, data []byte) (h Happening, err error) {
+		if name == "gap" {
+			h.Gap = &Gap{}
+			return h, json.Unmarshal(data, h.Gap)
+		}
+		h.Event = &node.Event{}
+		return h, json.Unmarshal(data, h.Event)
+	})
 }
 
 // Watch streams the full status, once at the start and again after each change. The stream ends
 // when ctx ends or the caller leaves the loop. If the stream breaks, the iterator yields an error
 // and stops.
 func (c *Client) Watch(ctx context.Context) iter.Seq2[*node.Status, error] {
-	return func(yield func(*node.Status, error) bool) {
-		c.stream(ctx, "/v1/watch", func(_ string, data []byte) error {
-			var s node.Status
-			if err := json.Unmarshal(data, &s); err != nil {
-				return fmt.Errorf("cannot decode the agent's status: %w", err)
-			}
-			if !yield(&s, nil) {
-				return errIterationStopped
-			}
-			return nil
-		}, func(err error) { yield(nil, err) })
-	}
+	return subscribe(ctx, c, "/v1/watch", "the agent's status", func(_ string, data []byte) (*node.Status, error) {
+		s := &node.Status{}
+		return s, json.Unmarshal(data, s)
+	})
 }
 
-// errIterationStopped ends a stream after the caller has left its loop.
-var errIterationStopped = fmt.Errorf("api: the caller stopped reading")
-
-// stream reads server-sent events and passes each event to the callback take, until that callback
-// returns an error. It reports a failure by calling the callback broke, at most once. It reports no
-// failure if the error is errIterationStopped or if ctx has ended.
-func (c *Client) stream(ctx context.Context, path string, take func(name string, data []byte) error, broke func(error)) {
-	resp, err := c.open(ctx, http.MethodGet, path, "", nil)
-	if err != nil {
-		if ctx.Err() == nil {
-			broke(err)
-		}
-		return
-	}
-	defer resp.Body.Close()
-	lines := bufio.NewScanner(resp.Body)
-	lines.Buffer(make([]byte, 0, 64<<10), maxEvent)
-	name, data := "", []byte(nil)
-	for lines.Scan() {
-		switch field, value, _ := bytes.Cut(lines.Bytes(), []byte(": ")); {
-		case len(lines.Bytes()) == 0 && data != nil:
-			if err = take(name, data); err == errIterationStopped {
-				return
-			} else if err != nil {
-				broke(ProblemOf(err))
-				return
+// subscribe yields the decoded server-sent events at path. The parameter what names them in errors.
+// A failure is the last item. The end of ctx is not a failure.
+func subscribe[T any](ctx context.Context, c *Client, path, what string, decode func(name string, data []byte) (T, error)) iter.Seq2[T, error] {
+	return func(yield func(T, error) bool) {
+		var none T
+		resp, err := c.open(ctx, http.MethodGet, path, "", nil)
+		if err != nil {
+			if ctx.Err() == nil {
+				yield(none, err)
 			}
-			name, data = "", nil
-		case string(field) == "event":
-			name = string(value)
-		case string(field) == "data":
-			data = append(data, value...)
+			return
+		}
+		defer resp.Body.Close()
+		lines := bufio.NewScanner(resp.Body)
+		lines.Buffer(make([]byte, 0, 64<<10), maxEvent)
+		name, data := "", []byte(nil)
+		for lines.Scan() {
+			switch field, value, _ := bytes.Cut(lines.Bytes(), []byte(": ")); {
+			case len(lines.Bytes()) == 0 && data != nil:
+				if v, err := decode(name, data); err != nil {
+					yield(none, ProblemOf(fmt.Errorf("cannot decode %s: %w", what, err)))
+					return
+				} else if !yield(v, nil) {
+					return
+				}
+				name, data = "", nil
+			case string(field) == "event":
+				name = string(value)
+			case string(field) == "data":
+				data = append(data, value...)
+			}
+		}
+		if ctx.Err() == nil {
+			yield(none, c.connectionProblem(ctx, cmp.Or(lines.Err(), errors.New("the agent closed the stream"))))
 		}
 	}
-	if ctx.Err() != nil {
-		return
-	}
-	if err = lines.Err(); err == nil {
-		err = fmt.Errorf("the agent closed the stream")
-	}
-	broke(c.connectionProblem(ctx, err))
 }
