@@ -111,7 +111,7 @@ func checkSuccessor(ctx context.Context, v *Operator, p *Draft) error {
 // IsBlocked reports whether a release is blocked because it was rolled back. The status lists only
 // the newest blocked releases, so IsBlocked also searches the node's rollout history.
 func (v *Operator) IsBlocked(ctx context.Context, d manifest.Digest) (bool, error) {
-	if slices.ContainsFunc(v.Status.Quarantine, func(q node.ReleaseName) bool { return q.Digest == d }) {
+	if v.Swarm().isBlocked(d) {
 		return true, nil
 	}
 	all, err := v.Client.Rollouts(ctx)

@@ -210,16 +210,8 @@ func checkNeedsDelivered(v *Operator, p *Draft) error {
 // checkNeedsSatisfiable rejects a plan if all its robots lack a dependency that they will not
 // receive automatically.
 func checkNeedsSatisfiable(v *Operator, p *Draft) error {
-	robots := 0
-	for _, s := range p.Preview.Stages {
-		for _, i := range s.Robots.All() {
-			if !p.stuck.Has(i) {
-				return nil
-			}
-			robots++
-		}
-	}
-	if robots == 0 || len(p.unmet) == 0 {
+	robots := participants(p.Preview)
+	if robots.Count() == 0 || robots.Minus(p.stuck).Count() > 0 || len(p.unmet) == 0 {
 		return nil
 	}
 	var why []string

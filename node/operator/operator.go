@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -210,14 +209,7 @@ func LatestRollout(s *node.Status, id uint64) *node.RolloutView {
 	if s.Rollout != nil && s.Rollout.Final {
 		all = append(all, s.Rollout)
 	}
-	i := slices.IndexFunc(all, func(r *node.RolloutView) bool { return r.ID == id })
-	if id == 0 && len(all) > 0 {
-		i = 0
-	}
-	if i < 0 {
-		return nil
-	}
-	return all[i]
+	return lists.First(all, func(r *node.RolloutView) bool { return id == 0 || r.ID == id })
 }
 
 // currentRollout returns the rollout with this id from the snapshot. An id of 0 selects the only
@@ -252,10 +244,8 @@ func (v *Operator) FindRollout(ctx context.Context, id uint64) (*node.RolloutVie
 	if unknown != nil || d.Final {
 		return nil, err
 	}
-	for _, s := range v.Status.Components {
-		if s.Name == d.Component {
-			d.From = s.Active
-		}
+	if c := v.Swarm().componentNamed(d.Component); c.Name != "" {
+		d.From = c.Active
 	}
 	return &d.RolloutView, nil
 }

@@ -99,15 +99,15 @@ func (p *Draft) settingsRolloutWarning(v *Operator) string {
 // carriedSettings returns the settings that the rollback b takes along, newest first, and the settings
 // that are active afterwards. It warns if later settings keep them in place.
 func (v *Operator) carriedSettings(ctx context.Context, b rollback) (settings []manifest.Ref, to manifest.Ref, err error) {
-	i := slices.IndexFunc(v.Status.Components, func(c node.SwarmComponent) bool { return c.Name == fleetconfig.Component })
-	if i < 0 {
+	config := v.Swarm().componentNamed(fleetconfig.Component)
+	if config.Name == "" {
 		return nil, to, nil
 	}
 	all, err := v.Client.Rollouts(ctx)
 	if err != nil {
 		return nil, to, err
 	}
-	active := v.Status.Components[i].Active.Ref()
+	active := config.Active.Ref()
 	to = active
 	for _, r := range all.Rollouts {
 		l, _ := v.Trust.ReleaseByDigest(r.Release.Digest)
@@ -116,7 +116,7 @@ func (v *Operator) carriedSettings(ctx context.Context, b rollback) (settings []
 		case s.IsZero() || r.Component != b.component || l.Ref.Counter <= b.to.Counter || v.Swarm().isBlocked(s.Digest) || v.Swarm().isBlocked(l.Ref.Digest) || slices.Contains(settings, s):
 		case s.Counter >= active.Counter && len(settings) < rollout.MaxWithdrawn:
 			if settings = append(settings, s); s == active {
-				to = v.Status.Components[i].Previous.Ref()
+				to = config.Previous.Ref()
 			}
 		case len(settings) == 0 && r.StatusValue() == order.Finished:
 			v.warn("%s was rolled out, but the later %s stays active. If %s cannot run with it, robots stay on %s; in that case, restore the earlier values and run: starling config apply",

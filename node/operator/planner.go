@@ -151,10 +151,7 @@ func (p *Planner) unavailable(component string) (set member.Set) {
 			set = set.With(int(n.Index))
 		}
 	}
-	for _, i := range p.Unready.All() {
-		set = set.With(i)
-	}
-	return set
+	return set.Union(p.Unready.Trim())
 }
 
 // CheckNotRollingOut returns an error if the component's open rollout is for this release.

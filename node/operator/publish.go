@@ -8,6 +8,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -182,17 +183,10 @@ func (v *Operator) Overtaken(ctx context.Context, err error) bool {
 	}
 	short, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
 	roster, metadata := v.RosterRef, v.Trust.Ref()
-	for v.Refresh(short) != nil || v.RosterRef == roster && v.Trust.Ref() == metadata {
-		select {
-		case <-short.Done():
-			return false
-		case <-again.C:
-		}
-	}
-	return true
+	return async.Poll(short, 100*time.Millisecond, func() bool {
+		return v.Refresh(short) == nil && (v.RosterRef != roster || v.Trust.Ref() != metadata)
+	}) == nil
 }
 
 // PersonLabel is the label that names the person to whom an operator's node belongs.

@@ -235,8 +235,8 @@ func (v *Operator) checkIsLatest(ctx context.Context, r *node.RolloutView) error
 	}
 	last := &all.Rollouts[0]
 	next := fmt.Sprintf("to roll back %s, run: starling rollback %d", r.Component, r.ID)
-	if i := slices.IndexFunc(v.Status.Components, func(s node.SwarmComponent) bool { return s.Name == last.Component && s.Previous != nil }); i >= 0 {
-		next += fmt.Sprintf("; to roll back %s, run: starling rollback --to %[1]s/%s", last.Component, v.Status.Components[i].Previous)
+	if previous := v.Swarm().componentNamed(last.Component).Previous; previous != nil {
+		next += fmt.Sprintf("; to roll back %s, run: starling rollback --to %[1]s/%s", last.Component, previous)
 	}
 	return problem(api.Usage, next, "specify the rollout to roll back: rollout %d (%s %s) or the later rollout %d (%s %s)",
 		r.ID, r.Component, &r.Release, last.ID, last.Component, &last.Release)
@@ -254,10 +254,8 @@ func (v *Operator) explainStillActive(ctx context.Context, id uint64, none error
 	if err != nil {
 		return none
 	}
-	for _, s := range v.Status.Components {
-		if s.Name == r.Component && s.Active != nil && s.Previous != nil && s.Active.Digest == r.Release.Digest {
-			return problem(api.Usage, fmt.Sprintf("starling rollback --to %s/%s", s.Name, s.Previous), "rollout %d can no longer be rolled back by ID because a later rollout exists, but %s %s is still active", id, s.Name, s.Active)
-		}
+	if s := v.Swarm().componentNamed(r.Component); s.Active != nil && s.Previous != nil && s.Active.Digest == r.Release.Digest {
+		return problem(api.Usage, fmt.Sprintf("starling rollback --to %s/%s", s.Name, s.Previous), "rollout %d can no longer be rolled back by ID because a later rollout exists, but %s %s is still active", id, s.Name, s.Active)
 	}
 	return none
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -103,8 +104,8 @@ func (f *rollbackFacts) checkHasDefaultTarget() error {
 		if r.Component == fleetconfig.Component {
 			next = NextStep(r)
 		}
-		if i := slices.IndexFunc(f.Status.Components, func(s node.SwarmComponent) bool { return s.Name == r.Component && s.Previous != nil }); i >= 0 {
-			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, f.Status.Components[i].Previous)
+		if previous := f.componentNamed(r.Component).Previous; previous != nil {
+			next = fmt.Sprintf("to roll back the active release as well, run: starling rollback --to %s/%s", r.Component, previous)
 		}
 		if active := f.Active(r.Component); len(f.selections) > 0 && !active.IsZero() {
 			next = fmt.Sprintf("to roll back the earlier partial rollouts as well, run: starling rollback --to %s/%s", r.Component, active.Version)
@@ -193,10 +194,7 @@ func selectionsOf(component string, all []node.SelectionView) selections {
 
 // robots returns the robots that are selected for a release, or nil.
 func (all selections) robots(release manifest.Ref) []string {
-	if i := slices.IndexFunc(all, func(e node.SelectionView) bool { return e.Release.Digest == release.Digest }); i >= 0 {
-		return all[i].Robots
-	}
-	return nil
+	return lists.First(all, func(e node.SelectionView) bool { return e.Release.Digest == release.Digest }).Robots
 }
 
 // withOpened returns a copy of f.selections that includes the robots which f.rollout has reached. That
@@ -221,16 +219,14 @@ func (s Swarm) isBlocked(release manifest.Digest) bool {
 // defaultTarget returns the release to which a rollback of r leads. That is r.From, unless another
 // operator has rolled r.From back while r was open.
 func (s Swarm) defaultTarget(r *node.RolloutView) *node.ReleaseName {
-	for _, c := range s.Status.Components {
-		if c.Name != r.Component || r.From == nil || !s.isBlocked(r.From.Digest) {
-			continue
-		}
-		if c.Active.Ref().Digest == r.Release.Digest {
-			return cmp.Or(c.Previous, r.From)
-		}
-		return c.Active
+	c := s.componentNamed(r.Component)
+	switch {
+	case c.Name == "" || r.From == nil || !s.isBlocked(r.From.Digest):
+		return r.From
+	case c.Active.Ref().Digest == r.Release.Digest:
+		return cmp.Or(c.Previous, r.From)
 	}
-	return r.From
+	return c.Active
 }
 
 // aboveActive returns the releases of a component that are newer than the active release and that
@@ -264,7 +260,6 @@ func rebootstrapError(all *node.Nodes, component string, release manifest.Ref) e
 
 // isFirstRelease reports whether a component has an active release but no previous release.
 func (s Swarm) isFirstRelease(component string) bool {
-	return slices.ContainsFunc(s.Status.Components, func(c node.SwarmComponent) bool {
-		return c.Name == component && c.Active != nil && c.Previous == nil
-	})
+	c := s.componentNamed(component)
+	return c.Active != nil && c.Previous == nil
 }

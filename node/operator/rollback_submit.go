@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
@@ -63,8 +62,7 @@ func (v *Operator) proposeByName(ctx context.Context, d *rollout.Withdrawal) err
 // proposeRollback sends the rollback b to the voters, as the signed intent unless b.byName is set.
 func (v *Operator) proposeRollback(ctx context.Context, b rollback, intent []byte) error {
 	if !b.byName || !v.Swarm().recordsDirectRollback() {
-		_, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: intent})
-		return err
+		return v.proposeIntent(ctx, intent)
 	}
 	d, err := v.describeRollback(ctx, b)
 	if err != nil {
@@ -84,14 +82,7 @@ func (v *Operator) submitRollback(ctx context.Context, b rollback) (out *node.Ro
 	if !v.Swarm().supportsDirectRollback() {
 		return nil, v.Submit(ctx, in)
 	}
-	if err := checkReason(in.Reason, rollout.MaxIntentReason); err != nil {
-		return nil, err
-	}
-	in.Swarm, in.Format = v.Status.Swarm, rollout.IntentFormat
-	err = v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
-		in.Counter = counter
-		return in.Seal()
-	}, func(intent []byte) error {
+	err = v.signIntent(in, func(intent []byte) error {
 		if v.Status.Quorum.OK {
 			short, cancel := context.WithTimeout(ctx, rollbackProposalTimeout)
 			defer cancel()
@@ -149,11 +140,10 @@ func (v *Operator) checkTarget(ctx context.Context, b rollback) error {
 	refuse := func(format string, args ...any) error {
 		return problem(api.Refused, "starling release ls", "cannot roll back %s to %s: %s", b.component, b.to.Version, fmt.Sprintf(format, args...))
 	}
-	i := slices.IndexFunc(v.Status.Components, func(c node.SwarmComponent) bool { return c.Name == b.component })
-	if i < 0 {
+	c := v.Swarm().componentNamed(b.component)
+	if c.Name == "" {
 		return refuse("the swarm has no such component")
 	}
-	c := v.Status.Components[i]
 	open := v.Swarm().OpenRollout(b.component)
 	switch active := c.Active.Ref(); {
 	case b.from.Digest == b.to.Digest:

@@ -97,14 +97,16 @@ func (v *Operator) signWithCounter(kind string, seal func(counter uint64) *envel
 // have accepted it. It fills in the swarm, the format and the counter. Unlike Pause, Resume and
 // Rollback, it does not validate the command first.
 func (v *Operator) Submit(ctx context.Context, in rollout.Intent) error {
-	return v.submit(ctx, in, func(signed []byte) *rollout.Decision {
-		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: signed}
-	})
+	return v.signIntent(in, func(signed []byte) error { return v.proposeIntent(ctx, signed) })
 }
 
-// submit signs the intent (an operator's command), converts it to a decision with the function
-// wrap, and proposes that decision.
-func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(signed []byte) *rollout.Decision) error {
+func (v *Operator) proposeIntent(ctx context.Context, signed []byte) error {
+	_, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindIntent, Intent: signed})
+	return err
+}
+
+// signIntent signs an intent with the next counter and passes it to send; see signWithCounter.
+func (v *Operator) signIntent(in rollout.Intent, send func(signed []byte) error) error {
 	if err := checkReason(in.Reason, rollout.MaxIntentReason); err != nil {
 		return err
 	}
@@ -112,10 +114,7 @@ func (v *Operator) submit(ctx context.Context, in rollout.Intent, wrap func(sign
 	return v.signWithCounter("intent", func(counter uint64) *envelope.Envelope {
 		in.Counter = counter
 		return in.Seal()
-	}, func(signed []byte) error {
-		_, err := v.Propose(ctx, wrap(signed))
-		return err
-	})
+	}, send)
 }
 
 // checkReason rejects a reason that members would refuse. Sealing a much longer one would panic.

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -41,9 +42,7 @@ func (v *Operator) Skip(ctx context.Context, id uint64, set member.Set, reason s
 		}) {
 			return cmp.Or(nodesErr, err)
 		}
-		select {
-		case <-time.After(skipRetryInterval):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, skipRetryInterval) {
 			return err
 		}
 	}

@@ -250,9 +250,10 @@ func (v *Operator) proposeStart(ctx context.Context, p *Draft) (*node.RolloutVie
 		return nil, err
 	}
 	in := rollout.Intent{Verb: rollout.VerbStart, Plan: p.sealed.Digest(), Extract: p.extract.Digest()}
-	err = v.submit(ctx, in, func(signed []byte) *rollout.Decision {
+	err = v.signIntent(in, func(signed []byte) error {
 		s.Intent = signed
-		return &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: s}
+		_, err := v.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindStart, Start: s})
+		return err
 	})
 	if err != nil {
 		return nil, v.explainLostRace(ctx, p, err)

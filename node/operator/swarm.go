@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -21,23 +22,16 @@ type Swarm struct {
 }
 
 // Active returns the active release of a component, or the zero value if it has none.
-func (s Swarm) Active(component string) manifest.Ref {
-	for _, c := range s.Status.Components {
-		if c.Name == component {
-			return c.Active.Ref()
-		}
-	}
-	return manifest.Ref{}
+func (s Swarm) Active(component string) manifest.Ref { return s.componentNamed(component).Active.Ref() }
+
+// componentNamed returns the state of a component. It is zero if the swarm has no such component.
+func (s Swarm) componentNamed(name string) node.SwarmComponent {
+	return lists.First(s.Status.Components, func(c node.SwarmComponent) bool { return c.Name == name })
 }
 
 // OpenRollout returns the rollout of a component that has not ended, or nil.
 func (s Swarm) OpenRollout(component string) *node.RolloutView {
-	for _, r := range s.Status.Open() {
-		if r.Component == component {
-			return r
-		}
-	}
-	return nil
+	return lists.First(s.Status.Open(), func(r *node.RolloutView) bool { return r.Component == component })
 }
 
 // CheckCanRotate returns an error if a change of keys that re-bootstraps the swarm would end a rollout.

@@ -20,15 +20,7 @@ import (
 
 // Warnings returns the warnings to show to a user before starting the rollout, one sentence each.
 func (p *Draft) Warnings(v *Operator) []string {
-	out := []string{}
-	if p.Undeliverable != "" {
-		out = append(out, p.Undeliverable)
-	}
-	for _, w := range []string{p.versionWarning(), p.settingsRolloutWarning(v), p.canaryWarning(v.Roster)} {
-		if w != "" {
-			out = append(out, w)
-		}
-	}
+	out := []string{p.Undeliverable, p.versionWarning(), p.settingsRolloutWarning(v), p.canaryWarning(v.Roster)}
 
 	if r := p.mustRollBack(v); r != nil {
 		out = append(out, fmt.Sprintf("rollout %d will be rolled back first, which blocks %s %s: replacing a rollout directly requires feature level %d, but the swarm is at level %d",
@@ -40,9 +32,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 	for i := range p.unmet {
 		out = append(out, p.unmet[i].warnings(v, p.Release)...)
 	}
-	if w := p.diskSpaceWarning(v); w != "" {
-		out = append(out, w)
-	}
+	out = append(out, p.diskSpaceWarning(v))
 	out = append(out, p.packages.warnings(v.Roster, p.Preview)...)
 	out = append(out, p.offlineWarnings(v)...)
 	if unlike := p.unlikeCanaries(v.Roster); len(unlike) > 0 {
@@ -55,19 +45,15 @@ func (p *Draft) Warnings(v *Operator) []string {
 	if pins := v.Roster.Names(p.ignoresPins); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("these pinned robots may update anyway, because their version of Starling may not support pins: %s; update Starling there first", human.JoinFirst(pins, 8, " ")))
 	}
-	out = append(out, p.metricWarnings()...)
-	return out
+	return slices.DeleteFunc(append(out, p.metricWarnings()...), func(w string) bool { return w == "" })
 }
 
 // participants returns the robots that take part in a plan.
-func participants(p *rollout.Preview) member.Set {
-	in := member.Set(nil)
-	for _, st := range p.Stages {
-		for _, i := range st.Robots.All() {
-			in = in.With(i)
-		}
+func participants(p *rollout.Preview) (robots member.Set) {
+	for _, s := range p.Stages {
+		robots = robots.Union(s.Robots)
 	}
-	return in
+	return robots
 }
 
 // offlineRobots returns the names of the plan's robots that are offline, as seen by this machine.
@@ -97,13 +83,9 @@ func (p *Draft) unlikeCanaries(r *member.Roster) []string {
 		seen[kind(i)] = true
 	}
 	var out []string
-	for _, s := range p.Preview.Stages {
-		if s.Stage == order.Wave {
-			for _, i := range s.Robots.All() {
-				if affected := p.selection.Affected; !seen[kind(i)] && (affected.Count() == 0 || affected.Has(i) || !p.selection.Settings.IsZero()) {
-					out = append(out, string(r.At(member.Index(i)).ID))
-				}
-			}
+	for _, i := range inWaves(p.Preview).All() {
+		if affected := p.selection.Affected; !seen[kind(i)] && (affected.Count() == 0 || affected.Has(i) || !p.selection.Settings.IsZero()) {
+			out = append(out, string(r.At(member.Index(i)).ID))
 		}
 	}
 	slices.Sort(out)
@@ -163,7 +145,7 @@ func (p *Draft) diskSpaceWarning(v *Operator) string {
 	reserved := false // a robot would have enough space without its configured reserve
 	awaited := false  // other robots must switch at the same time as an affected robot
 	for _, r := range p.diskSpace.Robots {
-		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && p.includes(int(m.Index)) {
+		if m := v.Roster.ByID(r.ID); m != nil && r.LackBytes > 0 && participants(p.Preview).Has(int(m.Index)) {
 			full = append(full, string(r.ID))
 			lack, reserved = max(lack, r.LackBytes), reserved || r.LackBytes < r.ReserveBytes
 			awaited = awaited || p.Plan.Choice.Together.Has(int(m.Index))
@@ -189,11 +171,6 @@ func (p *Draft) diskSpaceWarning(v *Operator) string {
 	}
 	return fmt.Sprintf("not enough disk space for %s on %s (%s %s more): %s; until then, %s",
 		p.Release.Version, human.JoinFirst(full, 8, " "), lacks, human.FormatBytes(lack), next, then)
-}
-
-// includes reports whether the robot with index i takes part in the plan.
-func (p *Draft) includes(i int) bool {
-	return slices.ContainsFunc(p.Preview.Stages, func(s rollout.StagePreview) bool { return s.Robots.Has(i) })
 }
 
 // knownMetrics holds the robots that responded to a metrics query, and the names of all their
