@@ -122,24 +122,12 @@ func (s *configStore) variablesIn(dir string) (release, robot map[string]string,
 // A configured driver has a configStore.
 type configured interface{ configs() *configStore }
 
-func (d *DirSlot) configs() *configStore { return d.config }
-func (d *Unit) configs() *configStore    { return d.config }
-func (d *Data) configs() *configStore    { return d.config }
-func (d *Script) configs() *configStore  { return d.config }
+func (s *slots) configs() *configStore  { return s.config }
+func (d *Script) configs() *configStore { return d.config }
 
 // Variables implements Configurable.
-func (d *DirSlot) Variables(s update.Slot) (release, robot map[string]string, err error) {
-	return d.config.variablesIn(d.SlotDir(s))
-}
-
-// Variables implements Configurable.
-func (d *Unit) Variables(s update.Slot) (release, robot map[string]string, err error) {
-	return d.config.variablesIn(d.SlotDir(s))
-}
-
-// Variables implements Configurable.
-func (d *Data) Variables(s update.Slot) (release, robot map[string]string, err error) {
-	return d.config.variablesIn(d.SlotDir(s))
+func (s *slots) Variables(slot update.Slot) (release, robot map[string]string, err error) {
+	return s.config.variablesIn(s.SlotDir(slot))
 }
 
 // Variables implements Configurable.

@@ -32,9 +32,8 @@ type DataConfig struct {
 // slots. Other programs read the files through the link "current" and are notified when it changes.
 type Data struct {
 	slots
-	cfg    DataConfig
-	log    *slog.Logger
-	config *configStore
+	cfg DataConfig
+	log *slog.Logger
 }
 
 // NewData validates cfg and creates the component's directories.
@@ -45,7 +44,8 @@ func NewData(cfg DataConfig) (*Data, error) {
 	}
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	log := cfg.Logger.With("component", cfg.Component)
-	return &Data{s, cfg, log, openConfigStore(s.component, s.dir, cfg.Env, cfg.Launcher, log)}, nil
+	s.config = openConfigStore(s.component, s.dir, cfg.Env, cfg.Launcher, log)
+	return &Data{s, cfg, log}, nil
 }
 
 // Find reads the links. It reports the current slot as running.

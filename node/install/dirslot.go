@@ -12,8 +12,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/container"
@@ -83,7 +81,6 @@ type DirSlot struct {
 	turns   chan Turn     // also unbuffered
 	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
-	config     *configStore
 	began      startTime
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
@@ -144,10 +141,8 @@ func (d *DirSlot) Exited() <-chan Exit { return d.exited }
 
 // Output returns the path of the payload's log, or the command that shows its output.
 func (d *DirSlot) Output() string {
-	if p := d.payload(); p != nil && p.container != "" {
-		if engine, err := d.containers.EnginePath(); err == nil {
-			return filepath.Base(engine) + " logs " + p.container
-		}
+	if l := d.Logs()[0]; l.Container != "" {
+		return filepath.Base(l.Program) + " logs " + l.Container
 	}
 	return d.cfg.Log
 }
@@ -280,38 +275,37 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 
 // Run monitors each payload until it exits, and rotates the log.
 func (d *DirSlot) Run(ctx context.Context) error {
-	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error {
-		for {
-			select {
-			case <-ctx.Done():
-				return nil
-			case p := <-d.toWatch:
-				g.Go(func() error { return d.watch(ctx, p) })
-			}
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	tasks.Go(func() { d.trim(ctx) })
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case p := <-d.toWatch:
+			tasks.Go(func() { d.watch(ctx, p) })
 		}
-	})
-	g.Go(func() error { return d.trim(ctx) })
-	return g.Wait()
+	}
 }
 
 // watch waits for p to exit and reports it, unless the driver has stopped p.
-func (d *DirSlot) watch(ctx context.Context, p *process) error {
+func (d *DirSlot) watch(ctx context.Context, p *process) {
 	if p.Wait(ctx) != nil {
-		return nil // ctx was cancelled; the payload keeps running
+		return // ctx was cancelled; the payload keeps running
 	}
 	p.snapshotSession()
 	if p.container != "" && p.isDropped() {
-		return nil
+		return
 	}
 	if p.container != "" {
-		return d.reportExit(ctx, p, d.containers.Exit(d.config.redacting(ctx, Payload{}), p.Slot, p.container))
+		d.reportExit(ctx, p, d.containers.Exit(d.config.redacting(ctx, Payload{}), p.Slot, p.container))
+		return
 	}
 	e := p.exit()
 	if p.unit != "" {
 		s := unit.AwaitSettled(ctx, p.unit, p.PID, p.isDropped)
 		if d.handleManualAction(ctx, p, s) {
-			return nil
+			return
 		}
 		if s.HasExit() {
 			e = s.Exit()
@@ -334,13 +328,13 @@ func (d *DirSlot) watch(ctx context.Context, p *process) error {
 		e.Reason, e.Why = "all services have exited", ""
 	}
 	e.Log = d.cfg.Log
-	return d.reportExit(ctx, p, e)
+	d.reportExit(ctx, p, e)
 }
 
 // reportExit sends e on the Exited channel, unless the driver has stopped p.
-func (d *DirSlot) reportExit(ctx context.Context, p *process, e Exit) error {
+func (d *DirSlot) reportExit(ctx context.Context, p *process, e Exit) {
 	if p.isDropped() {
-		return nil
+		return
 	}
 	d.log.Warn("payload ended", "pid", p.PID, "slot", p.Slot, "err", e.Reason, "said", e.Said)
 	select {
@@ -348,7 +342,6 @@ func (d *DirSlot) reportExit(ctx context.Context, p *process, e Exit) error {
 	case <-p.dropped:
 	case <-ctx.Done():
 	}
-	return nil
 }
 
 var _ Driver = (*DirSlot)(nil)

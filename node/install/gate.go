@@ -5,15 +5,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	boundedio "github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -311,7 +310,7 @@ func (g *Gate) store() error {
 const corruptLeaseHold = 5 * time.Minute
 
 func (g *Gate) load() {
-	data, err := readLeases(g.path)
+	data, err := boundedio.ReadHead(g.path, maxLeaseFile+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return
 	}
@@ -324,15 +323,6 @@ func (g *Gate) load() {
 	for _, l := range f.Leases {
 		g.leases = append(g.leases, lease{l.Owner, l.Reason, now.Add(time.Duration(l.Seconds) * time.Second)})
 	}
-}
-
-func readLeases(path string) ([]byte, error) {
-	in, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer in.Close()
-	return io.ReadAll(io.LimitReader(in, maxLeaseFile+1))
 }
 
 // parseLeases parses a lease file and reports whether it is valid.

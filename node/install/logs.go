@@ -70,7 +70,7 @@ const (
 
 // trim records when the payload writes to its log, and rotates the log whenever it reaches its
 // limit, until ctx is cancelled.
-func (d *DirSlot) trim(ctx context.Context) error {
+func (d *DirSlot) trim(ctx context.Context) {
 	watch, err := newLogWatch()
 	if err != nil {
 		d.log.Debug("cannot watch the program's log for changes; polling instead", "err", err)
@@ -92,7 +92,7 @@ func (d *DirSlot) trim(ctx context.Context) error {
 			pause = minLogInterval
 		}
 		if !async.Sleep(ctx, pause) {
-			return nil
+			return
 		}
 	}
 }

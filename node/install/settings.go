@@ -3,15 +3,14 @@ package install
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 
+	boundedio "github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
@@ -19,15 +18,10 @@ import (
 
 // settingsIn returns the settings of the release in dir, restricted by the robot's settings.
 func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) {
-	f, err := os.Open(filepath.Join(dir, manifest.SettingsFile))
+	data, err := boundedio.ReadHead(filepath.Join(dir, manifest.SettingsFile), manifest.MaxSettingsBytes+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest.Settings{}.Narrow(robot), nil
 	}
-	if err != nil {
-		return manifest.Settings{}, fmt.Errorf("read the release's settings: %w", err)
-	}
-	defer f.Close()
-	data, err := io.ReadAll(io.LimitReader(f, manifest.MaxSettingsBytes+1))
 	if err != nil {
 		return manifest.Settings{}, fmt.Errorf("read the release's settings: %w", err)
 	}

@@ -30,6 +30,7 @@ const (
 type slots struct {
 	dir       string
 	component string
+	config    *configStore // set by the driver's constructor
 }
 
 func newSlots(root, component string) (slots, error) {

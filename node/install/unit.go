@@ -56,7 +56,6 @@ type Unit struct {
 	log        *slog.Logger
 	supervisor *unit.Supervisor
 	began      startTime
-	config     *configStore
 }
 
 // NewUnit validates cfg and creates the component's directories.
