@@ -68,15 +68,11 @@ func (c *Config) faults() (all faults) {
 	}
 	all = append(all, c.Audit.faults()...)
 	all = append(append(all, c.Alerts.faults()...), c.Scraped.faults()...)
-	for _, err := range c.checkTransfer() {
-		all.bad("transfer", "transfer: %v", err)
-	}
+	all = append(all, c.transferFaults()...)
 	if err := checkCongestionControl(c.Transfer.CongestionControl); err != nil {
 		all.bad("transfer/congestion_control", "transfer.congestion_control %v", err)
 	}
-	for _, err := range c.checkShared() {
-		all.bad("components", "components: %v", err)
-	}
+	all = append(all, c.sharedFaults()...)
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		if !manifest.ValidName(name) {
 			all.bad("components/"+name, "component %q: expected 1 to 32 characters from a-z 0-9 . - _%s", name, lowerCaseHint(name))

@@ -71,17 +71,17 @@ func (c *Config) countWarning() string {
 		order.MaxComponents, len(c.Components))
 }
 
-// checkShared rejects components that use the same systemd unit.
-func (c *Config) checkShared() (errs []error) {
+// sharedFaults rejects components that use the same systemd unit.
+func (c *Config) sharedFaults() (all faults) {
 	units := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		unit := c.Components[name].Unit
 		if other := units[unit]; unit != "" && other != "" {
-			errs = append(errs, fmt.Errorf("%s and %s both use the unit %s: give each component its own unit", other, name, unit))
+			all.bad("components", "components: %s and %s both use the unit %s: give each component its own unit", other, name, unit)
 		}
 		units[unit] = name
 	}
-	return errs
+	return all
 }
 
 // absolute makes the components' paths absolute, because programs, probes and scripts receive them

@@ -139,10 +139,5 @@ func Settings(data []byte) ([]Setting, error) {
 // key is missing.
 func Line(data []byte, key string) int {
 	pairs, _ := yamlfile.Pairs("", data) // Settings reports the error
-	for _, p := range pairs {
-		if p.Key == key {
-			return p.Line
-		}
-	}
-	return 0
+	return lists.First(pairs, func(p yamlfile.Pair) bool { return p.Key == key }).Line
 }

@@ -1,7 +1,6 @@
 package config
 
 import (
-	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -45,25 +44,25 @@ type MaxRate struct {
 	Control Bytes `yaml:"control" unit:"rate"`
 }
 
-// checkTransfer validates the Transfer settings, and checks that they are consistent with the
+// transferFaults validates the Transfer settings, and checks that they are consistent with the
 // components' settings.
-func (c *Config) checkTransfer() (errs []error) {
+func (c *Config) transferFaults() (all faults) {
 	gated := slices.ContainsFunc(slices.Collect(maps.Values(c.Components)), func(comp Component) bool { return comp.Gate.Mode != "" })
 	for _, w := range c.Transfer.OnlyWhen {
 		switch w {
 		case "charging", "still":
 		case "idle":
 			if !gated {
-				errs = append(errs, errors.New("only_when \"idle\": no component has an update lock, so the robot would always be idle: set gate.mode for a component"))
+				all.bad("transfer", "transfer: only_when \"idle\": no component has an update lock, so the robot would always be idle: set gate.mode for a component")
 			}
 		default:
-			errs = append(errs, fmt.Errorf("only_when %q: expected charging, still or idle", w))
+			all.bad("transfer", "transfer: only_when %q: expected charging, still or idle", w)
 		}
 	}
 	if slices.Contains(c.Transfer.Interfaces, "") {
-		errs = append(errs, errors.New("interfaces: a name is empty"))
+		all.bad("transfer", "transfer: interfaces: a name is empty")
 	}
-	return errs
+	return all
 }
 
 // congestionControls lists the valid values of CongestionControl: "auto" and "system", which

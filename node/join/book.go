@@ -180,10 +180,8 @@ func (b *Book) UseIn(generation uint32, r *Request, robot envelope.Key, now time
 	if generation > 0 && generation != max(e.Start, 1) {
 		e.Start, e.Earlier = generation, len(e.Used)
 	}
-	for _, k := range e.Used {
-		if k == robot {
-			return e, None, nil
-		}
+	if slices.Contains(e.Used, robot) {
+		return e, None, nil
 	}
 	if why := e.Refusal(now); why != None {
 		return nil, why, nil

@@ -78,11 +78,8 @@ func New(i Invite) (*Invite, error) {
 	i.Format = InviteFormat
 	var id [6]byte
 	i.Token = make([]byte, TokenBytes)
-	for _, b := range [][]byte{id[:], i.Token} {
-		if _, err := rand.Read(b); err != nil {
-			return nil, fmt.Errorf("create an invite: %w", err)
-		}
-	}
+	rand.Read(id[:])
+	rand.Read(i.Token)
 	i.ID = fmt.Sprintf("%x", id)
 	return &i, i.check()
 }

@@ -94,9 +94,7 @@ type Reply struct {
 // Request returns the robot's join request, with a fresh nonce.
 func (i *Invite) Request(robot envelope.Key, name, platform string, level uint) (*Request, error) {
 	r := &Request{Format: ProtocolFormat, Invite: i.ID, Name: name, Platform: platform, Level: level}
-	if _, err := rand.Read(r.Nonce[:]); err != nil {
-		return nil, fmt.Errorf("join: %w", err)
-	}
+	rand.Read(r.Nonce[:])
 	r.Proof = i.proof(r, robot)
 	return r, nil
 }
