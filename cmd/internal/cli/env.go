@@ -150,12 +150,12 @@ var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
 func usageError(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
 	if findErr != nil {
-		var name string
-		// external text: cobra
-		if _, err := fmt.Sscanf(findErr.Error(), "unknown command %q", &name); err == nil {
-			return UnknownCommand(root, name)
-		}
 		cmd = root
+	}
+	var name string
+	// external text: cobra
+	if _, err := fmt.Sscanf(cmp.Or(findErr, err).Error(), "unknown command %q", &name); err == nil && cmd.HasSubCommands() {
+		return UnknownCommand(cmd, name)
 	}
 	text, _, _ := strings.Cut(err.Error(), "\n")
 	// external text: cobra
