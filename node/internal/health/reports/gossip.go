@@ -48,16 +48,12 @@ func addComponent(m *gossip.Meta, s component.Snapshot) {
 // Advertise keeps the gossip metadata up to date.
 func (rs *Service) Advertise(ctx context.Context) error {
 	var said gossip.Meta
-	for {
-		next := rs.History.Changed()
+	rs.History.Await(ctx, func() bool {
 		if m := rs.GossipMeta(rs.Cluster.View()); m != said {
 			rs.Cluster.Gossip.SetMeta(m)
 			said = m
 		}
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-next:
-		}
-	}
+		return false
+	})
+	return nil
 }

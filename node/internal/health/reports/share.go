@@ -59,10 +59,7 @@ func (s *Sharer) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		v := c.View()
 		if !keepsStates(v) {
-			select {
-			case <-ctx.Done():
-			case <-v.Superseded:
-			}
+			v.Await(ctx, nil)
 			continue
 		}
 		for _, m := range c.Gossip.Members() {

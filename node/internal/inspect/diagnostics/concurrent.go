@@ -64,11 +64,8 @@ func (ro *Rollouts) TrackConcurrent(ctx context.Context, changed func()) error {
 				known, failures = v.Pointer(), 0
 			}
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, again) {
 			return nil
-		case <-v.Superseded:
-		case <-again:
 		}
 	}
 }

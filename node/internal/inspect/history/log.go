@@ -4,6 +4,7 @@ package history
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -259,6 +260,19 @@ func (hl *Log) NotifyChange() { hl.changes.Wake() }
 
 // Changed returns a channel that is closed at the next NotifyChange.
 func (hl *Log) Changed() <-chan struct{} { return hl.changes.Next() }
+
+// Await calls done immediately and after each change, until it returns true. Await returns false if
+// ctx ends first.
+func (hl *Log) Await(ctx context.Context, done func() bool) bool {
+	for changed := hl.Changed(); !done(); changed = hl.Changed() {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-changed:
+		}
+	}
+	return true
+}
 
 // RecordPhase records that a component has entered another phase. If the component has only
 // progressed within its phase, RecordPhase notifies the watchers without recording an event.

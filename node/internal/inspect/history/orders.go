@@ -20,23 +20,16 @@ import (
 // returns nil for a plan that the node lacks.
 func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verified.View, planOf func(*verified.View, *order.Rollout) *rollout.Plan, after func()) error {
 	latest := map[uint64]string{} // text by rollout, because orders alternate between concurrent rollouts
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-was.Superseded:
-		}
+	for was.Await(ctx, nil) {
 		v := k.View()
 		for _, e := range Changes(was, v) {
 			if e.Rollout != 0 {
 				if p := planOf(v, v.Order.Rollout); p != nil && !p.Settings.IsZero() {
 					e.Settings, e.Text = p.Settings.Version, rollout.ExplainPlanned(v.Order, v.Roster, p)
 				}
-			}
-			if e.Rollout != 0 && latest[e.Rollout] == e.Text {
-				continue
-			}
-			if e.Rollout != 0 {
+				if latest[e.Rollout] == e.Text {
+					continue
+				}
 				latest[e.Rollout] = e.Text
 				maps.DeleteFunc(latest, func(id uint64, _ string) bool { return id+order.MaxComponents < e.Rollout })
 			}
@@ -45,19 +38,15 @@ func (hl *Log) RecordOrders(ctx context.Context, k *verified.Keeper, was *verifi
 		after()
 		was = v
 	}
+	return nil
 }
 
 // NotifyViews notifies the watchers of every new view.
 func (hl *Log) NotifyViews(ctx context.Context, k *verified.Keeper) error {
-	for {
-		v := k.View()
+	for range k.Views(ctx) {
 		hl.NotifyChange()
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-v.Superseded:
-		}
 	}
+	return nil
 }
 
 // Changes returns the events that describe the differences between a view and a later view.

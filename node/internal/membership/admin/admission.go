@@ -79,8 +79,7 @@ func (ad *Service) awaitAdmission(ctx context.Context, robot envelope.Key, r joi
 	defer cancel()
 	wait := join.Reply{Format: join.ProtocolFormat, Refusal: join.Wait}
 	with := map[manifest.Digest]bool{} // rosters that contain the robot
-	for {
-		v := ad.Cluster.View()
+	for v := range ad.Cluster.Keeper.Views(ctx) {
 		m := v.Member(robot)
 		if m == nil {
 			return wait // another operator's roster won; a retry adds the robot to the next roster
@@ -90,12 +89,8 @@ func (ad *Service) awaitAdmission(ctx context.Context, robot envelope.Key, r joi
 			r.Index, r.ID, r.Roster = m.Index, m.ID, v.RosterRef.Digest
 			return r
 		}
-		select {
-		case <-v.Superseded:
-		case <-ctx.Done():
-			return wait
-		}
 	}
+	return wait
 }
 
 // decidedMember returns the robot's entry in the roster that the voters have decided on, or nil. It

@@ -82,11 +82,8 @@ func (ad *Service) DeliverCarry(ctx context.Context) error {
 			ad.Log.Debug("cannot download the plan of the last rollout", "err", err)
 			again = time.After(ad.Cluster.Timing.Pull)
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, again) {
 			return nil
-		case <-v.Superseded:
-		case <-again:
 		}
 	}
 }

@@ -66,17 +66,12 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 	if err := ad.Proposer.Propose(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: p.Word}); err != nil {
 		return err
 	}
-	for {
-		v := ad.Cluster.View()
+	for v := range ad.Cluster.Keeper.Views(ctx) {
 		if v.Trust.Ref().Timestamp >= publish.Trust.Timestamp && v.RosterRef.Epoch >= publish.Roster.Epoch {
 			return nil
 		}
-		select {
-		case <-v.Superseded:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return ctx.Err()
 }
 
 // storePublished verifies the documents and stores them, so that voters can fetch them from this
@@ -129,8 +124,7 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 	if before.Order != nil && before.Order.Trust != base.Ref() {
 		base = nil // it has unpublished changes itself
 	}
-	for {
-		v := ad.Cluster.View()
+	for v := range ad.Cluster.Keeper.Views(ctx) {
 		if v.Order == nil {
 			return false, nil // the genesis will include it
 		}
@@ -140,12 +134,8 @@ func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool
 		if v.Order.Trust == v.Trust.Ref() || v.Order.Trust == ours.Ref() {
 			return true, nil
 		}
-		select {
-		case <-v.Superseded:
-		case <-ctx.Done():
-			return false, nil
-		}
 	}
+	return false, nil
 }
 
 // maxBackoffCalls limits the backoff after the voters refuse a proposal, in multiples of

@@ -69,10 +69,7 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 			l.Show(showing, string(v.ID)+"."+v.Swarm, network.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
 		})
 		for now := v; now.Self == v.Self && ctx.Err() == nil; now = ds.Cluster.View() { // a merge can change the index
-			select {
-			case <-now.Superseded:
-			case <-ctx.Done():
-			}
+			now.Await(ctx, nil)
 		}
 		stop()
 		show.Wait()

@@ -25,12 +25,10 @@ func (ds *Service) SeekVoters(ctx context.Context) error {
 	for round := 0; ; round++ {
 		v := ds.Cluster.View()
 		if !policy.Of(v.Roster).FixedVoters {
-			select {
-			case <-v.Superseded:
-				continue
-			case <-ctx.Done():
+			if !v.Await(ctx, nil) {
 				return nil
 			}
+			continue
 		}
 		if missing := ds.missingVoters(v); len(missing) > 0 {
 			ds.meetVoters(ctx, missing, round%neighbourSearchInterval == 0)

@@ -93,17 +93,7 @@ func (s *Service) confirmsBase(ctx context.Context, m *member.Member) bool {
 func (s *Service) awaitAddress(ctx context.Context, peer envelope.Key, addr netip.AddrPort) bool {
 	ctx, cancel := context.WithTimeout(ctx, s.Cluster.Timing.Dial)
 	defer cancel()
-	for {
-		changed := s.History.Changed()
-		if slices.Contains(s.Discovery.Resolve(peer, pace.Control), addr.String()) {
-			return true
-		}
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return false
-		}
-	}
+	return s.History.Await(ctx, func() bool { return slices.Contains(s.Discovery.Resolve(peer, pace.Control), addr.String()) })
 }
 
 // requesters tracks the members that have requested a dial-back. It has at most member.MaxMembers

@@ -26,7 +26,7 @@ var errDeclined = errors.New("declined")
 // KeepSessions keeps sessions with gossip.MaxRelays relays whenever this node should be relayed.
 func (s *Service) KeepSessions(ctx context.Context) error {
 	for metered := false; ; {
-		s.await(ctx, s.wanted)
+		s.History.Await(ctx, s.wanted)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -35,7 +35,7 @@ func (s *Service) KeepSessions(ctx context.Context) error {
 		for range gossip.MaxRelays {
 			sessions.Go(func() { s.keepSession(relayed) })
 		}
-		s.await(ctx, func() bool {
+		s.History.Await(ctx, func() bool {
 			if now := s.Cluster.Metered.Load(); now != metered {
 				metered = now
 				s.Cluster.Gossip.SetMetered(now)
@@ -44,21 +44,6 @@ func (s *Service) KeepSessions(ctx context.Context) error {
 		})
 		stop()
 		sessions.Wait()
-	}
-}
-
-// await returns when done reports true or ctx ends.
-func (s *Service) await(ctx context.Context, done func() bool) {
-	for {
-		changed := s.History.Changed()
-		if done() {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-changed:
-		}
 	}
 }
 
@@ -86,7 +71,7 @@ func (s *Service) pause(ctx context.Context, d time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, d)
 	defer cancel()
 	had := s.isRelayed()
-	s.await(ctx, func() bool { return had && !s.isRelayed() })
+	s.History.Await(ctx, func() bool { return had && !s.isRelayed() })
 }
 
 func (s *Service) longestPause() time.Duration {

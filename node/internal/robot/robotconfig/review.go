@@ -45,11 +45,8 @@ func (rv *Reviewer) Run(ctx context.Context) error {
 		if !rv.review(ctx, v) {
 			retry = time.After(reviewRetryDelay)
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, retry) {
 			return nil
-		case <-v.Superseded:
-		case <-retry:
 		}
 	}
 }

@@ -52,11 +52,8 @@ func (sy *Syncer) AnnounceViews(ctx context.Context) error {
 			sy.Cluster.Gossip.RetireKeys(len(v.KeysInUse) > 1 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]))
 			ring = v.KeysInUse
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, again.C) {
 			return nil
-		case <-v.Superseded:
-		case <-again.C:
 		}
 	}
 }

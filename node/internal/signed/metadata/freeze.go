@@ -137,12 +137,7 @@ func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []
 func (fz *Freezes) Forward(ctx context.Context) error {
 	v := fz.Cluster.View()
 	known := v.HaltCounter
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-v.Superseded:
-		}
+	for v.Await(ctx, nil) {
 		v = fz.Cluster.View()
 		if v.HaltCounter == known || len(v.SealedHalt) == 0 {
 			continue
@@ -152,6 +147,7 @@ func (fz *Freezes) Forward(ctx context.Context) error {
 			fz.Log.Debug("cannot forward the freeze command to all members", "err", err)
 		}
 	}
+	return nil
 }
 
 // nextHops returns this node's relays if it has any. Otherwise it returns a few random members that are
@@ -244,18 +240,13 @@ func (fz *Freezes) listMetered() {
 // runs the hooks instead.
 func (fz *Freezes) RunHooks(ctx context.Context, component string, hooks install.Hooks) error {
 	var last uint64
-	for {
-		v := fz.Cluster.View()
+	for v := range fz.Cluster.Keeper.Views(ctx) {
 		if v.Halted && v.HaltCounter != last && !freeze.ServiceRunning(fz.Cluster.Dir) {
 			if err := hooks.Run(ctx, install.HookInput{Point: install.Halted, Component: component, Reason: v.HaltReason}); err != nil {
 				fz.Log.Error("a freeze hook failed", "component", component, "err", err)
 			}
 		}
 		last = v.HaltCounter
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-v.Superseded:
-		}
 	}
+	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -207,6 +208,15 @@ func (k *Keeper) put(ctx context.Context, o offer) error {
 
 // View returns the latest view.
 func (k *Keeper) View() *View { return k.view.Load() }
+
+// Views yields the latest view, and again whenever that is superseded, until ctx ends.
+func (k *Keeper) Views(ctx context.Context) iter.Seq[*View] {
+	return func(yield func(*View) bool) {
+		for v := k.View(); yield(v) && v.Await(ctx, nil); {
+			v = k.View()
+		}
+	}
+}
 
 // publish stores a new view if the state has changed.
 func (k *Keeper) publish() {

@@ -1,6 +1,7 @@
 package verified
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"strconv"
@@ -60,6 +61,18 @@ type View struct {
 	KeysInUse   [][]byte      // the same keys in keyring order; the first encrypts
 	Superseded  chan struct{} // closed when a newer view is published
 	Learnt      time.Time
+}
+
+// Await waits until v is superseded or the timer fires. The timer may be nil. Await returns false if
+// ctx ends first.
+func (v *View) Await(ctx context.Context, timer <-chan time.Time) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-v.Superseded:
+	case <-timer:
+	}
+	return true
 }
 
 // Pointer returns the position of the newest verified order, or zero if there is none.

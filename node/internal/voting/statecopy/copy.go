@@ -109,11 +109,8 @@ func (c *Copy) Run(ctx context.Context) error {
 			c.Log.Debug("cannot update the copy of the swarm state", "err", err)
 			again = time.After(min(t.Retry/8<<min(failures, 10), t.Pull))
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, again) {
 			return nil
-		case <-v.Superseded:
-		case <-again:
 		}
 	}
 }

@@ -120,7 +120,7 @@ func (vt *Voter) Resign(ctx context.Context) error {
 		return nil
 	}
 	if !v.IsVoter() { // the node was invited, and the change may be about to complete
-		awaitView(ctx, v, vt.handOver.probeTimeout)
+		v.Await(ctx, time.After(vt.handOver.probeTimeout))
 		v = vt.Cluster.View()
 	}
 	if !v.IsVoter() || len(v.Electorate.Voters) == 1 {
@@ -134,18 +134,9 @@ func (vt *Voter) Resign(ctx context.Context) error {
 		} else if err != nil && vt.Cluster.View().Electorate.Version == v.Electorate.Version {
 			return err
 		}
-		awaitView(ctx, v, resignInterval)
+		v.Await(ctx, time.After(resignInterval))
 	}
 	return fmt.Errorf("the voters have not replaced this voter in time: %w", ctx.Err())
-}
-
-// awaitView waits until v is superseded, for at most the given time.
-func awaitView(ctx context.Context, v *verified.View, limit time.Duration) {
-	select {
-	case <-v.Superseded:
-	case <-time.After(limit):
-	case <-ctx.Done():
-	}
 }
 
 // announceResignation sends the resignation to every voter, because each one checks it before it

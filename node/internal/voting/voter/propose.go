@@ -129,11 +129,8 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 			}
 			tried = true
 		}
-		select {
-		case <-ctx.Done():
+		if !v.Await(ctx, pause) { // a new view may have the awaited change, or other voters
 			return fmt.Errorf("%w: %w", model.ErrNoQuorum, last)
-		case <-v.Superseded: // the awaited change may have arrived, or the voters may have changed
-		case <-pause:
 		}
 	}
 }

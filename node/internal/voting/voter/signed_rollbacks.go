@@ -22,10 +22,7 @@ func (vt *Voter) RecordSignedRollbacks(ctx context.Context) error {
 	for ctx.Err() == nil {
 		v := vt.Cluster.View()
 		if v.Order == nil || len(v.SignedRollbacks.Pending) == 0 {
-			select {
-			case <-ctx.Done():
-			case <-v.Superseded:
-			}
+			v.Await(ctx, nil)
 			continue
 		}
 		if at != v.Pointer() {

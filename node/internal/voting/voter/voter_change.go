@@ -219,9 +219,7 @@ func (vt *Voter) certifyClock(ctx context.Context, r *consensus.Replica) error {
 		return err
 	}
 	for v := vt.Cluster.View(); !recent(); v = vt.Cluster.View() {
-		select {
-		case <-v.Superseded:
-		case <-ctx.Done():
+		if !v.Await(ctx, nil) {
 			return fmt.Errorf("the voters have not signed this leader's time: %w", ctx.Err())
 		}
 	}
