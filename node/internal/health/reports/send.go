@@ -167,7 +167,7 @@ func (rs *Service) deliver(ctx context.Context, g *errgroup.Group, h *member.Hea
 	v, grantor := rs.Cluster.View(), rs.grantor.Load()
 	switch {
 	case !rs.Cluster.IsLarge(v) || h.Result == member.Failed || h.Leaving || grantor != nil && *grantor == v.Key:
-		rs.RPC.PushWhile(ctx, g, reportProtocol, sealed, func() bool {
+		rs.RPC.PushWhile(ctx, g, rs.Cluster.ReportRecipients(), reportProtocol, sealed, func() bool {
 			newest, _, _ := rs.Health.Newest(h.Robot, h.Component)
 			return newest.Sequence == h.Sequence
 		})

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -72,10 +71,9 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 func (ts *Service) requestNotice(ctx context.Context, v *verified.View, whom []envelope.Key, from, to manifest.Digest, operatorDecides bool) (*delta.Notice, error) {
 	ctx, cancel := context.WithTimeout(ctx, ts.Cluster.Timing.Call)
 	defer cancel()
-	q := join.DocumentRequest{Format: join.MetaFormat, Kind: join.DeltaDocument, Digest: delta.Name(from, to)}
 	whom = whom[:min(len(whom), maxNoticeSources)]
 	data, err := rpc.Hedge(ctx, whom, ts.Cluster.Timing.HedgeDelay(), func(ctx context.Context, peer envelope.Key) ([]byte, error) {
-		data, err := ts.Documents.Query(ctx, peer, canonical.Encode(q), join.DeltaDocument.Limit())
+		data, err := ts.Documents.Query(ctx, peer, join.DeltaDocument, delta.Name(from, to))
 		if m := v.Member(peer); err == nil && len(data) == 0 && operatorDecides && m != nil && m.Role == member.Operator {
 			if link, ok := ts.RPC.Bulk.Link(peer); !ok || link.MinRTT >= nearbyRTT {
 				return nil, nil

@@ -73,20 +73,15 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 		return out, nil
 	}
 	robots := slices.DeleteFunc(v.Roster.Robots(), func(m member.Member) bool { return rel.For(m.Labels) == nil })
-	answers := make([]*diskSpaceResponse, len(v.Roster.Members)) // by member index; nil if there was no response
-	err := ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
+	answers, err := surveyRobots(ctx, ip, v, robots, "disk space", func(ctx context.Context, m *member.Member) (*diskSpaceResponse, error) {
 		w := rel.For(m.Labels)
-		a, err := diskSpaceProtocol.Call(ctx, ip.RPC, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
-		if err != nil {
-			ip.Log.Debug("cannot fetch a member's disk space", "member", m.ID, "err", err)
-		}
-		answers[m.Index] = a
+		return diskSpaceProtocol.Call(ctx, ip.RPC, m.Key, diskSpaceRequest{diskSpaceFormat, rel.Component, w.Manifest, w.Bytes})
 	})
 	if err != nil {
 		return nil, err
 	}
 	for _, m := range robots {
-		if a := answers[m.Index]; a != nil {
+		if a := answers[m.ID]; a != nil {
 			out.Robots = append(out.Robots, RobotRoom{ID: m.ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
 		}
 	}

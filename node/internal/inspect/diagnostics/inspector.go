@@ -73,21 +73,16 @@ func (ip *Inspector) Facts(ctx context.Context) (*Facts, error) {
 	if v.Roster == nil {
 		return out, nil
 	}
-	var mu sync.Mutex // guards out
-	err := ip.surveyRobots(ctx, v, v.Roster.Robots(), func(ctx context.Context, m *member.Member) {
-		r, err := ip.Metrics.requestMetrics(ctx, m.Key, measure.Facts)
-		if err != nil {
-			ip.Log.Debug("cannot fetch a member's system information", "member", m.ID, "err", err)
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		if len(r.Facts) > 0 {
-			out.Robots[m.ID] = r.Facts
-		}
+	reports, err := surveyRobots(ctx, ip, v, v.Roster.Robots(), "system information", func(ctx context.Context, m *member.Member) (*measure.Report, error) {
+		return ip.Metrics.requestMetrics(ctx, m.Key, measure.Facts)
 	})
 	if err != nil {
 		return nil, err
+	}
+	for id, r := range reports {
+		if len(r.Facts) > 0 {
+			out.Robots[id] = r.Facts
+		}
 	}
 	return out, nil
 }
@@ -114,23 +109,34 @@ type survey struct {
 	request func(context.Context, *member.Member)
 }
 
-// surveyRobots calls the given function for each robot in the list that is alive in gossip. The
-// only possible error is ctx.Err().
-func (ip *Inspector) surveyRobots(ctx context.Context, v *verified.View, robots []member.Member, request func(context.Context, *member.Member)) error {
+// surveyRobots sends a request to each robot in the list that is alive in gossip, and returns the
+// responses by name. It logs failed requests with their subject. The only possible error is ctx.Err().
+func surveyRobots[R any](ctx context.Context, ip *Inspector, v *verified.View, robots []member.Member, subject string, request func(context.Context, *member.Member) (R, error)) (map[member.ID]R, error) {
 	var online []*member.Member
 	for i, m := range robots {
 		if g, known := ip.Cluster.Gossip.Lookup(m.Index); m.Index == v.Self || known && g.State == gossip.Alive {
 			online = append(online, &robots[i])
 		}
 	}
-	s := survey{request: request}
+	var mu sync.Mutex // guards responses
+	responses := map[member.ID]R{}
+	s := survey{request: func(ctx context.Context, m *member.Member) {
+		r, err := request(ctx, m)
+		if err != nil {
+			ip.Log.Debug("cannot fetch a member's "+subject, "member", m.ID, "err", err)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		responses[m.ID] = r
+	}}
 	if ip.Cluster.IsEager(v) {
 		s.probe = func(ctx context.Context, k envelope.Key) bool {
 			_, err := ip.Probe(ctx, k)
 			return err == nil || errors.Is(err, rpc.ErrRateLimited) // a local rate limit does not make the robot unreachable
 		}
 	}
-	return s.run(ctx, online)
+	return responses, s.run(ctx, online)
 }
 
 // run returns when every robot has responded or timed out. The only error is ctx.Err().

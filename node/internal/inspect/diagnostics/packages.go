@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -133,17 +132,13 @@ func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResp
 		}
 		return out, err
 	}
-	var mu sync.Mutex // guards out
-	return out, p.ip.surveyRobots(ctx, v, robots, func(ctx context.Context, m *member.Member) {
-		a, err := packagesProtocol.Call(ctx, p.ip.RPC, m.Key, request)
-		if err != nil {
-			p.ip.Log.Debug("cannot fetch a member's system packages", "member", m.ID, "err", err)
-			return
-		}
-		mu.Lock()
-		defer mu.Unlock()
-		out.Robots[m.ID] = a.System
+	responses, err := surveyRobots(ctx, p.ip, v, robots, "system packages", func(ctx context.Context, m *member.Member) (*packagesResponse, error) {
+		return packagesProtocol.Call(ctx, p.ip.RPC, m.Key, request)
 	})
+	for id, a := range responses {
+		out.Robots[id] = a.System
+	}
+	return out, err
 }
 
 // record returns the encoded record of a request, or nil if its image has none.

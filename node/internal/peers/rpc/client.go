@@ -160,13 +160,13 @@ const MaxPushes = 32
 // Push sends a report or a proof to the voters and the online operators. It does not retry, because
 // the caller sends again at its next tick.
 func (rc *Client) Push(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte) {
-	rc.PushWhile(ctx, g, protocol, sealed, func() bool { return false })
+	rc.PushWhile(ctx, g, rc.Cluster.ReportRecipients(), protocol, sealed, func() bool { return false })
 }
 
-// PushWhile is like Push, but redials an unreachable recipient for as long as the function current
-// returns true.
-func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, protocol string, sealed []byte, current func() bool) {
-	for _, to := range rc.Cluster.ReportRecipients() {
+// PushWhile is like Push for the given members, but redials an unreachable member for as long as the
+// function current returns true.
+func (rc *Client) PushWhile(ctx context.Context, g *errgroup.Group, members []envelope.Key, protocol string, sealed []byte, current func() bool) {
+	for _, to := range members {
 		g.TryGo(func() error {
 			err := rc.Redial(ctx, to, current, func() error {
 				_, err := rc.Call(ctx, to, protocol, sealed, 16)

@@ -33,7 +33,7 @@ func (au *Auditor) Protocols() []rpc.Protocol {
 // audit log.
 func (au *Auditor) Publish(ctx context.Context, g *errgroup.Group, a control.Action, receipt []byte) {
 	au.Recorder.RecordReceipt(recordKind(a), au.Cluster.View().Self, receipt, false)
-	au.RPC.PushWhile(ctx, g, receiptProtocol, receipt, func() bool { return true })
+	au.RPC.PushWhile(ctx, g, au.Cluster.ReportRecipients(), receiptProtocol, receipt, func() bool { return true })
 }
 
 // handle records a receipt. Only the robot itself may send it, so that no other member can repeat it.

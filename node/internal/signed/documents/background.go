@@ -3,7 +3,6 @@ package documents
 import (
 	"context"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
@@ -70,7 +69,7 @@ func (df *Fetcher) getWanted(ctx context.Context, w wantedDocument) ([]byte, err
 	if data, err := df.Cluster.Docs.Get(w.kind, w.digest); err == nil {
 		return data, nil
 	}
-	return df.Request(ctx, w.from, w.kind, w.digest, canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: w.kind, Digest: w.digest}))
+	return df.Request(ctx, w.from, w.kind, w.digest)
 }
 
 // A manifestHint names an image that an operator's node is about to roll out.
@@ -109,8 +108,7 @@ func (df *Fetcher) PrefetchManifests(ctx context.Context) error {
 				continue
 			}
 			end := df.pending.begin(h.image)
-			request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: join.ManifestDocument, Digest: h.image})
-			if _, err := df.Request(ctx, h.from, join.ManifestDocument, h.image, request); err != nil && ctx.Err() == nil {
+			if _, err := df.Request(ctx, h.from, join.ManifestDocument, h.image); err != nil && ctx.Err() == nil {
 				df.Log.Debug("manifest not prefetched", "image", h.image.Short(), "err", err)
 			}
 			end()

@@ -100,10 +100,10 @@ func (df *Fetcher) handlePacked(ctx context.Context, from envelope.Key, request 
 	return df.RPC.Packer.Pack(data)
 }
 
-// Query requests a document of at most limit bytes from a member. An empty result means that the
-// member does not have it. Query falls back to the uncompressed protocol if the member does not
-// support compression.
-func (df *Fetcher) Query(ctx context.Context, to envelope.Key, request []byte, limit int) ([]byte, error) {
+// Query requests a document from a member. An empty result means that the member does not have it.
+// Query falls back to the uncompressed protocol if the member does not support compression.
+func (df *Fetcher) Query(ctx context.Context, to envelope.Key, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
+	request, limit := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d}), k.Limit()
 	answer, err := df.RPC.Bulk.Query(ctx, to, join.PackedDocumentProtocol, request, join.MaxPackedBytes(limit))
 	if errors.Is(err, p2p.ErrRefused) {
 		return df.RPC.Bulk.Query(ctx, to, join.DocumentProtocol, request, limit)
@@ -132,11 +132,10 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 // fetch downloads a document from the first member whose copy passes check, which may be nil.
 func (df *Fetcher) fetch(ctx context.Context, k join.DocumentKind, d manifest.Digest, check func([]byte) error) ([]byte, error) {
 	defer df.pending.begin(d)()
-	request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: k, Digest: d})
 	from := df.Sources(df.Cluster.View())
 	from = from[:min(len(from), maxSources)]
 	data, err := rpc.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
-		data, err := df.Request(ctx, to, k, d, request)
+		data, err := df.Request(ctx, to, k, d)
 		if err == nil && check != nil {
 			err = check(data)
 		}
@@ -199,7 +198,8 @@ func (df *Fetcher) Sources(v *verified.View) []envelope.Key {
 	return append(first, slices.DeleteFunc(all, func(k envelope.Key) bool { return slices.Contains(first, k) })...)
 }
 
-func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.DocumentKind, d manifest.Digest, request []byte) ([]byte, error) {
+// Request downloads a document from one member, checks its digest, and stores it.
+func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.DocumentKind, d manifest.Digest) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, df.Cluster.Timing.Call)
 	defer cancel()
 	data, err := []byte(nil), p2p.ErrRefused
@@ -209,7 +209,7 @@ func (df *Fetcher) Request(ctx context.Context, to envelope.Key, k join.Document
 		}
 	}
 	if errors.Is(err, p2p.ErrRefused) {
-		data, err = df.Query(ctx, to, request, k.Limit())
+		data, err = df.Query(ctx, to, k, d)
 	}
 	switch {
 	case errors.Is(err, p2p.ErrFrame):

@@ -78,7 +78,7 @@ func checkWrongResponses(t *testing.T, protocol string, wrong [][]byte) {
 	want := []string{"", "sent the wrong content for release", "sent a release that exceeds the size limit", "sent a release that cannot be decompressed"}
 	for i, answer := range slices.Insert(wrong, 0, nil) { // first, the member does not have the document
 		answers <- answer
-		_, err := n.Request(ctx, liar.Key(), join.ReleaseDocument, manifest.Sum([]byte("1.0")), []byte("q"))
+		_, err := n.Request(ctx, liar.Key(), join.ReleaseDocument, manifest.Sum([]byte("1.0")))
 		require.Error(t, err)
 		all := n.Faults.List()
 		if want[i] == "" {

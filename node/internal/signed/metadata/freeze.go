@@ -84,10 +84,7 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	peers := fz.Cluster.Reachable(v)
 	var told []envelope.Key
 	for i, err := range fz.sendToken(ctx, peers, token) {
-		name := peers[i].Short()
-		if m := v.Member(peers[i]); m != nil {
-			name = string(m.ID)
-		}
+		name := string(v.Member(peers[i]).ID)
 		if err == nil {
 			out.Told, told = append(out.Told, name), append(told, peers[i])
 		} else {
@@ -118,19 +115,10 @@ func (fz *Freezes) newestCounter(ctx context.Context, told []envelope.Key) uint6
 
 // sendToken sends a token to peers and returns one result per peer.
 func (fz *Freezes) sendToken(ctx context.Context, peers []envelope.Key, token []byte) []error {
-	results := make([]error, len(peers))
-	var g errgroup.Group
-	g.SetLimit(rpc.MaxPushes)
-	for i, to := range peers {
-		g.Go(func() error {
-			_, results[i] = fz.RPC.Call(ctx, to, haltProtocol, token, 16)
-			return nil
-		})
-	}
-	if err := g.Wait(); err != nil {
-		fz.Log.Debug("cannot accept a freeze command", "err", err)
-	}
-	return results
+	return callEach(peers, func(to envelope.Key) error {
+		_, err := fz.RPC.Call(ctx, to, haltProtocol, token, 16)
+		return err
+	})
 }
 
 // Forward sends each token that this node accepts, from any source, to its next hops.

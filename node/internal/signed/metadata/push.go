@@ -86,18 +86,7 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 
 // push starts to send a request to the given members.
 func (sy *Syncer) push(ctx context.Context, calls *errgroup.Group, members []envelope.Key, request []byte) {
-	for _, to := range members {
-		calls.TryGo(func() error {
-			err := sy.RPC.Redial(ctx, to, func() bool { return true }, func() error {
-				_, err := sy.RPC.Call(ctx, to, PushProtocol, request, 0)
-				return err
-			})
-			if err != nil && ctx.Err() == nil {
-				sy.Log.Debug("cannot push the swarm state", "peer", to.Short(), "err", err)
-			}
-			return nil
-		})
-	}
+	sy.RPC.PushWhile(ctx, calls, members, PushProtocol, request, func() bool { return true })
 }
 
 // pushRevocation sends a roster that revokes a voter to the other voters. A revoked leader cannot

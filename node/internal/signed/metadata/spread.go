@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -37,18 +38,25 @@ type spreader struct {
 	toOperators bool // always choose the operators' nodes
 }
 
-// exchangeAll calls exchange for several members, and returns one result per member.
-func (sp spreader) exchangeAll(ctx context.Context, v *verified.View, peers []member.Index) []error {
-	results := make([]error, len(peers))
+// callEach calls a function concurrently for several members, and returns one result per member.
+func callEach[Member any](members []Member, call func(Member) error) []error {
+	results := make([]error, len(members))
 	var g errgroup.Group
 	g.SetLimit(rpc.MaxPushes)
-	for i, to := range peers {
+	for i, to := range members {
 		g.Go(func() error {
-			results[i] = sp.exchange(ctx, v.KeyOf(to))
-			return results[i]
+			results[i] = call(to)
+			return nil
 		})
 	}
-	if err := g.Wait(); err != nil && ctx.Err() == nil {
+	_ = g.Wait() // always nil: the errors are in results
+	return results
+}
+
+// exchangeAll calls exchange for several members, and returns one result per member.
+func (sp spreader) exchangeAll(ctx context.Context, v *verified.View, peers []member.Index) []error {
+	results := callEach(peers, func(to member.Index) error { return sp.exchange(ctx, v.KeyOf(to)) })
+	if err := cmp.Or(results...); err != nil && ctx.Err() == nil {
 		sp.Log.Debug("cannot forward documents to all members", "err", err)
 	}
 	return results

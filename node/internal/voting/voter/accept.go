@@ -9,7 +9,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -201,8 +200,7 @@ func (vt *Voter) fetchPublished(ctx context.Context, s *rollout.State, from enve
 		if _, err := vt.Cluster.Docs.Get(x.kind, x.digest); err == nil {
 			continue
 		}
-		request := canonical.Encode(join.DocumentRequest{Format: join.MetaFormat, Kind: x.kind, Digest: x.digest})
-		if _, err := vt.Documents.Request(ctx, from, x.kind, x.digest, request); err == nil {
+		if _, err := vt.Documents.Request(ctx, from, x.kind, x.digest); err == nil {
 			continue
 		}
 		if _, err := vt.Documents.Get(ctx, x.kind, x.digest); err != nil { // another member may have it

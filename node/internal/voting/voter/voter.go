@@ -71,7 +71,7 @@ const appliedDepth = 16
 type Documents interface {
 	Want(join.DocumentKind, manifest.Digest) bool
 	Get(context.Context, join.DocumentKind, manifest.Digest) ([]byte, error)
-	Request(ctx context.Context, from envelope.Key, k join.DocumentKind, d manifest.Digest, request []byte) ([]byte, error)
+	Request(ctx context.Context, from envelope.Key, k join.DocumentKind, d manifest.Digest) ([]byte, error)
 	StoreRolloutDocuments(v *verified.View, release, plan []byte) error
 }
 
