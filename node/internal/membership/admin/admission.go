@@ -237,13 +237,11 @@ type InviteRequest struct {
 // Invite creates an invite, stores it in Book and returns it.
 func (ad *Service) Invite(ctx context.Context, r InviteRequest) (*join.Invite, error) {
 	var out *join.Invite
-	err := ad.Do(ctx, func(_ context.Context, v *verified.View) error {
-		i, err := ad.newInvite(v, r)
-		if err != nil {
+	err := ad.Do(ctx, func(_ context.Context, v *verified.View) (err error) {
+		if out, err = ad.newInvite(v, r); err != nil {
 			return err
 		}
-		out = i
-		return ad.Book.Add(i)
+		return ad.Book.Add(out)
 	})
 	return out, err
 }

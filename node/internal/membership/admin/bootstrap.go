@@ -29,11 +29,8 @@ import (
 func (ad *Service) Begin(ctx context.Context, voters int) error {
 	ad.awaitFounders(ctx, voters)
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
-		switch {
-		case v.Order != nil:
+		if v.Order != nil {
 			return fmt.Errorf("%w: the swarm is already bootstrapped; to choose other voters, run: starling voters set laptop (or name members that are online)", model.ErrRequest)
-		case voters < 1 || voters > order.MaxVoters:
-			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
 		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
@@ -48,8 +45,7 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 // that has just joined takes a moment to appear in gossip. It ends after Timing.Call or when ctx
 // ends.
 func (ad *Service) awaitFounders(ctx context.Context, want int) {
-	timeout := time.NewTimer(ad.Cluster.Timing.Call)
-	defer timeout.Stop()
+	timeout := time.After(ad.Cluster.Timing.Call)
 	again := time.NewTicker(ad.Cluster.Timing.Retry)
 	defer again.Stop()
 	for {
@@ -65,7 +61,7 @@ func (ad *Service) awaitFounders(ctx context.Context, want int) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-timeout.C:
+		case <-timeout:
 			return
 		case <-again.C:
 		}
@@ -91,8 +87,6 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
 		case v.Order.Generation != after:
 			return fmt.Errorf("%w: the swarm is in generation %d, not %d", model.ErrRequest, v.Order.Generation, after)
-		case voters < 1 || voters > order.MaxVoters:
-			return fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
 		}
 		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
@@ -113,6 +107,9 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 // the roster that are online. If they are too few and also fewer than electorate.InitialVoters, it
 // adds this node, unless this node is relayed.
 func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, voters int) ([]order.Voter, error) {
+	if voters < 1 || voters > order.MaxVoters {
+		return nil, fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
+	}
 	seats := founders(v, members, voters)
 	if me := v.Me(); me != nil && !members[me.Index].Relayed && len(seats) < min(voters, electorate.InitialVoters) {
 		seats = append(seats, order.Voter{Member: me.Index, Key: me.Key, Server: string(me.ID)})

@@ -3,13 +3,10 @@ package admin
 import (
 	"cmp"
 	"context"
-	"slices"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -65,10 +62,7 @@ func (ad *Service) awaitMerge(ctx context.Context) error {
 // OutdatedSince returns the time up to which a node that reaches no member knows the swarm. It returns nil
 // if no other member can make a decision.
 func (ad *Service) OutdatedSince(v *verified.View) *time.Time {
-	isOtherOperator := func(m member.Member) bool {
-		return m.Role == member.Operator && !m.Revoked && m.Index != v.Self && !cluster.IsSpare(&m)
-	}
-	if v.Order == nil || v.IsVoter() && len(v.Electorate.Voters) == 1 && !slices.ContainsFunc(v.Roster.Members, isOtherOperator) {
+	if v.Order == nil || v.IsVoter() && len(v.Electorate.Voters) == 1 && !hasOtherOperator(v) {
 		return nil
 	}
 	return new(cmp.Or(ad.Syncer.LastContact(), time.Unix(v.Order.Time, 0).UTC()))

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -195,11 +196,8 @@ func announceCarry(g *order.Genesis, s *rollout.State) {
 func keepRolloutIDs(g *order.Genesis, last uint64, known []order.Counter) {
 	g.Order.Rollouts, g.Counters = last, nil
 	for _, k := range g.Roles.Plan.Keys {
-		c := order.Counter{Key: k, Value: uint64(max(time.Now().UnixNano(), 0))}
-		if i := slices.IndexFunc(known, func(c order.Counter) bool { return c.Key == k }); i >= 0 {
-			c.Value = max(c.Value, known[i].Value)
-		}
-		g.Counters = append(g.Counters, c)
+		used := lists.First(known, func(c order.Counter) bool { return c.Key == k }).Value
+		g.Counters = append(g.Counters, order.Counter{Key: k, Value: max(used, uint64(max(time.Now().UnixNano(), 0)))})
 	}
 	slices.SortFunc(g.Counters, func(a, b order.Counter) int { return slices.Compare(a.Key[:], b.Key[:]) })
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/forecast"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -54,7 +55,7 @@ func voterChanges(v *verified.View) forecast.Usage {
 func rosterUsage(v *verified.View) forecast.Usage {
 	u := forecast.Usage{What: "the member list", Limit: member.MaxMembers, Period: generationAge(v)}
 	for _, m := range v.Roster.Members {
-		if !isFreeSlot(&m) {
+		if !rostermerge.IsFree(m) {
 			u.Used++
 		}
 		if reclaimable(m) {
@@ -70,7 +71,7 @@ func rosterUsage(v *verified.View) forecast.Usage {
 
 // reclaimable reports whether starting a new generation with Renew would free the roster index of
 // m.
-func reclaimable(m member.Member) bool { return m.Revoked && !isFreeSlot(&m) && m.Index != 0 }
+func reclaimable(m member.Member) bool { return m.Revoked && !rostermerge.IsFree(m) && m.Index != 0 }
 
 // Renew starts the next generation with the current voters. Renewal is needed because one
 // generation allows only consensus.ChainLimit changes of voters. Renew also frees the roster indexes

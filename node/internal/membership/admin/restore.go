@@ -9,13 +9,11 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
@@ -105,11 +103,7 @@ func Restore(path string, h *Heir) (id member.ID, err error) {
 
 // member returns the restored node's entry in the roster.
 func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
-	b, err := trust.DecodeBundle(docs.Trust)
-	if err != nil {
-		return nil, err
-	}
-	set, err := trust.Open(h.Root, b, nil, time.Time{})
+	set, err := (&verified.View{Root: h.Root}).OpenTrust(docs.Trust)
 	if err != nil {
 		return nil, err
 	}

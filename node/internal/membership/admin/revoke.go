@@ -31,48 +31,49 @@ type Revocation struct {
 // Revoke permanently removes a member from the roster and rotates the gossip key. Robots receive
 // the new key with the roster. The revoked member cannot read gossip once the new key has
 // propagated; see verified.KeyPropagationPulls.
-func (ad *Service) Revoke(ctx context.Context, id member.ID) (out *Revocation, err error) {
-	err = ad.changeRoster(ctx, func() (err error) {
-		out, err = ad.revokeOnce(ctx, id)
+func (ad *Service) Revoke(ctx context.Context, id member.ID) (*Revocation, error) {
+	var out *Revocation
+	err := ad.changeRoster(ctx, func(ctx context.Context, v *verified.View) (err error) {
+		out, err = ad.revokeOnce(ctx, v, id)
 		return err
 	}, func(r *member.Roster) bool { return r.ByID(id) == nil })
-	if err == nil && mayBeSuperseded(ad.Cluster.View()) {
+	if err != nil {
+		return nil, err
+	}
+	if mayBeSuperseded(ad.Cluster.View()) {
 		out.Text += ". The voters have not confirmed the revocation yet, so keep this laptop on until it has reached another member"
 	}
-	return out, err
+	return out, nil
 }
 
-func (ad *Service) revokeOnce(ctx context.Context, id member.ID) (*Revocation, error) {
+func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.ID) (*Revocation, error) {
+	m := v.Roster.ByID(id)
+	if m == nil {
+		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	if m.Index == v.Self {
+		return nil, fmt.Errorf("%w: %s is this node; revoke it from another operator's node", model.ErrRequest, id)
+	}
 	out := &Revocation{Schema: "starling.revocation/v1", Node: id, Held: []model.ReportView{}}
-	err := ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
-		m := v.Roster.ByID(id)
-		if m == nil {
-			return fmt.Errorf("%w: %q", model.ErrNoMember, id)
-		}
-		if m.Index == v.Self {
-			return fmt.Errorf("%w: %s is this node; revoke it from another operator's node", model.ErrRequest, id)
-		}
-		if w, err := ad.NodeByID(id); err == nil {
-			out.Held = append(out.Held, w.Reports...)
-		}
-		out.WasVoter = v.Electorate != nil && v.Electorate.Has(m.Index)
-		if err := ad.revoke(ctx, v, m.Index); err != nil {
-			return err
-		}
-		out.Epoch = ad.Cluster.View().RosterRef.Epoch
-		out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
-		if out.WasVoter {
-			out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
-		}
-		if len(v.GossipKeys) == gossip.MaxKeys {
-			out.Text += fmt.Sprintf(". Each further revocation delays the new key. Because of the many recent revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
-		}
-		ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
-		ad.Disconnect(m.Key)
-		out.Text += ad.inviteWarning(m.Key)
-		return nil
-	})
-	return out, err
+	if w, err := ad.NodeByID(id); err == nil {
+		out.Held = append(out.Held, w.Reports...)
+	}
+	out.WasVoter = v.Electorate != nil && v.Electorate.Has(m.Index)
+	if err := ad.revoke(ctx, v, m.Index); err != nil {
+		return nil, err
+	}
+	out.Epoch = ad.Cluster.View().RosterRef.Epoch
+	out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+	if out.WasVoter {
+		out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
+	}
+	if len(v.GossipKeys) == gossip.MaxKeys {
+		out.Text += fmt.Sprintf(". Each further revocation delays the new key. Because of the many recent revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
+	}
+	ad.History.Record(model.Event{Kind: "revoked", Member: string(id), Text: out.Text})
+	ad.Disconnect(m.Key)
+	out.Text += ad.inviteWarning(m.Key)
+	return out, nil
 }
 
 // inviteWarning returns a warning if the revoked machine's invite is still valid. The machine could
@@ -119,9 +120,7 @@ func replaceGossipKey(v *verified.View, next *member.Roster, number uint32, docs
 		return errCounterExhausted
 	}
 	key := make([]byte, gossip.KeyBytes)
-	if _, err := rand.Read(key); err != nil {
-		return fmt.Errorf("generate the gossip key: %w", err)
-	}
+	rand.Read(key)
 	next.GossipKey, next.GossipProof = number, manifest.Sum(key)
 	docs.GossipKeys, docs.GossipKey = [][]byte{key}, number
 	if v.GossipKey >= v.Roster.GossipKey { // otherwise this node cannot decrypt gossip, so all members switch at once

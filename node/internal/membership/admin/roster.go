@@ -27,15 +27,15 @@ import (
 const maxRosterAttempts = 6
 
 // changeRoster makes a roster change take effect even if other operators change the roster
-// concurrently. It calls the function sign to create a roster. If the voters choose another
-// operator's roster that lacks the change, it calls sign again. The function hasChange reports
-// whether a roster contains the change.
+// concurrently. It passes the function sign to Do, to create a roster. If the voters choose another
+// operator's roster that lacks the change, it does so again. The function hasChange reports whether
+// a roster contains the change.
 //
 // If the voters decide nothing within Timing.Call, changeRoster returns nil. If another roster
 // supersedes this node's roster later, the two are merged.
-func (ad *Service) changeRoster(ctx context.Context, sign func() error, hasChange func(*member.Roster) bool) error {
+func (ad *Service) changeRoster(ctx context.Context, sign func(context.Context, *verified.View) error, hasChange func(*member.Roster) bool) error {
 	for range maxRosterAttempts {
-		if err := sign(); errors.Is(err, verified.ErrOvertaken) {
+		if err := ad.Do(ctx, sign); errors.Is(err, verified.ErrOvertaken) {
 			continue // another operator's roster arrived while this one was being signed
 		} else if err != nil {
 			return err
@@ -133,7 +133,8 @@ func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[strin
 	if err := checkOrdinaryLabels(change); err != nil {
 		return err
 	}
-	return ad.changeRoster(ctx, func() error { return ad.labelOnce(ctx, id, change) }, func(r *member.Roster) bool {
+	sign := func(ctx context.Context, v *verified.View) error { return ad.labelOnce(ctx, v, id, change) }
+	return ad.changeRoster(ctx, sign, func(r *member.Roster) bool {
 		m := r.ByID(id)
 		for k, val := range change {
 			if m == nil || m.Labels[k] != val {
@@ -154,42 +155,38 @@ func checkOrdinaryLabels(labels map[string]string) error {
 	return nil
 }
 
-func (ad *Service) labelOnce(ctx context.Context, id member.ID, change map[string]string) error {
-	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
-		m := v.Roster.ByID(id)
-		if m == nil {
-			return fmt.Errorf("%w: %q", model.ErrNoMember, id)
+func (ad *Service) labelOnce(ctx context.Context, v *verified.View, id member.ID, change map[string]string) error {
+	m := v.Roster.ByID(id)
+	if m == nil {
+		return fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	}
+	labels := map[string]string{}
+	maps.Copy(labels, m.Labels)
+	for k, val := range change {
+		switch {
+		case k == member.PlatformLabel:
+			return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", model.ErrRequest, k)
+		case val == "":
+			delete(labels, k)
+		default:
+			labels[k] = val
 		}
-		labels := maps.Clone(m.Labels)
-		if labels == nil {
-			labels = map[string]string{}
-		}
-		for k, val := range change {
-			switch {
-			case k == member.PlatformLabel:
-				return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", model.ErrRequest, k)
-			case val == "":
-				delete(labels, k)
-			default:
-				labels[k] = val
-			}
-		}
-		next := nextRoster(v.Roster)
-		next.Members[m.Index].Labels = labels
-		if err := next.Check(); err != nil {
-			return fmt.Errorf("%w: %w", model.ErrRequest, err)
-		}
-		if hasExtraPins(next) && !hasExtraPins(v.Roster) {
-			if err := checkExtraPins(v, ad.Cluster.Members(), id); err != nil {
-				return err
-			}
-		}
-		if err := ad.SignRoster(ctx, v, next); err != nil {
+	}
+	next := nextRoster(v.Roster)
+	next.Members[m.Index].Labels = labels
+	if err := next.Check(); err != nil {
+		return fmt.Errorf("%w: %w", model.ErrRequest, err)
+	}
+	if hasExtraPins(next) && !hasExtraPins(v.Roster) {
+		if err := checkExtraPins(v, ad.Cluster.Members(), id); err != nil {
 			return err
 		}
-		ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(policy.OrdinaryLabels(labels)), "empty"))})
-		return nil
-	})
+	}
+	if err := ad.SignRoster(ctx, v, next); err != nil {
+		return err
+	}
+	ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(policy.OrdinaryLabels(labels)), "empty"))})
+	return nil
 }
 
 // nextRoster returns a copy of r with its own Members slice. The label maps are shared.
@@ -203,14 +200,11 @@ func nextRoster(r *member.Roster) *member.Roster {
 // a revoked member keeps its slot until the next generation starts. Its JoinedAt is then set to 0,
 // and the slot can be reused.
 
-// isFreeSlot reports whether m's position (slot) in the roster may be reused for a new member.
-func isFreeSlot(m *member.Member) bool { return rostermerge.IsFree(*m) }
-
 // allocateSlot finds a free position (slot) in a draft roster, clears that position and returns its
 // index. It returns false if the roster is full.
 func allocateSlot(r *member.Roster) (member.Index, bool) {
 	for i := range r.Members {
-		if isFreeSlot(&r.Members[i]) {
+		if rostermerge.IsFree(r.Members[i]) {
 			r.Members[i] = member.Member{Index: member.Index(i)}
 			return member.Index(i), true
 		}
@@ -240,24 +234,22 @@ func (ad *Service) freeSlots(ctx context.Context, v *verified.View) error {
 // SetIntermittentPower signs a roster that states whether the robots' power is cut routinely.
 func (ad *Service) SetIntermittentPower(ctx context.Context, intermittent bool) error {
 	isSet := func(r *member.Roster) bool { return policy.Of(r).IntermittentPower == intermittent }
-	return ad.changeRoster(ctx, func() error {
-		return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
-			if isSet(v.Roster) {
-				return nil
-			}
-			next, p := nextRoster(v.Roster), policy.Of(v.Roster)
-			p.IntermittentPower = intermittent
-			p.Store(next.Members)
-			if err := ad.SignRoster(ctx, v, next); err != nil {
-				return err
-			}
-			text := "the power of the robots was declared continuous"
-			if intermittent {
-				text = "the power of the robots was declared intermittent"
-			}
-			ad.History.Record(model.Event{Kind: "power", Text: text})
+	return ad.changeRoster(ctx, func(ctx context.Context, v *verified.View) error {
+		if isSet(v.Roster) {
 			return nil
-		})
+		}
+		next, p := nextRoster(v.Roster), policy.Of(v.Roster)
+		p.IntermittentPower = intermittent
+		p.Store(next.Members)
+		if err := ad.SignRoster(ctx, v, next); err != nil {
+			return err
+		}
+		text := "the power of the robots was declared continuous"
+		if intermittent {
+			text = "the power of the robots was declared intermittent"
+		}
+		ad.History.Record(model.Event{Kind: "power", Text: text})
+		return nil
 	}, isSet)
 }
 

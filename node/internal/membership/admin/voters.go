@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -132,12 +133,10 @@ func (ad *Service) newestView(ctx context.Context, v *verified.View, quorum, dry
 
 // votersRespond reports whether a quorum of the voters responds with a running replica.
 func (ad *Service) votersRespond(ctx context.Context, v *verified.View) bool {
-	running := 0
-	for _, seat := range v.Electorate.Voters {
-		if a, err := ad.Voter.Probe(ctx, seat.Key); err == nil && a.Server == seat.Server {
-			running++
-		}
-	}
+	running := lists.Count(v.Electorate.Voters, func(seat order.Voter) bool {
+		a, err := ad.Voter.Probe(ctx, seat.Key)
+		return err == nil && a.Server == seat.Server
+	})
 	return running >= order.Quorum(len(v.Electorate.Voters))
 }
 
