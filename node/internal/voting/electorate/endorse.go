@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -50,12 +51,10 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 	case *remove == in:
 		return true
 	}
-	others := 0
-	for _, v := range seats {
-		if m := s.Roster.At(v.Member); v.Member != *remove && m != nil && m.Role != member.Operator {
-			others++
-		}
-	}
+	others := lists.Count(seats, func(v order.Voter) bool {
+		m := s.Roster.At(v.Member)
+		return v.Member != *remove && m != nil && m.Role != member.Operator
+	})
 	return others < InitialVoters
 }
 

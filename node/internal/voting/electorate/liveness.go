@@ -80,10 +80,7 @@ func (r *Liveness) Record(k envelope.Key, a Response, now time.Time) {
 func (r *Liveness) Unreachable(k envelope.Key, now time.Time) (unheard time.Duration, lost bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	e, ok := r.seats[k]
-	if !ok {
-		return 0, false
-	}
+	e := r.seats[k]
 	return min(now.Sub(e.lastSeen), time.Duration(e.missed)*r.Interval), e.lost
 }
 

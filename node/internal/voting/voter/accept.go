@@ -259,12 +259,15 @@ func lacksTrust(v *verified.View, s *rollout.State, k rollout.Kind) bool {
 // verifierFor returns the function that checks the signatures of a decision of kind k from another
 // member. Apply checks them again. It returns nil for kinds that only the leader proposes.
 func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
-	signed := func(v *verified.View, data []byte, as envelope.Kind) error {
+	signed := func(data []byte, as envelope.Kind, scope string, by envelope.Keys) error {
 		e, err := envelope.Decode(data, as)
 		if err != nil {
 			return err
 		}
-		return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Plan)
+		return e.Verify(scope, by)
+	}
+	byOperator := func(v *verified.View, data []byte, as envelope.Kind) error {
+		return signed(data, as, envelope.SwarmScope(v.Swarm), v.Roles().Plan)
 	}
 	switch k {
 	case rollout.KindStart:
@@ -273,29 +276,23 @@ func verifierFor(k rollout.Kind) func(*verified.View, *rollout.Decision) error {
 				return errors.New("the request to start a rollout is empty")
 			}
 			_, err := v.Trust.VerifyRelease(d.Start.Release)
-			return errors.Join(err, signed(v, d.Start.Plan, envelope.Plan), signed(v, d.Start.Intent, envelope.Intent))
+			return errors.Join(err, byOperator(v, d.Start.Plan, envelope.Plan), byOperator(v, d.Start.Intent, envelope.Intent))
 		}
 	case rollout.KindIntent:
-		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Intent, envelope.Intent) }
+		return func(v *verified.View, d *rollout.Decision) error { return byOperator(v, d.Intent, envelope.Intent) }
 	case rollout.KindWithdraw:
-		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Withdrawal, envelope.Withdrawal) }
+		return func(v *verified.View, d *rollout.Decision) error {
+			return byOperator(v, d.Withdrawal, envelope.Withdrawal)
+		}
 	case rollout.KindPublish:
-		return func(v *verified.View, d *rollout.Decision) error { return signed(v, d.Publish, envelope.Publish) }
+		return func(v *verified.View, d *rollout.Decision) error { return byOperator(v, d.Publish, envelope.Publish) }
 	case rollout.KindCarry:
 		return func(v *verified.View, d *rollout.Decision) error {
-			e, err := envelope.Decode(d.Carry, envelope.Carry)
-			if err != nil {
-				return err
-			}
-			return e.Verify(envelope.SwarmScope(v.Swarm), v.Roles().Genesis)
+			return signed(d.Carry, envelope.Carry, envelope.SwarmScope(v.Swarm), v.Roles().Genesis)
 		}
 	case rollout.KindReport:
 		return func(v *verified.View, d *rollout.Decision) error {
-			e, err := envelope.Decode(d.Report, envelope.Report)
-			if err != nil {
-				return err
-			}
-			return e.Verify(envelope.TrustScope(v.Root), v.Roles().Report)
+			return signed(d.Report, envelope.Report, envelope.TrustScope(v.Root), v.Roles().Report)
 		}
 	}
 	return nil

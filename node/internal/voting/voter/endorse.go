@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -128,17 +126,16 @@ func (vt *Voter) checkVoterChange(ctx context.Context, r *consensus.Replica, c *
 func (vt *Voter) probeAll(ctx context.Context, members []*member.Member) map[member.Index]electorate.Response {
 	var mu sync.Mutex // guards out
 	out := map[member.Index]electorate.Response{}
-	var g errgroup.Group
+	var probes sync.WaitGroup
 	for _, m := range members {
-		g.Go(func() error {
+		probes.Go(func() {
 			if a, err := vt.probeVoter(ctx, m.Key); err == nil {
 				mu.Lock()
 				out[m.Index] = a
 				mu.Unlock()
 			}
-			return nil
 		})
 	}
-	_ = g.Wait() // always nil: a missing response is a valid result
+	probes.Wait()
 	return out
 }

@@ -130,20 +130,14 @@ func (s *raftStreams) Close() error {
 // handleRaftStream passes a voter's stream to the running replica. If no replica is running, it
 // resets the stream.
 func (vt *Voter) handleRaftStream(ctx context.Context, c *p2p.Stream) {
-	s := vt.streams.Load()
-	if s == nil {
-		vt.RPC.Reset(c)
-		return
+	if s := vt.streams.Load(); s != nil {
+		select {
+		case s.accepted <- c:
+			return
+		case <-s.done:
+		case <-time.After(vt.Cluster.Timing.Call):
+		case <-ctx.Done():
+		}
 	}
-	t := time.NewTimer(vt.Cluster.Timing.Call)
-	defer t.Stop()
-	select {
-	case s.accepted <- c:
-	case <-s.done:
-		vt.RPC.Reset(c)
-	case <-t.C:
-		vt.RPC.Reset(c)
-	case <-ctx.Done():
-		vt.RPC.Reset(c)
-	}
+	vt.RPC.Reset(c)
 }

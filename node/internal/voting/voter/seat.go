@@ -7,8 +7,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus"
@@ -143,27 +141,24 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 
 // watchSeat blocks until this node should stop running a replica under the given Raft server ID.
 func (vt *Voter) watchSeat(ctx context.Context, was *verified.View, server string) error {
-	for {
+	for ctx.Err() == nil {
 		next, v := vt.seatChanged.Next(), vt.Cluster.View()
 		now, until := vt.serverID(v)
 		if v.GenesisRef != was.GenesisRef || now != server {
 			return nil
 		}
-		expiry := time.NewTimer(time.Until(until))
-		if until.IsZero() {
-			expiry.Stop()
+		var expiry <-chan time.Time
+		if !until.IsZero() {
+			expiry = time.After(time.Until(until))
 		}
 		select {
 		case <-ctx.Done():
 		case <-v.Superseded:
 		case <-next:
-		case <-expiry.C:
-		}
-		expiry.Stop()
-		if ctx.Err() != nil {
-			return nil
+		case <-expiry:
 		}
 	}
+	return nil
 }
 
 // recordReplicaFailure records why a replica has stopped, and reports whether to retry at once. If
@@ -245,16 +240,15 @@ func (vt *Voter) handleSeat(ctx context.Context, peer envelope.Key, q *electorat
 // probeVoters probes every voter once and waits for the responses.
 func (vt *Voter) probeVoters(ctx context.Context, e *order.Electorate) {
 	vt.Liveness.Watch(e, time.Now())
-	var g errgroup.Group
+	var probes sync.WaitGroup
 	for _, v := range e.Voters {
-		g.Go(func() error {
+		probes.Go(func() {
 			if _, err := vt.probeVoter(ctx, v.Key); err != nil && ctx.Err() == nil {
 				vt.Log.Debug("voter is not responding", "member", v.Member, "err", err)
 			}
-			return nil
 		})
 	}
-	_ = g.Wait() // always nil: Liveness records the failures
+	probes.Wait()
 }
 
 // probeVoter requests a member's status and records the result in Liveness. It uses half the usual
@@ -263,9 +257,6 @@ func (vt *Voter) probeVoter(ctx context.Context, k envelope.Key) (electorate.Res
 	ctx, cancel := context.WithTimeout(ctx, vt.Cluster.Timing.Call/2)
 	defer cancel()
 	a, err := vt.Probe(ctx, k)
-	if err != nil {
-		a = electorate.Response{}
-	}
 	if !errors.Is(ctx.Err(), context.Canceled) { // a cancelled probe proves nothing
 		vt.Liveness.Record(k, a, time.Now())
 	}

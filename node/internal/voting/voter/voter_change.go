@@ -8,8 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
@@ -264,10 +262,10 @@ func (vt *Voter) collectEndorsementsOnce(ctx context.Context, state *rollout.Sta
 	v, bare := vt.Cluster.View(), &rollout.SetVoters{Remove: d.Remove, Add: d.Add}
 	var mu sync.Mutex // guards d and errs
 	var errs []error
-	var g errgroup.Group
+	var requests sync.WaitGroup
 	missing := slices.DeleteFunc(slices.Clone(state.Electorate.Voters), func(seat order.Voter) bool { return hasEndorsed(d, seat) })
 	for _, seat := range missing {
-		g.Go(func() error {
+		requests.Go(func() {
 			sig, err := vt.requestEndorsement(ctx, state, seat, bare)
 			mu.Lock()
 			defer mu.Unlock()
@@ -279,10 +277,9 @@ func (vt *Voter) collectEndorsementsOnce(ctx context.Context, state *rollout.Sta
 			} else if checkEndorsed(state, d) == nil {
 				cancel()
 			}
-			return nil
 		})
 	}
-	_ = g.Wait() // always nil: the errors are in errs
+	requests.Wait()
 	if err := checkEndorsed(state, d); err != nil {
 		return fmt.Errorf("%w: %w", err, errors.Join(errs...))
 	}
