@@ -2,6 +2,7 @@ package alertstate
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"time"
 )
@@ -90,11 +91,7 @@ func (t *Tracker) Step(now time.Time, holding []Condition, standing func(Key) Ev
 			t.observeAbsent(now, e, standing(k))
 		}
 	}
-	for k, x := range t.ended {
-		if now.Sub(x.at) > t.timing.FlapWindow {
-			delete(t.ended, k)
-		}
-	}
+	maps.DeleteFunc(t.ended, func(_ Key, x ended) bool { return now.Sub(x.at) > t.timing.FlapWindow })
 	t.last = now
 	return t.dueNotices(now)
 }

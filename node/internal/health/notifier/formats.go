@@ -234,11 +234,8 @@ func compose(now time.Time, s *node.Status, n alertstate.Notice) api.AlertMessag
 	switch n.State {
 	case alertstate.Begun:
 		m.Next = n.Alerts[0].Next
-		for _, a := range n.Alerts {
-			if a.Next != m.Next {
-				m.Next = "starling alerts"
-				break
-			}
+		if slices.ContainsFunc(n.Alerts, func(a alertstate.Alert) bool { return a.Next != m.Next }) {
+			m.Next = "starling alerts"
 		}
 	case alertstate.Dropped:
 		m.Text = "no longer monitored: " + m.Text

@@ -40,6 +40,9 @@ type queuedMessage struct {
 	notice   *alertstate.Notice // the source of the message; nil after a restart
 }
 
+// awaits reports whether w has yet to deliver a message.
+func (w channel) awaits(m queuedMessage) bool { return slices.Contains(m.Channels, w.name) }
+
 // An outbox delivers messages through each channel in order. A failing channel does not block the
 // others.
 type outbox struct {
@@ -88,7 +91,7 @@ func (o *outbox) add(letters []queuedMessage) {
 	}
 	for len(o.queue) > maxQueued {
 		for i, w := range o.channels {
-			if slices.Contains(o.queue[0].Channels, w.name) {
+			if w.awaits(o.queue[0]) {
 				o.counts[i].Lost++
 			}
 		}
@@ -116,23 +119,14 @@ func (o *outbox) channelStatus() []api.AlertWay {
 	defer o.mu.Unlock()
 	out := slices.Clone(o.counts)
 	for i := range out {
-		for j := range o.queue {
-			if slices.Contains(o.queue[j].Channels, out[i].Way) {
-				out[i].Waiting++
-			}
-		}
+		out[i].Waiting = lists.Count(o.queue, o.channels[i].awaits)
 	}
 	return out
 }
 
 // first returns the oldest message that is queued for channel i, or nil.
 func (o *outbox) first(i int) *queuedMessage {
-	for _, l := range o.waiting() {
-		if slices.Contains(l.Channels, o.channels[i].name) {
-			return &l
-		}
-	}
-	return nil
+	return lists.FirstPointer(o.waiting(), o.channels[i].awaits)
 }
 
 // recordAttempt records the result of an attempt to deliver the message with the given ID through

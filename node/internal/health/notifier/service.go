@@ -19,6 +19,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -168,11 +169,8 @@ func (s *Service) step(ctx context.Context, n Node) {
 	for i := range result.Findings {
 		holding = append(holding, result.Findings[i].Condition)
 	}
-	var messages []api.AlertMessage
 	notices := s.tracker.Step(in.Now, holding, result.Classify)
-	for _, notice := range notices {
-		messages = append(messages, compose(in.Now, in.Status, notice))
-	}
+	messages := lists.Map(notices, func(n alertstate.Notice) api.AlertMessage { return compose(in.Now, in.Status, n) })
 	letters, news := s.out.address(messages), s.cfg.Swarm && !maps.Equal(goodbyes, s.goodbyes)
 	for i := range letters {
 		letters[i].notice = &notices[i]

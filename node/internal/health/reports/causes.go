@@ -5,7 +5,6 @@ import (
 	"errors"
 	"hash/crc32"
 	"log/slog"
-	"slices"
 	"sync"
 
 	"golang.org/x/sync/errgroup"
@@ -15,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -51,11 +51,8 @@ type Cause struct {
 
 // causeChecksum returns the checksum of the Cause that h announces, if it announces one.
 func causeChecksum(h *member.Health) (int64, bool) {
-	i := slices.IndexFunc(h.Metrics, func(m member.Metric) bool { return m.Name == causeMetric })
-	if i < 0 {
-		return 0, false
-	}
-	return h.Metrics[i].Value, true
+	m, ok := lists.Find(h.Metrics, func(m member.Metric) bool { return m.Name == causeMetric })
+	return m.Value, ok
 }
 
 // HasCause reports whether the robot has texts that do not fit into its report h.

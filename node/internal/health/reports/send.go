@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -156,9 +155,7 @@ func (rs *Service) isSwitching() bool {
 
 func randomUint64() uint64 {
 	var b [8]byte
-	if _, err := rand.Read(b[:]); err != nil {
-		panic(fmt.Sprintf("node: cannot read from the system's random source: %v", err)) // crypto/rand never fails on Linux
-	}
+	rand.Read(b[:])
 	return binary.BigEndian.Uint64(b[:])
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -181,11 +182,7 @@ func (s *Cache) Close() error {
 	s.mu.Lock()
 	all := slices.Collect(maps.Keys(s.all))
 	s.mu.Unlock()
-	var errs []error
-	for _, d := range all {
-		errs = append(errs, s.swap(d, servedImage{}))
-	}
-	return errors.Join(errs...)
+	return errors.Join(lists.Map(all, func(d manifest.Digest) error { return s.swap(d, servedImage{}) })...)
 }
 
 // Paths returns the directory and the journal file of a cached image that is a tree.

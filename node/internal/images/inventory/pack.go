@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/delta"
@@ -128,12 +129,7 @@ func FetchBytes(s delta.Stats) (bytes int64, withPack bool) {
 
 // servesPack reports whether a pack is served from the cache or by a component that used it.
 func (s *Cache) servesPack(d manifest.Digest) bool {
-	for _, r := range s.slots {
-		if r.usedPack(d) != nil {
-			return true
-		}
-	}
-	return s.At(d) != nil
+	return slices.ContainsFunc(s.slots, func(r *Slots) bool { return r.usedPack(d) != nil }) || s.At(d) != nil
 }
 
 func buildPack(ctx context.Context, old, fresh delta.Image, path string, progress func(done, total int64)) (delta.Stats, error) {

@@ -260,10 +260,9 @@ func (s *Slots) releasePack() error {
 // passed as the argument.
 func (s *Slots) DropPack(except manifest.Digest) error {
 	s.mu.Lock()
-	keep := s.pack.img != nil && s.into == except
-	any := s.pack.img != nil
+	keep := s.pack.img == nil || s.into == except
 	s.mu.Unlock()
-	if keep || !any {
+	if keep {
 		return nil
 	}
 	return errors.Join(s.releasePack(), s.removePack())

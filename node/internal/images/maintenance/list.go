@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -41,11 +42,8 @@ func (s *StoredImage) name() string {
 	return human.ImageNames(s.Releases, " and ")
 }
 
-func (v *StoreView) bytes() (sum int64) {
-	for i := range v.Images {
-		sum += v.Images[i].Bytes
-	}
-	return sum
+func (v *StoreView) bytes() int64 {
+	return lists.Sum(v.Images, func(s StoredImage) int64 { return s.Bytes })
 }
 
 // Stored lists the images in the cache.

@@ -89,12 +89,10 @@ func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Pa
 	default:
 		return nil, fmt.Errorf("%w: the queue is full: %d delta packs are waiting to be built", model.ErrRequest, maxPackJobs)
 	}
-	grace := time.NewTimer(packGrace)
-	defer grace.Stop()
 	select {
 	case m := <-j.done:
 		return m.packs, m.err
-	case <-grace.C:
+	case <-time.After(packGrace):
 		return &Packs{Schema: model.PacksSchema, From: j.from.Version, To: j.to.Version, Packs: []PackView{}, Making: true}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
@@ -117,10 +118,7 @@ func (c storeReader) verifySlot(ctx context.Context, of *component.Runner, slot 
 // The wrapper supplies the total, which is the size of all images in the given list and in the
 // slots.
 func (im *Images) verifyProgress(images []manifest.Digest, progress func(done, total int64)) func(read int64) {
-	var all []*store.Image
-	for _, d := range images {
-		all = append(all, im.Cache.At(d))
-	}
+	all := lists.Map(images, im.Cache.At)
 	for _, c := range im.Programs.Visible() {
 		all = append(all, c.Images().At(update.A), c.Images().At(update.B))
 	}

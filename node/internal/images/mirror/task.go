@@ -82,10 +82,7 @@ func (t *task) run(ctx context.Context) {
 		if !first {
 			reported = problem
 		}
-		if !async.Sleep(ctx, timing.Retry) {
-			return
-		}
-		if !t.pause(ctx, delay-timing.Retry, err != nil && t.m.Cluster.OperatorNode, tried) {
+		if !async.Sleep(ctx, timing.Retry) || !t.pause(ctx, delay-timing.Retry, err != nil && t.m.Cluster.OperatorNode, tried) {
 			return
 		}
 	}

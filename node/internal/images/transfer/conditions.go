@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/model"
 )
@@ -86,14 +87,12 @@ func (c *conditions) unmet(need []model.Condition, now time.Time, closed string)
 // BlockedByConfig returns why the configuration currently forbids image downloads, or "" if it
 // allows them. BlockedFor also considers the plan of a rollout.
 func (ts *Service) BlockedByConfig() string {
-	var out []string
-	if why := ts.interfaces.unavailable(); why != "" {
-		out = append(out, why)
-	}
-	if why := ts.unmet(); why != "" {
-		out = append(out, why)
-	}
-	return strings.Join(out, ", ")
+	return joinReasons(ts.interfaces.unavailable(), ts.unmet())
+}
+
+// joinReasons lists the reasons that are not empty.
+func joinReasons(all ...string) string {
+	return strings.Join(lists.Filter(all, func(why string) bool { return why != "" }), ", ")
 }
 
 // unmet describes the configured conditions that do not hold. While any condition is unmet, the

@@ -101,7 +101,7 @@ func (c *costs) survey() *survey {
 			continue
 		}
 		if s.own.mesh {
-			s.own.nearest = shorter(s.own.nearest, c.roundTrip(k, g.Index))
+			s.own.nearest = least(s.own.nearest, c.roundTrip(k, g.Index))
 		}
 		if !s.own.hasLocal { // the link to the local network counts, if there is one
 			p := c.ts.Paths.To(k)
@@ -141,14 +141,14 @@ func (c *costs) roundTrip(k envelope.Key, i member.Index) time.Duration {
 	d := c.ts.Cluster.Gossip.RoundTrip(i)
 	for _, h := range []*p2p.Host{c.ts.RPC.Control, c.ts.RPC.Bulk} {
 		if l, ok := h.Link(k); ok {
-			d = shorter(d, l.MinRTT)
+			d = least(d, l.MinRTT)
 		}
 	}
 	return d
 }
 
-// shorter returns the shorter of two round trips, of which zero is unknown.
-func shorter(a, b time.Duration) time.Duration {
+// least returns the lower of two round trips or rate limits. Zero means that there is none.
+func least[N ~int64](a, b N) N {
 	if a == 0 || b != 0 && b < a {
 		return b
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -60,12 +59,6 @@ func (ts *Service) effectiveLimits() artifacts.Limits {
 
 // lowerLimits returns the lower value of each limit. Zero means unlimited.
 func lowerLimits(l artifacts.Limits, t rollout.Transfer) artifacts.Limits {
-	least := func(a, b int64) int64 {
-		if a == 0 || (b != 0 && b < a) {
-			return b
-		}
-		return a
-	}
 	l.Up, l.Down, l.Peer = least(l.Up, t.UpBytesPerSec), least(l.Down, t.DownBytesPerSec), least(l.Peer, t.PeerBytesPerSec)
 	return l
 }
@@ -79,22 +72,18 @@ func planConditions(p *rollout.Plan) []model.Condition {
 // While the release's rollout is open, this node must have the plan, and the plan's conditions must
 // hold in addition to the configured ones.
 func (ts *Service) BlockedFor(release manifest.Digest) string {
-	var out []string
-	if why := ts.BlockedByConfig(); why != "" {
-		out = append(out, why)
-	}
-	v := ts.Cluster.View()
+	configured, planned, v := ts.BlockedByConfig(), "", ts.Cluster.View()
 	if r := ts.Plans.RolloutFor(release); r != nil {
 		p := ts.Plans.Plan(v, r)
 		if p == nil {
-			return strings.Join(append(out, "rollout plan not received yet"), ", ")
+			return joinReasons(configured, "rollout plan not received yet")
 		}
 		more := slices.DeleteFunc(planConditions(p), func(c model.Condition) bool { return slices.Contains(ts.conditions.need, c) })
 		if why := ts.unmetOf(more); why != "" {
-			out = append(out, why+" (rollout plan)")
+			planned = why + " (rollout plan)"
 		}
 	}
-	return strings.Join(out, ", ")
+	return joinReasons(configured, planned)
 }
 
 // blocked returns why image downloads are currently forbidden, or "" if they are allowed. During an

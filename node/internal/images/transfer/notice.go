@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -49,19 +50,13 @@ func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*
 			return x, nil
 		}
 	}
-	for pause := ts.Cluster.Timing.Call / noticePollDivisor; ; pause *= 2 {
-		again := time.NewTimer(pause)
-		select {
-		case <-ctx.Done():
-			again.Stop()
-			return nil, ctx.Err()
-		case <-again.C:
-		}
+	for pause := ts.Cluster.Timing.Call / noticePollDivisor; async.Sleep(ctx, pause); pause *= 2 {
 		v := ts.Cluster.View()
 		if x, err := ts.requestNotice(ctx, v, ts.Cluster.OnlineOperators(v), from, to, false); err == nil {
 			return x, nil
 		}
 	}
+	return nil, ctx.Err()
 }
 
 // requestNotice requests a pack's notice from the first few of the given members, and stores the

@@ -1,9 +1,11 @@
 package auditlog
 
 import (
+	"bytes"
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -35,7 +37,7 @@ func (r *Recorder) recordView(at time.Time, v *verified.View) {
 		r.recordIfChanged(audit.Trust, at, keys.Short(), v.Trust.Bundle().Encode())
 	}
 	if have := r.current[subject{audit.Roster, ""}].Data; at.Sub(r.rosterAt).Abs() >= time.Duration(len(have))*rosterDelayPerByte || len(have) < 8<<10 {
-		if !sameBytes(have, v.SealedRoster) {
+		if !bytes.Equal(have, v.SealedRoster) {
 			r.record(audit.Roster, at, "", v.SealedRoster)
 			r.rosterAt = at
 		}
@@ -78,12 +80,6 @@ func (r *Recorder) keepProofs(at time.Time, was, v *verified.View) {
 			r.record(audit.Trust, at, proofPrefix+d.String(), was.Trust.Bundle().Encode())
 		}
 	}
-}
-
-// sameBytes reports whether a and b are equal. It compares the slices' addresses first, to avoid
-// reading a large roster for every report.
-func sameBytes(a, b []byte) bool {
-	return len(a) == len(b) && (len(a) == 0 || &a[0] == &b[0] || string(a) == string(b))
 }
 
 func proof(p order.Proven) []byte { return canonical.Encode(verified.EncodeProofs(p)[0]) }
@@ -178,29 +174,10 @@ func (r *Recorder) document(k join.DocumentKind, d manifest.Digest) []byte {
 
 // settingsOf reads a release's settings file from verified chunks. It returns nil if the chunks are
 // missing.
-func settingsOf(img *store.Image) (data []byte) {
+func settingsOf(img *store.Image) []byte {
 	if img == nil {
 		return nil
 	}
-	m := img.Manifest()
-	var from, length int64
-	for _, e := range m.Entries {
-		if e.Path == manifest.SettingsFile {
-			length = int64(min(e.Bytes, manifest.MaxSettingsBytes))
-			break
-		}
-		from += int64(e.Bytes)
-	}
-	for i := 0; i < len(m.Chunks) && int64(len(data)) < length; i++ {
-		size := int64(m.Chunks[i].Bytes)
-		if from < size {
-			chunk, err := img.ReadChunk(i, nil)
-			if err != nil {
-				return nil
-			}
-			data = append(data, chunk[from:min(size, from+length-int64(len(data)))]...)
-		}
-		from = max(0, from-size)
-	}
+	data, _ := bundle.ReadFile(img, manifest.SettingsFile, manifest.MaxSettingsBytes) // the next call tries again
 	return data
 }

@@ -3,6 +3,7 @@ package auditlog
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -74,11 +75,7 @@ func (s *state) hold(rec audit.Record) {
 	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.RollbackReceipt, audit.Withdrawal:
 		return
 	case audit.Genesis:
-		for k := range s.current {
-			if k.kind == audit.Seats || k.kind == audit.Order {
-				delete(s.current, k)
-			}
-		}
+		maps.DeleteFunc(s.current, func(k subject, _ held) bool { return k.kind == audit.Seats || k.kind == audit.Order })
 	case audit.Switch:
 		delete(s.current, subject{audit.Report, rec.Name})
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/metrics/series"
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
@@ -110,11 +111,7 @@ func (mt *Metrics) openCollector() {
 }
 
 func (mt *Metrics) Run(ctx context.Context) error {
-	var names []string
-	for _, r := range mt.Programs.Components {
-		names = append(names, r.Name())
-	}
-	return mt.Board.Run(ctx, names)
+	return mt.Board.Run(ctx, lists.Map(mt.Programs.Components, (*component.Runner).Name))
 }
 
 // Record stores current values of this machine's metrics, keyed by metric name. Rollouts compare

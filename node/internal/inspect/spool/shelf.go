@@ -95,12 +95,10 @@ func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 		return p, nil
 	}
 	async.Signal(h.used)
-	wait := time.NewTimer(fillWait)
-	defer wait.Stop()
 	select {
 	case <-ctx.Done():
 		return nil, ctx.Err()
-	case <-wait.C:
+	case <-time.After(fillWait):
 		return p, nil
 	case <-h.filled:
 	}

@@ -18,10 +18,10 @@ func Load[T any](path string) (v T, ok bool, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		return v, false, nil
 	}
-	if err != nil {
-		return v, false, fmt.Errorf("read %s: %w", path, err)
+	if err == nil {
+		err = json.Unmarshal(data, &v)
 	}
-	if err := json.Unmarshal(data, &v); err != nil {
+	if err != nil {
 		return v, false, fmt.Errorf("read %s: %w", path, err)
 	}
 	return v, true, nil
@@ -72,22 +72,14 @@ type vitalFile struct {
 	check func([]byte) error
 }
 
-var vitalFiles = []vitalFile{
-	{"key", "membership", func(data []byte) error { _, err := openKey(data); return err }},
-	{"membership", "key", func(data []byte) error { _, err := openMembership(data); return err }},
-}
+var (
+	keyFile        = vitalFile{"key", "membership", func(data []byte) error { _, err := openKey(data); return err }}
+	membershipFile = vitalFile{"membership", "key", func(data []byte) error { _, err := openMembership(data); return err }}
+	vitalFiles     = []vitalFile{keyFile, membershipFile}
+)
 
-// vital reads one of the files in vitalFiles, which have backups. If the file is unusable, vital
-// reads the backup instead. If the file has not been created yet, the error wraps fs.ErrNotExist.
-func (d Dir) vital(name string) ([]byte, error) {
-	for _, f := range vitalFiles {
-		if f.name == name {
-			return d.readVital(f)
-		}
-	}
-	panic("statedir: no vital file " + name)
-}
-
+// readVital reads a vital file, or its backup if the file is unusable. If the file has not been
+// created yet, the error wraps fs.ErrNotExist.
 func (d Dir) readVital(f vitalFile) ([]byte, error) {
 	data, err := os.ReadFile(d.Path(f.name))
 	if err == nil {

@@ -21,7 +21,7 @@ import (
 
 // Key returns the robot's private key, and generates it at the first start.
 func (d Dir) Key() (ed25519.PrivateKey, error) {
-	data, err := d.vital("key")
+	data, err := d.readVital(keyFile)
 	if err == nil {
 		return openKey(data)
 	}
@@ -37,7 +37,7 @@ func (d Dir) Key() (ed25519.PrivateKey, error) {
 
 // ReadKey is like Key, but never generates a key. It is for processes other than the node.
 func (d Dir) ReadKey() (ed25519.PrivateKey, error) {
-	data, err := d.vital("key")
+	data, err := d.readVital(keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +77,7 @@ type Membership struct {
 
 // Membership reads the stored membership.
 func (d Dir) Membership() (Membership, error) {
-	data, err := d.vital("membership")
+	data, err := d.readVital(membershipFile)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return Membership{}, fmt.Errorf("%w (%s)", ErrNotJoined, d)

@@ -70,10 +70,6 @@ func (jn *Joiner) WaitReason() string {
 // pullFromAnyMember pulls metadata until this node has enough to start. It tries the stored
 // addresses of the operator's node, then the address book, then members on the local network.
 func (jn *Joiner) pullFromAnyMember(ctx context.Context) error {
-	type peer struct {
-		key  envelope.Key
-		addr string
-	}
 	enough := func() bool {
 		v := jn.Cluster.View()
 		return ctx.Err() != nil || (v.Trust != nil && v.Me() != nil && len(v.GossipKeys) > 0)
@@ -83,13 +79,9 @@ func (jn *Joiner) pullFromAnyMember(ctx context.Context) error {
 		errs = append(errs, jn.Syncer.Pull(ctx, jn.Cluster.Membership.Operator, addr))
 	}
 	keys := jn.unverifiedKeys()
-	var others []peer
 	for _, a := range jn.Discovery.Book.All() {
-		others = append(others, peer{keys[a.Member], net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk)))})
-	}
-	for i := 0; i < len(others) && !enough(); i++ {
-		if p := others[i]; !p.key.IsZero() {
-			errs = append(errs, jn.Syncer.Pull(ctx, p.key, p.addr))
+		if key := keys[a.Member]; !key.IsZero() && !enough() {
+			errs = append(errs, jn.Syncer.Pull(ctx, key, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk)))))
 		}
 	}
 	if enough() {

@@ -1,6 +1,7 @@
 package measure
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -116,10 +117,8 @@ func ParseReport(data []byte) (*Report, error) {
 			list[i].Name, list[i].Text = human.OneLine(t.Name, maxFactBytes), human.OneLine(t.Text, maxProblemText)
 		}
 	}
-	for _, err := range errs {
-		if err != nil {
-			return nil, fmt.Errorf("metrics: %w: %w", canonical.ErrMalformed, err)
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return nil, fmt.Errorf("metrics: %w: %w", canonical.ErrMalformed, err)
 	}
 	return &r, nil
 }

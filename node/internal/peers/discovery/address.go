@@ -1,6 +1,7 @@
 package discovery
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -25,15 +26,11 @@ const addressDebounce = time.Second
 // Self returns this node's own address. ok is false while the machine has no address that other
 // members could reach.
 func (ds *Service) Self(v *verified.View) (a join.Address, ok bool) {
-	a = join.Address{
-		Member: v.Self, Host: loopbackHost, Gossip: uint16(network.PortOf(ds.Ports.Streams.Addr())),
+	host := ds.Host()
+	return join.Address{
+		Member: v.Self, Host: cmp.Or(host, loopbackHost), Gossip: uint16(network.PortOf(ds.Ports.Streams.Addr())),
 		Bulk: uint16(network.PortOf(ds.RPC.Bulk.Addr())), Control: uint16(network.PortOf(ds.RPC.Control.Addr())),
-	}
-	if host := ds.host.Load(); host != nil {
-		a.Host = *host
-		return a, true
-	}
-	return a, false
+	}, host != ""
 }
 
 // fixedHost returns the address that the configuration sets, or "".

@@ -4,6 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
@@ -19,12 +20,9 @@ type machine struct {
 
 // localInterface returns the interface whose local network contains host.
 func localInterface(list []network.Interface, host netip.Addr) (network.Interface, bool) {
-	for _, i := range list {
-		if i.Kind != network.InterfaceTunnel && i.Kind != network.InterfaceCellular && i.Prefix.Contains(host) {
-			return i, true
-		}
-	}
-	return network.Interface{}, false
+	return lists.Find(list, func(i network.Interface) bool {
+		return i.Kind != network.InterfaceTunnel && i.Kind != network.InterfaceCellular && i.Prefix.Contains(host)
+	})
 }
 
 // isLocal reports whether host is in the subnet of a local network. Another site may use the same
@@ -61,12 +59,7 @@ func (m *machine) route(host netip.Addr) (network.Interface, bool) {
 // physicalKind returns the kind of the interface that carries the traffic of via. A tunnel is
 // assumed to use the default route.
 func (m *machine) physicalKind(via network.Interface) network.InterfaceKind {
-	for _, i := range append([]network.Interface{via}, m.all...) {
-		if !isTunnel(i) {
-			return i.Kind
-		}
-	}
-	return ""
+	return lists.First(append([]network.Interface{via}, m.all...), func(i network.Interface) bool { return !isTunnel(i) }).Kind
 }
 
 func (m *machine) has(host netip.Addr) bool {

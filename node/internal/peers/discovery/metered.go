@@ -4,10 +4,9 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"net"
 	"net/netip"
 	"slices"
-	"strconv"
+	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
@@ -37,19 +36,17 @@ func (m *MeteredMonitor) Run(ctx context.Context) error {
 	if len(m.Names) == 0 {
 		return nil
 	}
-	changed, watched := make(chan struct{}, 1), make(chan struct{})
-	go func() {
-		defer close(watched)
-		if mobile, ok := m.Network.(network.MobileNetwork); ok {
-			mobile.WatchAddresses(ctx, func() { async.Signal(changed) })
-		}
-	}()
+	changed := make(chan struct{}, 1)
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	if mobile, ok := m.Network.(network.MobileNetwork); ok {
+		watch.Go(func() { mobile.WatchAddresses(ctx, func() { async.Signal(changed) }) })
+	}
 	tick := time.NewTicker(m.Cluster.Timing.Report)
 	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
-			<-watched
 			return nil
 		case <-changed:
 		case <-tick.C:
@@ -131,7 +128,7 @@ func (m *MeteredMonitor) destinations() (addrs []string) {
 	if v := m.Cluster.View(); v.Electorate != nil {
 		for _, voter := range v.Electorate.Voters {
 			if a, ok := m.Discovery.Book.Lookup(voter.Member); ok && voter.Member != v.Self {
-				addrs = append(addrs, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Control))))
+				addrs = append(addrs, hostPort(a.Host, a.Control))
 			}
 		}
 	}

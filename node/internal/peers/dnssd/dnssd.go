@@ -18,11 +18,11 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/mdns"
 	"github.com/miekg/dns"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -224,14 +224,11 @@ func Find(ctx context.Context, swarm string) ([]Neighbour, error) {
 	ctx, cancel := context.WithTimeout(ctx, firstResponseTimeout)
 	defer cancel()
 	found, errs := make([][]Neighbour, len(all)), make([]error, len(all))
-	var g errgroup.Group
+	var queries sync.WaitGroup // a failure on one network must not discard the other results
 	for i, l := range all {
-		g.Go(func() error {
-			found[i], errs[i] = l.query(ctx, swarm)
-			return nil
-		})
+		queries.Go(func() { found[i], errs[i] = l.query(ctx, swarm) })
 	}
-	_ = g.Wait() // always nil: a failure on one network must not discard the other results
+	queries.Wait()
 	out := slices.Concat(found...)
 	if len(out) > 0 {
 		return out, nil

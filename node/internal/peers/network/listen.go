@@ -110,14 +110,8 @@ func PortOf(a net.Addr) int {
 	if tcp, ok := a.(*net.TCPAddr); ok {
 		return tcp.Port
 	}
-	_, port, err := net.SplitHostPort(a.String())
-	if err != nil {
-		return 0
-	}
-	p, err := strconv.Atoi(port)
-	if err != nil {
-		return 0
-	}
+	_, port, _ := net.SplitHostPort(a.String()) // empty after an error
+	p, _ := strconv.Atoi(port)
 	return p
 }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"sync"
 	"syscall"
 
 	"github.com/starling-swarm/starling/artifacts/async"
@@ -131,13 +132,10 @@ func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog
 		return
 	}
 	changed := make(chan struct{}, 1)
-	watched := make(chan struct{})
-	go func() {
-		defer close(watched)
-		netif.Watch(ctx, func() { async.Signal(changed) })
-	}()
+	var watch sync.WaitGroup
+	watch.Go(func() { netif.Watch(ctx, func() { async.Signal(changed) }) })
 	dnssd.Advertise(ctx, name, dnssd.Neighbour(n), changed, log)
-	<-watched
+	watch.Wait()
 }
 
 // Find sends a multicast DNS query on every interface.

@@ -96,13 +96,7 @@ func (ps *Set) All() []*component.Runner {
 
 // withBuiltIn returns the configured components, followed by those built-in ones that are not nil.
 func (ps *Set) withBuiltIn(builtIn ...*component.Runner) []*component.Runner {
-	all := slices.Clip(ps.Components)
-	for _, r := range builtIn {
-		if r != nil {
-			all = append(all, r)
-		}
-	}
-	return all
+	return append(slices.Clip(ps.Components), lists.Filter(builtIn, func(r *component.Runner) bool { return r != nil })...)
 }
 
 // Visible returns the components that appear in status output and health reports. See Set.Agent.

@@ -10,10 +10,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -109,11 +111,7 @@ func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
 		staged = stagedFile{Format: 1, Document: manifest.Sum(data)}
 		staged.Robot, _ = doc.Robot(me)
 	}
-	var components []string
-	for _, r := range sv.Programs.Components {
-		components = append(components, r.Name())
-	}
-	v, err := resolve(doc, staged.Robot, key, components)
+	v, err := resolve(doc, staged.Robot, key, lists.Map(sv.Programs.Components, (*component.Runner).Name))
 	if err == nil {
 		v.document = staged.Document
 	}

@@ -106,10 +106,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	case v.Order == nil:
 		return model.ErrNoVoters
 	}
-	sealed, err := pm.armRequest(v, component, release, empty)
-	if err != nil {
-		return err
-	}
+	sealed := pm.armRequest(v, component, release, empty)
 	catchUp := !empty && !plans.InOpenBatch(v, release)
 	rollback, needsLock := catchUp && pm.Programs.MustRollBack(v, component), voter.NeedsLock(v, v.Self, empty)
 	request := func(to order.Voter) error {
@@ -129,7 +126,8 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 		if rollback {
 			acquire = pm.acquireLockForRollback
 		}
-		if err = acquire(ctx, v, request); err == nil {
+		err := acquire(ctx, v, request)
+		if err == nil {
 			pm.Reports.ReportTo(v.Key)
 		}
 		return err
@@ -178,15 +176,13 @@ func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters [
 }
 
 // armRequest builds and signs this robot's request to switch.
-func (pm *Permits) armRequest(v *verified.View, component string, release manifest.Ref, empty bool) (*envelope.Envelope, error) {
+func (pm *Permits) armRequest(v *verified.View, component string, release manifest.Ref, empty bool) *envelope.Envelope {
 	a := &order.Armed{
 		Format: order.ArmFormat, Robot: v.Self, Generation: v.Order.Generation, Index: v.Order.Index, Order: v.Certified().Digest(),
 		Component: component, Release: release.Digest, Empty: empty, Sequence: pm.Reports.Sequence.Load(),
 	}
-	if _, err := rand.Read(a.Nonce[:]); err != nil {
-		return nil, fmt.Errorf("cannot create the request to activate: %w", err)
-	}
-	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey), nil
+	rand.Read(a.Nonce[:])
+	return a.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey)
 }
 
 func (pm *Permits) requestAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
@@ -294,11 +290,7 @@ func (pm *Permits) AwaitGroup(ctx context.Context, component string, release man
 		}
 		voters := v.Electorate.Voters
 		to := voters[mrand.IntN(len(voters))]
-		sealed, err := pm.armRequest(v, component, release, false)
-		if err != nil {
-			return err
-		}
-		if err := pm.requestAck(ctx, v, to, sealed); err == nil {
+		if err := pm.requestAck(ctx, v, to, pm.armRequest(v, component, release, false)); err == nil {
 			return nil
 		} else if !errors.Is(err, errSwitchRefused) {
 			pm.Log.Debug("checked whether all robots are ready to switch together", "voter", to.Member, "err", err)

@@ -38,9 +38,7 @@ func InitSwarmWith(path, swarm string, name member.ID, b *trust.Bundle, operator
 		return err
 	}
 	gossipKey := make([]byte, gossip.KeyBytes)
-	if _, err := rand.Read(gossipKey); err != nil {
-		return fmt.Errorf("generate the gossip key: %w", err)
-	}
+	rand.Read(gossipKey)
 	root := manifest.Sum(b.Roots[0])
 	roster := &member.Roster{
 		Format: member.RosterFormat, Swarm: swarm, Epoch: 1, GossipKey: 1, GossipProof: manifest.Sum(gossipKey),
@@ -53,13 +51,11 @@ func InitSwarmWith(path, swarm string, name member.ID, b *trust.Bundle, operator
 	if err := halt.Create(d.Path("halt"), swarm); err != nil {
 		return err
 	}
-	for _, f := range []struct {
-		name string
-		data []byte
-	}{{"trust", b.Encode()}, {"roster", sealed}} {
-		if err := writeNew(d.Path(f.name), f.data); err != nil {
-			return err
-		}
+	if err := writeNew(d.Path("trust"), b.Encode()); err != nil {
+		return err
+	}
+	if err := writeNew(d.Path("roster"), sealed); err != nil {
+		return err
 	}
 	return d.SaveMembership(statedir.Membership{
 		Format: 1, Swarm: swarm, Root: root, Index: 0, ID: name, Operator: envelope.KeyOf(key),

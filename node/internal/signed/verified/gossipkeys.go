@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -45,13 +46,7 @@ func (t *keyRotation) ring(keys [][]byte) [][]byte {
 	if t.primary == nil {
 		return keys
 	}
-	out := [][]byte{t.primary}
-	for _, k := range keys {
-		if !bytes.Equal(k, t.primary) {
-			out = append(out, k)
-		}
-	}
-	return out
+	return append([][]byte{t.primary}, lists.Filter(keys, func(k []byte) bool { return !bytes.Equal(k, t.primary) })...)
 }
 
 // useNewest switches to the newest key and schedules the removal of the older ones. A node also

@@ -297,8 +297,7 @@ func (k *Keeper) acceptParts(r *join.MetaReply, keep bool) error {
 		if k.ledger != nil {
 			a.Generation = k.ledger.Genesis().Order.Generation
 		}
-		errs = append(errs, statedir.SaveVital(k.dir.Path("alarm"), a))
-		err = errors.Join(errs...)
+		err = errors.Join(err, statedir.SaveVital(k.dir.Path("alarm"), a))
 	}
 	return err
 }
@@ -359,10 +358,8 @@ func Read(swarm string, root manifest.Digest, r *join.MetaReply) (*View, error) 
 func (k *Keeper) recoverFromStore(r *join.MetaReply) error {
 	if k.state.Trust == nil {
 		r.Trust = newestOf(k.docs, join.TrustDocument, func(data []byte) uint64 {
-			if b, err := trust.DecodeBundle(data); err == nil {
-				if s, err := trust.Open(k.state.Root, b, nil, time.Time{}); err == nil {
-					return s.Ref().Timestamp
-				}
+			if s, err := k.state.OpenTrust(data); err == nil {
+				return s.Ref().Timestamp
 			}
 			return 0
 		})

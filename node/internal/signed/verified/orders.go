@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -159,11 +160,10 @@ func (k *Keeper) acceptProofs(list []join.Proof) error {
 }
 
 // EncodeProofs converts certified orders into their wire and storage form.
-func EncodeProofs(of ...order.Proven) (out []join.Proof) {
-	for _, p := range of {
-		out = append(out, join.Proof{Order: p.Order.Encode(), Certificate: p.Certificate.Encode()})
-	}
-	return out
+func EncodeProofs(of ...order.Proven) []join.Proof {
+	return lists.Map(of, func(p order.Proven) join.Proof {
+		return join.Proof{Order: p.Order.Encode(), Certificate: p.Certificate.Encode()}
+	})
 }
 
 func decodeProof(p join.Proof) (order.Proven, error) {
