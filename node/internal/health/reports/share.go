@@ -87,9 +87,8 @@ func (s *Sharer) Run(ctx context.Context) error {
 // send sends the reports of offline robots that are not in sent, and adds them to it.
 func (s *Sharer) send(ctx context.Context, v *verified.View, to envelope.Key, sent map[reportKey]uint64) error {
 	due := slices.DeleteFunc(s.Archive.all(v), func(r archived) bool {
-		g, seen := s.Archive.Cluster.Gossip.Lookup(r.health.Robot)
 		m := v.Roster.At(r.health.Robot)
-		return seen && g.State <= gossip.Suspect || m == nil || m.Role != member.Robot || sent[r.key()] == r.health.Sequence
+		return s.Archive.Cluster.MayBeOnlineAt(r.health.Robot) || m == nil || m.Role != member.Robot || sent[r.key()] == r.health.Sequence
 	})
 	for batch := range slices.Chunk(due, MaxTogether) {
 		q := sharedReports{Format: shareFormat}

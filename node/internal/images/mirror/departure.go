@@ -16,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/images/maintenance"
@@ -225,7 +224,7 @@ func (c *Checker) robotsHave(v *verified.View, t target, rel *manifest.Release) 
 	copies := 0
 	for _, r := range c.Health.All() {
 		m := v.Roster.At(r.Robot)
-		if g, known := c.Cluster.Gossip.Lookup(r.Robot); !known || g.State > gossip.Suspect || m == nil || m.Revoked || r.Leaving {
+		if !c.Cluster.MayBeOnlineAt(r.Robot) || m == nil || m.Revoked || r.Leaving {
 			continue
 		}
 		runs := r.Running == t.release.Digest && !r.Modified()

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -79,7 +78,7 @@ func (ip *Inspector) Link(v *verified.View, m *member.Member) Link {
 }
 
 func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*selfreport.Measurements, error) {
-	if g, ok := ip.Cluster.Members()[m.Index]; !ok || g.State != gossip.Alive && g.State != gossip.Suspect {
+	if !ip.Cluster.MayBeOnlineAt(m.Index) {
 		if why := ip.RPC.WhyNoResponse(m.ID); errors.Is(why, model.ErrRelayLost) {
 			return nil, fmt.Errorf("%s %w: %w", m.ID, model.ErrNoAnswer, why)
 		}

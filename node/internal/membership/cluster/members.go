@@ -44,14 +44,7 @@ func IsSpare(m *member.Member) bool { return m != nil && m.Labels[SpareLabel] !=
 // operators' nodes and base stations that are alive or suspect in gossip. Those raise the alerts.
 func (cl *State) ReportRecipients() []envelope.Key {
 	v := cl.View()
-	var out []envelope.Key
-	if v.Electorate != nil {
-		for _, s := range v.Electorate.Voters {
-			if s.Member != v.Self {
-				out = append(out, s.Key)
-			}
-		}
-	}
+	out := v.OtherVoters()
 	for _, m := range cl.Gossip.Members() {
 		key := v.KeyOf(m.Index)
 		if m.Index == v.Self || m.State > gossip.Suspect || key.IsZero() || v.Roster.At(m.Index).Role == member.Robot {
@@ -67,10 +60,12 @@ func (cl *State) ReportRecipients() []envelope.Key {
 // MayBeOnline reports whether a member is alive or suspect in gossip.
 func (cl *State) MayBeOnline(peer envelope.Key) bool {
 	m := cl.View().Member(peer)
-	if m == nil {
-		return false
-	}
-	g, known := cl.Gossip.Lookup(m.Index)
+	return m != nil && cl.MayBeOnlineAt(m.Index)
+}
+
+// MayBeOnlineAt is like MayBeOnline, for a member's index.
+func (cl *State) MayBeOnlineAt(i member.Index) bool {
+	g, known := cl.Gossip.Lookup(i)
 	return known && g.State <= gossip.Suspect
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -51,7 +50,7 @@ func (ds *Service) missingVoters(v *verified.View) (missing []member.Index) {
 	}
 	voters := v.Electorate.Voters
 	for _, seat := range voters {
-		if m, seen := ds.Cluster.Gossip.Lookup(seat.Member); seat.Member != v.Self && (!seen || m.State > gossip.Suspect) {
+		if seat.Member != v.Self && !ds.Cluster.MayBeOnlineAt(seat.Member) {
 			missing = append(missing, seat.Member)
 		}
 	}

@@ -231,8 +231,7 @@ func (sy *Syncer) pullFromMissing(ctx context.Context) {
 // offline returns those of the members that gossip considers offline, in random order.
 func (sy *Syncer) offline(v *verified.View, members []join.Address) (keys []envelope.Key) {
 	for _, a := range members {
-		row, known := sy.Cluster.Gossip.Lookup(a.Member)
-		if key := v.KeyOf(a.Member); a.Member != v.Self && !key.IsZero() && (!known || row.State > gossip.Suspect) {
+		if key := v.KeyOf(a.Member); a.Member != v.Self && !key.IsZero() && !sy.Cluster.MayBeOnlineAt(a.Member) {
 			keys = append(keys, key)
 		}
 	}

@@ -144,6 +144,18 @@ func (v *View) NameOf(i member.Index) string {
 // IsVoter reports whether this node is a voter.
 func (v *View) IsVoter() bool { return v.Electorate != nil && v.Electorate.Seat(v.Key) >= 0 }
 
+// OtherVoters returns the keys of all voters except this node.
+func (v *View) OtherVoters() (keys []envelope.Key) {
+	if v.Electorate != nil {
+		for _, seat := range v.Electorate.Voters {
+			if seat.Member != v.Self {
+				keys = append(keys, seat.Key)
+			}
+		}
+	}
+	return keys
+}
+
 // Frozen reports whether a freeze or an alarm keeps this robot from starting updates.
 func (v *View) Frozen() bool { return v.Halted || v.Alarm != "" }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -81,12 +82,7 @@ func (c *Copy) download(ctx context.Context, v *verified.View, ifSelected bool) 
 
 // sources returns the voters and operators' nodes that may be online.
 func (c *Copy) sources(v *verified.View) []envelope.Key {
-	var from []envelope.Key
-	for _, seat := range v.Electorate.Voters {
-		if seat.Member != v.Self && c.Cluster.MayBeOnline(seat.Key) {
-			from = append(from, seat.Key)
-		}
-	}
+	from := lists.Filter(v.OtherVoters(), c.Cluster.MayBeOnline)
 	rand.Shuffle(len(from), func(i, j int) { from[i], from[j] = from[j], from[i] })
 	return append(from, slices.DeleteFunc(c.Cluster.OnlineOperators(v), func(k envelope.Key) bool { return v.Electorate.Seat(k) >= 0 })...)
 }

@@ -281,7 +281,7 @@ func (vt *Voter) requestSample(ctx context.Context, robot member.Index, q rollou
 	if robot == v.Self {
 		return vt.RPC.Dispatch(ctx, vt.Cluster.Key(), SampleProtocol, request)
 	}
-	if m, ok := vt.Cluster.Gossip.Lookup(robot); !ok || m.State > gossip.Suspect {
+	if !vt.Cluster.MayBeOnlineAt(robot) {
 		return nil, fmt.Errorf("%s is unreachable", v.NameOf(robot))
 	}
 	return vt.RPC.Call(ctx, v.KeyOf(robot), SampleProtocol, request, envelope.MaxBytes(envelope.Sample))
