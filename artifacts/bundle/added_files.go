@@ -60,8 +60,6 @@ func (s sourceWith) open(e *manifest.Entry) (treeFile, error) {
 	return s.source.open(e)
 }
 
-// Close implements io.Closer.
-
 const (
 	// LocksFile is the file in an image that records the dependencies pinned by the build's lock
 	// files. Older builds could not read a provenance with an added field. A file is signed and
