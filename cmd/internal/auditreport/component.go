@@ -99,13 +99,8 @@ func (s *Sheet) component(name string, all []*account) Component {
 }
 
 func (s *swarm) built(rel *manifest.Release) *Provenance {
-	var p bundle.Provenance
-	e, err := envelope.Decode(s.byDigest[rel.Provenance], envelope.Builder)
+	p, key, err := bundle.OpenProvenance(s.byDigest[rel.Provenance], rel)
 	if err != nil {
-		return nil
-	}
-	key, _ := e.Signer() // Verify rejects the zero key
-	if e.Verify(bundle.BuildScope, envelope.Only(key)) != nil || e.Open(bundle.ProvenanceFormat, &p) != nil {
 		return nil
 	}
 	return &Provenance{Signer{key, s.nameOfKey(s.trust, key)}, p.Tool, p.Source}

@@ -52,9 +52,6 @@ func (c contents) swarm(name string) (*swarm, error) {
 		s.folder = robot
 	}
 	b, err := trust.DecodeBundle(c.data(s.folder + "documents/trust"))
-	if err == nil && len(b.Roots) == 0 {
-		err = trust.ErrMalformed
-	}
 	if err == nil {
 		s.trust, err = trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
 	}

@@ -62,7 +62,9 @@ func (s *summary) release(d manifest.Digest) {
 	if keys := s.trust.ReleaseKeys(); len(keys) > 0 {
 		s.printf("    or by a release key: %s", s.holders(keys))
 	}
-	if p, key, err := s.provenance(rel); err != nil {
+	if data := s.document("provenance/" + hex.EncodeToString(rel.Provenance[:])); manifest.Sum(data) != rel.Provenance {
+		s.printf("    builder unknown: the bundle has no provenance statement")
+	} else if p, key, err := bundle.OpenProvenance(data, rel); err != nil {
 		s.printf("    builder unknown: %v", err)
 	} else {
 		s.printf("    built by key %s with %s", key, p.Tool)
@@ -71,22 +73,6 @@ func (s *summary) release(d manifest.Digest) {
 		}
 	}
 	s.plans(d)
-}
-
-func (s *summary) provenance(rel *manifest.Release) (p bundle.Provenance, key envelope.Key, err error) {
-	data := s.document("provenance/" + hex.EncodeToString(rel.Provenance[:]))
-	if manifest.Sum(data) != rel.Provenance {
-		return p, key, errors.New("the bundle has no provenance statement")
-	}
-	e, err := envelope.Decode(data, envelope.Builder)
-	if err != nil {
-		return p, key, err
-	}
-	key, _ = e.Signer() // Verify rejects the zero key
-	if err := e.Verify(bundle.BuildScope, envelope.Only(key)); err != nil {
-		return p, key, err
-	}
-	return p, key, e.Open(bundle.ProvenanceFormat, &p)
 }
 
 // plans describes the archive's plans for a release.
@@ -142,9 +128,9 @@ func (s *summary) order() {
 	} else {
 		var by []string
 		for _, sig := range p.Certificate.Signatures {
-			i := slices.IndexFunc(s.roster.Members, func(m member.Member) bool { return m.Key == sig.Key })
-			if i >= 0 && p.Certificate.Statement.Verify(sig) {
-				by = append(by, string(s.roster.Members[i].ID))
+			m, known := lists.Find(s.roster.Members, func(m member.Member) bool { return m.Key == sig.Key })
+			if known && p.Certificate.Statement.Verify(sig) {
+				by = append(by, string(m.ID))
 			}
 		}
 		s.printf("    signed by voters %s", strings.Join(by, ", "))
