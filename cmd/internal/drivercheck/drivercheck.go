@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/update"
@@ -178,18 +179,10 @@ func findingOf(ctx context.Context, c clause, err error) Finding {
 
 // retryLater calls f again for as long as f returns install.ErrLater. Robots retry in the same way.
 func retryLater(ctx context.Context, f func(context.Context) error) error {
-	limit := time.NewTimer(laterLimit)
-	defer limit.Stop()
+	retrying, cancel := context.WithTimeout(ctx, laterLimit)
+	defer cancel()
 	for {
-		err := f(ctx)
-		if !errors.Is(err, install.ErrLater) {
-			return err
-		}
-		select {
-		case <-time.After(laterPause):
-		case <-limit.C:
-			return err
-		case <-ctx.Done():
+		if err := f(ctx); !errors.Is(err, install.ErrLater) || !async.Sleep(retrying, laterPause) {
 			return err
 		}
 	}

@@ -106,8 +106,3 @@ func truncateFiles(dir string) error {
 		return errors.Join(os.Chmod(path, 0o755), os.Truncate(path, 0))
 	})
 }
-
-// Remove removes a directory that was used as Config.Dir.
-func Remove(dir string) error {
-	return errors.Join(store.Remove(filepath.Join(dir, "slots", "a")), store.Remove(filepath.Join(dir, "slots", "b")), os.RemoveAll(dir))
-}

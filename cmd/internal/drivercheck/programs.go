@@ -1,6 +1,7 @@
 package drivercheck
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -102,16 +104,7 @@ func (p *programs) awaitOnly(ctx context.Context, s update.Slot) error {
 
 // awaitNone waits until no program is running.
 func (p *programs) awaitNone(ctx context.Context) error {
-	if p == nil {
-		return nil
-	}
-	var left int
-	err := p.until(ctx, func() (bool, error) {
-		a, errA := p.running(update.A)
-		b, errB := p.running(update.B)
-		left = len(a) + len(b)
-		return left == 0, errors.Join(errA, errB)
-	})
+	left, err := p.awaitExit(ctx, func(string) {})
 	if errors.Is(err, errNotYet) {
 		return &violation{fmt.Sprintf("status reports no running slot, but programs are still running (%d)", left), "stop all started programs, and wait for them to exit"}
 	}
@@ -120,21 +113,29 @@ func (p *programs) awaitNone(ctx context.Context) error {
 
 // end stops the programs that the script has left running.
 func (p *programs) end(ctx context.Context) error {
-	if p == nil {
-		return nil
-	}
-	err := p.until(ctx, func() (bool, error) {
-		a, errA := p.running(update.A)
-		b, errB := p.running(update.B)
-		for _, pipe := range append(a, b...) {
-			signalExit(pipe)
-		}
-		return len(a)+len(b) == 0, errors.Join(errA, errB)
-	})
+	_, err := p.awaitExit(ctx, signalExit)
 	if errors.Is(err, errNotYet) {
 		return errors.New("the script left a process behind that keeps restarting the test programs: stop that process")
 	}
 	return err
+}
+
+// awaitExit waits until no program is running, and meanwhile calls visit with the FIFO of each program.
+// It returns the number of programs that are left.
+func (p *programs) awaitExit(ctx context.Context, visit func(pipe string)) (left int, err error) {
+	if p == nil {
+		return 0, nil
+	}
+	err = p.until(ctx, func() (bool, error) {
+		a, errA := p.running(update.A)
+		b, errB := p.running(update.B)
+		for _, pipe := range append(a, b...) {
+			visit(pipe)
+		}
+		left = len(a) + len(b)
+		return left == 0, errors.Join(errA, errB)
+	})
+	return left, err
 }
 
 // signalExit makes the program that holds the FIFO exit.
@@ -153,20 +154,12 @@ var errNotYet = errors.New("timed out waiting for the test programs")
 // until calls the function ok repeatedly, and stops when that function returns true or an error. It
 // waits for at most p.settle.
 func (p *programs) until(ctx context.Context, ok func() (bool, error)) error {
-	limit := time.NewTimer(p.settle)
-	defer limit.Stop()
-	tick := time.NewTicker(10 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	limited, cancel := context.WithTimeout(ctx, p.settle)
+	defer cancel()
+	for range async.Every(limited, 10*time.Millisecond) {
 		if done, err := ok(); done || err != nil {
 			return err
 		}
-		select {
-		case <-tick.C:
-		case <-limit.C:
-			return errNotYet
-		case <-ctx.Done():
-			return ctx.Err()
-		}
 	}
+	return cmp.Or(ctx.Err(), errNotYet)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/drivercheck"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -80,7 +81,7 @@ func checkDriver(ctx context.Context, c *cli.Env, script, release string) (err e
 	if err != nil {
 		return fmt.Errorf("create a directory for the slots: %w", err)
 	}
-	defer func() { err = errors.Join(err, drivercheck.Remove(dir)) }()
+	defer func() { err = errors.Join(err, store.Remove(dir)) }()
 	out := DriverResult{Schema: "starling.driver/v1", Script: script, Good: true, Clauses: []clauseView{}}
 	untried := 0
 	_, err = drivercheck.Run(ctx, drivercheck.Config{Script: script, Dir: dir, Release: release, OnFinding: func(f drivercheck.Finding) {
