@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 )
@@ -44,6 +45,23 @@ func Message(s string) Safe {
 		s = strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n  ")
 	}
 	return Lines(s)
+}
+
+// Wrap joins words into lines of at most width runes. A longer word gets a line of its own. There is
+// always at least one line.
+func Wrap(words []string, width int) []string {
+	lines := []string{""}
+	for _, word := range words {
+		switch last := &lines[len(lines)-1]; {
+		case *last == "":
+			*last = word
+		case utf8.RuneCountInString(*last+word) < width:
+			*last += " " + word
+		default:
+			lines = append(lines, word)
+		}
+	}
+	return lines
 }
 
 // Sprintf is like fmt.Sprintf, but converts each argument to one printable line. Arguments of type

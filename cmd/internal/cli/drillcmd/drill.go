@@ -77,19 +77,6 @@ func commandName(recorded string) string {
 	return recorded
 }
 
-// wrap breaks a paragraph into lines of at most 80 columns.
-func wrap(text string) string {
-	var lines []string
-	for _, word := range strings.Fields(text) {
-		if last := len(lines) - 1; last >= 0 && len(lines[last])+1+len(word) <= 80 {
-			lines[last] += " " + word
-		} else {
-			lines = append(lines, word)
-		}
-	}
-	return strings.Join(lines, "\n")
-}
-
 // Commands are the constructors of the commands that drills run.
 type Commands struct {
 	Renew, Ship func(*cli.Env) *cobra.Command
@@ -105,9 +92,10 @@ func oneDrill(c *cli.Env, commands Commands, d definition) *cobra.Command {
 	r := &drillRun{c: c, commands: commands, definition: d}
 	name, wants, _ := strings.Cut(d.use, " ")
 	line := strings.TrimSpace("starling drill " + name + " " + d.example)
+	rule := strings.Fields("The drill passes if " + d.rule + ". Otherwise, the exit code is 1. The result is saved as a signed record.")
 	cmd := &cobra.Command{
 		Use: d.use, Short: d.short, Args: cobra.MaximumNArgs(len(strings.Fields(wants))), Annotations: cli.Endless,
-		Long:    d.short + ".\n\n" + d.how + "\n\n" + wrap("The drill passes if "+d.rule+". Otherwise, the exit code is 1. The result is saved as a signed record."),
+		Long:    d.short + ".\n\n" + d.how + "\n\n" + strings.Join(plain.Wrap(rule, 80), "\n"),
 		Example: "  " + line + "\n  " + line + " --yes --json\n  starling drill " + name + " --sim",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if r.arg = strings.Join(args, ""); wants != "" && (r.arg != "") == r.sim {

@@ -15,23 +15,22 @@ import (
 	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// writeExitCodes writes the table of exit codes.
-func writeExitCodes(w io.Writer) {
+// exitCodes returns the table of exit codes.
+func exitCodes() (table string) {
 	for _, i := range api.Codes() {
-		fmt.Fprintf(w, "  %3d   %-14s %s\n", i.Exit, i.Code, i.Meaning)
+		table += fmt.Sprintf("  %3d   %-14s %s\n", i.Exit, i.Code, i.Meaning)
 	}
-	fmt.Fprintf(w, "\nLater versions may add codes. Treat an unknown code as a failure.\n")
+	return table + "\nLater versions may add codes. Treat an unknown code as a failure.\n"
 }
 
 // exitCodesCommand returns the help topic "exit-codes", which is not runnable.
 func exitCodesCommand() *cobra.Command {
-	var table strings.Builder
-	writeExitCodes(&table)
-	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: "Every command exits with one of these codes:\n\n" + table.String()}
+	return &cobra.Command{Use: "exit-codes", Short: "List the exit codes", Long: "Every command exits with one of these codes:\n\n" + exitCodes()}
 }
 
 // helpCommand returns "starling help".
@@ -209,17 +208,6 @@ func (p *usagePage) lists(lists []list) {
 
 // wrap writes text after prefix, and indents further lines by the width of prefix.
 func (p *usagePage) wrap(prefix, text string) {
-	line := prefix
-	for i, word := range strings.Fields(text) {
-		switch {
-		case i == 0:
-		case utf8.RuneCountInString(line+word) < p.width:
-			line += " "
-		default:
-			fmt.Fprintln(p, line)
-			line = strings.Repeat(" ", utf8.RuneCountInString(prefix))
-		}
-		line += word
-	}
-	fmt.Fprintln(p, line)
+	indent := utf8.RuneCountInString(prefix)
+	fmt.Fprintln(p, prefix+strings.Join(plain.Wrap(strings.Fields(text), p.width-indent), "\n"+strings.Repeat(" ", indent)))
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/node/config"
 )
@@ -47,10 +49,8 @@ func manPage(cmd *cobra.Command, date string) string {
 		p.WriteString(".SH SEE ALSO\n.BR starling (1)\nfor the options and exit codes of all commands.\n")
 		return p.String()
 	}
-	var codes strings.Builder
-	writeExitCodes(&codes)
 	p.WriteString(".SH EXIT STATUS\n")
-	p.verbatim(strings.TrimRight(codes.String(), "\n"))
+	p.verbatim(exitCodes())
 	p.WriteString(".SH SEE ALSO\n.BR starlingd (8)\n")
 	return p.String()
 }
@@ -76,15 +76,7 @@ func roffText(text string) string {
 }
 
 func (p *roff) prose(text string) {
-	line := ""
-	for word := range strings.FieldsSeq(text) {
-		if word = roffText(word); line != "" && len(line)+len(word) > roffLine {
-			fmt.Fprintln(p, line[1:])
-			line = ""
-		}
-		line += " " + word
-	}
-	fmt.Fprintln(p, strings.TrimSpace(line))
+	fmt.Fprintln(p, strings.Join(plain.Wrap(lists.Map(strings.Fields(text), roffText), roffLine), "\n"))
 }
 
 func (p *roff) verbatim(text string) {

@@ -73,11 +73,9 @@ Getting started:
 		democmd.NewDemo(c), democmd.NewTry(), drillcmd.NewDrill(c, drillcmd.Commands{Renew: keycmd.NewRenew, Ship: shipcmd.NewShip}),
 		versionCommand(c), exitCodesCommand(), systemFilesCommand(),
 	)
-	eachCommand(root, func(cmd *cobra.Command) { completeNames(c, cmd) })
 	eachCommand(root, func(cmd *cobra.Command) {
+		completeNames(c, cmd)
 		planflags.ApplyRepeatRules(cmd, onceFlags, func(warning string) { c.FlagWarnings = append(c.FlagWarnings, warning) })
-	})
-	eachCommand(root, func(cmd *cobra.Command) {
 		if slices.Contains(nodeOptional, strings.TrimPrefix(cmd.CommandPath(), "starling ")) {
 			annotations := map[string]string{cli.NodeOptional: "yes"}
 			maps.Copy(annotations, cmd.Annotations) // commands share their maps
