@@ -22,7 +22,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
-	"github.com/starling-swarm/starling/node/api"
 )
 
 // demoTimeout ends a demo that hangs.
@@ -193,15 +192,9 @@ func enablePrometheus() error {
 
 // writePrometheus writes a Prometheus configuration that scrapes the swarm.
 func (d *demo) writePrometheus(ctx context.Context) error {
-	all := []*process{d.operator}
-	for _, name := range d.order {
-		all = append(all, d.robots[name].process)
-	}
 	var targets []string
-	for _, p := range all {
-		c := api.Dial(p.socket)
-		s, err := c.Status(ctx)
-		c.Close()
+	for _, p := range d.processes() {
+		s, err := p.requestStatus(ctx)
 		if err != nil {
 			return err
 		}

@@ -65,9 +65,7 @@ func (m *demoFaults) inject(ctx context.Context) {
 
 // killOperator kills the operator's node as soon as that node reports that disconnecting is safe.
 func (m *demoFaults) killOperator(ctx context.Context) error {
-	c := api.Dial(m.d.operator.socket)
-	defer c.Close()
-	s, err := c.Status(ctx)
+	s, err := m.d.operator.requestStatus(ctx)
 	if err != nil {
 		return fmt.Errorf("get the status of the operator's node: %w", err)
 	}

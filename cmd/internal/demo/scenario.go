@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -153,14 +154,10 @@ func (d *demo) until(ctx context.Context, what string, cond func() bool) error {
 
 // count returns how many robots report that they run this version and have committed it.
 func (d *demo) count(version string) int {
-	n := 0
-	for _, r := range d.robots {
-		a := r.app()
-		if a.Running != nil && a.Committed != nil && a.Running.Version == version && a.Committed.Version == version {
-			n++
-		}
-	}
-	return n
+	return lists.Count(d.order, func(name string) bool {
+		a := d.robots[name].app()
+		return a.Running != nil && a.Committed != nil && a.Running.Version == version && a.Committed.Version == version
+	})
 }
 
 // newest returns the newest status of any robot, or nil if there is none yet.

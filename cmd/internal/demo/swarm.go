@@ -20,6 +20,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -148,6 +149,13 @@ func (p *process) start(self string) error {
 	return f.Close()
 }
 
+// requestStatus requests the status of the process's node.
+func (p *process) requestStatus(ctx context.Context) (*node.Status, error) {
+	c := api.Dial(p.socket)
+	defer c.Close()
+	return c.Status(ctx)
+}
+
 // signal sends sig and waits until the process has ended.
 func (p *process) signal(sig syscall.Signal) error {
 	if p == nil || p.cmd == nil {
@@ -181,6 +189,11 @@ func (d *demo) run(ctx context.Context, args ...string) (string, error) {
 	return out.String(), nil
 }
 
+// processes returns the operator's node, followed by the robots.
+func (d *demo) processes() []*process {
+	return append([]*process{d.operator}, lists.Map(d.order, func(name string) *process { return d.robots[name].process })...)
+}
+
 // startOperator starts the operator's node and waits until it has joined the swarm.
 func (d *demo) startOperator(ctx context.Context) error {
 	if d.operator == nil {
@@ -197,10 +210,8 @@ func (d *demo) startOperator(ctx context.Context) error {
 
 // awaitJoined waits until the node of a process reports that it has joined the swarm.
 func (d *demo) awaitJoined(ctx context.Context, p *process) error {
-	c := api.Dial(p.socket)
-	defer c.Close()
 	for {
-		if s, err := c.Status(ctx); err == nil && s.Joined {
+		if s, err := p.requestStatus(ctx); err == nil && s.Joined {
 			return nil
 		}
 		select {
@@ -334,11 +345,7 @@ type PIDFile struct {
 }
 
 func (d *demo) writePids() error {
-	p := PIDFile{Pids: []int{d.operator.cmd.Process.Pid}}
-	for _, name := range d.order {
-		p.Pids = append(p.Pids, d.robots[name].cmd.Process.Pid)
-	}
-	data, err := json.Marshal(p)
+	data, err := json.Marshal(PIDFile{Pids: lists.Map(d.processes(), func(p *process) int { return p.cmd.Process.Pid })})
 	if err != nil {
 		return err
 	}

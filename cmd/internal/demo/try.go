@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -180,7 +181,7 @@ func (t *trial) createSwarm(ctx context.Context, path string) error {
 		}
 	}
 	t.printf("Starting a separate copy of %s on each robot: %s", path, strings.Join(t.order, ", "))
-	if err := t.until(ctx, "all robots have joined", func() bool { return t.joined() == t.o.Robots }); err != nil {
+	if err := t.until(ctx, "all robots have joined", func() bool { return lists.Count(t.order, t.hasJoined) == t.o.Robots }); err != nil {
 		return err
 	}
 	if t.o.Robots < 4 { // four robots bootstrap automatically
@@ -249,13 +250,9 @@ func (t *trial) update(ctx context.Context, path string) error {
 	return nil
 }
 
-func (t *trial) joined() (n int) {
-	for _, r := range t.robots {
-		if s := r.latest(); s != nil && s.Joined {
-			n++
-		}
-	}
-	return n
+func (t *trial) hasJoined(robot string) bool {
+	s := t.robots[robot].latest()
+	return s != nil && s.Joined
 }
 
 // awaitVersion waits until all robots have committed a version. It fails if a program exits or a
