@@ -19,6 +19,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -94,11 +95,7 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 
 // quoteCommandLine returns the command line, quoted for a shell.
 func quoteCommandLine(args []string) string {
-	words := []string{"starling"}
-	for _, a := range args {
-		words = append(words, human.ShellQuote(a))
-	}
-	return strings.Join(words, " ")
+	return strings.Join(append([]string{"starling"}, lists.Map(args, human.ShellQuote)...), " ")
 }
 
 // preRun runs after the arguments are parsed and before any command. It prints warnings about flags
@@ -123,6 +120,14 @@ func (c *Env) preRun(cmd *cobra.Command, _ []string) error {
 		cmd.SetContext(c.time)
 	}
 	return nil
+}
+
+// WithDefaultTimeout limits one step of an Endless command, unless --timeout already limits ctx.
+func WithDefaultTimeout(ctx context.Context, c *Env, limit time.Duration) (context.Context, context.CancelFunc) {
+	if c.Timeout != 0 {
+		return ctx, func() {}
+	}
+	return context.WithTimeout(ctx, limit)
 }
 
 // Endless is the annotation of commands that have no time limit by default.
@@ -201,12 +206,10 @@ func (c *Env) finish(err error) int {
 	if err == nil {
 		return api.Done.Info().Exit
 	}
-	var o problem.Outcome
-	if errors.As(err, &o) {
+	if o, ok := errors.AsType[problem.Outcome](err); ok {
 		return o.Code.Info().Exit
 	}
-	var code problem.ExitStatus
-	if errors.As(err, &code) {
+	if code, ok := errors.AsType[problem.ExitStatus](err); ok {
 		return int(code)
 	}
 	p := problem.Display(c.ExplainUnreachable(problem.Of(err)))

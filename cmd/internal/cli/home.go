@@ -191,10 +191,9 @@ func (c *Env) TrustRoot(root string) (*manifest.Digest, error) {
 	if _, err := os.Stat(h.Path("node", "trust")); err != nil {
 		return nil, nil
 	}
-	b, err := h.TrustBundle()
+	set, err := h.Trust()
 	if err != nil {
 		return nil, err
 	}
-	d := manifest.Sum(b.Roots[0])
-	return &d, nil
+	return new(set.Root()), nil
 }

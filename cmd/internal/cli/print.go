@@ -10,9 +10,8 @@ import (
 	"text/tabwriter"
 	"time"
 
-	"golang.org/x/term"
-
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -111,11 +110,7 @@ func (c *Env) Table(rows [][]string) {
 	var aligned strings.Builder
 	w := tabwriter.NewWriter(&aligned, 0, 4, 3, ' ', 0)
 	for _, r := range rows {
-		cells := make([]string, len(r))
-		for i, cell := range r {
-			cells[i] = human.Printable(cell)
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t")) // an empty last cell needs its tab, or the column ends at this row
+		fmt.Fprintln(w, strings.Join(lists.Map(r, human.Printable), "\t")) // an empty last cell needs its tab, or the column ends at this row
 	}
 	_ = w.Flush() // a strings.Builder never fails
 	for line := range strings.Lines(aligned.String()) {
@@ -124,10 +119,7 @@ func (c *Env) Table(rows [][]string) {
 }
 
 // PrintsToTerminal reports whether standard output is a terminal.
-func (c *Env) PrintsToTerminal() bool {
-	f, ok := c.Out.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
-}
+func (c *Env) PrintsToTerminal() bool { return isTerminal(c.Out) }
 
 // Color colors text if the output is a terminal. The meaning must not depend on the color.
 func (c *Env) Color(code, text string) plain.Safe {
@@ -209,13 +201,7 @@ func FormatWait(w node.Wait, now time.Time) string {
 }
 
 // JoinIDs joins member IDs with spaces.
-func JoinIDs(all []member.ID) string {
-	out := make([]string, len(all))
-	for i, id := range all {
-		out[i] = string(id)
-	}
-	return strings.Join(out, " ")
-}
+func JoinIDs(all []member.ID) string { return strings.Join(lists.Strings(all), " ") }
 
 // FormatEstimate formats an estimated duration. For ten minutes or more, it omits the seconds.
 func FormatEstimate(d time.Duration) string {

@@ -3,13 +3,11 @@ package cli
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"sync"
 	"time"
 
-	"golang.org/x/term"
-
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -32,8 +30,7 @@ type Progress struct {
 // StartProgress begins to show the progress of an operation, such as "build app 1.0". The caller
 // must call Done.
 func (c *Env) StartProgress(what string) *Progress {
-	f, ok := c.Err.(*os.File)
-	return &Progress{c: c, what: what, tty: ok && term.IsTerminal(int(f.Fd())), began: time.Now()}
+	return &Progress{c: c, what: what, tty: isTerminal(c.Err), began: time.Now()}
 }
 
 // Update sets the number of bytes processed so far, and the total.
@@ -99,14 +96,7 @@ func (c *Env) showWork(ctx context.Context, cl *api.Client, kind, name string) {
 	}
 	p := c.StartProgress(what)
 	defer p.Done()
-	again := time.NewTicker(workPollInterval)
-	defer again.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-again.C:
-		}
+	for range async.Ticks(ctx, workPollInterval) {
 		all, err := cl.Works(ctx)
 		if err != nil {
 			return

@@ -18,8 +18,13 @@ import (
 
 // Terminal returns standard input, and whether it is a terminal.
 func (c *Env) Terminal() (*os.File, bool) {
-	f, ok := c.In.(*os.File)
-	return f, ok && term.IsTerminal(int(f.Fd()))
+	f, _ := c.In.(*os.File)
+	return f, isTerminal(c.In)
+}
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
 }
 
 // prompt prints question and reads the answer from the terminal f. If the command is interrupted,

@@ -3,12 +3,10 @@ package cli
 import (
 	"bufio"
 	"context"
-	"os"
 	"path/filepath"
 	"strings"
 
 	"golang.org/x/sys/unix"
-	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/background"
@@ -25,8 +23,7 @@ const NodeOptional = "node-optional"
 // not so for a script that redirects any stream, or for a background job of the shell.
 func attended(c *Env) bool {
 	in, ok := c.Terminal()
-	errOut, isFile := c.Err.(*os.File)
-	if !ok || !isFile || !term.IsTerminal(int(errOut.Fd())) || !c.PrintsToTerminal() || c.JSON || c.Quiet {
+	if !ok || !isTerminal(c.Err) || !isTerminal(c.Out) || c.JSON || c.Quiet {
 		return false
 	}
 	group, err := unix.IoctlGetInt(int(in.Fd()), unix.TIOCGPGRP) // it fails unless this is the controlling terminal

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -58,13 +59,7 @@ func removeUnknown(o object) {
 			}
 			removeUnknown(value)
 		case []any:
-			known := []any{}
-			for _, item := range value {
-				if !hasUnknown(item) {
-					known = append(known, item)
-				}
-			}
-			o[key] = known
+			o[key] = slices.DeleteFunc(append([]any{}, value...), hasUnknown)
 		default:
 			if hasUnknown(value) {
 				delete(o, key)

@@ -61,13 +61,8 @@ func (f *File) check(changes []Assignment, robots []member.Member) Problems {
 }
 
 func (f *File) secrets() map[id]bool {
-	all := map[id]bool{}
-	for _, e := range f.Entries {
-		if e.Secret != nil {
-			all[idOf(&e.Entry)] = true
-		}
-	}
-	return all
+	secrets := lists.Filter(f.Entries, func(e Entry) bool { return e.Secret != nil })
+	return lists.SetOf(secrets, func(e Entry) id { return idOf(&e.Entry) })
 }
 
 // rewrite returns the file with the changes in its text.

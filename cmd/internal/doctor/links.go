@@ -113,7 +113,7 @@ func (r *report) checkRelays() {
 			r.add(Relays, Warning, "one_relay", m, addRelayHint, "only one relay for "+names+" (%s): the connection to the swarm depends on %s", why, m.Relays[0])
 		default:
 			r.add(Relays, Note, "relayed", m, "", "relays for "+names+" (%s): %s; requests may take one more hop, images between two relayed members cross the network twice, and a relayed member is not chosen as a voter",
-				why, joinIDs(m.Relays, " and "))
+				why, strings.Join(lists.Strings(m.Relays), " and "))
 		}
 	}
 }
@@ -147,8 +147,4 @@ func (r *report) checkVoters() {
 			}
 		}
 	}
-}
-
-func joinIDs(all []member.ID, sep string) string {
-	return strings.Join(lists.Strings(all), sep)
 }

@@ -4,14 +4,13 @@ import (
 	"bytes"
 	"context"
 	"crypto/ed25519"
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -45,16 +44,29 @@ func (s *Store) CacheForLogin(h swarmdir.Dir) {
 	if !filepath.IsAbs(login) || safefile.Missing(login) {
 		login, life, until = "", keyagent.MaxTime, "for 24 hours"
 	}
-	folder, err := filepath.Abs(h.Path("keys"))
-	self, unknown := os.Executable()
-	if ctx := context.Background(); errors.Join(err, unknown) == nil {
-		err = keyagent.Start(ctx, exec.CommandContext(ctx, self, "key", "hold", folder, login), folder, time.Now().Add(life), keys...)
-	}
-	if err = errors.Join(err, unknown); err != nil {
+	if err := Cache(context.Background(), h, time.Now().Add(life), login, keys...); err != nil {
 		s.Warn("cannot cache the keys: %v", err)
 		return
 	}
 	fmt.Fprintf(s.Err, "The keys of this development swarm are cached %s, or until you run: starling key forget\n", until)
+}
+
+// Cache starts a key agent that holds keys until the given time, and outlives this command. If login is
+// not empty, the agent also ends when that directory disappears.
+func Cache(ctx context.Context, h swarmdir.Dir, until time.Time, login string, keys ...ed25519.PrivateKey) error {
+	self, err := os.Executable()
+	if err != nil {
+		return fmt.Errorf("find the starling executable: %w", err)
+	}
+	folder, err := filepath.Abs(h.Path("keys"))
+	if err != nil {
+		return err
+	}
+	holder := exec.CommandContext(context.WithoutCancel(ctx), self, "key", "hold", folder)
+	if login != "" {
+		holder.Args = append(holder.Args, login)
+	}
+	return keyagent.Start(ctx, holder, folder, until, keys...)
 }
 
 // openWithoutPrompt returns a role's key, unless it is missing or has another passphrase and is not cached.
@@ -66,8 +78,8 @@ func (s *Store) openWithoutPrompt(h swarmdir.Dir, role string, passphrase []byte
 	if key, ok := cached(h, role, data); ok {
 		return key, true
 	}
-	if i := slices.IndexFunc(s.opened, func(k OpenedKey) bool { return bytes.Equal(k.file, data) }); i >= 0 {
-		return s.opened[i].Key, true
+	if k, ok := lists.Find(s.opened, func(k OpenedKey) bool { return bytes.Equal(k.file, data) }); ok {
+		return k.Key, true
 	}
 	k, err := s.try(h.KeyFile(role), data, passphrase)
 	return k.Key, err == nil

@@ -102,7 +102,7 @@ func (s *Store) nextPassphrase(file string, first *sealedFile) (p []byte, err er
 	case !s.Interactive:
 		return nil, problem.New(api.Usage, "set STARLING_NEW_PASSPHRASE, or use --new-passphrase-file", "cannot prompt for the new passphrase: no terminal")
 	default:
-		if _, _, err := s.unseal(first.path, first.oldData); err != nil {
+		if _, err := s.unseal(first.path, first.oldData, nil); err != nil {
 			return nil, err
 		}
 		if p, err = s.AskNew("New passphrase"); err != nil {
@@ -151,7 +151,7 @@ func (s *Store) ChangePassphrase(ctx context.Context, h swarmdir.Dir, file strin
 		return nil, err
 	}
 	for _, f := range slices.Backward(files) { // open all before writing any
-		k, err := s.unsealWith(f.path, f.oldData, p)
+		k, err := s.unseal(f.path, f.oldData, p)
 		if err != nil {
 			return nil, err
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -82,21 +83,13 @@ func (p *People) describeKey(k envelope.Key) string {
 }
 
 // Names returns the sorted names of the keys' holders.
-func (p *People) Names(keys []envelope.Key) (all []string) {
-	for _, k := range keys {
-		all = append(all, p.Name(k))
-	}
-	slices.Sort(all)
-	return all
+func (p *People) Names(keys []envelope.Key) []string {
+	return slices.Sorted(slices.Values(lists.Map(keys, p.Name)))
 }
 
 // Find searches the given keys for the key that belongs to the named person.
 func (p *People) Find(keys []envelope.Key, name string) (envelope.Key, bool) {
-	i := slices.IndexFunc(keys, func(k envelope.Key) bool { return p.Name(k) == name })
-	if i < 0 {
-		return envelope.Key{}, false
-	}
-	return keys[i], true
+	return lists.Find(keys, func(k envelope.Key) bool { return p.Name(k) == name })
 }
 
 // keySets returns the key sets that hold a role's keys. An operator's key is in every delegated

@@ -76,7 +76,7 @@ func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (k
 		if !slices.Contains(wanted, public) {
 			continue
 		}
-		key, err := s.openAt(h, role, path)
+		key, err := s.OpenAt(h, role, path)
 		if err != nil {
 			return nil, err
 		}
@@ -85,7 +85,8 @@ func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (k
 	return keys, nil
 }
 
-func (s *Store) openAt(h swarmdir.Dir, role, path string) (ed25519.PrivateKey, error) {
+// OpenAt decrypts the key file at path, which holds a role's current key or another key of that role.
+func (s *Store) OpenAt(h swarmdir.Dir, role, path string) (ed25519.PrivateKey, error) {
 	if path == h.KeyFile(role) {
 		return s.Open(h, role)
 	}
@@ -93,8 +94,8 @@ func (s *Store) openAt(h swarmdir.Dir, role, path string) (ed25519.PrivateKey, e
 	if err != nil {
 		return nil, err
 	}
-	key, _, err := s.unseal(path, data)
-	return key, err
+	k, err := s.unseal(path, data, nil)
+	return k.Key, err
 }
 
 // Ensure returns the public key in the key file at path. If the file is missing, Ensure creates a
@@ -103,10 +104,7 @@ func (s *Store) Ensure(h swarmdir.Dir, role, path string) (envelope.Key, error) 
 	if !safefile.Missing(path) {
 		return PublicKey(path)
 	}
-	key, err := NewKey()
-	if err != nil {
-		return envelope.Key{}, err
-	}
+	key := NewKey()
 	return envelope.KeyOf(key), s.Save(h, role, path, key)
 }
 
@@ -192,9 +190,4 @@ func OwnerKeys(h swarmdir.Dir, set *trust.Set) (all []OwnerKey, err error) {
 		}
 	}
 	return all, nil
-}
-
-// OpenOwnerKey decrypts a key that OwnerKeys has listed.
-func (s *Store) OpenOwnerKey(h swarmdir.Dir, k OwnerKey) (ed25519.PrivateKey, error) {
-	return s.openAt(h, trust.RoleOwner, k.Path)
 }

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
@@ -188,7 +189,7 @@ func (s *Store) keepPrivate(path string) {
 }
 
 func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {
-	k, err := s.unsealWith(path, data, nil)
+	k, err := s.unseal(path, data, nil)
 	if err == nil && k.role != role {
 		return OpenedKey{}, problem.New(api.Usage, "replace the file with the correct key file", "wrong key file: %s contains a key for role %s", path, k.role)
 	}
@@ -198,16 +199,10 @@ func (s *Store) unsealAs(role, path string, data []byte) (OpenedKey, error) {
 // maxPrompts is the number of attempts that the user has to type a passphrase.
 const maxPrompts = 3
 
-// unseal decrypts a key file with the given passphrase, or else prompts for one.
-func (s *Store) unseal(path string, data []byte) (key ed25519.PrivateKey, role string, err error) {
-	k, err := s.unsealWith(path, data, nil)
-	return k.Key, k.role, err
-}
-
-// unsealWith is like unseal, but takes an extra passphrase to try as its last argument, which may
-// be nil. Key files may have different passphrases. Before prompting, unsealWith therefore tries
-// every passphrase that has decrypted another file.
-func (s *Store) unsealWith(path string, data, also []byte) (OpenedKey, error) {
+// unseal decrypts a key file. Key files may have different passphrases. Before prompting, unseal
+// therefore tries the given passphrase, every passphrase that has decrypted another file, and the extra
+// passphrase also, which may be nil.
+func (s *Store) unseal(path string, data, also []byte) (OpenedKey, error) {
 	if _, _, err := trust.PublicOf(data); err != nil { // do not prompt for an invalid file
 		return OpenedKey{}, fmt.Errorf("open %s: %w", path, err)
 	}
@@ -302,20 +297,15 @@ func BuilderKey(path string) (ed25519.PrivateKey, error) {
 
 // Generate creates a key and writes it to path, sealed under passphrase.
 func Generate(path, role string, passphrase []byte) (ed25519.PrivateKey, error) {
-	key, err := NewKey()
-	if err != nil {
-		return nil, err
-	}
+	key := NewKey()
 	return key, writeKey(path, role, key, passphrase)
 }
 
 // NewKey generates a key in memory.
-func NewKey() (ed25519.PrivateKey, error) {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return nil, fmt.Errorf("generate a key: %w", err)
-	}
-	return key, nil
+func NewKey() ed25519.PrivateKey {
+	seed := make([]byte, ed25519.SeedSize)
+	rand.Read(seed)
+	return ed25519.NewKeyFromSeed(seed)
 }
 
 func writeKey(path, role string, key ed25519.PrivateKey, passphrase []byte) error {
@@ -336,12 +326,8 @@ func ReadFile(path string) ([]byte, error) {
 
 // UnlockedUntil reports whether a role's key is cached, and until when. It never prompts.
 func UnlockedUntil(h swarmdir.Dir, role string) (time.Time, bool) {
-	data, err := ReadFile(h.KeyFile(role))
-	if err != nil {
-		return time.Time{}, false
-	}
-	public, _, err := trust.PublicOf(data)
-	if err != nil {
+	public, err := PublicKey(h.KeyFile(role))
+	if err != nil || public.IsZero() {
 		return time.Time{}, false
 	}
 	return keyagent.Expiry(h.Path("keys"), public)
@@ -386,11 +372,10 @@ func (s *Store) OpenAhead(h swarmdir.Dir, role string) {
 
 // decrypt is like trust.OpenKey, but uses a prefetched result if the arguments match.
 func (s *Store) decrypt(file, passphrase []byte) (ed25519.PrivateKey, string, error) {
-	i := slices.IndexFunc(s.prefetched, func(a *prefetchedKey) bool { return bytes.Equal(a.file, file) && bytes.Equal(a.passphrase, passphrase) })
-	if i < 0 {
+	a, ok := lists.Find(s.prefetched, func(a *prefetchedKey) bool { return bytes.Equal(a.file, file) && bytes.Equal(a.passphrase, passphrase) })
+	if !ok {
 		return trust.OpenKey(file, passphrase)
 	}
-	a := s.prefetched[i]
 	<-a.done
 	return a.key, a.role, a.err
 }

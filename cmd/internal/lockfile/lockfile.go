@@ -189,9 +189,7 @@ func Decode(data []byte) (*Record, error) {
 				f.add(name, v)
 			}
 		}
-		for _, name := range read.Unpinned {
-			f.Unpinned = append(f.Unpinned, Sanitize(name))
-		}
+		f.Unpinned = lists.Map(read.Unpinned, Sanitize)
 		r.Files[i] = f
 	}
 	return &r, nil

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
@@ -143,17 +144,14 @@ func faultsProblem(e *bundle.FaultsError) *api.Problem {
 		f := &e.Faults[0]
 		return Make(api.Failed, f.Advice, "image %s: %s", f.Image, f.Text())
 	}
-	var images []string
-	for i := range e.Faults {
-		images = append(images, human.ShellQuote(e.Faults[i].Image))
-	}
+	images := lists.Map(e.Faults, func(f bundle.Fault) string { return human.ShellQuote(f.Image) })
 	return Make(api.Failed, "to list all affected files and to check your fixes, run: starling release check "+strings.Join(slices.Compact(images), " "), "%v", e)
 }
 
 // HasCode reports whether err is a problem with one of the codes.
 func HasCode(err error, codes ...api.Code) bool {
-	var p *api.Problem
-	return errors.As(err, &p) && slices.Contains(codes, p.Code)
+	p, ok := errors.AsType[*api.Problem](err)
+	return ok && slices.Contains(codes, p.Code)
 }
 
 // Declined returns the error of a command whose prompt was interrupted or not confirmed.

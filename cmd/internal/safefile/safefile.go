@@ -39,10 +39,7 @@ func Write(path string, data []byte, mode fs.FileMode) error {
 // WriteOutput is like Write for a path that the user has named. It replaces the target of a symbolic
 // link, such as /dev/stdout, and not the link.
 func WriteOutput(path string, data []byte, mode fs.FileMode) error {
-	if target, err := filepath.EvalSymlinks(path); err == nil { // otherwise it is new, or a pipe without a name
-		path = target
-	}
-	return Write(path, data, mode)
+	return Write(Resolve(path), data, mode)
 }
 
 // HiddenPrefix returns the name prefix of the hidden temporary files that the packages durable and
@@ -142,10 +139,7 @@ func fillAndCheck(path string, fill func(*os.File) error, check func(path string
 		err = os.Rename(f.Name(), path)
 	}
 	if err != nil {
-		if rm := os.Remove(f.Name()); rm != nil {
-			err = errors.Join(err, rm)
-		}
-		return err
+		return errors.Join(err, os.Remove(f.Name()))
 	}
 	return durable.SyncDir(filepath.Dir(path))
 }

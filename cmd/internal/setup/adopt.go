@@ -101,7 +101,7 @@ func (m Machine) Unadopt(ctx context.Context, unit string) (string, error) {
 			if err := record.Save(robot.NewRecord(name)); err != nil { // otherwise the node might start the recorded program itself
 				return err
 			}
-			return setConfigKey(file, `""`, "components", name, "unit")
+			return SetConfigKey(file, `""`, "components", name, "unit")
 		})
 	}
 	return "", problem.New(api.Refused, "starling adopt "+human.ShellQuote(unit), "%s is not adopted", unit)

@@ -122,13 +122,14 @@ func resumeInstalls(file, component, unit string) error {
 	return RewriteConfig(file, text)
 }
 
-// setConfigKey sets one key of a configuration file.
-func setConfigKey(file, value string, key ...string) error {
-	text, err := config.ReadFile(file)
+// SetConfigKey sets one key of a configuration file. It leaves the file alone if the key has that value.
+func SetConfigKey(file, value string, key ...string) error {
+	old, err := config.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	if text, err = config.Set(text, value, key...); err != nil {
+	text, err := config.Set(old, value, key...)
+	if err != nil || bytes.Equal(text, old) {
 		return err
 	}
 	return RewriteConfig(file, text)

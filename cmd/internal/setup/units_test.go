@@ -112,7 +112,7 @@ func TestSetupRemovesItsLeftovers(t *testing.T) {
 		}},
 		"a changed configuration": {ConfigFile, ".robot.yaml.last.1780", func(_ Machine, path string) error {
 			require.NoError(t, os.WriteFile(path, []byte("base: true\n"), 0o644))
-			return setConfigKey(path, "false", "base")
+			return SetConfigKey(path, "false", "base")
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {

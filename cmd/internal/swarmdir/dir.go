@@ -172,10 +172,9 @@ func (h Dir) Create(fill func(half Dir) error) (err error) {
 	return durable.SyncDir(filepath.Dir(string(h)))
 }
 
-// TrustBundle returns the node's trust metadata or the trust metadata that was last signed on this
+// Trust returns the node's trust metadata or the trust metadata that was last signed on this
 // machine, whichever is newer.
-func (h Dir) TrustBundle() (*trust.Bundle, error) {
-	var best *trust.Bundle
+func (h Dir) Trust() (*trust.Set, error) {
 	var newest *trust.Set
 	for _, path := range []string{h.Path("node", "trust"), h.Path("trust")} {
 		data, err := bounded.ReadFile(path, "trust metadata", trust.MaxBundleBytes)
@@ -194,22 +193,13 @@ func (h Dir) TrustBundle() (*trust.Bundle, error) {
 			return nil, fmt.Errorf("read %s: %w", path, err)
 		}
 		if newest == nil || s.Ref().Timestamp > newest.Ref().Timestamp {
-			best, newest = b, s
+			newest = s
 		}
 	}
-	if best == nil {
+	if newest == nil {
 		return nil, problem.New(api.Usage, "select the swarm directory with --dir, or start the agent: starling agent", "no trust metadata in %s", h)
 	}
-	return best, nil
-}
-
-// Trust is like TrustBundle, but opens the metadata.
-func (h Dir) Trust() (*trust.Set, error) {
-	b, err := h.TrustBundle()
-	if err != nil {
-		return nil, err
-	}
-	return trust.Open(manifest.Sum(b.Roots[0]), b, nil, time.Time{})
+	return newest, nil
 }
 
 // Freezes, unfreezes and rollout commands carry a counter, and the highest counter wins. The

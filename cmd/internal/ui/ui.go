@@ -11,7 +11,6 @@ import (
 	"context"
 	"embed"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"io/fs"
 	"iter"
@@ -166,10 +165,7 @@ func problem(code api.Code, next, format string, args ...any) *api.Problem {
 }
 
 func fail(w http.ResponseWriter, err error) {
-	var p *api.Problem
-	if !errors.As(err, &p) {
-		p = api.ProblemOf(err)
-	}
+	p := api.ProblemOf(err)
 	send(w, max(p.Code.Info().HTTP, http.StatusBadRequest), p)
 }
 

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -102,10 +103,8 @@ func (f *File) rewrite(old *os.File) error {
 func onlyZerosFollow(r io.Reader) bool {
 	for buffer := make([]byte, 32<<10); ; {
 		n, err := r.Read(buffer)
-		for _, b := range buffer[:n] {
-			if b != 0 {
-				return false
-			}
+		if slices.ContainsFunc(buffer[:n], func(b byte) bool { return b != 0 }) {
+			return false
 		}
 		if err != nil {
 			return err == io.EOF

@@ -14,6 +14,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
 const (
@@ -35,8 +37,8 @@ type History struct {
 	open      []*Change // the current, uncompressed block; starts with a key frame
 	members   int       // number of member entries in open
 	now       *Frame
-	changed   chan struct{} // closed and replaced when a frame is added
-	events    []Event       // ordered by time
+	changed   *async.Broadcast // wakes the readers when a frame is added
+	events    []Event          // ordered by time
 	curves    map[uint64]*Curves
 	forecasts map[string]*Forecast // by plan digest
 }
@@ -54,7 +56,7 @@ const LiveHistoryBytes, PlayedHistoryBytes = 32 << 20, 1 << 30
 // NewHistory returns a history that drops its oldest frames when their compressed size exceeds
 // limit bytes.
 func NewHistory(limit int) *History {
-	return &History{limit: limit, changed: make(chan struct{}), curves: map[uint64]*Curves{}, forecasts: map[string]*Forecast{}}
+	return &History{limit: limit, changed: async.NewBroadcast(), curves: map[uint64]*Curves{}, forecasts: map[string]*Forecast{}}
 }
 
 // Add appends a change. The first change must be a key frame. If the change is dated before the
@@ -87,8 +89,7 @@ func (h *History) Add(c *Change) error {
 		h.forecasts[c.Forecast.Plan] = c.Forecast
 	}
 	h.updateCurves(f)
-	close(h.changed)
-	h.changed = make(chan struct{})
+	h.changed.Wake()
 	return nil
 }
 
@@ -144,7 +145,7 @@ func (h *History) updateCurves(f *Frame) {
 func (h *History) Latest() (*Frame, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.now, h.changed
+	return h.now, h.changed.Next()
 }
 
 // Span returns the times of the oldest and the newest stored frame, or zero times if there are

@@ -120,13 +120,11 @@ func countUpdated(robots []string, updated map[string]bool) int {
 }
 
 // countUnknown counts the named robots about whose programs nothing is known.
-func countUnknown(names []string, members map[string]*Member) (n int) {
-	for _, name := range names {
-		if m := members[name]; m != nil && m.Robot && len(m.Programs) == 0 {
-			n++
-		}
-	}
-	return n
+func countUnknown(names []string, members map[string]*Member) int {
+	return lists.Count(names, func(name string) bool {
+		m := members[name]
+		return m != nil && m.Robot && len(m.Programs) == 0
+	})
 }
 
 // openStage builds the rollout's current stage from r alone. It is the fallback when no voter has

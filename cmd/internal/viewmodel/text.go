@@ -118,13 +118,11 @@ func describeGate(s *node.CourseStage, inUse bool) string {
 			rule = append(rule, "while in use")
 		}
 	}
+	failures := human.Count(int(s.MayFail), "failure")
 	if s.MayFail == 0 {
-		return strings.Join(append(rule, "no failures allowed"), ", ")
+		failures = "no failures"
 	}
-	if s.MayFail == 1 {
-		return strings.Join(append(rule, "1 failure allowed"), ", ")
-	}
-	return strings.Join(append(rule, fmt.Sprintf("%d failures allowed", s.MayFail)), ", ")
+	return strings.Join(append(rule, failures+" allowed"), ", ")
 }
 
 // formatSeconds formats a duration without trailing zero units: 1h, 1m30s.

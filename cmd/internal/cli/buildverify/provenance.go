@@ -98,21 +98,6 @@ func Fetch(ctx context.Context, v *operator.Operator, rel *manifest.Release) *Bu
 	return b
 }
 
-// ImageFile reads a file from an image in this machine's store. It returns nil if the image has no
-// such file.
-func ImageFile(ctx context.Context, v *operator.Operator, d manifest.Digest, name string, limit uint64) ([]byte, error) {
-	m, err := v.Manifest(ctx, d)
-	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
-		return nil, err
-	}
-	img, err := v.OpenImage(ctx, d)
-	if err != nil {
-		return nil, err
-	}
-	defer img.Close()
-	return bundle.ReadFile(img, name, limit)
-}
-
 // Change describes a build, and what has changed since the previous one.
 type Change struct {
 	Now    *Build            `json:"now"`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -35,7 +36,16 @@ func FileReader(file *bundle.Bundle) ImageReader {
 // StoreReader reads from the images in this machine's store.
 func StoreReader(ctx context.Context, v *operator.Operator) ImageReader {
 	return func(d manifest.Digest, name string, limit uint64) ([]byte, error) {
-		return ImageFile(ctx, v, d, name, limit)
+		m, err := v.Manifest(ctx, d)
+		if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == name }) {
+			return nil, err
+		}
+		img, err := v.OpenImage(ctx, d)
+		if err != nil {
+			return nil, err
+		}
+		defer img.Close()
+		return bundle.ReadFile(img, name, limit)
 	}
 }
 
@@ -95,10 +105,7 @@ func comparePackages(before, now []syspkg.Package) []lockfile.Change {
 
 // printPackages prints the system packages of a build, and at most the given number of changes.
 func printPackages(c *cli.Env, x *Change, most int) {
-	var names []string
-	for _, p := range comparePackages(nil, x.Now.Packages) {
-		names = append(names, p.Name+" "+strings.Join(p.To, " or "))
-	}
+	names := lists.Map(comparePackages(nil, x.Now.Packages), func(p lockfile.Change) string { return p.Name + " " + strings.Join(p.To, " or ") })
 	if len(names) == 0 && len(x.Packages) == 0 {
 		return
 	}

@@ -204,7 +204,7 @@ func (o *scopeFlags) defineComponent(cmd *cobra.Command) {
 }
 
 // scopes returns a scope for each robot that is named, or else the only scope.
-func (o *scopeFlags) scopes() (all []fleetconfig.Scope, err error) {
+func (o *scopeFlags) scopes() ([]fleetconfig.Scope, error) {
 	s, err := operator.ParseSelector(o.only)
 	if err != nil {
 		return nil, problem.Usage("invalid --only " + err.Error())
@@ -212,8 +212,5 @@ func (o *scopeFlags) scopes() (all []fleetconfig.Scope, err error) {
 	if len(s.Names) == 0 {
 		return []fleetconfig.Scope{{Labels: s.Labels, Component: o.component}}, nil
 	}
-	for _, name := range s.Names {
-		all = append(all, fleetconfig.Scope{Robot: name, Component: o.component})
-	}
-	return all, nil
+	return lists.Map(s.Names, func(name string) fleetconfig.Scope { return fleetconfig.Scope{Robot: name, Component: o.component} }), nil
 }

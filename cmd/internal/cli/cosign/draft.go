@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
@@ -144,13 +145,7 @@ func (d *Draft) Review(base *trust.Set) (*Review, error) {
 
 // needOf returns a role's signature requirement, with the keys that have already signed e.
 func needOf(e *envelope.Envelope, scope string, role envelope.Keys) trust.Need {
-	need := trust.Need{Keys: role}
-	for _, k := range role.Keys {
-		if e.Verify(scope, envelope.Only(k)) == nil {
-			need.Signed = append(need.Signed, k)
-		}
-	}
-	return need
+	return trust.Need{Keys: role, Signed: lists.Filter(role.Keys, func(k envelope.Key) bool { return e.Verify(scope, envelope.Only(k)) == nil })}
 }
 
 func (d *Draft) token() (*envelope.Envelope, *halt.Token, error) {
@@ -178,8 +173,8 @@ func (r *Review) Removed() []trust.Listed { return r.change.Remove }
 func (r *Review) missingKeys() (keys []envelope.Key) {
 	for _, n := range r.needs {
 		for _, k := range n.Keys.Keys {
-			if !n.Met() && !slices.Contains(n.Signed, k) && !slices.Contains(keys, k) {
-				keys = append(keys, k)
+			if !n.Met() && !slices.Contains(n.Signed, k) {
+				keys = lists.AppendNew(keys, k)
 			}
 		}
 	}
@@ -209,16 +204,13 @@ func Sign(ctx context.Context, c *cli.Env, h swarmdir.Dir, d *Draft, r *Review) 
 	if err != nil || len(keys) == 0 {
 		return false, err
 	}
+	payload, kind := &d.Report, envelope.Report
 	if len(d.Halt) > 0 {
-		e, _, err := d.token()
-		if err == nil {
-			d.Halt = e.Sign(keys[0]).Encode()
-		}
-		return true, err
+		payload, kind = &d.Halt, envelope.Halt
 	}
-	e, err := envelope.Decode(d.Report, envelope.Report)
+	e, err := envelope.Decode(*payload, kind) // the review has checked its content
 	if err == nil {
-		d.Report = e.Sign(keys[0]).Encode()
+		*payload = e.Sign(keys[0]).Encode()
 	}
 	return true, err
 }
@@ -295,9 +287,8 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 	if err := e.Open(rollout.ReportFormat, &r); err != nil {
 		return nil, err
 	}
-	all := base.Releases()
-	i := slices.IndexFunc(all, func(l trust.Listed) bool { return l.Ref.Digest == r.Release })
-	if i < 0 || e.Scope != scope {
+	release, listed := base.ReleaseByDigest(r.Release)
+	if !listed || e.Scope != scope {
 		return nil, problem.New(api.Refused, "to create a new draft, run: starling report sign", "the test result does not refer to a release that this swarm's owners have signed")
 	}
 	verdict := "failed"
@@ -305,7 +296,7 @@ func (d *Draft) reviewResult(base *trust.Set) (*Review, error) {
 		verdict = "passed"
 	}
 	lines := []string{fmt.Sprintf("release %s %s (%s) %s the %s, reported by %q: %d of %d runs failed",
-		all[i].Component, all[i].Ref.Version, r.Release, verdict, terms.Stage(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
+		release.Component, release.Ref.Version, r.Release, verdict, terms.Stage(r.Stage.String(), 0), r.By, r.Failed, r.Runs)}
 	if r.Summary != "" {
 		lines = append(lines, fmt.Sprintf("summary: %q", r.Summary))
 	}

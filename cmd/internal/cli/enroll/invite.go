@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -217,8 +216,7 @@ func LooksLikeFile(arg string) bool { return len(arg) < 40 || strings.ContainsAn
 // complete.
 func pastedInvite(c *cli.Env) (*join.Invite, error) {
 	in := io.LimitReader(c.In, join.MaxInviteBytes+1)
-	f, ok := c.In.(*os.File)
-	if !ok || !term.IsTerminal(int(f.Fd())) {
+	if _, ok := c.Terminal(); !ok {
 		data, err := bounded.Read(in, "standard input", "an invite", join.MaxInviteBytes)
 		if err != nil {
 			return nil, fmt.Errorf("read the invite: %w", err)

@@ -168,21 +168,19 @@ func (j *joinLog) WithGroup(string) slog.Handler { return j }
 func (j *joinLog) Handle(_ context.Context, r slog.Record) error {
 	text, explanation, next, reported := r.Message, "", "", false
 	r.Attrs(func(a slog.Attr) bool {
-		if a.Key == "err" {
+		switch a.Key {
+		case "err":
 			text += ": " + a.Value.String()
-		}
-		if a.Key == "explanation" {
+		case "explanation":
 			explanation = a.Value.String()
-		}
-		if a.Key == "next" {
+		case "next":
 			next = a.Value.String()
+		case "profile": // the command has already printed this warning, with the file name
+			reported = true
 		}
-		reported = reported || a.Key == "profile" // the command has already printed this warning, with the file name
 		return true
 	})
-	if explanation != "" { // the message and the error are written for the log
-		text = explanation
-	}
+	text = cmp.Or(explanation, text) // the message and the error are written for the log
 	j.mu.Lock()
 	show := !j.quiet && !reported && text != j.last
 	if show {

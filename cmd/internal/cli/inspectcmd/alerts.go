@@ -1,7 +1,6 @@
 package inspectcmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -14,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
-	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -99,17 +97,14 @@ Each channel is tried once. The exit code is 1 if any channel fails.`,
   starling alerts test --json
   sudo starling alerts test --addr unix:/var/lib/starling/api.sock`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			var failed error
-			err := cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*api.AlertTest, error) {
-				t, err := cl.TestAlerts(ctx)
-				if err == nil && slices.ContainsFunc(t.Ways, func(w api.AlertWay) bool { return w.Error != "" }) {
-					failed = problem.Outcome{Code: api.Failed}
-				}
-				return t, err
-			}, func(t *api.AlertTest) { printAlertTest(c, t) })
-			return cmp.Or(err, failed)
-		},
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error {
+			t, err := cl.TestAlerts(ctx)
+			if err != nil {
+				return err
+			}
+			failed := slices.ContainsFunc(t.Ways, func(w api.AlertWay) bool { return w.Error != "" })
+			return cli.Verdict(c, t, !failed, api.Failed, func() { printAlertTest(c, t) })
+		}),
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/auditreport"
@@ -116,7 +115,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 		return problem.New(api.Usage, `use a time such as "3 June 14:32", "2026-06-03 14:32", "yesterday 14:32" or "2h ago"`, "--at %v", err)
 	}
 	if _, err := os.Lstat(file); err == nil {
-		return problem.New(api.Refused, "choose a different file name with -o", "%s already exists and will not be overwritten", file)
+		return existsError(file)
 	}
 	v, err := c.Connect(ctx)
 	if err != nil {
@@ -149,7 +148,7 @@ func runAudit(ctx context.Context, c *cli.Env, robot, when, file string) error {
 		return p.Signature, nil
 	})
 	if err == nil {
-		err = safefile.Replacing(file, safefile.HiddenPrefix, func() error { return durable.WriteFile(file, data, 0o600) })
+		err = safefile.Write(file, data, 0o600)
 	}
 	if err != nil {
 		return err

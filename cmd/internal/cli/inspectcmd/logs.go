@@ -1,11 +1,13 @@
 package inspectcmd
 
 import (
+	"context"
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/logtail"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 )
 
 // defaultLines is the default number of lines per log. A program's log and the daemon's together fill a
@@ -35,16 +37,12 @@ To download complete logs, use "starling preserve".`,
   starling logs --daemon -n 500`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: cli.Endless,
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: c.WithClient(func(ctx context.Context, cl *api.Client, args []string) error {
 			if len(args) > 0 {
 				q.Node = args[0]
 			}
-			cl, err := c.Client()
-			if err != nil {
-				return err
-			}
-			return logtail.New(c, cl, q).Run(cmd.Context(), follow)
-		},
+			return logtail.New(c, cl, q).Run(ctx, follow)
+		}),
 	}
 	f := cmd.Flags()
 	f.BoolVarP(&follow, "follow", "f", false, "keep printing new lines until Ctrl-C or --timeout")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -62,10 +63,8 @@ func fetchMetrics(ctx context.Context, cl *api.Client, names []string) (*node.Me
 	if err != nil || len(names) == 0 {
 		return v, err
 	}
-	var has, chosen []string
-	for _, m := range v.Metrics {
-		has = append(has, m.Name)
-	}
+	var chosen []string
+	has := lists.Map(v.Metrics, func(m node.MetricView) string { return m.Name })
 	for i, name := range strings.Split(strings.Join(names, ","), ",") {
 		found := slices.DeleteFunc(slices.Clone(has), func(m string) bool {
 			is, err := path.Match(name, m)

@@ -113,7 +113,7 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	}
 	p.file = cmp.Or(p.file, p.name+time.Now().UTC().Format("-20060102-150405.zip"))
 	if _, err := os.Lstat(p.file); err == nil {
-		return p.existsError()
+		return existsError(p.file)
 	}
 	defer func() {
 		for _, f := range p.scratch {
@@ -143,8 +143,8 @@ func (p *preservation) run(ctx context.Context) (err error) {
 	return problem.Outcome{Code: api.Partly}
 }
 
-func (p *preservation) existsError() error {
-	return problem.New(api.Refused, "choose a different file name with -o", "%s already exists and will not be overwritten", p.file)
+func existsError(file string) error {
+	return problem.New(api.Refused, "choose a different file name with -o", "%s already exists and will not be overwritten", file)
 }
 
 // collect fetches as much of the robot's files as possible, and then this node's records about the
@@ -246,7 +246,7 @@ func (p *preservation) write(all incident.Collection) (*incident.VerifiedArchive
 		}
 	}
 	if errors.Is(err, fs.ErrExist) {
-		return nil, p.existsError()
+		return nil, existsError(p.file)
 	}
 	return checked, errors.Join(err, durable.SyncDir(filepath.Dir(p.file)))
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
@@ -32,12 +33,7 @@ func ControlProgram(ctx context.Context, c *cli.Env, q operator.ProgramRequest) 
 	if err != nil {
 		return err
 	}
-	return c.Result(result, func() {
-		c.Print("%s", result.Text)
-		if result.Next != "" {
-			c.Hint("%s", result.Next)
-		}
-	})
+	return c.Result(result, func() { printOutcome(c, true, result.Text, result.Next) })
 }
 
 func connectFor(ctx context.Context, c *cli.Env, q operator.ProgramRequest) (*operator.Operator, error) {
@@ -132,7 +128,9 @@ func ControlPrograms(ctx context.Context, c *cli.Env, q operator.ProgramRequest,
 		}
 		sending.Wait()
 		for i := range out {
-			out[i].print(c)
+			if !c.JSON {
+				printOutcome(c, out[i].Outcome == control.Done, out[i].Text, out[i].Next)
+			}
 			if (q.Action == control.Restart || q.Action == control.Rollback) && out[i].Outcome == control.Failed && wasRunning(&group[i], q.Component) {
 				skip = fmt.Sprintf("the program on %s was running before its %s failed", group[i].ID, q.Action)
 			}
@@ -170,10 +168,7 @@ func selectRobots(ctx context.Context, v *operator.Operator, selector operator.S
 // confirmation returns the question before several programs are interrupted at once, stopped without
 // having been named, or rolled back. It is empty for other commands.
 func confirmation(a control.Action, robots []node.NodeView, byLabel bool, batch int) string {
-	var names []string
-	for i := range robots {
-		names = append(names, string(robots[i].ID))
-	}
+	names := lists.Map(robots, func(n node.NodeView) string { return string(n.ID) })
 	const maxNamed = 10
 	list := fmt.Sprintf("%s (%s)", human.Count(len(names), "robot"), human.JoinFirst(names, maxNamed, ", "))
 	switch batch = min(batch, len(names)); {
@@ -227,17 +222,14 @@ func (r *programResult) send(ctx context.Context, v *operator.Operator, q operat
 	}
 }
 
-func (r *programResult) print(c *cli.Env) {
-	switch {
-	case c.JSON:
-	case r.Outcome == control.Done:
-		if c.Print("%s", r.Text); r.Next != "" {
-			c.Hint("%s", r.Next)
+// printOutcome prints the outcome on one of several robots, as a result or as an error, and its hint.
+func printOutcome(c *cli.Env, succeeded bool, text, next string) {
+	if succeeded {
+		if c.Print("%s", text); next != "" {
+			c.Hint("%s", next)
 		}
-	default:
-		if fmt.Fprintf(c.Err, "error: %s\n", plain.Message(r.Text)); r.Next != "" {
-			fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(r.Next))
-		}
+	} else if fmt.Fprintf(c.Err, "error: %s\n", plain.Message(text)); next != "" {
+		fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(next))
 	}
 }
 

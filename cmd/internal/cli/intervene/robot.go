@@ -9,12 +9,13 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
@@ -219,11 +220,9 @@ func (r *retryResult) poll(ctx context.Context, cl *api.Client) {
 
 // awaitRetries polls the robots until no retry is pending, and prints each change of phase.
 func awaitRetries(ctx context.Context, c *cli.Env, cl *api.Client, results []*retryResult) {
-	tick := time.NewTicker(retryPollInterval)
-	defer tick.Stop()
 	shown := map[*retryResult]string{}
 	for {
-		pending := slices.DeleteFunc(slices.Clone(results), func(r *retryResult) bool { return !r.pending() })
+		pending := lists.Filter(results, (*retryResult).pending)
 		if len(pending) == 0 {
 			return
 		}
@@ -233,26 +232,13 @@ func awaitRetries(ctx context.Context, c *cli.Env, cl *api.Client, results []*re
 				c.Note("%s: %s", r.Text, r.phase)
 			}
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-		}
+		async.Sleep(ctx, retryPollInterval) // poll records an interrupt
 		concurrently(len(pending), func(i int) { pending[i].poll(ctx, cl) })
 	}
 }
 
 func printRetries(c *cli.Env, results []*retryResult) {
 	for _, r := range results {
-		if r.Code == api.Done || r.State == node.RetryWaiting {
-			c.Print("%s", r.Text)
-			if r.Next != "" {
-				c.Hint("%s", r.Next)
-			}
-			continue
-		}
-		fmt.Fprintf(c.Err, "error: %s\n", plain.Message(r.Text))
-		if r.Next != "" {
-			fmt.Fprintf(c.Err, "hint: %s\n", plain.Message(r.Next))
-		}
+		printOutcome(c, r.Code == api.Done || r.State == node.RetryWaiting, r.Text, r.Next)
 	}
 }

@@ -7,6 +7,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/follow"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -187,10 +189,9 @@ func awaitRollback(ctx context.Context, c *cli.Env, cl *api.Client, back *operat
 	if stop(); err != nil || len(releases) == 0 {
 		return err
 	}
-	var versions []string
-	for _, r := range releases {
-		versions = append(versions, new(node.ReleaseName{Version: r.Version, Digest: r.Digest}).Describe(component))
-	}
+	versions := lists.Map(releases, func(r manifest.Ref) string {
+		return new(node.ReleaseName{Version: r.Version, Digest: r.Digest}).Describe(component)
+	})
 	if len(pending) == 0 {
 		c.Note("Rollback completed: no robot runs %s any more", strings.Join(versions, " or "))
 		return nil

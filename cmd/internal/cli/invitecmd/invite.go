@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -267,9 +268,7 @@ func withdraw(ctx context.Context, c *cli.Env, args []string) error {
 		if err != nil {
 			return problem.New(api.Usage, "on the laptop that created the invite, run: starling invite ls --all", "%v; nothing was canceled", err)
 		}
-		if !slices.Contains(wanted, id) {
-			wanted = append(wanted, id)
-		}
+		wanted = lists.AppendNew(wanted, id)
 	}
 	out := InviteList{ListSchema, []listedInvite{}, []string{}}
 	var gone []*join.Entry

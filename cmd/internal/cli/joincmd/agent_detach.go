@@ -52,8 +52,8 @@ func serveDetached(ctx context.Context, c *cli.Env) error {
 	})
 }
 
-// findBackgroundNode is like findAgentService, but first applies act to a detached node. If there is
-// such a node, the machine needs no service manager.
+// findBackgroundNode applies act to a detached node, and returns the directory's service. If there is a
+// detached node, the machine needs no service manager.
 func findBackgroundNode(ctx context.Context, c *cli.Env, act func(context.Context, string) (bool, error)) (*agentService, error) {
 	h, socket, err := operatorSocket(c)
 	if err != nil {

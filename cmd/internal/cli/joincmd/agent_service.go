@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/doctor"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
@@ -70,15 +70,6 @@ func operatorHome(c *cli.Env) (swarmdir.Dir, error) {
 	return h, h.CheckOwner()
 }
 
-func findAgentService(ctx context.Context, c *cli.Env) (*agentService, error) {
-	h, err := operatorHome(c)
-	if err != nil {
-		return nil, err
-	}
-	s, err := c.Machine.AgentService(ctx, runtime.GOOS, h)
-	return &agentService{AgentService: s, c: c, home: h}, err
-}
-
 // result prints the state of the service.
 func (s *agentService) result(ctx context.Context, text func(*AgentServiceResult)) error {
 	running, err := s.Running(ctx)
@@ -91,8 +82,12 @@ func (s *agentService) result(ctx context.Context, text func(*AgentServiceResult
 
 // startAgentService implements "starling agent --service".
 func startAgentService(ctx context.Context, c *cli.Env) error {
-	s, err := findAgentService(ctx, c)
+	h, err := operatorHome(c)
 	if err != nil {
+		return err
+	}
+	s := &agentService{c: c, home: h}
+	if s.AgentService, err = c.Machine.AgentService(ctx, runtime.GOOS, h); err != nil {
 		return err
 	}
 	cl, err := s.checkCanStart(ctx)
@@ -112,7 +107,7 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 		}
 		argv = append(argv, "--passphrase-file", file)
 	} else {
-		forget, err := s.lendKey(ctx, self)
+		forget, err := s.lendKey(ctx)
 		if err != nil {
 			return err
 		}
@@ -126,7 +121,7 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 		err = s.awaitNode(ctx, cl)
 	}
 	if err != nil {
-		if left := s.restore(context.WithoutCancel(ctx), previous, self, cl); left != nil {
+		if left := s.restore(context.WithoutCancel(ctx), previous, cl); left != nil {
 			c.Warn("cannot restore the previous state of %s: %s", s.Name, problem.Of(left).Reason)
 		}
 		return err
@@ -149,12 +144,12 @@ func startAgentService(ctx context.Context, c *cli.Env) error {
 }
 
 // restore undoes a failed start. If the previous service was running, it runs again afterwards.
-func (s *agentService) restore(ctx context.Context, previous *setup.AgentBackup, self string, cl *api.Client) error {
+func (s *agentService) restore(ctx context.Context, previous *setup.AgentBackup, cl *api.Client) error {
 	if err := previous.Restore(ctx); err != nil || !previous.Running {
 		return err
 	}
 	if !previous.Unattended {
-		forget, err := s.lendKey(ctx, self)
+		forget, err := s.lendKey(ctx)
 		if err != nil {
 			return err
 		}
@@ -216,7 +211,7 @@ func (s *agentService) checkPassphraseFile() (string, error) {
 
 // lendKey puts the operator's key into the key cache, from which the service reads it. The key is thus
 // never written to a disk. The returned function removes it again, unless it was cached before.
-func (s *agentService) lendKey(ctx context.Context, self string) (forget func(), err error) {
+func (s *agentService) lendKey(ctx context.Context) (forget func(), err error) {
 	key, err := s.c.Keys().Open(s.home, trust.RoleOperator)
 	if err != nil {
 		return nil, err
@@ -225,8 +220,7 @@ func (s *agentService) lendKey(ctx context.Context, self string) (forget func(),
 	if until, cached := keyagent.Expiry(keys, envelope.KeyOf(key)); cached && time.Until(until) > agentStartTimeout {
 		return func() {}, nil
 	}
-	holder := exec.CommandContext(context.WithoutCancel(ctx), self, "key", "hold", keys)
-	if err := keyagent.Start(ctx, holder, keys, time.Now().Add(2*agentStartTimeout), key); err != nil {
+	if err := keystore.Cache(ctx, s.home, time.Now().Add(2*agentStartTimeout), "", key); err != nil {
 		return nil, fmt.Errorf("cannot pass the key to the service: %w", err)
 	}
 	return func() {

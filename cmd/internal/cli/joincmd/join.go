@@ -1,7 +1,6 @@
 package joincmd
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -113,9 +112,6 @@ directory.`,
 func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) error {
 	if o.name != "" && !manifest.ValidName(o.name) {
 		return problem.Usage(fmt.Sprintf("invalid --name %q: expected 1 to 32 characters (a-z 0-9 . - _)", o.name))
-	}
-	if o.watchdog != 0 && !o.service {
-		return problem.Usage("--watchdog requires --service")
 	}
 	if err := o.check(); err != nil {
 		return err
@@ -230,13 +226,9 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 		}
 		named = config.Word(abs)
 	}
-	old, err := config.ReadFile(h.Path(swarmdir.RobotFile))
+	_, err := config.ReadFile(h.Path(swarmdir.RobotFile))
 	if err == nil && named != "" {
-		text, err := config.Set(old, named, "join")
-		if err != nil || bytes.Equal(text, old) {
-			return err
-		}
-		return setup.RewriteConfig(h.Path(swarmdir.RobotFile), text)
+		return setup.SetConfigKey(h.Path(swarmdir.RobotFile), named, "join")
 	}
 	if !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -264,6 +256,8 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 // check returns an error for incompatible flags.
 func (o *joinOptions) check() error {
 	switch {
+	case o.watchdog != 0 && !o.service:
+		return problem.Usage("--watchdog requires --service")
 	case o.run && o.service:
 		return problem.Usage("--run and --service cannot be used together: the node runs either in this terminal or under systemd")
 	case o.adopt != "" && !o.service:

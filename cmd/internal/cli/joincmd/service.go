@@ -211,11 +211,8 @@ func firstConfig(c *cli.Env, i *join.Invite, o joinOptions) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	dir := c.Dir
-	if dir == "" {
-		dir = c.Machine.Path(setup.StateDir)
-	}
-	if dir, err = filepath.Abs(dir); err != nil {
+	dir, err := filepath.Abs(cmp.Or(c.Dir, c.Machine.Path(setup.StateDir)))
+	if err != nil {
 		return nil, err
 	}
 	text := fmt.Sprintf("# Configuration of this robot's Starling node (%s).\ndir: %s\n", setup.NodeUnit, config.Word(dir))
@@ -269,15 +266,7 @@ func storeInvite(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.In
 		if err := safefile.Write(path, i.Encode(), 0o600); err != nil {
 			return fmt.Errorf("store the invite: %w", err)
 		}
-		old, err := config.ReadFile(file)
-		if err != nil {
-			return err
-		}
-		text, err := config.Set(old, config.Word(path), "join")
-		if err == nil && !bytes.Equal(text, old) {
-			err = setup.RewriteConfig(file, text)
-		}
-		if err != nil {
+		if err := setup.SetConfigKey(file, config.Word(path), "join"); err != nil {
 			return err
 		}
 		return enroll.LeaveSwarm(c, cfg.Dir, asNew)
@@ -292,12 +281,8 @@ func storeInvite(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.In
 // status of a node that is still trying. Only --timeout or an interrupt turns that into an error.
 func awaitJoin(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite) (*node.Status, error) {
 	c.Note("waiting up to %s for the service to join swarm %s; the invite expires on %s", cmp.Or(c.Timeout, joinWait), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
-	wait := ctx
-	if c.Timeout == 0 {
-		var cancel context.CancelFunc
-		wait, cancel = context.WithTimeout(ctx, joinWait)
-		defer cancel()
-	}
+	wait, cancel := cli.WithDefaultTimeout(ctx, c, joinWait)
+	defer cancel()
 	printed := ""
 	s, err := c.Machine.AwaitJoined(wait, cfg.API, func(s *node.Status) {
 		if why := waitReason(s); s.Self.ID == "" && why != printed && !enroll.NotJoinedFor(s, cause.JoinRequested) {

@@ -5,10 +5,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
@@ -90,23 +88,18 @@ func LoadCurrent(ctx context.Context, c *cli.Env) (t *Current, err error) {
 	if t.Client, err = c.Client(); err != nil {
 		return nil, err
 	}
-	var data []byte
-	if _, err = cli.CatchUp(ctx, c); err == nil {
-		data, err = t.Client.Trust(ctx)
-	}
+	v, err := cli.CatchUp(ctx, c)
 	if problem.HasCode(err, api.Unreachable) {
 		t.Client = nil
-		t.Bundle, err = t.Home.TrustBundle()
+		t.Set, err = t.Home.Trust()
 	} else if err == nil {
-		if t.Bundle, err = trust.DecodeBundle(data); err == nil {
-			t.Status, err = t.Client.Status(ctx)
-		}
+		t.Set, t.Status = v.Trust, v.Status
 	}
 	if err != nil {
 		return nil, err
 	}
-	t.Set, err = trust.Open(manifest.Sum(t.Bundle.Roots[0]), t.Bundle, nil, time.Time{})
-	return t, err
+	t.Bundle = t.Set.Bundle()
+	return t, nil
 }
 
 // Merge merges the trust metadata of split histories.

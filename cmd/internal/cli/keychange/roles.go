@@ -100,9 +100,7 @@ func Rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 			return err
 		}
 		if next.IsZero() {
-			if fresh[name], err = keystore.NewKey(); err != nil {
-				return err
-			}
+			fresh[name] = keystore.NewKey()
 			next = envelope.KeyOf(fresh[name])
 		}
 		a.people.Replace(old, next)

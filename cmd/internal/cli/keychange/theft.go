@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -86,10 +87,7 @@ func (a *Change) rolledOut(ctx context.Context, suspect []trust.Listed) ([]trust
 	for _, c := range v.Status.Components {
 		all = append(all, trust.Listed{Component: c.Name, Ref: c.Previous.Ref()}, trust.Listed{Component: c.Name, Ref: c.Active.Ref()})
 	}
-	isSuspect, newest := map[manifest.Digest]bool{}, map[string]uint64{}
-	for _, l := range suspect {
-		isSuspect[l.Ref.Digest] = true
-	}
+	isSuspect, newest := lists.SetOf(suspect, func(l trust.Listed) manifest.Digest { return l.Ref.Digest }), map[string]uint64{}
 	for _, l := range v.Trust.Releases() { // sorted by counter
 		if !isSuspect[l.Ref.Digest] {
 			newest[l.Component] = l.Ref.Counter

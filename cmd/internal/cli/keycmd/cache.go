@@ -5,8 +5,6 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"os"
-	"os/exec"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -16,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
+	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 )
 
@@ -84,17 +83,8 @@ func cacheKeys(ctx context.Context, c *cli.Env, life string, owner bool) error {
 		}
 		keys = append(keys, k.Key)
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return fmt.Errorf("find the starling executable: %w", err)
-	}
-	folder, err := filepath.Abs(h.Path("keys"))
-	if err != nil {
-		return err
-	}
 	out.Until = time.Now().Add(d).UTC().Truncate(time.Second)
-	holder := exec.CommandContext(context.WithoutCancel(ctx), self, "key", "hold", folder) // it outlives this command
-	if err := keyagent.Start(ctx, holder, folder, out.Until, keys...); err != nil {
+	if err := keystore.Cache(ctx, h, out.Until, "", keys...); err != nil {
 		return fmt.Errorf("cannot cache the keys: %w", err)
 	}
 	return c.Result(out, func() {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
@@ -42,12 +43,8 @@ func New(c *cli.Env, cl *api.Client, q node.LogsRequest) *Reader {
 
 // Run prints the last lines. With follow, it then prints new lines until ctx ends.
 func (r *Reader) Run(ctx context.Context, follow bool) error {
-	first := ctx
-	if r.c.Timeout == 0 { // only --follow runs without a timeout
-		var cancel context.CancelFunc
-		first, cancel = context.WithTimeout(ctx, cli.CallTimeout)
-		defer cancel()
-	}
+	first, cancel := cli.WithDefaultTimeout(ctx, r.c, cli.CallTimeout) // only --follow runs without a timeout
+	defer cancel()
 	all, err := r.tail(first, follow)
 	if err != nil {
 		return err
@@ -89,7 +86,7 @@ func (r *Reader) tail(ctx context.Context, follow bool) (*node.Logs, error) {
 	for wanted := true; wanted; {
 		small := r.q.PageBytes == minPage
 		page, err := r.fetchPage(ctx)
-		if problem.HasCode(err, api.Partly) && !small && (all != nil || r.isOnline(ctx)) {
+		if problem.HasCode(err, api.Partly) && !small && (all != nil || IsOnline(ctx, r.client, r.q.Node)) {
 			continue // the link may be too slow for this page size
 		}
 		if err != nil {
@@ -119,11 +116,6 @@ func countLines(lines []node.LogLine) int {
 	return lists.Count(lines, func(l node.LogLine) bool { return !l.Gap })
 }
 
-// isOnline reports whether the machine whose logs are requested is online.
-func (r *Reader) isOnline(ctx context.Context) bool {
-	return IsOnline(ctx, r.client, r.q.Node)
-}
-
 // IsOnline reports whether a member is online according to gossip. It returns false if the
 // request to the local node fails.
 func IsOnline(ctx context.Context, cl *api.Client, name string) bool {
@@ -137,12 +129,7 @@ func IsOnline(ctx context.Context, cl *api.Client, name string) bool {
 // local node is unreachable.
 func (r *Reader) follow(ctx context.Context, idle time.Duration) error {
 	lost := false
-	for pause := time.Duration(0); ; {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-time.After(pause):
-		}
+	for pause := time.Duration(0); async.Sleep(ctx, pause); {
 		page, err := r.fetchPage(ctx)
 		switch {
 		case ctx.Err() != nil:
@@ -163,6 +150,7 @@ func (r *Reader) follow(ctx context.Context, idle time.Duration) error {
 			pause = 0
 		}
 	}
+	return nil
 }
 
 // print writes log lines to standard output, prefixed with the log's name if there are several

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
@@ -143,7 +144,7 @@ func newCredential(ctx context.Context, v *operator.Operator, name, file string,
 
 // stableAddresses selects the addresses that are most likely to work months later: those of base
 // stations, then of voters, then of other robots.
-func stableAddresses(v *operator.Operator, all []join.Address) (out []string) {
+func stableAddresses(v *operator.Operator, all []join.Address) []string {
 	voters := v.Swarm().Voters()
 	rank := func(a join.Address) int {
 		switch m := v.Roster.At(a.Member); {
@@ -157,8 +158,5 @@ func stableAddresses(v *operator.Operator, all []join.Address) (out []string) {
 		return 2
 	}
 	slices.SortFunc(all, func(a, b join.Address) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Member, b.Member)) })
-	for _, a := range all[:min(len(all), maxStoredAddresses)] {
-		out = append(out, net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk))))
-	}
-	return out
+	return lists.Map(all[:min(len(all), maxStoredAddresses)], func(a join.Address) string { return net.JoinHostPort(a.Host, strconv.Itoa(int(a.Bulk))) })
 }

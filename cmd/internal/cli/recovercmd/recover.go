@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
@@ -164,9 +165,7 @@ func planRecovery(v *operator.Operator, nodes []node.NodeView, moved bool) (*Rec
 	r.voters = append(current, others...)
 	r.voters = r.voters[:min(len(r.voters), defaultVoters)]
 	slices.SortFunc(r.voters, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
-	for _, s := range r.voters {
-		r.Deciding = append(r.Deciding, member.ID(s.Server))
-	}
+	r.Deciding = lists.Map(r.voters, func(s order.Voter) member.ID { return member.ID(s.Server) })
 	slices.Sort(r.Here)
 	slices.Sort(r.Away)
 	slices.Sort(r.Deciding)

@@ -20,6 +20,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -94,7 +95,13 @@ func (o *Flags) Define(cmd *cobra.Command) {
 
 // Build writes the .star file o.Out, and returns the release and any warnings.
 func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.Release, []string, error) {
-	spec, err := buildSpec(ctx, c, args, o)
+	spec, err := o.Spec(args)
+	if err == nil {
+		err = CheckComponentName(ctx, c, o.Component)
+	}
+	if err == nil {
+		err = lookUpHistory(ctx, c, o, spec)
+	}
 	if err != nil {
 		return nil, nil, err
 	}
@@ -126,11 +133,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		} else if gathered, err = o.addBuildInfo(ctx, spec); err != nil {
 			return err
 		}
-		warnings = o.staged.warnings(spec.Variants)
-		for _, w := range found.Warnings {
-			warnings = append(warnings, w.String())
-		}
-		warnings = append(warnings, gathered...)
+		warnings = slices.Concat(o.staged.warnings(spec.Variants), lists.Map(found.Warnings, func(w bundle.Warning) string { return w.String() }), gathered)
 		if slices.ContainsFunc(spec.Variants, hasEmptySettings) {
 			warnings = append(warnings, "the release's settings file sets no keys, so the release has no probes or limits of its own")
 		}
@@ -160,18 +163,6 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 // hasEmptySettings reports whether v has a settings file that sets nothing.
 func hasEmptySettings(v bundle.VariantSpec) bool {
 	return strings.TrimSpace(string(v.Settings)) == "{}" && v.Measure == nil && v.Packages == nil
-}
-
-// buildSpec returns the build that the flags request, completed by lookUpHistory.
-func buildSpec(ctx context.Context, c *cli.Env, args []string, o *Flags) (*bundle.Spec, error) {
-	spec, err := o.Spec(args)
-	if err != nil {
-		return nil, err
-	}
-	if err := CheckComponentName(ctx, c, o.Component); err != nil {
-		return nil, err
-	}
-	return spec, lookUpHistory(ctx, c, o, spec)
 }
 
 // Spec returns the build that the flags request, without looking anything up in the swarm.

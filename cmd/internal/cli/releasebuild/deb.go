@@ -13,6 +13,8 @@ import (
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/mikelolasagasti/xz"
+
+	"github.com/starling-swarm/starling/artifacts/bounded"
 )
 
 // This file extracts a file from a Debian package (deb(5)). It does not need dpkg.
@@ -30,14 +32,8 @@ func isDeb(path string) bool {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return false
 	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
 	const want = debMagic + "debian-binary"
-	head := make([]byte, len(want))
-	_, err = io.ReadFull(f, head)
+	head, err := bounded.ReadHead(path, int64(len(want)))
 	return err == nil && string(head) == want
 }
 

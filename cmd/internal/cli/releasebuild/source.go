@@ -223,7 +223,7 @@ func git(ctx context.Context, top string, args ...string) (string, error) {
 		return strings.HasPrefix(e, "GIT_DIR=") || strings.HasPrefix(e, "GIT_WORK_TREE=") || strings.HasPrefix(e, "GIT_INDEX_FILE=")
 	})
 	out, err := cmd.Output()
-	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		first, _, _ := bytes.Cut(exit.Stderr, []byte("\n"))
 		return "", fmt.Errorf("git %s: %s", args[0], lockfile.Sanitize(string(first)))
 	}

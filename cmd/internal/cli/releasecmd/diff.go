@@ -59,7 +59,7 @@ be computed only if both are .star files.`,
 			if err != nil {
 				return err
 			}
-			out.Build = buildverify.Compare(old.build(cmd.Context(), c), fresh.build(cmd.Context(), c))
+			out.Build = buildverify.Compare(old.build(cmd.Context()), fresh.build(cmd.Context()))
 			return c.Result(out, func() { printDiff(c, out); buildverify.Print(c, out.Build, math.MaxInt, true) })
 		},
 	}
@@ -94,8 +94,7 @@ func openCompared(ctx context.Context, c *cli.Env, name, component string) (*com
 		return nil, err
 	}
 	s := &comparedRelease{agent: v}
-	comp, version := cli.SplitRelease(name, component)
-	l, err := v.FindRelease(comp, version)
+	l, err := v.FindRelease(cli.SplitRelease(name, component))
 	if err == nil {
 		s.rel, _, err = v.FetchRelease(ctx, l.Ref)
 	}
@@ -314,7 +313,7 @@ func percentOf(n, of int64) string {
 }
 
 // build returns the build information of the release.
-func (s *comparedRelease) build(ctx context.Context, c *cli.Env) *buildverify.Build {
+func (s *comparedRelease) build(ctx context.Context) *buildverify.Build {
 	if s.file != nil {
 		return buildverify.InFile(s.file)
 	}

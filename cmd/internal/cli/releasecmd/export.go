@@ -6,14 +6,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -98,19 +96,11 @@ func (x *ExportResult) check(ctx context.Context) func(path string) error {
 		if err := b.Verify(ctx); err != nil {
 			return err
 		}
-		t, err := trust.DecodeBundle(b.Metadata())
+		set, err := verifySignatures(b, nil)
 		if err != nil {
 			return err
 		}
-		root := manifest.Sum(t.Roots[0])
-		set, err := trust.Open(root, t, nil, time.Time{})
-		if err != nil {
-			return err
-		}
-		rel, err := set.VerifyRelease(b.ReleaseBytes())
-		if err != nil {
-			return err
-		}
+		rel, root := b.Release(), set.Root()
 		info, err := os.Stat(path)
 		if err != nil {
 			return err

@@ -190,10 +190,8 @@ func showFile(c *cli.Env, path string, settings bool) error {
 	p, key := b.Provenance()
 	out.Thin = b.Thin()
 	out.Builder, out.Source, out.Packs, out.Build = key.String(), p.Source, len(b.Packs()), buildverify.InFile(b)
-	if md := b.Metadata(); len(md) > 0 {
-		if t, err := trust.DecodeBundle(md); err == nil {
-			out.Root = manifest.Sum(t.Roots[0]).String()
-		}
+	if t, err := trust.DecodeBundle(b.Metadata()); err == nil { // an unsigned file has none
+		out.Root = manifest.Sum(t.Roots[0]).String()
 	}
 	if settings {
 		return showSettings(c, out, buildverify.FileReader(b))
@@ -272,23 +270,12 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 	out := viewBuilt(path, rel, nil)
 	out.Schema, out.Builder, out.Thin = "starling.verified/v1", key.String(), b.Thin()
 	trusted := "not signed by an owner"
-	if md := b.Metadata(); len(md) > 0 {
-		t, err := trust.DecodeBundle(md)
+	if len(b.Metadata()) > 0 {
+		set, err := verifySignatures(b, pin)
 		if err != nil {
 			return err
 		}
-		against := manifest.Sum(t.Roots[0])
-		if pin != nil {
-			against = *pin
-		}
-		set, err := trust.Open(against, t, nil, time.Time{})
-		if err != nil {
-			return err
-		}
-		if _, err := set.VerifyRelease(b.ReleaseBytes()); err != nil {
-			return err
-		}
-		out.Root, out.Packs = against.String(), signedPacks(b, against, set.Roles().Plan)
+		out.Root, out.Packs = set.Root().String(), signedPacks(b, set.Root(), set.Roles().Plan)
 		trusted = "signed by the owner under trust root " + out.Root
 		if pin == nil {
 			trusted = "signed under trust root " + out.Root + " (check that this is your swarm's trust root)"
@@ -314,6 +301,20 @@ func reportVerified(c *cli.Env, path string, b *bundle.Bundle, pin *manifest.Dig
 			c.Hint("starling release sign %s", human.ShellQuote(path))
 		}
 	})
+}
+
+// verifySignatures checks that the trust metadata in b lists its release, and returns that metadata. If
+// pin is nil, the trust root is taken from b itself.
+func verifySignatures(b *bundle.Bundle, pin *manifest.Digest) (*trust.Set, error) {
+	t, err := trust.DecodeBundle(b.Metadata())
+	if err != nil {
+		return nil, err
+	}
+	set, err := trust.Open(*cmp.Or(pin, new(manifest.Sum(t.Roots[0]))), t, nil, time.Time{})
+	if err == nil {
+		_, err = set.VerifyRelease(b.ReleaseBytes())
+	}
+	return set, err
 }
 
 // signedPacks counts the packs (binary deltas) in b that robots will accept. These are the packs

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/install"
 )
 
@@ -26,7 +27,9 @@ func conditionShow(c *cli.Env) *cobra.Command {
   starling condition show --json
   starling condition show --addr unix:/run/starling/api.sock`,
 		Args: cobra.NoArgs,
-		RunE: func(cmd *cobra.Command, _ []string) error { return runCondition(cmd.Context(), c, nil) },
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return cli.Query(cmd.Context(), c, (*api.Client).Conditions, func(all *node.Conditions) { printConditions(c, all) })
+		},
 	}
 }
 
@@ -66,29 +69,13 @@ The third condition, idle, is met while the update lock is unlocked. See
 				}
 				q.Words[node.Condition(name)] = word == "yes"
 			}
-			return runCondition(cmd.Context(), c, &q)
+			return cli.Query(cmd.Context(), c, func(cl *api.Client, ctx context.Context) (*node.Conditions, error) {
+				return cl.SetConditions(ctx, q)
+			}, func(all *node.Conditions) { printConditions(c, all) })
 		},
 	}
 	cmd.Flags().StringVar(&life, "for", "1m", "`duration` after which the values expire, at most 24h")
 	return cmd
-}
-
-// runCondition sets the robot's conditions if q is not nil, and prints their current state.
-func runCondition(ctx context.Context, c *cli.Env, q *node.ConditionsRequest) error {
-	cl, err := c.Client()
-	if err != nil {
-		return err
-	}
-	var all *node.Conditions
-	if q != nil {
-		all, err = cl.SetConditions(ctx, *q)
-	} else {
-		all, err = cl.Conditions(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return c.Result(all, func() { printConditions(c, all) })
 }
 
 func printConditions(c *cli.Env, all *node.Conditions) {

@@ -152,12 +152,19 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 	if err != nil {
 		return err
 	}
-	g, err := lockOf(ctx, c, cl, component)
+	s, err := cl.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if len(s.Here) == 0 {
+		return problem.New(api.Usage, "run the command on the robot, or pass the robot's socket with --addr; to grant a permit from a laptop, run: starling lock permit ROBOT --reason TEXT", "this node runs no program, so it has no update lock")
+	}
+	g, err := cl.Gate(ctx, component)
 	if err != nil {
 		return err
 	}
 	if q != nil {
-		if err := checkLockAction(c, g, q.Action); err != nil {
+		if err := checkLockAction(g, q.Action); err != nil {
 			return err
 		}
 		if q.Owner == "" {
@@ -188,21 +195,9 @@ func currentUser() string {
 	return name
 }
 
-// lockOf requests the update lock of one of this machine's components.
-func lockOf(ctx context.Context, c *cli.Env, cl *api.Client, component string) (*node.GateView, error) {
-	s, err := cl.Status(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if len(s.Here) == 0 {
-		return nil, problem.New(api.Usage, "run the command on the robot, or pass the robot's socket with --addr; to grant a permit from a laptop, run: starling lock permit ROBOT --reason TEXT", "this node runs no program, so it has no update lock")
-	}
-	return cl.Gate(ctx, component)
-}
-
 // checkLockAction returns an error if the mode of the update lock does not support the given
 // action. The hint shows how to configure a mode that supports it.
-func checkLockAction(c *cli.Env, g *node.GateView, action string) error {
+func checkLockAction(g *node.GateView, action string) error {
 	if action == "release" && g.Mode != "" || action == g.Mode {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -15,7 +14,7 @@ func TestRefusedLockActionHintsAtTheConfiguration(t *testing.T) {
 		{"", "hold", "no update lock is configured"}, {"", "release", "no update lock is configured"}, {"permit", "hold", "is in mode permit"}, {"hold", "permit", "is in mode hold"},
 		{"hold", "hold", ""}, {"permit", "permit", ""}, {"hold", "release", ""},
 	} {
-		err := checkLockAction(&cli.Env{}, &node.GateView{Component: "nav", Mode: tt.mode}, tt.action)
+		err := checkLockAction(&node.GateView{Component: "nav", Mode: tt.mode}, tt.action)
 		if tt.want == "" {
 			require.NoError(t, err, "%+v", tt)
 			continue

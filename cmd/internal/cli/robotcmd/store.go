@@ -211,10 +211,7 @@ func printCollected(c *cli.Env, out *CollectResult) {
 
 // countFiles returns a text such as "2 release files (6 MiB)".
 func countFiles(files []swarmdir.ReleaseFile) string {
-	var sum int64
-	for _, f := range files {
-		sum += f.Bytes
-	}
+	sum := lists.Sum(files, func(f swarmdir.ReleaseFile) int64 { return f.Bytes })
 	return fmt.Sprintf("%s (%s)", human.Count(len(files), "release file"), human.FormatBytes(sum))
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -78,7 +79,7 @@ func (k *ownerKeys) open(secret *fleetconfig.Secret) (string, error) {
 	recipients := configfile.RecipientsOf(secret)
 	for _, f := range k.files {
 		if recipients.Has(f.Public) && !(f.Retired && k.currentOnly) {
-			key, err := k.s.c.Keys().OpenOwnerKey(k.s.home, f)
+			key, err := k.s.c.Keys().OpenAt(k.s.home, trust.RoleOwner, f.Path)
 			if err != nil {
 				return "", err
 			}

@@ -47,17 +47,13 @@ have applied the new level.`,
   starling swarm upgrade --yes --json`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
-		RunE:        func(cmd *cobra.Command, _ []string) error { return upgrade(cmd.Context(), c) },
+		RunE:        c.WithClient(func(ctx context.Context, cl *api.Client, _ []string) error { return upgrade(ctx, c, cl) }),
 	}
 }
 
 // upgrade raises the swarm's feature level step by step to the newest level that all members
 // support.
-func upgrade(ctx context.Context, c *cli.Env) error {
-	cl, err := c.Client()
-	if err != nil {
-		return err
-	}
+func upgrade(ctx context.Context, c *cli.Env, cl *api.Client) (err error) {
 	v := &operator.Operator{Client: cl}
 	for raised := false; ; raised = true {
 		if v.Status, err = cl.Status(ctx); err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/feature"
@@ -130,10 +131,8 @@ newest decision that an online member knows, and prompts for confirmation.`,
 }
 
 func set(ctx context.Context, c *cli.Env, args []string, dryRun bool) error {
-	var names []member.ID
-	for _, name := range strings.FieldsFunc(strings.Join(args, ","), func(r rune) bool { return r == ',' || r == ' ' }) {
-		names = append(names, member.ID(name))
-	}
+	words := strings.FieldsFunc(strings.Join(args, ","), func(r rune) bool { return r == ',' || r == ' ' })
+	names := lists.Map(words, func(name string) member.ID { return member.ID(name) })
 	switch {
 	case len(names) == 0, len(names) > 1 && slices.Contains(names, auto):
 		return problem.New(api.Usage, "to list the members, run: starling node ls", "expected either auto or the names of members")

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 	"golang.org/x/term"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -170,8 +171,6 @@ func (w *treeWatch) live(ctx context.Context) (r *node.RolloutView, end tree.Res
 // follow waits until the rollout has ended, and returns it. It tolerates an agent that is
 // unreachable for less than reconnectTimeout.
 func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
-	again := time.NewTicker(reconnectInterval)
-	defer again.Stop()
 	var lost time.Time
 	for {
 		r, err := follow.With(ctx, w.cl, w.id.Load(), nil, func(_ *node.Status, r *node.RolloutView) error {
@@ -188,9 +187,7 @@ func (w *treeWatch) follow(ctx context.Context) (*node.RolloutView, error) {
 		if err == nil || time.Since(lost) > reconnectTimeout {
 			return r, err
 		}
-		select {
-		case <-again.C:
-		case <-ctx.Done():
+		if !async.Sleep(ctx, reconnectInterval) {
 			return nil, err
 		}
 	}
