@@ -138,22 +138,21 @@ func TestSocketsFailAfterRunReturns(t *testing.T) {
 }
 
 func TestHeap(t *testing.T) {
-	var e events
-	type mark struct{ task }
+	var e priorityQueue[event]
 	for i := range 2000 {
-		e.push(time.Duration(mix(uint64(i))%100), mark{})
+		e.push(event{at: time.Duration(mix(uint64(i)) % 100), seq: uint64(i)})
 	}
 	last := event{at: -1}
 	for i := range 4000 {
 		if i%2 == 0 && i < 2000 {
-			e.push(last.at+time.Duration(mix(uint64(i))%50), mark{})
+			e.push(event{at: last.at + time.Duration(mix(uint64(i))%50), seq: uint64(2000 + i)})
 		}
-		if len(e.heap) == 0 {
+		if len(e) == 0 {
 			require.Greater(t, i, 2999)
 			return
 		}
 		x := e.pop()
-		require.True(t, before(&last, &x), fmt.Sprint(last, x))
+		require.True(t, last.before(x), fmt.Sprint(last, x))
 		last = x
 	}
 }

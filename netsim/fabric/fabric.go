@@ -129,7 +129,8 @@ type Net struct {
 	start time.Time
 
 	mu              sync.Mutex // guards the fields below, and the fields of hosts and sockets
-	events          events
+	events          priorityQueue[event]
+	scheduled       uint64         // number of events so far
 	alarms          []*alarm       // pending alarms, earliest last
 	firedAlarms     []*alarm       // fired alarms, available for reuse
 	alarmGoroutines sync.WaitGroup // one goroutine per alarm

@@ -1,7 +1,6 @@
 package fabric
 
 import (
-	"container/heap"
 	"math"
 	"slices"
 	"time"
@@ -108,7 +107,7 @@ func dijkstra(a *Host, next [][]hop) (prev []*Host) {
 	for i := range cost {
 		cost[i] = math.Inf(1)
 	}
-	var todo frontier
+	var todo priorityQueue[searchNode]
 	todo.push(searchNode{0, a, a})
 	for len(todo) > 0 {
 		r := todo.pop()
@@ -223,25 +222,10 @@ type searchNode struct {
 	at, from *Host
 }
 
-// A frontier is the priority queue of Dijkstra's algorithm, ordered by cost and then by host index.
-type frontier []searchNode
-
-func (f frontier) Len() int { return len(f) }
-func (f frontier) Less(i, j int) bool {
-	a, b := &f[i], &f[j]
+// before orders the search by cost and then by host index.
+func (a searchNode) before(b searchNode) bool {
 	return a.cost < b.cost || a.cost == b.cost && a.at.index < b.at.index
 }
-func (f frontier) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)   { *f = append(*f, x.(searchNode)) }
-func (f *frontier) Pop() any {
-	last := len(*f) - 1
-	x := (*f)[last]
-	*f = (*f)[:last]
-	return x
-}
-
-func (f *frontier) push(r searchNode) { heap.Push(f, r) }
-func (f *frontier) pop() searchNode   { return heap.Pop(f).(searchNode) }
 
 // Weakest finds the lossiest link that is needed to keep a group of connected hosts together. The
 // argument from is the index of any host in the group. The results near and far name the ends of

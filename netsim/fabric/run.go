@@ -1,6 +1,7 @@
 package fabric
 
 import (
+	"container/heap"
 	"context"
 	"math"
 	"slices"
@@ -23,68 +24,30 @@ type event struct {
 	task task
 }
 
-// events is a 4-ary min-heap. It is half as deep as a binary heap and avoids the interface calls of
-// container/heap.
-type events struct {
-	heap []event
-	seq  uint64
-}
+func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
-func before(a, b *event) bool { return a.at < b.at || a.at == b.at && a.seq < b.seq }
+// A priorityQueue is a min-heap. Only push and pop may change it.
+type priorityQueue[T interface{ before(T) bool }] []T
 
-func (e *events) push(at time.Duration, t task) {
-	e.seq++
-	e.heap = append(e.heap, event{})
-	h := e.heap
-	x := event{at, e.seq, t}
-	i := len(h) - 1
-	for i > 0 {
-		up := (i - 1) / 4
-		if !before(&x, &h[up]) {
-			break
-		}
-		h[i] = h[up]
-		i = up
-	}
-	h[i] = x
-}
+func (q *priorityQueue[T]) push(x T) { heap.Push(q, x) }
+func (q *priorityQueue[T]) pop() T   { return heap.Pop(q).(T) }
 
-func (e *events) pop() event {
-	h := e.heap
-	top := h[0]
-	last := len(h) - 1
-	x := h[last]
-	h[last] = event{}
-	h = h[:last]
-	e.heap = h
-	if last == 0 {
-		return top
-	}
-	i := 0
-	for {
-		first := 4*i + 1
-		if first >= last {
-			break
-		}
-		least := first
-		for c := first + 1; c < min(first+4, last); c++ {
-			if before(&h[c], &h[least]) {
-				least = c
-			}
-		}
-		if !before(&h[least], &x) {
-			break
-		}
-		h[i] = h[least]
-		i = least
-	}
-	h[i] = x
-	return top
+func (q priorityQueue[T]) Len() int           { return len(q) }
+func (q priorityQueue[T]) Less(i, j int) bool { return q[i].before(q[j]) }
+func (q priorityQueue[T]) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
+func (q *priorityQueue[T]) Push(x any)        { *q = append(*q, x.(T)) }
+
+func (q *priorityQueue[T]) Pop() any {
+	last := len(*q) - 1
+	x := (*q)[last]
+	*q = slices.Delete(*q, last, last+1)
+	return x
 }
 
 // schedule queues t to run at the given time. The caller must hold n.mu.
 func (n *Net) schedule(at time.Duration, t task) {
-	n.events.push(at, t)
+	n.scheduled++
+	n.events.push(event{at, n.scheduled, t})
 	if n.idle {
 		n.wakeAt(at)
 	}
@@ -150,12 +113,12 @@ func (n *Net) Run(ctx context.Context) error {
 func (n *Net) advance() {
 	n.idle = false
 	now := n.now()
-	for len(n.events.heap) > 0 && n.events.heap[0].at <= now {
+	for len(n.events) > 0 && n.events[0].at <= now {
 		e := n.events.pop()
 		e.task.run(n, now)
 	}
-	if n.idle = true; len(n.events.heap) > 0 {
-		n.wakeAt(n.events.heap[0].at)
+	if n.idle = true; len(n.events) > 0 {
+		n.wakeAt(n.events[0].at)
 	}
 }
 
@@ -167,7 +130,7 @@ func (n *Net) end() {
 	for _, h := range n.hosts {
 		h.fail(errEnded)
 	}
-	n.events = events{}
+	n.events = nil
 	for _, a := range slices.Concat(n.alarms, n.firedAlarms) {
 		a.timer.Reset(0)
 	}
