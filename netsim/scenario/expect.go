@@ -1,6 +1,9 @@
 package scenario
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Expect holds the assertions of a scenario. Safety is checked throughout the run, and the other
 // fields at its end. Expect does not influence the run.
@@ -121,20 +124,9 @@ func Invariants() []Invariant {
 func (e *Expect) Checked() []string {
 	var names []string
 	for _, i := range Invariants() {
-		if e.checks(i.Name) {
+		if (slices.Contains(e.Safety, "all") || slices.Contains(e.Safety, i.Name)) && !slices.Contains(e.Except, i.Name) {
 			names = append(names, i.Name)
 		}
 	}
 	return names
-}
-
-func (e *Expect) checks(name string) bool {
-	asked := false
-	for _, s := range e.Safety {
-		asked = asked || s == "all" || s == name
-	}
-	for _, x := range e.Except {
-		asked = asked && x != name
-	}
-	return asked
 }

@@ -124,16 +124,11 @@ func (f *Fault) action() (action, bool) {
 // points to. Fields whose keys are listed in the argument except are ignored. The key is empty
 // unless exactly one other field is non-zero.
 func soleAction(v any, except ...string) (key string, value any) {
-	for _, name := range setKeys(v, except...) {
-		if key != "" {
-			return "", nil
-		}
-		key = name
-	}
-	if key == "" {
+	keys := setKeys(v, except...)
+	if len(keys) != 1 {
 		return "", nil
 	}
-	return key, fieldByKey(v, key).Interface()
+	return keys[0], fieldByKey(v, keys[0]).Interface()
 }
 
 // setKeys returns the YAML keys of the non-zero fields of the struct that v points to. It omits the

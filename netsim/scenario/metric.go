@@ -59,7 +59,7 @@ func (c *checker) metrics() {
 			if r.Component != c.s.Releases[0].Component {
 				c.fail(path, "only the first component, %s, reports metrics", c.s.Releases[0].Component)
 			}
-			if change.Model != "" && !slices.ContainsFunc(c.s.Fleet, func(g Group) bool { return g.Model == change.Model }) {
+			if change.Model != "" && !c.hasModel(change.Model) {
 				c.fail(path+".model", "no robot has model %q", change.Model)
 			}
 		}

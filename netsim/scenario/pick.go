@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -81,11 +82,7 @@ func (p Pick) Truth() bool {
 
 // Named returns a Pick that selects the named machines.
 func Named(names ...string) Pick {
-	var p Pick
-	for _, n := range names {
-		p.Of = append(p.Of, Term{Key: n})
-	}
-	return p
+	return Pick{Of: lists.Map(names, func(name string) Term { return Term{Key: name} })}
 }
 
 // IsZero reports whether p is unset. A pick that matches no machine is not zero.
@@ -204,15 +201,10 @@ func (p Pick) String() string {
 		}
 	}
 	if p.Amount == nil || !all {
-		for _, t := range p.Of {
-			words = append(words, t.String())
-		}
+		words = append(words, lists.Map(p.Of, Term.String)...)
 	}
-	for i, t := range p.But {
-		if i == 0 {
-			words = append(words, "but")
-		}
-		words = append(words, t.String())
+	if len(p.But) > 0 {
+		words = append(append(words, "but"), lists.Map(p.But, Term.String)...)
 	}
 	return strings.Join(words, " ")
 }

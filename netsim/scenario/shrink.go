@@ -29,7 +29,7 @@ func (s *Scenario) Measure() Measure {
 	for i := range s.Fleet {
 		m.Machines += s.Fleet[i].Count
 	}
-	s.magnitudes(func(m *magnitude) { m.count() }, &m.Magnitude)
+	m.Magnitude = lists.Sum(s.magnitudes(), func(x magnitude) int64 { return x.value })
 	return m
 }
 
@@ -291,26 +291,23 @@ type magnitude struct {
 	value int64
 	set   func(int64)
 	least int64 // the smallest value to try
-	total *int64
 }
 
-func (m *magnitude) count() { *m.total += m.value }
-
-// magnitudes calls the given function for each size, share, amount, duration and count in the
-// releases, the story and the faults. Start times are excluded. Durations are in milliseconds.
-func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
+// magnitudes returns each size, share, amount, duration and count in the releases, the story and the
+// faults. Start times are excluded. Durations are in milliseconds.
+func (s *Scenario) magnitudes() (all []magnitude) {
 	share := func(_ string, v *Share) {
-		do(&magnitude{int64(*v), func(n int64) { *v = Share(n) / 1000 * 1000 }, int64(Percent), total})
+		all = append(all, magnitude{int64(*v), func(n int64) { *v = Share(n) / 1000 * 1000 }, int64(Percent)})
 	}
 	amount := func(_ string, v *Amount) {
-		do(&magnitude{int64(v.Count), func(n int64) { v.Count = int(n) }, 1, total})
+		all = append(all, magnitude{int64(v.Count), func(n int64) { v.Count = int(n) }, 1})
 		share("", &v.Share)
 	}
 	bytes := func(_ string, v *Bytes) {
-		do(&magnitude{int64(*v), func(n int64) { *v = Bytes(n) }, 64 << 10, total})
+		all = append(all, magnitude{int64(*v), func(n int64) { *v = Bytes(n) }, 64 << 10})
 	}
 	span := func(v *time.Duration) {
-		do(&magnitude{int64(*v / time.Millisecond), func(n int64) { *v = (time.Duration(n) * time.Millisecond).Truncate(time.Second) }, 1000, total})
+		all = append(all, magnitude{int64(*v / time.Millisecond), func(n int64) { *v = (time.Duration(n) * time.Millisecond).Truncate(time.Second) }, 1000})
 	}
 	for i := range s.Releases {
 		strict.Each(&s.Releases[i], bytes)
@@ -335,25 +332,17 @@ func (s *Scenario) magnitudes(do func(*magnitude), total *int64) {
 		strict.Each(f, share)
 		strict.Each(f, bytes)
 		if f.Every > 0 && f.Times != 1 {
-			do(&magnitude{int64(f.Times), func(n int64) { f.Times = int(n) }, 1, total})
+			all = append(all, magnitude{int64(f.Times), func(n int64) { f.Times = int(n) }, 1})
 		}
 	}
+	return all
 }
 
-// halvedMagnitudes tries halving each value that the method magnitudes visits.
+// halvedMagnitudes tries halving each magnitude.
 func (s *Scenario) halvedMagnitudes(try func(func(*Scenario))) {
-	var unused int64
-	n := 0
-	s.magnitudes(func(*magnitude) { n++ }, &unused)
-	for want := range n {
-		try(func(c *Scenario) {
-			at := 0
-			c.magnitudes(func(m *magnitude) {
-				if at == want && m.value/2 >= m.least {
-					m.set(m.value / 2)
-				}
-				at++
-			}, &unused)
-		})
+	for i, m := range s.magnitudes() {
+		if m.value/2 >= m.least {
+			try(func(c *Scenario) { c.magnitudes()[i].set(m.value / 2) })
+		}
 	}
 }

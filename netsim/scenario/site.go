@@ -104,12 +104,12 @@ func (c *checker) sites() {
 		}
 	}
 	for i, g := range s.Fleet {
-		c.connection(fmt.Sprintf("fleet[%d]", i), g.Connection, g.Radio, g.Range)
+		c.connection(fmt.Sprintf("fleet[%d]", i), g.Connection, g.Radio, g.Range, g.Down)
 	}
 	for i, o := range s.Operators {
-		c.connection(fmt.Sprintf("operators[%d]", i), o.Connection, o.Radio, o.Range)
+		c.connection(fmt.Sprintf("operators[%d]", i), o.Connection, o.Radio, o.Range, o.Down)
 	}
-	c.connection("base", s.ConnectionOf(Machine{Kind: Bases}), s.Base.Radio, s.Base.Range)
+	c.connection("base", s.ConnectionOf(Machine{Kind: Bases}), s.Base.Radio, s.Base.Range, s.Base.Down)
 	if s.Base.PerSite && s.Base.Site != "" {
 		c.fail("base.per_site", "\"per_site\" cannot be combined with \"site\"")
 	} else if s.Base.PerSite && s.Base.Count > len(s.World.Sites) {
@@ -130,7 +130,10 @@ func (s *Scenario) hasNAT() (found bool) {
 }
 
 // connection checks the keys that attach a group of machines to the network.
-func (c *checker) connection(path string, x Connection, radio string, radioRange float64) {
+func (c *checker) connection(path string, x Connection, radio string, radioRange float64, down Rate) {
+	if down != 0 && isSharedRadio(radio) {
+		c.fail(path+".down", "radio %s uses one channel for both directions: set its rate with \"up\" only", radio)
+	}
 	if c.destination(path, x.Site, x.NAT) {
 		c.routable(path+".radio", radio)
 	}

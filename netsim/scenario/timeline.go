@@ -1,9 +1,11 @@
 package scenario
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -45,19 +47,17 @@ func (s *Scenario) Timeline(seed uint64) []Occurrence {
 			list = append(list, o)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b Occurrence) int {
-		if a.timed() != b.timed() {
-			if a.timed() {
-				return -1
-			}
-			return 1
-		}
-		return int(min(max(a.At-b.At, -1), 1))
-	})
+	slices.SortStableFunc(list, func(a, b Occurrence) int { return cmp.Compare(a.rank(), b.rank()) })
 	return list
 }
 
-func (o Occurrence) timed() bool { return o.Fault.When == nil }
+// rank orders occurrences by time. Those that wait for a condition come last.
+func (o Occurrence) rank() time.Duration {
+	if o.Fault.When != nil {
+		return math.MaxInt64
+	}
+	return o.At
+}
 
 // Replay returns a copy of s whose faults are expanded for seed, so that they contain no random
 // choices. Expanding the copy again yields the same faults.
@@ -99,11 +99,7 @@ func (x *expander) starts(f Fault) (list []Fault) {
 		return x.expandStart(f)
 	}
 	if f.Every == 0 {
-		at := f.At
-		if at == nil {
-			at = f.From
-		}
-		return x.expandStart(x.startingAt(f, *at))
+		return x.expandStart(x.startingAt(f, *cmp.Or(f.At, f.From)))
 	}
 	for n, base := 0, f.first(); base < x.s.Duration && (f.Times == 0 || n < f.Times); n, base = n+1, base+f.Every {
 		t := base

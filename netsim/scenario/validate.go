@@ -235,13 +235,6 @@ func (c *checker) world() {
 		c.fail("world.hub", "\"hub\" requires \"routing: star\", but routing is %s", w.Routing)
 	}
 	c.voters()
-	c.rates("base", c.s.Base.Radio, c.s.Base.Down)
-	for i, o := range c.s.Operators {
-		c.rates(fmt.Sprintf("operators[%d]", i), o.Radio, o.Down)
-	}
-	for i := range c.s.Fleet {
-		c.rates(fmt.Sprintf("fleet[%d]", i), c.s.Fleet[i].Radio, c.s.Fleet[i].Down)
-	}
 	for i := range w.Links {
 		l, path := &w.Links[i], fmt.Sprintf("world.links[%d]", i)
 		c.requirePick(path+".from", l.From)
@@ -257,12 +250,6 @@ func (c *checker) world() {
 				c.fail(path, "the endpoints of a link must be fixed: select them by name, kind or label instead of %q", p.String())
 			}
 		}
-	}
-}
-
-func (c *checker) rates(path, radio string, down Rate) {
-	if down != 0 && isSharedRadio(radio) {
-		c.fail(path+".down", "radio %s uses one channel for both directions: set its rate with \"up\" only", radio)
 	}
 }
 

@@ -121,35 +121,34 @@ func (c *checker) faultNet(path string, f *Fault) {
 	if f.Partition != nil {
 		c.partition(path, f.Partition)
 	}
-	rates := map[string]*Share{}
+	positive := func(key string, s Share) {
+		if s == 0 {
+			c.fail(path+"."+key, "%s is 0%%, so the fault has no effect", key)
+		}
+	}
 	switch {
 	case f.Loss != nil:
-		rates["rate"] = &f.Loss.Rate
+		positive("rate", f.Loss.Rate)
 		if f.Loss.Burst > 1 && f.Loss.Rate == Whole {
 			c.fail(path+".burst", "\"burst\" cannot be used with 100%% loss")
 		}
 	case f.Duplicate != nil:
-		rates["rate"] = &f.Duplicate.Rate
+		positive("rate", f.Duplicate.Rate)
 	case f.Reorder != nil:
-		rates["rate"] = &f.Reorder.Rate
+		positive("rate", f.Reorder.Rate)
 	case f.Garble != nil:
-		rates["rate"] = &f.Garble.Rate
+		positive("rate", f.Garble.Rate)
 	case f.Bandwidth != nil:
-		rates["factor"] = &f.Bandwidth.Factor
+		positive("factor", f.Bandwidth.Factor)
 		if f.Bandwidth.Factor == Whole {
 			c.fail(path+".factor", "a factor of 100%% has no effect")
 		}
 	case f.Delay != nil && f.Delay.Add == 0 && f.Delay.Jitter == 0:
 		c.fail(path, "the delay has no effect: set \"add\" or \"jitter\"")
 	case f.Lie != nil:
-		rates["rate"] = &f.Lie.Rate
+		positive("rate", f.Lie.Rate)
 	case f.BadWrite != nil:
-		rates["rate"] = &f.BadWrite.Rate
-	}
-	for key, r := range rates {
-		if *r == 0 {
-			c.fail(path+"."+key, "%s is 0%%, so the fault has no effect", key)
-		}
+		positive("rate", f.BadWrite.Rate)
 	}
 }
 

@@ -66,15 +66,9 @@ func (c *checker) hasGroup(name string) bool {
 
 // references checks that every referenced release and machine exists.
 func (c *checker) references() {
-	strict.Each(c.s, func(path string, r *Ref) {
-		if *r != "" && !c.refs[*r] {
-			c.fail(path, "release %s is not listed under \"releases\"", *r)
-		}
-	})
+	strict.Each(c.s, func(path string, r *Ref) { c.listed(path, *r) })
 	strict.Each(c.s, func(path string, w *Condition) {
-		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "release %s is not listed under \"releases\"", w.Release)
-		}
+		c.listed(path, w.Release)
 		switch {
 		case w.Robot == "" || c.kinds[w.Robot] == Robots:
 		case c.hasGroup(w.Robot) || c.kinds[w.Robot] != "":
@@ -83,12 +77,17 @@ func (c *checker) references() {
 			c.fail(path, "no machine matches %q%s", w.Robot, c.suggestion(Term{Key: w.Robot}))
 		}
 	})
-	strict.Each(c.s, func(path string, w *Word) {
-		if w.Release != "" && !c.refs[w.Release] {
-			c.fail(path, "release %s is not listed under \"releases\"", w.Release)
-		}
-	})
-	strict.Each(c.s, func(path string, p *Pick) { c.pick(path, p) })
+	strict.Each(c.s, func(path string, w *Word) { c.listed(path, w.Release) })
+	strict.Each(c.s, c.pick)
+}
+
+// listed checks that r is empty or names a release of the scenario, and reports whether this is so.
+func (c *checker) listed(path string, r Ref) bool {
+	ok := r == "" || c.refs[r]
+	if !ok {
+		c.fail(path, "release %s is not listed under \"releases\"", r)
+	}
+	return ok
 }
 
 // pick checks that p can match at least one machine.
@@ -99,8 +98,7 @@ func (c *checker) pick(path string, p *Pick) {
 	for _, t := range slices.Concat(p.Of, p.But) {
 		switch {
 		case t.Truth():
-			if t.Key == keyRunning && !c.refs[Ref(t.Value)] {
-				c.fail(path, "release %s is not listed under \"releases\"", t.Value)
+			if t.Key == keyRunning && !c.listed(path, Ref(t.Value)) {
 				return
 			}
 		case t.Value == "" && slices.Contains(staticWords, t.Key), t.Value == "" && (c.kinds[t.Key] != "" || c.hasGroup(t.Key)):
@@ -181,8 +179,9 @@ func (c *checker) requireStatic(path string, p Pick) bool {
 	return false
 }
 
-// requireStaticKind checks that p statically selects machines of the given kind.
+// requireStaticKind checks that p is set, and statically selects machines of the given kind.
 func (c *checker) requireStaticKind(path string, p Pick, kind string) {
+	c.requirePick(path, p)
 	if c.requireStatic(path, p) {
 		c.requireKind(path, p, kind)
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/window"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
@@ -74,7 +75,6 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		kind string
 	}{"leave": {step.Leave, Operators}, "return": {step.Return, Operators}, "revoke": {step.Revoke, Robots}, "retry": {step.Retry, Robots}} {
 		if of.Pick != nil {
-			c.requirePick(path+"."+key, *of.Pick)
 			c.requireStaticKind(path+"."+key, *of.Pick, of.kind)
 		}
 	}
@@ -93,7 +93,6 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 	case step.Rollback != nil:
 		c.text(path+".rollback.reason", step.Rollback.Reason, maxReason)
 	case step.Label != nil:
-		c.requirePick(path+".label.pick", step.Label.Pick)
 		c.requireStaticKind(path+".label.pick", step.Label.Pick, Robots)
 		if len(step.Label.Set) == 0 {
 			c.fail(path+".label", "\"label\" needs the labels to set")
@@ -166,12 +165,9 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)
-	for _, s := range []struct {
-		key string
-		Share
-	}{{"canary", p.Canary}, {"batch", p.Batch.Share}, {"max_failures_share", p.MaxFailuresShare}} {
-		if s.Share%1000 != 0 {
-			c.fail(path+"."+s.key, "a percentage in a plan can have at most one decimal place")
+	for key, share := range map[string]Share{"canary": p.Canary, "batch": p.Batch.Share, "max_failures_share": p.MaxFailuresShare} {
+		if share%1000 != 0 {
+			c.fail(path+"."+key, "a percentage in a plan can have at most one decimal place")
 		}
 	}
 	if p.Batch == (Amount{}) || p.Batch.Majority {
@@ -218,16 +214,12 @@ func (c *checker) ship(path string, p *Ship) {
 // "only".
 func (c *checker) planPicks(path string, p *Ship) {
 	who := map[string][]string{}
-	for _, k := range []struct {
-		key string
-		*Pick
-	}{{"first", p.First}, {"together", p.Together}, {"only", p.Only}} {
-		if k.Pick == nil {
+	for key, pick := range map[string]*Pick{"first": p.First, "together": p.Together, "only": p.Only} {
+		if pick == nil {
 			continue
 		}
-		c.requirePick(path+"."+k.key, *k.Pick)
-		c.requireStaticKind(path+"."+k.key, *k.Pick, Robots)
-		who[k.key] = k.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
+		c.requireStaticKind(path+"."+key, *pick, Robots)
+		who[key] = pick.Choose(0, func(t Term) []string { return c.s.machinesOf(c.machines, t) })
 	}
 	for _, name := range who["first"] {
 		if slices.Contains(who["together"], name) {
@@ -247,12 +239,8 @@ func (c *checker) planPicks(path string, p *Ship) {
 // first reports whether robots start with ref, which is the first release of a program.
 func (c *checker) first(ref Ref) bool {
 	component, _ := ref.Split()
-	for i := range c.s.Releases {
-		if r := &c.s.Releases[i]; r.Component == component {
-			return r.Ref() == ref && !r.IsSettings()
-		}
-	}
-	return false
+	r, ok := lists.Find(c.s.Releases, func(r Release) bool { return r.Component == component })
+	return ok && r.Ref() == ref && !r.IsSettings()
 }
 
 func (c *checker) waves(path string, waves []Share) {
@@ -274,14 +262,9 @@ func (c *checker) waves(path string, waves []Share) {
 
 // seconds checks that the plan's durations are whole seconds.
 func (c *checker) seconds(path string, p *Ship) {
-	for _, t := range []struct {
-		key string
-		d   *time.Duration
-	}{{"soak", &p.Soak}, {"wave_soak", p.WaveSoak}, {"final_soak", p.FinalSoak}, {"exposure", &p.Exposure}, {"min_healthy", &p.MinHealthy},
-		{"healthy_deadline", &p.HealthyDeadline}, {"silence_deadline", &p.SilenceDeadline}, {"install_deadline", &p.InstallDeadline},
-		{"expires", &p.Expires}, {"lease", &p.Lease}} {
-		if t.d != nil && *t.d%time.Second != 0 {
-			c.fail(path+"."+t.key, "a duration in a plan must be a whole number of seconds")
+	strict.Each(p, func(key string, d *time.Duration) {
+		if *d%time.Second != 0 {
+			c.fail(path+"."+key, "a duration in a plan must be a whole number of seconds")
 		}
-	}
+	})
 }
