@@ -122,20 +122,11 @@ func (c *Checker) historyOf(p *Payload) *payloadHistory {
 	return h
 }
 
-// OnCommit checks a commit. The argument was holds the state of the payload before the commit.
+// OnCommit records a commit, and checks that its trial was long enough. The argument was holds the
+// state of the payload before the commit.
 func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	now := c.now()
 	c.mu.Lock()
-	early := c.commitLocked(p, was, what, now)
-	c.mu.Unlock()
-	if early != "" {
-		c.report([]finding{newFinding("gate-first", "%s, which is too short to confirm its health", early)})
-	}
-}
-
-// commitLocked records that a payload has committed a release. It returns a description of the
-// violation if the preceding trial was shorter than allowed, and "" otherwise. The caller holds mu.
-func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payload, now time.Duration) string {
 	h := c.historyOf(p)
 	if was.Committed.Digest != what.Release.Digest {
 		h.endCommit(was.Committed.Digest, now)
@@ -143,13 +134,14 @@ func (c *Checker) commitLocked(p *Payload, was PayloadState, what install.Payloa
 	t := h.release(what.Release.Digest)
 	t.activated, t.reverted = true, false
 	t.from = cmp.Or(t.from, now)
-	early := ""
-	if was.Trial && !was.Committed.IsZero() && !h.formality && h.served+now-h.begun < c.leastTrial(what.Release.Digest) {
-		early = fmt.Sprintf("%s commits %s after running it for %s", p.Robot.Name, what.Release, h.served+now-h.begun)
-	}
+	ran := h.served + now - h.begun
+	early := was.Trial && !was.Committed.IsZero() && !h.formality && ran < c.leastTrial(what.Release.Digest)
 	h.slot, h.out = what.Slot, 0
 	h.good = append(h.good, what.Release.Digest)
-	return early
+	c.mu.Unlock()
+	if early {
+		c.report([]finding{newFinding("gate-first", "%s commits %s after running it for %s, which is too short to confirm its health", p.Robot.Name, what.Release, ran)})
+	}
 }
 
 // leastTrial returns the shortest allowed trial of a release. That is the lowest minimum healthy

@@ -53,12 +53,8 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		return list
 	}
 	for _, m := range c.live.core {
-		r := c.machine(m.Name)
-		if r == nil {
-			continue
-		}
-		list = append(list, c.checkActivePair(r, o, now, since, within)...)
-		for _, p := range r.Payloads {
+		list = append(list, c.checkActivePair(m, o, now, since, within)...)
+		for _, p := range m.Payloads {
 			text := c.Unsettled(p, o)
 			if c.overdue("converges-after-heal", m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
 				list = append(list, newFinding("converges-after-heal", "%s %s, even %s after swarm state %s was published", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))

@@ -265,35 +265,29 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	}
 	c.reachIf(!s.from.IsZero(), "permitted-switch")
 	c.reachIf(p.isSettings() && c.keepsValues(p.Robot, to), "no-needless-restart")
-	if text := s.forbidden(); text != "" {
-		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
+	check := func(invariant, prefix, problem string) {
+		if problem != "" {
+			list = append(list, finding{invariant, prefix + problem})
+		}
 	}
+	robot, activates := p.Robot.Name+": ", fmt.Sprintf("%s activates %s", p.Robot.Name, to)
+	check("permitted-switch", activates+": ", s.forbidden())
 	if x := c.promises[p.Robot]; v.Order != nil && x.brokenBy(premiseOf(v), s.from.Digest) {
-		list = append(list, newFinding("explain-is-true", "%s activates %s, although %s", p.Robot.Name, to, x.text))
+		check("explain-is-true", activates+", although ", x.text)
 	}
-	if text := s.ignoredHalt(); text != "" {
-		list = append(list, newFinding("stop-stops", "%s activates %s: %s", p.Robot.Name, to, text))
-	}
-	if text := s.downgrade(); text != "" {
-		list = append(list, newFinding("never-backwards", "%s: %s", p.Robot.Name, text))
-	}
-	if text := c.rollbacks.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history); text != "" {
-		list = append(list, newFinding("permitted-switch", "%s activates %s: %s", p.Robot.Name, to, text))
-	}
-	if text := c.orders.notInBatch(s); text != "" && !c.rollbacks.isTarget(to) {
-		list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
+	check("stop-stops", activates+": ", s.ignoredHalt())
+	check("never-backwards", robot, s.downgrade())
+	check("permitted-switch", activates+": ", c.rollbacks.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history))
+	if text := c.orders.notInBatch(s); !c.rollbacks.isTarget(to) {
+		check("cohort-only", robot, text)
 	}
 	if o := v.Order; o != nil && o.Rollout != nil && o.Rollout.Release == to {
-		if text := c.tooManyCanaries(o, PositionOf(v), v.Self); text != "" {
-			list = append(list, newFinding("cohort-only", "%s: %s", p.Robot.Name, text))
-		}
+		check("cohort-only", robot, c.tooManyCanaries(o, PositionOf(v), v.Self))
 	}
 	if follows {
 		return list
 	}
-	if text := c.outOfStep(p, s); text != "" {
-		list = append(list, newFinding("in-step", "%s", text))
-	}
+	check("in-step", "", c.outOfStep(p, s))
 	return append(list, c.checkService(s, v.GenesisRef)...)
 }
 

@@ -51,9 +51,7 @@ func gateNotMet(g rollout.Gate, robots int, results []robotResult) string {
 		}
 	}
 	switch limit := g.Limit(robots); {
-	case bad > limit && bad > 0 && soaked == 0:
-		return fmt.Sprintf("%d of %d robots did not keep the release, but the failure limit is %d", bad, took, limit)
-	case bad-offlineCount(results) > limit:
+	case bad > limit && bad > 0 && soaked == 0, bad-offlineCount(results) > limit:
 		return fmt.Sprintf("%d of %d robots did not keep the release, but the failure limit is %d", bad, took, limit)
 	case sum < time.Duration(g.ExposureSeconds)*time.Second:
 		return fmt.Sprintf("the robots ran the release for only %s of the required %d s in total", sum, g.ExposureSeconds)

@@ -20,11 +20,7 @@ const unhealthyReportDelay = time.Minute
 func (c *Checker) checkUnhealthyReported(now time.Duration, o *order.Order, within limits) (list []finding) {
 	limit := unhealthyReportDelay + within.order
 	for _, m := range c.live.core {
-		r := c.machine(m.Name)
-		if r == nil {
-			continue
-		}
-		for _, p := range r.Payloads {
+		for _, p := range m.Payloads {
 			s := p.State()
 			ill := !s.Committed.IsZero() && s.Running == s.Committed && !s.Trial && p.Unhealthy() && !p.StoppedByHand()
 			if c.overdue("sick-is-noticed", m.Name+" "+p.Component, !ill, now, c.live.since, limit) && !actedOn(o, s.Committed) && !c.isReportedUnhealthy(m.Name) {

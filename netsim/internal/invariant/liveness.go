@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -252,23 +253,16 @@ func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 
 // connectedVoters returns the voters in the largest connected group (see Core) that have two-way
 // connectivity with all other voters in that group. It omits voters whose disk has destroyed their Raft log.
-func (c *Checker) connectedVoters(e *order.Electorate) (connectedVoters []*Machine) {
+func (c *Checker) connectedVoters(e *order.Electorate) []*Machine {
 	var voters []*Machine
 	for _, m := range c.live.core {
 		if v := m.View(); v != nil && e.Has(v.Self) && !c.live.lostLogs[seatOf(v)] {
 			voters = append(voters, m)
 		}
 	}
-	for _, a := range voters {
-		reaches := true
-		for _, b := range voters {
-			reaches = reaches && (a == b || c.cfg.Network.Reach(a.Host, b.Host) && c.cfg.Network.Reach(b.Host, a.Host))
-		}
-		if reaches {
-			connectedVoters = append(connectedVoters, a)
-		}
-	}
-	return connectedVoters
+	return lists.Filter(voters, func(a *Machine) bool {
+		return !slices.ContainsFunc(voters, func(b *Machine) bool { return a != b && !c.connected(a, b) })
+	})
 }
 
 // formerAdversaries returns the voters that were compromised and run their real node again. They are

@@ -29,9 +29,12 @@ func (c *Checker) voters(v *node.View) (list []*Machine) {
 
 // reachableVoters returns the other voters with which m has two-way connectivity.
 func (c *Checker) reachableVoters(m *Machine, v *node.View) []*Machine {
-	return lists.Filter(c.voters(v), func(voter *Machine) bool {
-		return c.cfg.Network.Reach(m.Host, voter.Host) && c.cfg.Network.Reach(voter.Host, m.Host)
-	})
+	return lists.Filter(c.voters(v), func(voter *Machine) bool { return c.connected(m, voter) })
+}
+
+// connected reports whether two machines have two-way connectivity.
+func (c *Checker) connected(a, b *Machine) bool {
+	return c.cfg.Network.Reach(a.Host, b.Host) && c.cfg.Network.Reach(b.Host, a.Host)
 }
 
 // noteReachable records when each robot that is waiting for permission to switch could last reach a
