@@ -164,12 +164,8 @@ func hintFullChannel(r *Report) (list []string) {
 		return nil
 	}
 	c := r.Cells[worst]
-	var all uint64
-	for _, n := range r.Bytes {
-		all += n
-	}
 	// Changing the download order would not reduce the traffic.
-	images, cure := 100*r.Bytes["bulk"]/max(all, 1), "only a smaller release or a faster radio reduces the airtime; set max_rate to leave bandwidth for the robots' own traffic"
+	images, cure := 100*r.Bytes["bulk"]/max(total(r.Bytes), 1), "only a smaller release or a faster radio reduces the airtime; set max_rate to leave bandwidth for the robots' own traffic"
 	if images < 50 {
 		cure = "the rest is Starling's control and gossip traffic; to reduce it, use a network profile for slower links"
 	}

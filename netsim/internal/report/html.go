@@ -127,23 +127,20 @@ func (d *drawing) x(at float64) float64 {
 	return plotLeft + (plotWidth-plotLeft-plotRight)*min(max(at, 0), d.to)/d.to
 }
 
-// rect draws a rectangle with a tooltip.
+// element draws an SVG element with the given attributes, and a tooltip unless title is empty.
+func (d *drawing) element(name, attributes, class, title string) {
+	if title != "" {
+		title = "<title>" + escape(title) + "</title>"
+	}
+	fmt.Fprintf(&d.b, `<%s %s class="%s">%s</%[1]s>`, name, attributes, class, title)
+}
+
 func (d *drawing) rect(x, y, wide, high float64, class, title string) {
-	fmt.Fprintf(&d.b, `<rect x="%.1f" y="%.1f" width="%.1f" height="%.1f" class="%s">`, x, y, max(wide, 1), high, class)
-	d.title(title)
-	d.b.WriteString("</rect>")
+	d.element("rect", fmt.Sprintf(`x="%.1f" y="%.1f" width="%.1f" height="%.1f"`, x, y, max(wide, 1), high), class, title)
 }
 
 func (d *drawing) circle(x, y, r float64, class, title string) {
-	fmt.Fprintf(&d.b, `<circle cx="%.1f" cy="%.1f" r="%.1f" class="%s">`, x, y, r, class)
-	d.title(title)
-	d.b.WriteString("</circle>")
-}
-
-func (d *drawing) title(text string) {
-	if text != "" {
-		d.b.WriteString("<title>" + escape(text) + "</title>")
-	}
+	d.element("circle", fmt.Sprintf(`cx="%.1f" cy="%.1f" r="%.1f"`, x, y, r), class, title)
 }
 
 // text draws a label. anchor is start, middle or end.
@@ -177,9 +174,7 @@ func (d *drawing) curve(spots []dataPoint, steps bool, y func(float64) float64, 
 	if steps {
 		fmt.Fprintf(&path, "H%.1f", d.x(d.to))
 	}
-	fmt.Fprintf(&d.b, `<path d="%s" class="curve %s">`, path.String(), class)
-	d.title(title)
-	d.b.WriteString("</path>")
+	d.element("path", `d="`+path.String()+`"`, "curve "+class, title)
 }
 
 // row draws the label and the rule of a chart row.

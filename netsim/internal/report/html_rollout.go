@@ -72,16 +72,12 @@ func rolloutPlot(r *Report, x *RolloutResult) template.HTML {
 // stages draws the stages of a rollout as the first row of its chart.
 func stages(d *drawing, x *RolloutResult, from float64) {
 	d.row(0, "stage")
-	for i := 0; i < len(x.Steps); i++ {
-		s, end := x.Steps[i], d.to
-		j := i
-		for j+1 < len(x.Steps) && x.Steps[j+1].Status == s.Status && x.Steps[j+1].Stage == s.Stage {
-			j++
+	steps := slices.CompactFunc(slices.Clone(x.Steps), func(a, b Step) bool { return a.Status == b.Status && a.Stage == b.Stage })
+	for i, s := range steps {
+		end := d.to
+		if i+1 < len(steps) {
+			end = steps[i+1].At - from
 		}
-		if j+1 < len(x.Steps) {
-			end = x.Steps[j+1].At - from
-		}
-		i = j
 		class := cmp.Or(map[string]string{statusRunning: "stage", statusDone: "committed", statusHeld: "trial"}[s.Status], "back")
 		title := s.Stage
 		if s.Status != statusRunning {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -27,11 +28,7 @@ type Series struct {
 // NewSeries summarizes reports of one scenario. There must be at least one report.
 func NewSeries(reports []*Report) *Series {
 	s := &Series{Schema: SeriesSchema, Scenario: reports[0].Scenario, Runs: reports}
-	for _, r := range reports {
-		if !r.OK() {
-			s.Failed++
-		}
-	}
+	s.Failed = lists.Count(reports, func(r *Report) bool { return !r.OK() })
 	s.UpperBound = UpperBound(len(reports), s.Failed)
 	return s
 }
@@ -148,14 +145,8 @@ func UpperBound(runs, failed int) float64 {
 }
 
 // binomialCDF returns the probability of at most k failures in n runs that each fail with
-// probability p.
+// probability p, which is above 0 and below 1.
 func binomialCDF(k, n int, p float64) float64 {
-	if p <= 0 {
-		return 1
-	}
-	if p >= 1 {
-		return 0
-	}
 	sum := 0.0
 	for i := 0; i <= k; i++ { // use logarithms, because (1-p)^n can underflow
 		choose, _ := math.Lgamma(float64(n + 1))

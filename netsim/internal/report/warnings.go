@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 )
 
@@ -28,16 +29,14 @@ func (g *warningGroup) summary() string {
 
 // warningGroups groups the warnings by code, oldest first.
 func (r *Report) warningGroups() (list []*warningGroup) {
-	byCode, listed := map[string]*warningGroup{}, map[[2]string]bool{}
+	byCode := map[string]*warningGroup{}
 	for _, w := range r.Warnings {
 		g := byCode[w.Code]
 		if g == nil {
 			g = &warningGroup{Warning: w}
 			byCode[w.Code], list = g, append(list, g)
 		}
-		if k := [2]string{w.Code, w.Machine}; !listed[k] {
-			listed[k], g.machines = true, append(g.machines, w.Machine)
-		}
+		g.machines = lists.AppendNew(g.machines, w.Machine)
 	}
 	return list
 }
