@@ -89,8 +89,8 @@ func (w *World) addToChecker(m *machine, r *robot) {
 type checkedWorld struct{ w *World }
 
 func (c checkedWorld) Revoked(name string) bool        { return c.w.observer.isRevoked(name) }
-func (c checkedWorld) Halted() bool                    { return c.w.observer.isHalted() }
-func (c checkedWorld) FaultsPending() bool             { return c.w.faultsPending() }
+func (c checkedWorld) Halted() bool                    { return c.w.observer.halted.Load() }
+func (c checkedWorld) FaultsPending() bool             { return c.w.pending.Load() > 0 }
 func (c checkedWorld) Names(s member.Set) []string     { return c.w.memberNames(s) }
 func (c checkedWorld) NameRobots(reason string) string { return c.w.nameRobots(reason) }
 func (c checkedWorld) Exercised(name string)           { c.w.reached.add("invariant", name) }

@@ -124,11 +124,9 @@ func (w *World) touched(ref scenario.Ref) []string {
 	if err != nil {
 		return names
 	}
-	for _, r := range w.allRobots() {
-		for _, p := range r.payloads {
-			if slices.Contains(w.truth.stateOf(p).Ran, rel.Digest()) {
-				names = append(names, r.name)
-			}
+	for _, p := range w.payloads() {
+		if slices.Contains(w.truth.stateOf(p).Ran, rel.Digest()) {
+			names = append(names, p.r.name)
 		}
 	}
 	return names

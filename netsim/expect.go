@@ -108,12 +108,7 @@ func (w *World) notReverted(ref scenario.Ref) []string {
 	if err != nil {
 		return []string{fmt.Sprintf("reverted %s: %v", ref, err)}
 	}
-	ran := 0
-	for _, r := range w.allRobots() {
-		if slices.ContainsFunc(r.payloads, func(p *payload) bool { return slices.Contains(w.truth.stateOf(p).Ran, bad.Digest()) }) {
-			ran++
-		}
-	}
+	ran := len(w.touched(ref))
 	on := w.notConverged(func(p *payload, s invariant.PayloadState) string {
 		if s.Running.Digest == bad.Digest() || s.Committed.Digest == bad.Digest() {
 			return "still runs the release"
@@ -146,18 +141,12 @@ func (w *World) unmetUntouched() (list []string) {
 			first[r.Component] = r.Digest()
 		}
 	}
-	for _, name := range names {
-		r := w.robotNamed(name)
-		if r == nil {
-			continue
+	for _, p := range w.payloadsOf(names...) {
+		if p.r.settings.given(p).changed {
+			list = append(list, "untouched: "+p.r.name+" ran "+p.component+" with other values than its initial values")
 		}
-		for _, p := range r.payloads {
-			if r.settings.given(p).changed {
-				list = append(list, "untouched: "+name+" ran "+p.component+" with other values than its initial values")
-			}
-			if !p.isSettings() && slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
-				list = append(list, "untouched: "+name+" ran another release of "+p.component+" than its initial release")
-			}
+		if !p.isSettings() && slices.ContainsFunc(w.truth.stateOf(p).Ran, func(d manifest.Digest) bool { return d != first[p.component] }) {
+			list = append(list, "untouched: "+p.r.name+" ran another release of "+p.component+" than its initial release")
 		}
 	}
 	return list
@@ -264,11 +253,4 @@ func (w *World) unsettledRobot() string {
 		}
 	}
 	return ""
-}
-
-// faultsPending reports whether a fault has yet to start or end.
-func (w *World) faultsPending() bool {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	return w.pending > 0
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/netsim/disk"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -21,8 +22,8 @@ type injector func(w *World, ctx context.Context, f *scenario.Fault, names []str
 // injector, because faultParts expands it into a sequence of "clog" faults. Neither has "shifts",
 // which Scenario.Timeline expands into "switch_off" faults.
 var injectors = map[string]injector{
-	"partition": (*World).partition, "clog": (*World).clog, "loss": (*World).lossy, "bandwidth": (*World).throttle,
-	"delay": (*World).delay, "duplicate": (*World).duplicate, "reorder": (*World).reorder, "garble": (*World).garble, "mtu": (*World).mtu,
+	"partition": (*World).partition, "clog": (*World).impairLinks, "loss": (*World).impairLinks, "bandwidth": (*World).impairLinks,
+	"delay": (*World).impairLinks, "duplicate": (*World).impairLinks, "reorder": (*World).impairLinks, "garble": (*World).impairLinks, "mtu": (*World).impairLinks,
 	"crash": (*World).crash, "power_cut": (*World).powerCut, "restart": (*World).restart, "pause": (*World).pause, "slow_cpu": (*World).slowCPU,
 	"out_of_memory": (*World).outOfMemory, "stop_program": (*World).stopProgram, "hold_lock": (*World).holdLock, "switch_off": (*World).switchOff, "behave": (*World).behave, "lie": (*World).lie,
 	"clock": (*World).skewClock, "disk_full": (*World).diskFull, "bad_write": (*World).badWrite,
@@ -61,7 +62,7 @@ func Missing(s *scenario.Scenario) (list []string) {
 // injectFaults injects each fault of the scenario at its time.
 func (w *World) injectFaults(ctx context.Context) error {
 	list := w.scenario.Timeline(w.seed)
-	w.addPending(len(list))
+	w.pending.Add(int64(len(list)))
 	failed := make(chan error, len(list))
 	for _, o := range list {
 		go func() { failed <- w.inject(ctx, o) }()
@@ -70,16 +71,9 @@ func (w *World) injectFaults(ctx context.Context) error {
 		if err := <-failed; err != nil {
 			return err
 		}
-		w.addPending(-1)
+		w.pending.Add(-1)
 	}
 	return nil
-}
-
-// addPending adjusts the count of outstanding fault actions: starts, ends and delayed reboots.
-func (w *World) addPending(n int) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.pending += n
 }
 
 // inject injects one occurrence of a fault. It first waits for the occurrence's start time or
@@ -118,7 +112,9 @@ func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error
 	key, _ := f.Action()
 	there := func() bool {
 		missing := 0
-		strict.Each(f, func(_ string, p *scenario.Pick) { missing += len(w.absent(w.pick(p, f.Draw))) })
+		strict.Each(f, func(_ string, p *scenario.Pick) {
+			missing += lists.Count(w.pick(p, f.Draw), func(n string) bool { return w.machineNamed(n) == nil })
+		})
 		return missing == 0 && slices.Contains(networkFaults, key)
 	}
 	for !there() {
@@ -131,20 +127,13 @@ func (w *World) targets(ctx context.Context, f *scenario.Fault) ([]string, error
 		}
 		break
 	}
-	names := w.pick(f.Pick, f.Draw)
-	gone := w.absent(names)
-	return slices.DeleteFunc(names, func(n string) bool { return slices.Contains(gone, n) }), nil
-}
-
-// absent returns the names for which no machine exists yet.
-func (w *World) absent(names []string) []string {
-	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return w.machineNamed(n) != nil })
+	return w.present(f.Pick, f.Draw), nil
 }
 
 // injectPart injects one part of a fault and ends that part after its duration. If the fault lasts
 // until the end of the run, injectPart returns without waiting.
 func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
-	if err := sleepUntil(ctx, time.Now().Add(p.after)); err != nil {
+	if err := sleep(ctx, p.after); err != nil {
 		return err
 	}
 	key, _ := p.fault.Action()
@@ -158,7 +147,7 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 	if lift == nil || p.fault.For == 0 || time.Since(Start)+p.fault.For >= w.scenario.Duration {
 		return nil
 	}
-	if err := sleepUntil(ctx, time.Now().Add(p.fault.For)); err != nil {
+	if err := sleep(ctx, p.fault.For); err != nil {
 		return err
 	}
 	lift()
@@ -168,10 +157,10 @@ func (w *World) injectPart(ctx context.Context, p faultPart, source int) error {
 
 // afterDelay calls f after d, unless ctx ends first. The call counts as a pending fault action.
 func (w *World) afterDelay(ctx context.Context, d time.Duration, f func()) {
-	w.addPending(1)
+	w.pending.Add(1)
 	go func() {
-		defer w.addPending(-1)
-		if sleepUntil(ctx, time.Now().Add(d)) == nil {
+		defer w.pending.Add(-1)
+		if sleep(ctx, d) == nil {
 			f()
 		}
 	}()

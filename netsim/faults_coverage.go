@@ -3,7 +3,6 @@ package netsim
 import (
 	"fmt"
 	"maps"
-	"slices"
 
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
@@ -117,10 +116,7 @@ func (w *World) hasTargets(f *scenario.Fault, names []string) bool {
 	case f.Pick != nil && len(names) == 0:
 		return false
 	}
-	found := !needsPayload(f) || slices.ContainsFunc(names, func(n string) bool {
-		r := w.robotNamed(n)
-		return r != nil && len(r.payloads) > 0
-	})
+	found := !needsPayload(f) || len(w.payloadsOf(names...)) > 0
 	strict.Each(f, func(_ string, p *scenario.Pick) {
 		if p != f.Pick && !p.IsZero() {
 			found = found && len(w.present(p, f.Draw)) > 0

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -52,7 +51,7 @@ func (w *World) lie(ctx context.Context, f *scenario.Fault, names []string) (fun
 // whole run, and lying limits how long the adversary runs. When the adversary stops, capture
 // restarts the real node, unless ctx has also ended.
 func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie, draw uint64) error {
-	if err := w.awaitCommitted(lying, m); err != nil {
+	if err := poll(lying, func() bool { return w.hasCommitted(m) }); err != nil {
 		return err
 	}
 	life, view := m.running(), m.view()
@@ -76,22 +75,11 @@ func (w *World) capture(ctx, lying context.Context, m *machine, l *scenario.Lie,
 	return err
 }
 
-// awaitCommitted waits until a machine has joined and has committed its first releases.
-func (w *World) awaitCommitted(ctx context.Context, m *machine) error {
-	for {
-		ready := m.view() != nil && m.view().Me() != nil && m.view().Order != nil
-		if r := w.robotNamed(m.name); r != nil {
-			for _, p := range r.payloads {
-				ready = ready && !w.truth.stateOf(p).Committed.IsZero()
-			}
-		}
-		if ready {
-			return nil
-		}
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-			return err
-		}
-	}
+// hasCommitted reports whether a machine has joined and has committed its first releases.
+func (w *World) hasCommitted(m *machine) bool {
+	v := m.view()
+	return v != nil && v.Me() != nil && v.Order != nil &&
+		!slices.ContainsFunc(w.payloadsOf(m.name), func(p *payload) bool { return w.truth.stateOf(p).Committed.IsZero() })
 }
 
 // newOutsider adds a machine that is not a member of the swarm. The machine is placed at the
@@ -142,14 +130,11 @@ func (m *machine) asPeer() adversary.Peer {
 	return p
 }
 
-func (e exposedWorld) Payloads(robot string) (list []adversary.Payload) {
-	if r := e.w.robotNamed(robot); r != nil {
-		for _, p := range r.payloads {
-			s := e.w.truth.stateOf(p) // capture has waited for a commit, so Ran is not empty
-			list = append(list, adversary.Payload{Component: p.component, Committed: s.Committed, First: s.Ran[0]})
-		}
-	}
-	return list
+func (e exposedWorld) Payloads(robot string) []adversary.Payload {
+	return lists.Map(e.w.payloadsOf(robot), func(p *payload) adversary.Payload {
+		s := e.w.truth.stateOf(p) // capture has waited for a commit, so Ran is not empty
+		return adversary.Payload{Component: p.component, Committed: s.Committed, First: s.Ran[0]}
+	})
 }
 
 func (e exposedWorld) Image(d manifest.Digest) (*bundle.Bundle, *manifest.Manifest, error) {

@@ -28,44 +28,50 @@ func (w *World) apply(faults ...fabric.Fault) (func(), error) {
 	return lift, nil
 }
 
-// overLinks applies a network fault to the links between the named machines and the peers that e
-// selects. The function given as kind builds the fault for those links. If either side has no
-// machines, overLinks does nothing.
-func (w *World) overLinks(f *scenario.Fault, e scenario.Ends, names []string, kind func(fabric.Links) fabric.Fault) (func(), error) {
-	var to []string // empty means every host, including hosts added later
-	if e.To != nil {
-		if to = w.present(e.To, f.Draw); len(to) == 0 {
-			return w.apply()
+// impairLinks applies a network fault to the links between the named machines and the peers that the
+// fault selects. If either side has no machines, it does nothing.
+func (w *World) impairLinks(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
+	var fault fabric.Fault
+	var exist bool
+	on := func(e scenario.Ends) fabric.Links {
+		from, to := names, w.present(e.To, f.Draw) // an empty list means every host, including hosts added later
+		if exist = len(from) > 0 && (e.To == nil || len(to) > 0); exist && f.Pick.String() == scenario.All {
+			from = nil
 		}
+		if e.Direction == "in" {
+			from, to = to, from
+		}
+		return fabric.Links{From: from, To: to, Both: e.Direction == "both"}
 	}
 	switch {
-	case len(names) == 0:
+	case f.Clog != nil:
+		fault = fabric.Clog{On: on(f.Clog.Ends)}
+	case f.Loss != nil && f.Loss.Burst <= 1:
+		fault = fabric.Loss{On: on(f.Loss.Ends), Share: f.Loss.Rate.Float()}
+	case f.Loss != nil:
+		fault = fabric.Loss{On: on(f.Loss.Ends), Burst: burst(f.Loss.Rate.Float(), f.Loss.Burst)}
+	case f.Bandwidth != nil:
+		fault = fabric.Bandwidth{On: on(f.Bandwidth.Ends), Factor: f.Bandwidth.Factor.Float()}
+	case f.Delay != nil: // the scenario gives the maximum jitter, but the fabric takes the deviation from the mean
+		fault = fabric.Delay{On: on(f.Delay.Ends), Add: f.Delay.Add, Jitter: f.Delay.Jitter / 2}
+	case f.Duplicate != nil:
+		fault = fabric.Duplicate{On: on(f.Duplicate.Ends), Share: f.Duplicate.Rate.Float()}
+	case f.Reorder != nil:
+		fault = fabric.Reorder{On: on(f.Reorder.Ends), Share: f.Reorder.Rate.Float(), By: f.Reorder.By}
+	case f.Garble != nil:
+		fault = fabric.Corrupt{On: on(f.Garble.Ends), Share: f.Garble.Rate.Float()}
+	case f.MTU != nil:
+		fault = fabric.MTU{On: on(f.MTU.Ends), Bytes: int(f.MTU.Bytes)}
+	}
+	if !exist {
 		return w.apply()
-	case f.Pick.String() == scenario.All:
-		names = nil
 	}
-	if e.Direction == "in" {
-		names, to = to, names
-	}
-	return w.apply(kind(fabric.Links{From: names, To: to, Both: e.Direction == "both"}))
+	return w.apply(fault)
 }
 
 // present returns the existing machines that p selects.
 func (w *World) present(p *scenario.Pick, draw uint64) []string {
 	return slices.DeleteFunc(w.pick(p, draw), func(n string) bool { return w.machineNamed(n) == nil })
-}
-
-func (w *World) clog(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Clog.Ends, names, func(l fabric.Links) fabric.Fault { return fabric.Clog{On: l} })
-}
-
-func (w *World) lossy(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Loss.Ends, names, func(l fabric.Links) fabric.Fault {
-		if f.Loss.Burst <= 1 {
-			return fabric.Loss{On: l, Share: f.Loss.Rate.Float()}
-		}
-		return fabric.Loss{On: l, Burst: burst(f.Loss.Rate.Float(), f.Loss.Burst)}
-	})
 }
 
 // burst returns a loss model with the given overall loss rate and mean burst length. If the rate
@@ -76,41 +82,6 @@ func burst(rate float64, length int) fabric.Burst {
 		b.Begin, b.End = 1, (1-rate)/rate
 	}
 	return b
-}
-
-func (w *World) throttle(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Bandwidth.Ends, names, func(l fabric.Links) fabric.Fault {
-		return fabric.Bandwidth{On: l, Factor: f.Bandwidth.Factor.Float()}
-	})
-}
-
-func (w *World) delay(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Delay.Ends, names, func(l fabric.Links) fabric.Fault {
-		// The scenario gives the maximum jitter, but the fabric takes the deviation from the mean.
-		return fabric.Delay{On: l, Add: f.Delay.Add, Jitter: f.Delay.Jitter / 2}
-	})
-}
-
-func (w *World) duplicate(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Duplicate.Ends, names, func(l fabric.Links) fabric.Fault {
-		return fabric.Duplicate{On: l, Share: f.Duplicate.Rate.Float()}
-	})
-}
-
-func (w *World) reorder(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Reorder.Ends, names, func(l fabric.Links) fabric.Fault {
-		return fabric.Reorder{On: l, Share: f.Reorder.Rate.Float(), By: f.Reorder.By}
-	})
-}
-
-func (w *World) garble(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.Garble.Ends, names, func(l fabric.Links) fabric.Fault {
-		return fabric.Corrupt{On: l, Share: f.Garble.Rate.Float()}
-	})
-}
-
-func (w *World) mtu(_ context.Context, f *scenario.Fault, names []string) (func(), error) {
-	return w.overLinks(f, f.MTU.Ends, names, func(l fabric.Links) fabric.Fault { return fabric.MTU{On: l, Bytes: int(f.MTU.Bytes)} })
 }
 
 // partition splits the network into groups.
@@ -191,10 +162,8 @@ func (w *World) inside(c *scenario.Circle) (names []string) {
 // newAddress changes the IP addresses of machines without notifying their peers.
 func (w *World) newAddress(_ context.Context, _ *scenario.Fault, names []string) (func(), error) {
 	for _, name := range names {
-		if m := w.machineNamed(name); m != nil {
-			if err := m.host.Renumber(); err != nil {
-				return nil, err
-			}
+		if err := w.machineNamed(name).host.Renumber(); err != nil {
+			return nil, err
 		}
 	}
 	return nil, nil

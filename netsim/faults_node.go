@@ -65,8 +65,8 @@ func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string)
 			if f.PowerCut.Torn {
 				how = tornWrite
 			}
-			if r := w.robotNamed(m.name); r != nil && f.PowerCut.Step != "" {
-				for _, p := range r.payloads {
+			if f.PowerCut.Step != "" {
+				for _, p := range w.payloadsOf(m.name) {
 					w.checks.OnCutAtStep(p.checked)
 				}
 			}
@@ -84,15 +84,13 @@ func (w *World) powerCut(ctx context.Context, f *scenario.Fault, names []string)
 func (w *World) losePower(m *machine, how powerLoss) {
 	w.cutDisk(m, how)
 	m.crash()
-	w.endPayloads(m, how)
+	for _, p := range w.payloadsOf(m.name) {
+		w.truth.onStop(p)
+		w.checks.OnPowerOff(p.checked, how == cleanShutdown)
+		p.PowerOff()
+	}
 	m.host.PowerOff()
 	w.truth.note(m.name, "power", "powers off")
-}
-
-func (w *World) endPayloads(m *machine, how powerLoss) {
-	if r := w.robotNamed(m.name); r != nil {
-		r.losePower(how)
-	}
 }
 
 // shutDown shuts a machine down cleanly. Its node announces that it is leaving, and then the power
@@ -110,7 +108,7 @@ func (w *World) restart(ctx context.Context, f *scenario.Fault, names []string) 
 		w.afterDelay(ctx, 0, func() {
 			if gap := f.Restart.ProgramFirst; gap > 0 {
 				w.eachPayload([]string{m.name}, func(p *payload) { p.Kill("signal: terminated") })
-				if sleepUntil(ctx, time.Now().Add(gap)) != nil {
+				if sleep(ctx, gap) != nil {
 					return
 				}
 			}
@@ -151,7 +149,7 @@ func (w *World) pause(_ context.Context, f *scenario.Fault, names []string) (fun
 // verification by the same factor.
 func (w *World) slowCPU(ctx context.Context, f *scenario.Fault, names []string) (func(), error) {
 	ctx, cancel := context.WithCancel(ctx)
-	w.setSlow(names, f.SlowCPU.Factor)
+	w.eachMachine(names, func(m *machine) { m.slow.Store(int64(f.SlowCPU.Factor)) })
 	rest := time.Second - time.Second/time.Duration(f.SlowCPU.Factor)
 	go func() {
 		for next := time.Now(); ; {
@@ -163,18 +161,8 @@ func (w *World) slowCPU(ctx context.Context, f *scenario.Fault, names []string) 
 	}()
 	return func() {
 		cancel()
-		w.setSlow(names, 0)
+		w.eachMachine(names, func(m *machine) { m.slow.Store(0) })
 	}, nil
-}
-
-func (w *World) setSlow(names []string, factor int) {
-	for _, n := range names {
-		if r := w.robotNamed(n); r != nil {
-			r.mu.Lock()
-			r.slow = factor
-			r.mu.Unlock()
-		}
-	}
 }
 
 // Simulated clocks must stay within these years. Outside them, a time.Time loses its monotonic

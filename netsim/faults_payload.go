@@ -17,12 +17,8 @@ import (
 
 // eachPayload calls f for each payload of the named robots. f runs with the robot's clock.
 func (w *World) eachPayload(names []string, f func(*payload)) {
-	for _, name := range names {
-		if r := w.robotNamed(name); r != nil {
-			for _, p := range r.payloads {
-				exact.As(r.number, func() { f(p) })
-			}
-		}
+	for _, p := range w.payloadsOf(names...) {
+		exact.As(p.r.number, func() { f(p) })
 	}
 }
 
@@ -81,7 +77,7 @@ func (w *World) newLock(p *payload) (*install.Gate, error) {
 
 // holdLock makes programs hold their update locks until the fault ends.
 func (w *World) holdLock(_ context.Context, _ *scenario.Fault, names []string) (func(), error) {
-	owner := "fault-" + strconv.FormatUint(w.count(&w.lockHolds), 10)
+	owner := "fault-" + strconv.FormatUint(w.lockHolds.Add(1), 10)
 	var failed error
 	w.eachPayload(names, func(p *payload) {
 		if p.lock != nil {

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
@@ -16,10 +15,8 @@ import (
 func (w *World) race(ctx context.Context, f *scenario.Fault, _ []string) (func(), error) {
 	all := clone(w, &w.operators)
 	for i := range f.Race {
-		for _, err := all[i].activeNode(); err != nil; _, err = all[i].activeNode() {
-			if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-				return nil, err
-			}
+		if err := poll(ctx, func() bool { return errorOf(all[i].activeNode()) == nil }); err != nil {
+			return nil, err
 		}
 	}
 	var told sync.WaitGroup
@@ -78,10 +75,8 @@ func (w *World) moveVoters(ctx context.Context, f *scenario.Fault, _ []string) (
 		moved = append(moved, m.name)
 		w.truth.note(m.name, "voters", "will be replaced as a voter")
 		m.crash() // after a clean shutdown the others would wait longer
-		for slices.Contains(w.voters(), m.name) {
-			if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-				return nil, err
-			}
+		if err := poll(ctx, func() bool { return !slices.Contains(w.voters(), m.name) }); err != nil {
+			return nil, err
 		}
 		w.boot(ctx, m)
 	}

@@ -69,9 +69,8 @@ func runPrepared(t *testing.T, text string, seen func(w *World, n Note), prepare
 	})
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{Seed: s.Seed, Dir: dir}
-		w, err := newWorld(s, o.withDefaults())
+		w, err := newWorld(s, o)
 		require.NoError(t, err)
-		o = o.withDefaults()
 		o.Said = func(n Note) {
 			if seen != nil {
 				seen(w, n)
@@ -115,7 +114,7 @@ func stationaryWorld(t *testing.T, text string, look func(t *testing.T, w *World
 	s := parse(t, text)
 	synctest.Test(t, func(t *testing.T) {
 		o := Options{Seed: s.Seed, Dir: t.TempDir()}
-		w, err := newWorld(s, o.withDefaults())
+		w, err := newWorld(s, o)
 		require.NoError(t, err)
 		for _, spec := range s.Operators {
 			o := &operator{w: w}

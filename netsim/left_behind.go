@@ -22,16 +22,13 @@ func (w *World) leftBehind() []Left {
 		return list
 	}
 	core := w.largestIsland()
-	for _, r := range w.allRobots() {
-		for _, p := range r.payloads {
-			c := o.Component(p.component)
-			s := w.restingState(p)
-			if c == nil || p.isSettings() && c.Active.IsZero() || s.Running == c.Active && s.Committed == c.Active {
-				continue
-			}
-			if s.Running == s.Committed && w.checks.IsAhead(o, p.checked, s.Committed) {
-				continue
-			}
+	for _, p := range w.payloads() {
+		c := o.Component(p.component)
+		s := w.restingState(p)
+		if c == nil || p.isSettings() && c.Active.IsZero() || s.Running == c.Active && s.Committed == c.Active {
+			continue
+		}
+		if s.Running != s.Committed || !w.checks.IsAhead(o, p.checked, s.Committed) {
 			list = append(list, w.describeLeft(p, c.Active, core))
 		}
 	}
@@ -53,11 +50,9 @@ func (w *World) missingRobots() map[string][]Left {
 	all, core := map[string][]Left{}, w.largestIsland()
 	for _, s := range w.outcomes.ships {
 		rel := w.release(s.digest)
-		for _, r := range w.allRobots() {
-			for _, p := range r.payloads {
-				if p.component == rel.Component && rel.fits(r.model) && !w.observer.isRevoked(r.name) && w.truth.stateOf(p).Committed.Counter < rel.Counter {
-					all[string(s.ref)] = append(all[string(s.ref)], w.describeLeft(p, rel.Ref(), core))
-				}
+		for _, p := range w.payloads() {
+			if p.component == rel.Component && rel.fits(p.r.model) && !w.observer.isRevoked(p.r.name) && w.truth.stateOf(p).Committed.Counter < rel.Counter {
+				all[string(s.ref)] = append(all[string(s.ref)], w.describeLeft(p, rel.Ref(), core))
 			}
 		}
 	}

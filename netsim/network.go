@@ -138,7 +138,7 @@ func (n network) Show(ctx context.Context, _ string, m node.Neighbour, _ *slog.L
 // Find returns the discoverable members of the swarm that are at the same site as this host, and have
 // two-way connectivity with it. The query and its responses use no simulated airtime.
 func (n network) Find(ctx context.Context, swarm string) ([]node.Neighbour, error) {
-	if err := sleepUntil(ctx, time.Now().Add(findTime)); err != nil {
+	if err := sleep(ctx, findTime); err != nil {
 		return nil, err
 	}
 	s := &n.w.discoverable

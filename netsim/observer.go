@@ -2,7 +2,9 @@ package netsim
 
 import (
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -22,6 +24,7 @@ type observer struct {
 	seen         map[*machine]lastSeen // owned by the observer's goroutine
 	position     invariant.Newest      // of newest; owned by the same goroutine
 	pollRequests chan chan struct{}    // requests an immediate poll; the observer then closes the received channel
+	halted       atomic.Bool           // an operator has frozen updates
 
 	mu           sync.Mutex
 	phase        map[*payload]string                  // guarded by mu, like all below; as reported by the node
@@ -31,11 +34,10 @@ type observer struct {
 	reached      map[scenario.Condition]time.Duration // when each condition first became true
 	rollouts     map[uint64]*order.Rollout            // as last seen
 	revoked      map[string]bool                      // by name
-	halted       bool
-	downloaded   map[string]map[string]float64     // by release and robot: when the image was complete, in seconds
-	sent         map[*nodeRun]map[string]float64   // by operator node run and release: image copies uploaded
-	plans        map[manifest.Digest]*rollout.Plan // by the digest of the plan's envelope
-	commandTimes map[manifest.Digest]time.Duration // by the same digest: when the command was given
+	downloaded   map[string]map[string]float64        // by release and robot: when the image was complete, in seconds
+	sent         map[*nodeRun]map[string]float64      // by operator node run and release: image copies uploaded
+	plans        map[manifest.Digest]*rollout.Plan    // by the digest of the plan's envelope
+	commandTimes map[manifest.Digest]time.Duration    // by the same digest: when the command was given
 }
 
 // lastSeen is the state of a machine at the last poll.
@@ -100,18 +102,6 @@ func (x *observer) isRevoked(name string) bool {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	return x.revoked[name]
-}
-
-func (x *observer) halt(on bool) {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	x.halted = on
-}
-
-func (x *observer) isHalted() bool {
-	x.mu.Lock()
-	defer x.mu.Unlock()
-	return x.halted
 }
 
 // markReached records the first time that a condition is true.
@@ -203,12 +193,10 @@ func (w *World) onEvent(m *machine, e node.Event, l *nodeRun) {
 	w.reached.addEvent(e)
 	switch e.Kind {
 	case "phase":
-		if r := w.robotNamed(m.name); r != nil {
-			for _, p := range r.payloads {
-				if p.component == e.Component {
-					w.observer.setPhase(p, e.Phase)
-					w.observer.setDownloaded(string(w.refOf(e.Component, e.Release)), m.name, e.Phase, l.since.Add(lived).Sub(Start))
-				}
+		for _, p := range w.payloadsOf(m.name) {
+			if p.component == e.Component {
+				w.observer.setPhase(p, e.Phase)
+				w.observer.setDownloaded(string(w.refOf(e.Component, e.Release)), m.name, e.Phase, l.since.Add(lived).Sub(Start))
 			}
 		}
 		for _, whose := range []string{"", m.name} {
@@ -303,7 +291,7 @@ func (w *World) isMet(c scenario.Condition) bool {
 	case scenario.HasLeader:
 		return len(w.leaders()) > 0
 	case scenario.Halted:
-		return w.observer.isHalted()
+		return w.observer.halted.Load()
 	case scenario.Published:
 		return w.published(c.Release)
 	case scenario.SafeToLeave:
@@ -316,15 +304,8 @@ func (w *World) isMet(c scenario.Condition) bool {
 // joined reports whether every invited robot has committed a release of each component, except for
 // programs that wait for a secret.
 func (w *World) joined() bool {
-	robots := w.allRobots()
-	for _, r := range robots {
-		for _, p := range r.payloads {
-			if w.truth.stateOf(p).Committed.IsZero() && !p.awaitsSecret() {
-				return false
-			}
-		}
-	}
-	return len(robots) > 0 && w.observer.order() != nil
+	pending := func(p *payload) bool { return w.truth.stateOf(p).Committed.IsZero() && !p.awaitsSecret() }
+	return len(w.allRobots()) > 0 && !slices.ContainsFunc(w.payloads(), pending) && w.observer.order() != nil
 }
 
 func (w *World) published(name scenario.Ref) bool {

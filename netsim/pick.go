@@ -3,6 +3,7 @@ package netsim
 import (
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -42,21 +43,13 @@ func (w *World) resolveTerm(t scenario.Term) []string {
 		return nil
 	}
 	var list []string
-	for _, r := range w.allRobots() {
-		for _, p := range r.payloads {
-			s := w.truth.stateOf(p)
-			if t.Key == "phase" && w.observer.phaseOf(p) == t.Value || t.Key == "running" && w.isRelease(p.component, s.Running.Version, scenario.Ref(t.Value)) {
-				list = append(list, r.name)
-				break
-			}
+	for _, p := range w.payloads() {
+		running := w.refOf(p.component, w.truth.stateOf(p).Running.Version)
+		if t.Key == "phase" && w.observer.phaseOf(p) == t.Value || t.Key == "running" && running == scenario.Ref(t.Value) {
+			list = lists.AppendNew(list, p.r.name)
 		}
 	}
 	return list
-}
-
-func (w *World) isRelease(component, version string, name scenario.Ref) bool {
-	c, v := name.Split()
-	return c == component && v == version
 }
 
 // memberNames converts a set of roster indexes to names.

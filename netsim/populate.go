@@ -149,7 +149,7 @@ func (w *World) bootstrap(ctx context.Context, n int) error {
 			return ctx.Err()
 		}
 		w.truth.note(o.name, "step-failed", "bootstrap: %v", err)
-		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
+		if err := sleep(ctx, retryPause); err != nil {
 			return err
 		}
 	}
@@ -178,7 +178,7 @@ func (w *World) addOperators(ctx context.Context) error {
 	waiting, done := context.WithTimeout(ctx, acceptTimeout)
 	go func() {
 		defer done()
-		for left := all[1:]; len(left) > 0 && sleepUntil(ctx, time.Now().Add(retryPause)) == nil; {
+		for left := all[1:]; len(left) > 0 && sleep(ctx, retryPause) == nil; {
 			left = slices.DeleteFunc(left, func(o *operator) bool { return all[0].tryAccept(ctx, o) })
 		}
 	}()

@@ -160,9 +160,7 @@ func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 			*r = n
 		}
 	}
-	strict.Each(&c.Story, func(_ string, r *scenario.Ref) { anew(r) })
-	strict.Each(&c.Faults, func(_ string, r *scenario.Ref) { anew(r) })
-	strict.Each(&c.Expect, func(_ string, r *scenario.Ref) { anew(r) })
+	strict.Each(c, func(_ string, r *scenario.Ref) { anew(r) })
 	strict.Each(c, func(_ string, x *scenario.Condition) { anew(&x.Release) })
 	strict.Each(c, func(_ string, x *scenario.Word) { anew(&x.Release) })
 	strict.Each(c, func(_ string, x *scenario.Pick) {
@@ -180,27 +178,21 @@ func rename(c, s *scenario.Scenario, component string, from, to scenario.Ref) {
 // keepOneShip edits the story of c so that exactly one step starts a rollout of the component. It
 // also removes the steps that publish the component, and all rollback steps.
 func keepOneShip(c *scenario.Scenario, component string, to scenario.Ref) {
-	shipped := false
-	c.Story = slices.DeleteFunc(c.Story, func(st scenario.Step) bool {
-		switch {
-		case st.Ship != nil && isOfComponent(st.Ship.Version, component):
-			again := shipped
-			shipped = true
-			return again
-		case st.Publish != nil:
-			return isOfComponent(*st.Publish, component)
+	ship, shipped := &scenario.Ship{Version: to}, false
+	strict.Fill(ship)
+	var story []scenario.Step
+	for _, st := range c.Story {
+		switch ships := st.Ship != nil && isOfComponent(st.Ship.Version, component); {
+		case ships && shipped, st.Rollback != nil, st.Publish != nil && isOfComponent(*st.Publish, component):
+			continue
+		case ships:
+			st.Ship, shipped = ship, true
 		}
-		return st.Rollback != nil
-	})
-	ship := scenario.Ship{Version: to}
-	strict.Fill(&ship)
-	for i := range c.Story {
-		if st := &c.Story[i]; st.Ship != nil && isOfComponent(st.Ship.Version, component) {
-			st.Ship = &ship
-			return
-		}
+		story = append(story, st)
 	}
-	c.Story = append(c.Story, scenario.Step{After: &scenario.Condition{Event: scenario.Joined}, Ship: &ship})
+	if c.Story = story; !shipped {
+		c.Story = append(story, scenario.Step{After: &scenario.Condition{Event: scenario.Joined}, Ship: ship})
+	}
 }
 
 func isOfComponent(name scenario.Ref, component string) bool {

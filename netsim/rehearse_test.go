@@ -48,7 +48,7 @@ func offer(t *testing.T, dir string) (plan, star string, key ed25519.PrivateKey)
 	s := parse(t, orchard)
 	plan = filepath.Join(dir, "orchard.plan")
 	synctest.Test(t, func(t *testing.T) {
-		w, err := newWorld(s, Options{Seed: s.Seed, Dir: filepath.Join(dir, "work")}.withDefaults())
+		w, err := newWorld(s, Options{Seed: s.Seed, Dir: filepath.Join(dir, "work")})
 		require.NoError(t, err)
 		key = w.operatorKey(0)
 		o := &operator{w: w, key: key}
@@ -145,7 +145,7 @@ func TestRehearsalShipsThePlanItself(t *testing.T) {
 	require.NoError(t, err)
 	dir := onRAM(t)
 	synctest.Test(t, func(t *testing.T) {
-		o := Options{Seed: 1, Dir: dir, Plan: sub.Plan}.withDefaults()
+		o := Options{Seed: 1, Dir: dir, Plan: sub.Plan}
 		w, err := newWorld(c, o)
 		require.NoError(t, err)
 		r, err := w.run(context.Background(), o) // the run ends by itself

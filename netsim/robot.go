@@ -38,7 +38,6 @@ type robot struct {
 	mu             sync.Mutex
 	plannedCrashes []plannedCrash                      // guarded by mu: scheduled by faults
 	forced         map[scenario.Ref]scenario.Behaviour // guarded by mu: behaviours set by faults; "" matches any release
-	slow           int                                 // guarded by mu: slowdown factor set by a fault; 0 means none
 }
 
 // A payload is one component on one robot. It wraps the fake driver of package installtest and
@@ -184,16 +183,6 @@ func (r *robot) crashAt(step string, die func()) {
 	r.plannedCrashes = append(r.plannedCrashes, plannedCrash{step, die})
 }
 
-// losePower stops the node and the payloads.
-func (r *robot) losePower(how powerLoss) {
-	r.crash()
-	for _, p := range r.payloads {
-		p.w.truth.onStop(p)
-		p.w.checks.OnPowerOff(p.checked, how == cleanShutdown)
-		p.PowerOff()
-	}
-}
-
 // force overrides the behaviour of a release on this robot. A nil b removes the override, and an
 // empty ref matches any release.
 func (r *robot) force(ref scenario.Ref, b *scenario.Behaviour) {
@@ -230,8 +219,8 @@ func (w *World) behaviourWith(p *payload, ref manifest.Ref, effect scenario.Beha
 			b = f
 		}
 	}
-	slow := max(p.r.slow, 1)
 	p.r.mu.Unlock()
+	slow := max(int(p.r.slow.Load()), 1)
 	out := driverBehaviour(b, p.r.startCount() > 1)
 	if g := p.r.group; g != nil { // the whole image is read back before it runs
 		out.StartTakes = g.Device.Switch

@@ -56,20 +56,11 @@ var routings = map[string]fabric.Routing{"none": fabric.None, "mesh": fabric.Mes
 // and unmet expectations are part of the report, not errors.
 func Run(ctx context.Context, s *scenario.Scenario, o Options) (*Report, error) {
 	o.Seed = cmp.Or(o.Seed, s.Seed)
-	o = o.withDefaults()
 	w, err := newWorld(s, o)
 	if err != nil {
 		return nil, err
 	}
 	return w.run(ctx, o)
-}
-
-// withDefaults replaces a nil Log with a logger that discards its output.
-func (o Options) withDefaults() Options {
-	if o.Log == nil {
-		o.Log = slog.New(slog.DiscardHandler)
-	}
-	return o
 }
 
 // newWorld creates a world that has no machines yet.
@@ -86,7 +77,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 		return nil, err
 	}
 	w := &World{
-		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: o.Log, trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
+		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
 		steps: make([]stepProgress, len(s.Story)), timeline: report.NewTimeline(s.Duration), violationCounts: map[string]int{},
 	}
@@ -214,7 +205,7 @@ func (w *World) mayEnd() bool {
 // due to fail later. The result does not depend on the scenario's expectations.
 func (w *World) settled() bool {
 	o := w.observer.order()
-	if o == nil || w.faultsPending() || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {
+	if o == nil || w.pending.Load() > 0 || len(w.checks.UnderWay(o)) > 0 || o.Rollouts < w.started.Load() {
 		return false
 	}
 	for _, r := range w.allRobots() {

@@ -65,7 +65,7 @@ func (w *World) snapshot(now time.Duration, traffic fabric.Traffic, places bool)
 func (w *World) largestIslandSize(islands [][]int) int {
 	runs := map[int]bool{}
 	for _, m := range w.machines() {
-		if m.host != nil && m.running() != nil {
+		if m.running() != nil {
 			runs[m.host.Index()] = true
 		}
 	}
@@ -85,9 +85,6 @@ func (w *World) places(islands [][]int) (at [][2]float64, on []int) {
 		}
 	}
 	for _, m := range w.machines() {
-		if m.host == nil {
-			continue
-		}
 		p := m.host.Position()
 		at, on = append(at, [2]float64{p.X, p.Y}), append(on, island[m.host.Index()])
 	}
@@ -119,13 +116,9 @@ func (w *World) beat() Beat {
 	if rel == nil {
 		return b
 	}
-	for _, r := range w.allRobots() {
-		for _, p := range r.payloads {
-			if p.component != x.Component || !rel.fits(r.model) {
-				continue
-			}
-			b.For++
-			if w.truth.stateOf(p).Committed == x.Release {
+	for _, p := range w.payloads() {
+		if p.component == x.Component && rel.fits(p.r.model) {
+			if b.For++; w.truth.stateOf(p).Committed == x.Release {
 				b.Committed++
 			}
 		}

@@ -47,7 +47,7 @@ func (c *command) publish(ctx context.Context, name scenario.Ref) (*release, err
 		}
 	}
 	for v := c.node.View(); v.Order.Trust != v.Trust.Ref(); v = c.node.View() {
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
+		if err := sleep(ctx, tick); err != nil {
 			return nil, fmt.Errorf("publish %s: the voters have not accepted the release yet: %w", r.Version, err)
 		}
 	}
@@ -81,7 +81,7 @@ func (c *command) renumber(ctx context.Context, r *release) (*release, error) {
 	if !w.maySplit() || r.published.Load() || source.Counter == r.Counter && slices.Equal(source.Fallbacks, r.source.Fallbacks) {
 		return r, nil
 	}
-	star := filepath.Join(filepath.Dir(r.star), fmt.Sprintf("%d.star", w.count(&w.rebuilds)))
+	star := filepath.Join(filepath.Dir(r.star), fmt.Sprintf("%d.star", w.rebuilds.Add(1)))
 	next := &release{spec: r.spec, source: source, star: star, files: r.files, settings: r.settings}
 	return next, w.addRelease(ctx, next)
 }

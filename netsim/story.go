@@ -51,10 +51,8 @@ func (w *World) story(ctx context.Context) error {
 
 // awaitStep waits until the earlier steps allow step i, and then for its time or event.
 func (w *World) awaitStep(ctx context.Context, i int) error {
-	for !w.hasTurn(i) {
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-			return err
-		}
+	if err := poll(ctx, func() bool { return w.hasTurn(i) }); err != nil {
+		return err
 	}
 	w.noteStep(i, stepProgress{state: stepWaits})
 	switch s := &w.scenario.Story[i]; {
@@ -118,7 +116,7 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 			w.giveUp(i, i+1, "the last attempt failed: "+why)
 			return nil
 		}
-		if err := sleepUntil(ctx, time.Now().Add(retryPause)); err != nil {
+		if err := sleep(ctx, retryPause); err != nil {
 			return err
 		}
 	}
@@ -150,13 +148,24 @@ func (o *operator) failure(err error) string {
 	return strings.ReplaceAll(err.Error(), "\n", "; ")
 }
 
-func sleepUntil(ctx context.Context, at time.Time) error {
+// sleep waits for d. It returns the error of ctx if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) error {
 	select {
-	case <-time.After(time.Until(at)):
+	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
+}
+
+func sleepUntil(ctx context.Context, at time.Time) error { return sleep(ctx, time.Until(at)) }
+
+// poll calls done at once, and then after each tick, until it returns true or ctx ends.
+func poll(ctx context.Context, done func() bool) (err error) {
+	for err == nil && !done() {
+		err = sleep(ctx, tick)
+	}
+	return err
 }
 
 // awaitAtMost calls await, but stops waiting for a condition that is not true after timeout. A zero
@@ -176,10 +185,8 @@ func (w *World) awaitAtMost(ctx context.Context, c scenario.Condition, timeout t
 // await waits for a condition and then for its delay.
 func (w *World) await(ctx context.Context, c scenario.Condition) error {
 	began := time.Since(Start)
-	for !w.isMet(c) {
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
-			return err
-		}
+	if err := poll(ctx, func() bool { return w.isMet(c) }); err != nil {
+		return err
 	}
 	return w.awaitDelay(ctx, c, began)
 }
@@ -190,7 +197,7 @@ func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time
 	if at, ok := w.observer.reachedAt(c); ok && at >= began && c.Release != "" { // count from the event, not from when it was noticed
 		return sleepUntil(ctx, Start.Add(at+c.Delay))
 	}
-	return sleepUntil(ctx, time.Now().Add(c.Delay))
+	return sleep(ctx, c.Delay)
 }
 
 // actor returns the operator who runs a step. A step that names a laptop runs on that laptop.
@@ -199,12 +206,7 @@ func (w *World) actor(s *scenario.Step) *operator {
 	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore, s.Merge); by == "" && who != nil {
 		by = who.String()
 	}
-	for _, o := range clone(w, &w.operators) {
-		if o.name == by {
-			return o
-		}
-	}
-	return clone(w, &w.operators)[0]
+	return cmp.Or(w.operatorNamed(by), clone(w, &w.operators)[0])
 }
 
 // An attempt holds the state that is shared by all tries of one story step. A try that failed may

@@ -112,7 +112,7 @@ func (o *operator) beginJob(ctx context.Context) error {
 		if err != nil || n.Status().Quorum.OK && n.Releases().Trust.Published {
 			return err
 		}
-		if err := sleepUntil(ctx, time.Now().Add(tick)); err != nil {
+		if err := sleep(ctx, tick); err != nil {
 			return fmt.Errorf("the job has not reached a quorum: %w", err)
 		}
 	}
@@ -143,14 +143,13 @@ func (o *operator) endJob(ctx context.Context) {
 	if !o.isJob() {
 		return
 	}
-	running := func() bool {
+	end := time.Now().Add(jobTimeout)
+	over := func() bool {
 		v := o.view()
-		return v != nil && v.Order != nil && v.Order.Rollout != nil && v.Order.Rollout.Status == order.Running
+		return v == nil || v.Order == nil || v.Order.Rollout == nil || v.Order.Rollout.Status != order.Running || !time.Now().Before(end)
 	}
-	for end := time.Now().Add(jobTimeout); running() && time.Now().Before(end); {
-		if sleepUntil(ctx, time.Now().Add(tick)) != nil {
-			return
-		}
+	if poll(ctx, over) != nil {
+		return
 	}
 	o.w.noteSent()
 	if err := o.shutDown(ctx); err != nil {

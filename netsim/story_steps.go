@@ -136,7 +136,7 @@ func (c *command) intervene(ctx context.Context, s *scenario.Step) error {
 // freeze freezes or unfreezes updates.
 func (c *command) freeze(ctx context.Context, frozen bool, reason string) (err error) {
 	w := c.o.w
-	if frozen && !w.observer.isHalted() { // a retry belongs to the same freeze
+	if frozen && !w.observer.halted.Load() { // a retry belongs to the same freeze
 		add(w, &w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})
 	}
 	var out *node.Halting
@@ -148,7 +148,7 @@ func (c *command) freeze(ctx context.Context, frozen bool, reason string) (err e
 	if err != nil {
 		return err
 	}
-	w.observer.halt(frozen)
+	w.observer.halted.Store(frozen)
 	if !slices.ContainsFunc(out.Told, func(name string) bool { return w.robotNamed(name) != nil }) {
 		return errors.New("no robot has received the freeze yet; the laptop forwards it when it reaches a robot")
 	}

@@ -61,6 +61,9 @@ type World struct {
 	rehearsed    *rollout.Plan // Options.Plan; may be nil
 
 	started   atomic.Uint64 // number of rollouts that the swarm has accepted
+	rebuilds  atomic.Uint64 // number of releases that were built again
+	lockHolds atomic.Uint64 // number of faults that have held update locks
+	pending   atomic.Int64  // outstanding fault actions: starts, ends and delayed reboots
 	populated chan struct{} // closed when all machines exist, except for late groups
 
 	mu              sync.Mutex
@@ -70,10 +73,7 @@ type World struct {
 	releases        []*release             // oldest first
 	byName          map[string]*machine    // all machines
 	counters        map[string]uint64      // last release counter, by component
-	rebuilds        uint64                 // number of releases that were built again
 	freezes         []report.FreezeCommand // oldest first
-	lockHolds       uint64                 // number of faults that have held update locks
-	pending         int                    // see addPending
 	steps           []stepProgress         // by index in the story
 	lateSteps       []string               // see noteIfLate
 	faultCounts     map[int]faultCount     // by index in the scenario's faults
@@ -102,14 +102,6 @@ func add[T any](w *World, s *[]T, x T) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	*s = append(*s, x)
-}
-
-// count increments a counter that w.mu guards and returns the new value.
-func (w *World) count(c *uint64) uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	*c++
-	return *c
 }
 
 // built returns the releases built so far, oldest first.
@@ -197,6 +189,24 @@ func (w *World) robotNamed(name string) *robot {
 		}
 	}
 	return nil
+}
+
+// payloadsOf returns the payloads of the named machines, in order.
+func (w *World) payloadsOf(names ...string) (list []*payload) {
+	for _, name := range names {
+		if r := w.robotNamed(name); r != nil {
+			list = append(list, r.payloads...)
+		}
+	}
+	return list
+}
+
+// payloads returns the payloads of all robots.
+func (w *World) payloads() (list []*payload) {
+	for _, r := range w.allRobots() {
+		list = append(list, r.payloads...)
+	}
+	return list
 }
 
 // stop kills all nodes.

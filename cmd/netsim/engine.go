@@ -19,6 +19,7 @@ import (
 
 	"github.com/gofrs/flock"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -78,18 +79,13 @@ const buildProgressInterval = 15 * time.Second
 
 // reportBuildProgress periodically prints a message to w until done is called.
 func reportBuildProgress(w io.Writer) (done func()) {
-	over := make(chan struct{})
+	ctx, done := context.WithCancel(context.Background())
 	go func() {
-		for took := buildProgressInterval; ; took += buildProgressInterval {
-			select {
-			case <-over:
-				return
-			case <-time.After(buildProgressInterval):
-				fmt.Fprintf(w, "building netsim for exact replay; the first build takes several minutes (%s elapsed)\n", took)
-			}
+		for took := buildProgressInterval; async.Sleep(ctx, buildProgressInterval); took += buildProgressInterval {
+			fmt.Fprintf(w, "building netsim for exact replay; the first build takes several minutes (%s elapsed)\n", took)
 		}
 	}()
-	return func() { close(over) }
+	return done
 }
 
 // withBuildLock calls build while holding a per-user file lock. Concurrent builds would write the

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -165,13 +166,8 @@ func show(out io.Writer, reports []*netsim.Report, asJSON bool) error {
 	default:
 		err = json.NewEncoder(out).Encode(netsim.NewSeries(reports))
 	}
-	if err != nil {
-		return err
+	if err == nil && slices.ContainsFunc(reports, func(r *netsim.Report) bool { return !r.OK() }) {
+		return errRunsFailed
 	}
-	for _, r := range reports {
-		if !r.OK() {
-			return errRunsFailed
-		}
-	}
-	return nil
+	return err
 }

@@ -1,9 +1,11 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -121,26 +123,18 @@ func (h *shrinker) shrink(ctx context.Context) (*scenario.Scenario, error) {
 func (h *shrinker) step(ctx context.Context, s *scenario.Scenario) *scenario.Scenario {
 	var batch []*scenario.Scenario
 	try := func() *scenario.Scenario {
-		kinds := make(chan int, len(batch))
+		failing := make([]*scenario.Scenario, len(batch))
+		var runs sync.WaitGroup
 		for i, c := range batch {
-			go func() {
+			runs.Go(func() {
 				if kind, _, err := h.classify(ctx, c); err == nil && kind == h.kind {
-					kinds <- i
-				} else {
-					kinds <- len(batch)
+					failing[i] = c
 				}
-			}()
+			})
 		}
-		best := len(batch)
-		for range batch {
-			best = min(best, <-kinds)
-		}
-		h.tried += len(batch)
-		defer func() { batch = nil }()
-		if best < len(batch) {
-			return batch[best]
-		}
-		return nil
+		runs.Wait()
+		h.tried, batch = h.tried+len(batch), nil
+		return cmp.Or(failing...)
 	}
 	smaller := s.Smaller
 	if h.unmet {

@@ -3,6 +3,7 @@
 package disk
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -132,11 +133,7 @@ func (d *Disk) chooseUndone(r *rand.Rand) map[*change]bool {
 	var roots []*directory // ordered by first change
 	of := map[*directory][]*change{}
 	for _, c := range d.entryChanges {
-		f := c.to
-		if f == nil {
-			f = c.from
-		}
-		f = root(f)
+		f := root(cmp.Or(c.to, c.from))
 		if of[f] == nil {
 			roots = append(roots, f)
 		}
