@@ -214,12 +214,25 @@ func (b *bench) program(ctx context.Context, name, dir, pkg string, flags ...str
 	if _, err := os.Stat(path); err == nil {
 		return path, nil
 	}
+	return path, goBuild(ctx, path, dir, pkg, flags...)
+}
+
+// goBuild builds package pkg of the module in dir, and writes the program to path.
+func goBuild(ctx context.Context, path, dir, pkg string, flags ...string) error {
 	build := exec.CommandContext(ctx, "go", slices.Concat([]string{"build", "-o", path}, flags, []string{pkg})...)
 	build.Dir, build.Env = dir, append(os.Environ(), "CGO_ENABLED=0")
 	if text, err := build.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("build %s (the benchmark must run in artifacts/bench): %w\n%s", pkg, err, text)
+		return fmt.Errorf("build %s (the benchmark must run in artifacts/bench): %w\n%s", pkg, err, text)
 	}
-	return path, nil
+	return nil
+}
+
+// overlay returns the flag of "go build" that gives a file of the repository another text.
+func (b *bench) overlay(file, text string) (flag string, err error) {
+	original, err := filepath.Abs(filepath.Join(repository, file))
+	edited, list := filepath.Join(b.dir, filepath.Base(file)), filepath.Join(b.dir, "overlay.json")
+	return "-overlay=" + list, errors.Join(err, os.WriteFile(edited, []byte(text), 0o600),
+		os.WriteFile(list, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, edited), 0o600))
 }
 
 // median returns the median of values, or NaN if any value is NaN.

@@ -20,7 +20,6 @@ type child struct {
 	notices chan heard // the process's notices; buffered for a whole run; closed when its output ends
 	stderr  bytes.Buffer
 	addr    peer.Address
-	ended   bool
 }
 
 // heard is a message from a child process, with the time at which it arrived.
@@ -64,7 +63,7 @@ func startChild(ctx context.Context, prefix, argv []string, spec peer.Spec) (*ch
 	}()
 	n, err := c.await(ctx, "open")
 	if err != nil {
-		c.kill()
+		c.stop(0)
 		return nil, err
 	}
 	c.addr = peer.Address{Index: spec.Index, Addr: n.Addr, ID: n.ID, Seed: spec.Seed}
@@ -108,30 +107,16 @@ func (c *child) ask(ctx context.Context, do, answer string, peers ...peer.Addres
 	return c.await(ctx, answer)
 }
 
-// kill kills the process.
-func (c *child) kill() {
-	if c.ended {
-		return
+// stop orders the process to exit, and kills it if it is still running after the timeout.
+func (c *child) stop(timeout time.Duration) {
+	if c.tell("leave") != nil {
+		timeout = 0
 	}
-	c.ended = true
-	_ = c.cmd.Process.Kill() // it may have exited already
+	kill := time.AfterFunc(timeout, func() { _ = c.cmd.Process.Kill() }) // it may have exited already
+	defer kill.Stop()
 	for range c.notices {
 	}
-	_ = c.cmd.Wait() // only reports that it was killed
-}
-
-// leave orders the process to exit, and kills it if it is still running after leaveTimeout.
-func (c *child) leave() {
-	if c.ended || c.tell("leave") != nil {
-		c.kill()
-		return
-	}
-	stop := time.AfterFunc(leaveTimeout, func() { _ = c.cmd.Process.Kill() })
-	defer stop.Stop()
-	c.ended = true
-	for range c.notices {
-	}
-	_ = c.cmd.Wait() // its statistics were already collected
+	_ = c.cmd.Wait() // the exit status does not matter
 }
 
 // leaveTimeout is how long a member may take to close its files.

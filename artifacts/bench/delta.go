@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"time"
 )
@@ -36,9 +35,8 @@ func (b *bench) packBoth(ctx context.Context, p *pair) error {
 	}
 	p.olderOne, p.newOne = filepath.Join(own, "old.tar"), filepath.Join(own, "new.tar")
 	for dir, one := range map[string]string{p.older: p.olderOne, p.newer: p.newOne} {
-		args := []string{"--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner", "-C", dir, "-cf", one, "."}
-		if text, err := exec.CommandContext(ctx, "tar", args...).CombinedOutput(); err != nil {
-			return fmt.Errorf("tar: %w: %s", err, text)
+		if err := runTool(ctx, "tar", "--sort=name", "--mtime=@0", "--owner=0", "--group=0", "--numeric-owner", "-C", dir, "-cf", one, "."); err != nil {
+			return err
 		}
 	}
 	info, err := os.Stat(p.newOne)

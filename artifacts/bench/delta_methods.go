@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"math"
 	"os"
 	"os/exec"
@@ -79,7 +78,7 @@ func measureCommand(ctx context.Context, argv ...string) (out string, u usage, e
 // a network.
 func rsyncDelta(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 	target := filepath.Join(b.dir, "rsync-target")
-	if err := copyFile(p.olderOne, target); err != nil {
+	if err := runTool(ctx, "cp", p.olderOne, target); err != nil {
 		return d, err
 	}
 	out, u, err := measureCommand(ctx, "rsync", "--no-whole-file", "--inplace", "--ignore-times", "-z", "--stats", p.newOne, target)
@@ -98,7 +97,7 @@ func rsyncDelta(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 			}
 		}
 	}
-	return d, same(p.newOne, target)
+	return d, runTool(ctx, "cmp", p.newOne, target)
 }
 
 // zstdPatch returns a method that creates a patch for the whole file at the given compression
@@ -107,13 +106,9 @@ func zstdPatch(level string) func(context.Context, *bench, *pair) (delta, error)
 	return func(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 		patch, target := filepath.Join(b.dir, "patch.zst"), filepath.Join(b.dir, "zstd-target")
 		long := "--long=" + strconv.Itoa(min(31, max(27, int(math.Ceil(math.Log2(float64(p.bytes)))))))
-		if _, d.make, err = measureCommand(ctx, "zstd", "-q", "-f", level, long, "--patch-from="+p.olderOne, p.newOne, "-o", patch); err != nil {
-			return d, err
-		}
-		if _, d.apply, err = measureCommand(ctx, "zstd", "-q", "-f", "-d", long, "--patch-from="+p.olderOne, patch, "-o", target); err != nil {
-			return d, err
-		}
-		return d, errors.Join(d.setPatchSize(patch), same(p.newOne, target))
+		return measurePatch(ctx, p, patch, target,
+			[]string{"zstd", "-q", "-f", level, long, "--patch-from=" + p.olderOne, p.newOne, "-o", patch},
+			[]string{"zstd", "-q", "-f", "-d", long, "--patch-from=" + p.olderOne, patch, "-o", target})
 	}
 }
 
@@ -126,46 +121,24 @@ func bsdiffPatch(ctx context.Context, b *bench, p *pair) (d delta, err error) {
 		return d, fmt.Errorf("%w: more than %d MiB", errSkip, maxBsdiffBytes/mib)
 	}
 	patch, target := filepath.Join(b.dir, "patch.bsdiff"), filepath.Join(b.dir, "bsdiff-target")
-	if _, d.make, err = measureCommand(ctx, "bsdiff", p.olderOne, p.newOne, patch); err != nil {
-		return d, err
-	}
-	if _, d.apply, err = measureCommand(ctx, "bspatch", p.olderOne, target, patch); err != nil {
-		return d, err
-	}
-	return d, errors.Join(d.setPatchSize(patch), same(p.newOne, target))
+	return measurePatch(ctx, p, patch, target, []string{"bsdiff", p.olderOne, p.newOne, patch}, []string{"bspatch", p.olderOne, target, patch})
 }
 
-// setPatchSize records the size of the patch file as the bytes sent to the robot.
-func (d *delta) setPatchSize(patch string) error {
+// measurePatch measures the command that creates the file patch, and the command that applies it to
+// produce the file target.
+func measurePatch(ctx context.Context, p *pair, patch, target string, create, apply []string) (d delta, err error) {
+	if _, d.make, err = measureCommand(ctx, create...); err != nil {
+		return d, err
+	}
+	if _, d.apply, err = measureCommand(ctx, apply...); err != nil {
+		return d, err
+	}
 	info, err := os.Stat(patch)
-	if err == nil {
-		d.wire = info.Size()
-	}
-	return err
-}
-
-func copyFile(from, to string) error {
-	in, err := os.Open(from)
 	if err != nil {
-		return err
+		return d, err
 	}
-	defer in.Close()
-	out, err := os.Create(to)
-	if err != nil {
-		return err
-	}
-	if _, err := io.Copy(out, in); err != nil {
-		return errors.Join(err, out.Close())
-	}
-	return out.Close()
-}
-
-// same returns an error unless the two files are equal.
-func same(one, two string) error {
-	if err := exec.Command("cmp", "-s", one, two).Run(); err != nil {
-		return fmt.Errorf("%s and %s differ: %w", one, two, err)
-	}
-	return nil
+	d.wire = info.Size()
+	return d, runTool(ctx, "cmp", p.newOne, target)
 }
 
 // starlingChunks uses the exchange to transfer the new tree to a robot that has the old tree
@@ -208,7 +181,7 @@ func starlingUpdate(ctx context.Context, b *bench, p *pair, options map[string]s
 		return d, err
 	}
 	im := &image{path: p.newer, meta: p.newOne, size: p.bytes}
-	w, err := b.newSwarm(ctx, setup{system: s, image: im, fetchers: 1, options: func(int) map[string]string { return options }})
+	w, err := b.newSwarm(ctx, setup{system: s, image: im, fetchers: 1, options: options})
 	if err != nil {
 		return d, err
 	}
@@ -240,14 +213,5 @@ func starlingUpdate(ctx context.Context, b *bench, p *pair, options map[string]s
 		d.list += int64(len(sent))
 	}
 	d.wire = stats[1].From[0] + d.list
-	return d, sameTree(ctx, p.newer, filepath.Join(w.children[1].spec.Dir, "slot"))
-}
-
-// sameTree returns an error unless the two trees have the same contents.
-func sameTree(ctx context.Context, one, two string) error {
-	out, err := exec.CommandContext(ctx, "diff", "-rq", "--no-dereference", one, two).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("%s and %s differ: %w: %.1000s", one, two, err, out)
-	}
-	return nil
+	return d, runTool(ctx, "diff", "-rq", "--no-dereference", p.newer, filepath.Join(w.children[1].spec.Dir, "slot"))
 }

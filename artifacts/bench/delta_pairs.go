@@ -44,23 +44,13 @@ func (b *bench) pairs(ctx context.Context) ([]*pair, error) {
 // packages, which shift most addresses in the binary.
 func (b *bench) relinked(ctx context.Context) (*pair, error) {
 	p := &pair{name: "relinked Go binary", older: filepath.Join(b.dir, "binary-old"), newer: filepath.Join(b.dir, "binary-new")}
-	main, err := filepath.Abs("../../cmd/starling")
+	overlay, err := b.overlay("cmd/starling/extra.go", "package main\n\nimport (\n\t_ \"archive/zip\"\n\t_ \"encoding/xml\"\n\t_ \"image/png\"\n)\n")
 	if err != nil {
 		return nil, err
 	}
-	extra := filepath.Join(b.dir, "extra.go")
-	text := "package main\n\nimport (\n\t_ \"archive/zip\"\n\t_ \"encoding/xml\"\n\t_ \"image/png\"\n)\n"
-	overlay := filepath.Join(b.dir, "overlay.json")
-	replace := fmt.Sprintf(`{"Replace":{%q:%q}}`, filepath.Join(main, "extra.go"), extra)
-	if err := errors.Join(os.WriteFile(extra, []byte(text), 0o600), os.WriteFile(overlay, []byte(replace), 0o600)); err != nil {
-		return nil, err
-	}
-	for dir, flags := range map[string][]string{p.older: nil, p.newer: {"-overlay", overlay}} {
-		args := append([]string{"build", "-trimpath", "-ldflags=-s -w", "-o", filepath.Join(dir, "starling")}, flags...)
-		cmd := exec.CommandContext(ctx, "go", append(args, ".")...)
-		cmd.Dir, cmd.Env = main, append(os.Environ(), "CGO_ENABLED=0")
-		if text, err := cmd.CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("build: %w\n%s", err, text)
+	for dir, flags := range map[string][]string{p.older: nil, p.newer: {overlay}} {
+		if err := goBuild(ctx, filepath.Join(dir, "starling"), repository, "./cmd/starling", append(flags, "-trimpath", "-ldflags=-s -w")...); err != nil {
+			return nil, err
 		}
 	}
 	return p, nil

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -33,19 +34,17 @@ func (b *bench) starling(ctx context.Context) (string, error) {
 	if b.rtoMax {
 		return b.program(ctx, "starling-rtomax", repository, "./cmd/starling")
 	}
-	original, err := filepath.Abs(filepath.Join(repository, "artifacts/internal/tcp/socket_linux.go"))
-	source, unread := os.ReadFile(original)
+	const file = "artifacts/internal/tcp/socket_linux.go"
+	source, err := os.ReadFile(filepath.Join(repository, file))
 	before, after, found := strings.Cut(string(source), "optionRTOMax = 44")
-	if err = errors.Join(err, unread); err != nil || !found {
-		return "", errors.Join(fmt.Errorf("cannot disable TCP_RTO_MAX_MS in %s", original), err)
+	if !found {
+		return "", errors.Join(fmt.Errorf("cannot disable TCP_RTO_MAX_MS in %s", file), err)
 	}
-	edited, overlay := filepath.Join(b.dir, "tcp.go"), filepath.Join(b.dir, "overlay.json")
-	err = errors.Join(os.WriteFile(edited, []byte(before+"optionRTOMax = 9999"+after), 0o600),
-		os.WriteFile(overlay, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, original, edited), 0o600))
+	overlay, err := b.overlay(file, before+"optionRTOMax = 9999"+after)
 	if err != nil {
 		return "", err
 	}
-	return b.program(ctx, "starling", repository, "./cmd/starling", "-overlay", overlay)
+	return b.program(ctx, "starling", repository, "./cmd/starling", overlay)
 }
 
 // newFleet creates a swarm in which every robot runs release 1.0. self is the starling command to
@@ -190,8 +189,12 @@ func (f *fleet) publish(ctx context.Context, version string, im *image) error {
 	return nil
 }
 
-func (f *fleet) env() []string {
-	return append(os.Environ(), "STARLING_PASSPHRASE="+passphrase, "STARLING_HOME="+f.home(), "XDG_CONFIG_HOME="+filepath.Join(f.dir, "config"))
+// command returns a starling command that runs in the namespace of member i.
+func (f *fleet) command(ctx context.Context, i int, args []string) *exec.Cmd {
+	line := slices.Concat(f.netns.prefix(i), []string{f.self}, args)
+	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
+	cmd.Env = append(os.Environ(), "STARLING_PASSPHRASE="+passphrase, "STARLING_HOME="+f.home(), "XDG_CONFIG_HOME="+filepath.Join(f.dir, "config"))
+	return cmd
 }
 
 // run runs a starling command in the operator's namespace and returns its output.
@@ -202,9 +205,7 @@ func (f *fleet) run(ctx context.Context, args ...string) (string, error) {
 
 // measured is like run, but also returns the command's CPU time.
 func (f *fleet) measured(ctx context.Context, args ...string) (text string, cpu time.Duration, err error) {
-	line := append(f.netns.prefix(0), append([]string{f.self}, args...)...)
-	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
-	cmd.Env = f.env()
+	cmd := f.command(ctx, 0, args)
 	said, err := cmd.CombinedOutput()
 	if err != nil {
 		return "", 0, fmt.Errorf("starling %s: %w\n%s", strings.Join(args, " "), err, said)
@@ -214,9 +215,7 @@ func (f *fleet) measured(ctx context.Context, args ...string) (text string, cpu 
 
 // start starts the node of member i.
 func (f *fleet) start(i int, args ...string) error {
-	line := append(f.netns.prefix(i), append([]string{f.self}, args...)...)
-	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Env = f.env()
+	cmd := f.command(context.Background(), i, args) // close stops it
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	log, err := os.Create(filepath.Join(f.dir, fmt.Sprintf("log%d", i)))
 	if err != nil {
@@ -268,7 +267,7 @@ func (f *fleet) close() error {
 		_ = cmd.Wait() // the exit status does not matter
 		stop.Stop()
 	}
-	return errors.Join(f.netns.close(), removeAll(f.dir))
+	return errors.Join(f.netns.close(), store.Remove(f.dir))
 }
 
 const (

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"crypto/sha256"
 	"fmt"
 	"io"
@@ -40,12 +39,9 @@ func (b *bench) image(mib int) (*image, error) {
 		return nil, err
 	}
 	defer f.Close()
-	w, sum := bufio.NewWriterSize(f, 1<<20), sha256.New()
+	sum := sha256.New()
 	random := rand.NewChaCha8([32]byte{byte(mib)})
-	if _, err := io.CopyN(io.MultiWriter(w, sum), random, im.size); err != nil {
-		return nil, err
-	}
-	if err := w.Flush(); err != nil {
+	if _, err := io.CopyN(io.MultiWriter(f, sum), random, im.size); err != nil {
 		return nil, err
 	}
 	im.sum = [sha256.Size]byte(sum.Sum(nil))

@@ -26,6 +26,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/store"
 )
 
 // A bench runs cases.
@@ -117,7 +119,7 @@ func (b *bench) run(ctx context.Context, dir string, names []string) (err error)
 	if b.dir, err = filepath.Abs(b.dir); err != nil { // some measured commands run in another directory
 		return err
 	}
-	defer func() { err = errors.Join(err, removeAll(b.dir)) }()
+	defer func() { err = errors.Join(err, store.Remove(b.dir)) }()
 	if b.bin, err = filepath.Abs(cmp.Or(b.bin, filepath.Join(b.dir, "bin"))); err != nil {
 		return err
 	}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -233,10 +234,17 @@ func (w *netnsNetwork) close() error {
 // run runs each line as a command. Lines are split at spaces, without support for quoting.
 func run(lines ...string) error {
 	for _, line := range lines {
-		argv := strings.Fields(line)
-		if out, err := exec.Command(argv[0], argv[1:]...).CombinedOutput(); err != nil {
-			return fmt.Errorf("%s: %s: %w", line, strings.TrimSpace(string(out)), err)
+		if err := runTool(context.Background(), strings.Fields(line)...); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// runTool runs a command. If the command fails, the error includes the start of its output.
+func runTool(ctx context.Context, argv ...string) error {
+	if out, err := exec.CommandContext(ctx, argv[0], argv[1:]...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %.1000s: %w", strings.Join(argv, " "), strings.TrimSpace(string(out)), err)
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"net"
 	"os"
 	"slices"
+	"syscall"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -143,20 +145,14 @@ func (s *udpStream) stop() ([]packet, error) {
 // listenUDP opens a UDP socket in the network namespace of member i, with receive timestamps
 // enabled.
 func (w *netnsNetwork) listenUDP(i int) (c *net.UDPConn, err error) {
+	config := net.ListenConfig{Control: func(_, _ string, raw syscall.RawConn) (refused error) {
+		err := raw.Control(func(fd uintptr) { refused = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS_NEW, 1) })
+		return errors.Join(err, refused)
+	}}
 	err = w.inside(i, func() error {
-		if c, err = net.ListenUDP("udp4", &net.UDPAddr{IP: net.ParseIP(w.addr(i))}); err != nil {
-			return err
-		}
-		raw, err := c.SyscallConn()
-		if err == nil {
-			var refused error
-			err = raw.Control(func(fd uintptr) { refused = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_TIMESTAMPNS_NEW, 1) })
-			err = errors.Join(err, refused)
-		}
-		if err != nil {
-			return errors.Join(err, c.Close())
-		}
-		return nil
+		opened, err := config.ListenPacket(context.Background(), "udp4", w.addr(i)+":0")
+		c, _ = opened.(*net.UDPConn)
+		return err
 	})
 	if err != nil {
 		return nil, fmt.Errorf("open a UDP socket at member %d: %w", i, err)

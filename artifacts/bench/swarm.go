@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bench/peer"
+	"github.com/starling-swarm/starling/artifacts/store"
 )
 
 // A setup describes one run of a swarm.
@@ -26,8 +27,8 @@ type setup struct {
 	// network, if not nil, replaces the bridge that would be created for uplink. The swarm takes
 	// ownership of it.
 	network *netnsNetwork
-	// options returns one member's options. It may be nil.
-	options func(member int) map[string]string
+	// options, if not nil, replaces the members' default options.
+	options map[string]string
 }
 
 // bound returns the lower bound on the distribution time from Kumar and Ross (2006): max(F/u, N
@@ -95,7 +96,7 @@ func (w *swarm) start(ctx context.Context, i int) error {
 		Listen: "127.0.0.1:0", Options: map[string]string{"congestion": w.system.congestion},
 	}
 	if w.options != nil {
-		spec.Options = w.options(i)
+		spec.Options = w.options
 	}
 	var prefix []string
 	switch {
@@ -171,13 +172,10 @@ func (w *swarm) finish(ctx context.Context) (time.Duration, error) {
 	return last, err
 }
 
-// stats collects the statistics of all running members.
+// stats collects the statistics of all members.
 func (w *swarm) stats(ctx context.Context) ([]peer.Stats, error) {
 	out := make([]peer.Stats, len(w.children))
 	err := w.each(func(i int, c *child) error {
-		if c.ended {
-			return nil
-		}
 		n, err := c.ask(ctx, "stats", "stats")
 		if err == nil {
 			out[i] = *n.Stats
@@ -200,14 +198,14 @@ func (w *swarm) check() error {
 func (w *swarm) close() error {
 	err := w.each(func(_ int, c *child) error {
 		if c != nil {
-			c.leave()
+			c.stop(leaveTimeout)
 		}
 		return nil
 	})
 	if w.netns != nil {
 		err = errors.Join(err, w.netns.close())
 	}
-	return errors.Join(err, removeAll(w.dir))
+	return errors.Join(err, store.Remove(w.dir))
 }
 
 // A result holds the measurements of one run of a swarm.
@@ -275,15 +273,4 @@ func (w *swarm) result(took time.Duration, stats []peer.Stats) (result, error) {
 		r.wire = float64(n) / float64(w.image.size)
 	}
 	return r, nil
-}
-
-// removeAll is like os.RemoveAll, but also removes the read-only directories of sealed images.
-func removeAll(dir string) error {
-	err := filepath.WalkDir(dir, func(p string, d os.DirEntry, err error) error {
-		if err == nil && d.IsDir() {
-			return os.Chmod(p, 0o755)
-		}
-		return err
-	})
-	return errors.Join(err, os.RemoveAll(dir))
 }

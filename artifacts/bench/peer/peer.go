@@ -8,8 +8,7 @@
 //	harness                         member
 //	                                {"At":"open","Addr":"127.0.0.1:4711","ID":"..."}
 //	{"Do":"connect","Peers":[...]}  {"At":"ready"}
-//	{"Do":"go"}                     {"At":"progress","Permille":500}
-//	                                {"At":"done"}
+//	{"Do":"go"}                     {"At":"done"}
 //	{"Do":"stats"}                  {"At":"stats","Stats":{...}}
 //	{"Do":"leave"}                  (exits)
 //
@@ -62,12 +61,11 @@ type Order struct {
 
 // A Notice is a message from a member to the harness.
 type Notice struct {
-	At       string // open, ready, progress, done, stats, failed
-	Addr     string `json:",omitempty"`
-	ID       string `json:",omitempty"`
-	Permille int    `json:",omitempty"` // progress: the verified fraction of the file
-	Text     string `json:",omitempty"` // failed: the error
-	Stats    *Stats `json:",omitempty"`
+	At    string // open, ready, done, stats, failed
+	Addr  string `json:",omitempty"`
+	ID    string `json:",omitempty"`
+	Text  string `json:",omitempty"` // failed: the error
+	Stats *Stats `json:",omitempty"`
 }
 
 // Stats holds a member's statistics since the order "go".
@@ -229,18 +227,11 @@ func Seconds(t syscall.Timeval) float64 { return float64(t.Sec) + float64(t.Usec
 // exited. It does not use getrusage, because that value includes the memory that the parent process
 // used before the fork.
 func PeakRSS(pid string) int64 {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%s/status", pid))
-	if err != nil {
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%s/status", pid)) // empty if the process has exited
+	_, peak, _ := strings.Cut(string(status), "\nVmHWM:")
+	var kb int64
+	if _, err := fmt.Sscan(peak, &kb); err != nil {
 		return 0
 	}
-	for line := range strings.Lines(string(status)) {
-		if rest, ok := strings.CutPrefix(line, "VmHWM:"); ok {
-			kb, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 64)
-			if err != nil {
-				return 0
-			}
-			return kb << 10
-		}
-	}
-	return 0
+	return kb << 10
 }

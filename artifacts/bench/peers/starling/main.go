@@ -98,14 +98,14 @@ func (r *robot) Connect(others []peer.Address) error {
 }
 
 // Fetch implements peer.System.
-func (r *robot) Fetch(ctx context.Context, tell func(peer.Notice)) error {
+func (r *robot) Fetch(ctx context.Context, _ func(peer.Notice)) error {
 	if r.spec.Seed {
 		return nil
 	}
 	if err := r.update(ctx); err != nil {
 		return err
 	}
-	return r.exchange.Fetch(ctx, r.image, func(permille int) { tell(peer.Notice{At: "progress", Permille: permille}) })
+	return r.exchange.Fetch(ctx, r.image, func(int) {})
 }
 
 // Stats implements peer.System.
