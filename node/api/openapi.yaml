@@ -4365,6 +4365,9 @@ components:
         intermittent_power:
           type: boolean
           description: '`intermittent_power` is true if the robots'' power is cut routinely, so that a robot which stops reporting has probably been switched off.'
+        development:
+          type: boolean
+          description: '`development` is true in a swarm for trying changes.'
         quorum:
           $ref: '#/components/schemas/Quorum'
         members:
