@@ -222,8 +222,8 @@ type searchNode struct {
 	at, from *Host
 }
 
-// before orders the search by cost and then by host index.
-func (a searchNode) before(b searchNode) bool {
+// Before orders the search by cost and then by host index.
+func (a searchNode) Before(b searchNode) bool {
 	return a.cost < b.cost || a.cost == b.cost && a.at.index < b.at.index
 }
 

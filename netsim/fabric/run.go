@@ -24,16 +24,16 @@ type event struct {
 	task task
 }
 
-func (e event) before(o event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
+func (e event) Before(o event) bool { return e.at < o.at || e.at == o.at && e.seq < o.seq }
 
 // A priorityQueue is a min-heap. Only push and pop may change it.
-type priorityQueue[T interface{ before(T) bool }] []T
+type priorityQueue[T interface{ Before(T) bool }] []T
 
 func (q *priorityQueue[T]) push(x T) { heap.Push(q, x) }
 func (q *priorityQueue[T]) pop() T   { return heap.Pop(q).(T) }
 
 func (q priorityQueue[T]) Len() int           { return len(q) }
-func (q priorityQueue[T]) Less(i, j int) bool { return q[i].before(q[j]) }
+func (q priorityQueue[T]) Less(i, j int) bool { return q[i].Before(q[j]) }
 func (q priorityQueue[T]) Swap(i, j int)      { q[i], q[j] = q[j], q[i] }
 func (q *priorityQueue[T]) Push(x any)        { *q = append(*q, x.(T)) }
 
