@@ -113,7 +113,7 @@ func (n *Node) openPrograms() (err error) {
 		if c.Installer == nil || !manifest.ValidName(c.Name) {
 			return fmt.Errorf("%w: component %q needs a valid name and an Installer", ErrConfig, c.Name)
 		}
-		if _, self := c.Installer.(*selfupdate.Driver); self {
+		if _, self := c.Installer.(selfupdate.Self); self {
 			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
 		}
 		env := n.componentEnv(c.Name)

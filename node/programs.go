@@ -41,13 +41,16 @@ func KeepPrograms(ctx context.Context, cfg Config, report func([]ComponentView))
 }
 
 // Supervise lets a program that embeds a node update itself, as starlingd does. It returns the
-// Installer for the Component with the given name. dir is Config.Dir, and log may be nil.
+// Installer for the Component with the given name. dir is Config.Dir, and log may be nil. Package
+// node/robot/embedded does all of this with one call.
 //
 // Call Supervise first in main. If the process is the originally installed program and a current
 // release exists, Supervise does not return. Instead it executes that release's file "run" with the
-// same arguments. If a release exits on each of three starts, it is skipped and rolled back.
+// same arguments, and with the settings as environment variables. If the program exits on each of three
+// starts with a new release or new settings, they are skipped and rolled back. SIGTERM and SIGINT never
+// count as such an exit. If the process still runs two seconds after either, restart is called.
 //
-// The restart callback is called to switch releases and must not block. It should make Run return,
+// The restart callback is called to switch releases or settings, and must not block. It should make Run return,
 // without calling Leave, and make the process exit. A service manager must restart the installed
 // program whenever the program exits or hangs, for example systemd with Restart=always and
 // WatchdogSec.

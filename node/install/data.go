@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
@@ -24,6 +26,8 @@ type DataConfig struct {
 	Launcher Launcher
 	// Env holds the robot's variables, which override the release's.
 	Env map[string]string
+	// Started, if not zero, is when the reader of the data was started. A file probe ignores older files.
+	Started time.Time
 	// Logger receives the driver's log; nil discards it.
 	Logger *slog.Logger
 }
@@ -106,6 +110,18 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 	}
 	_, err = c.Run(ctx)
 	return err
+}
+
+// Environment returns the variables for a program that the caller starts from p's slot, as NAME=value
+// pairs. It creates the directories and the settings file that they name.
+func (d *Data) Environment(p Payload) ([]string, error) {
+	at := d.probePlace()
+	s, err := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env})
+	if err = errors.Join(err, os.MkdirAll(at.Data, 0o700), os.MkdirAll(at.Cache, 0o700)); err != nil {
+		return nil, err
+	}
+	facts := d.ownVariables(d.SlotDir(p.Slot), at.Data, at.Cache, p.Release.Version)
+	return variables(s, d.config.publish(p, robotenv.Reader{}, s, facts), facts), nil
 }
 
 // Stop does nothing, because nothing runs.

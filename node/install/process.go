@@ -313,6 +313,10 @@ func (d *Unit) lastStart(context.Context) probe.Start {
 	return d.describeStart(d.began.get(), strings.TrimSuffix(d.cfg.Unit, ".service")+".service", 0)
 }
 
+func (d *Data) lastStart(context.Context) probe.Start {
+	return probe.Start{At: d.cfg.Started, Slots: slices.Collect(maps.Keys(d.slotDirs()))}
+}
+
 func (d *Script) lastStart(context.Context) probe.Start {
 	start := probe.Start{At: d.began.get()}
 	for _, slot := range []update.Slot{update.A, update.B} {

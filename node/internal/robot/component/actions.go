@@ -416,7 +416,7 @@ func (r *Runner) startProbes(ctx context.Context, g *errgroup.Group) {
 	r.cancelProbes = cancel
 	g.Go(func() error {
 		defer cancel()
-		if r.env.Measure == nil || r.IsSelf() {
+		if r.env.Measure == nil || selfupdate.IsStarlingd(r.cfg.Installer) {
 			return r.probes.Run(ctx)
 		}
 		thresholds, read := r.env.Measure(ctx, r.cfg.Name, r.cfg.Installer)

@@ -135,7 +135,7 @@ func (r *Runner) Started() <-chan struct{} { return r.started }
 // most once.
 func (r *Runner) Shutdown() {
 	close(r.shutdown)
-	if d, self := r.cfg.Installer.(*selfupdate.Driver); self {
+	if d, self := r.cfg.Installer.(selfupdate.Self); self {
 		if err := d.Shutdown(); err != nil {
 			r.log.Warn("cannot reset the boot counter; this start still counts as failed", "err", err)
 		}
@@ -144,7 +144,7 @@ func (r *Runner) Shutdown() {
 
 // IsSelf reports whether the component's program is this process.
 func (r *Runner) IsSelf() bool {
-	_, self := r.cfg.Installer.(*selfupdate.Driver)
+	_, self := r.cfg.Installer.(selfupdate.Self)
 	return self
 }
 

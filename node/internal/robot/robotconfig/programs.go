@@ -16,8 +16,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
 
-// restartable returns the programs that a switch may restart. It omits a program that embeds this
-// node and drivers that reboot. They get new values with their next start.
+// restartable returns the programs that a switch may restart. It omits drivers that reboot,
+// which get new values with their next start.
 func (sv *Service) restartable() []*component.Runner {
 	return slices.DeleteFunc(slices.Clone(sv.Programs.Components), func(r *component.Runner) bool {
 		s := r.Status()
@@ -27,7 +27,7 @@ func (sv *Service) restartable() []*component.Runner {
 
 func canRestart(r *component.Runner) bool {
 	script, _ := r.Driver().(*install.Script)
-	return !r.IsSelf() && (script == nil || !script.Capabilities().Reboot)
+	return script == nil || !script.Capabilities().Reboot
 }
 
 // affected returns the programs that must restart to get the values of a version. A nil version is

@@ -1,11 +1,10 @@
 package selfupdate
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -13,7 +12,6 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
@@ -50,24 +48,25 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// A Driver switches between agent binaries. It does not affect the programs of other components.
+// A Driver switches between agent binaries. It does not affect the programs of other components. The
+// embedded driver switches the slots.
 type Driver struct {
-	links
+	*install.Data
 	cfg    Config
 	exited chan install.Exit // sent by Activate; capacity 1, dropped when full
 }
 
-// IsStarlingd reports whether d is the driver that updates starlingd itself.
-func IsStarlingd(d install.Driver) bool {
-	self, is := d.(*Driver)
-	return is && self.cfg.Application == ""
+// Self is a driver whose program is this process: a Driver or an Application.
+type Self interface {
+	// Shutdown records a clean shutdown.
+	Shutdown() error
+	runs(update.Slot) bool
 }
 
-// links is the part of install.Data that a Driver reuses. That driver also switches slots without
-// running a program.
-type links interface {
-	install.Driver
-	Switch(update.Slot) error
+// IsStarlingd reports whether d is the driver that updates starlingd itself.
+func IsStarlingd(d install.Driver) bool {
+	_, is := d.(*Driver)
+	return is
 }
 
 // New returns a Driver and creates the slot directories. On first use it also writes an update
@@ -77,11 +76,11 @@ func New(cfg Config) (*Driver, error) {
 	if err := os.MkdirAll(state, 0o700); err != nil {
 		return nil, err
 	}
-	data, err := install.NewData(install.DataConfig{Root: cfg.Dir.Path("slots"), Component: cfg.component(), Logger: cfg.Log})
+	data, err := install.NewData(install.DataConfig{Root: cfg.Dir.Path("slots"), Component: cfg.component(), Started: time.Now(), Logger: cfg.Log})
 	if err != nil {
 		return nil, err
 	}
-	d := &Driver{links: data, cfg: cfg, exited: make(chan install.Exit, 1)}
+	d := &Driver{Data: data, cfg: cfg, exited: make(chan install.Exit, 1)}
 	if exists(cfg.path("current")) || exists(cfg.path("committed")) {
 		return d, nil
 	}
@@ -98,24 +97,18 @@ func New(cfg Config) (*Driver, error) {
 
 // Capabilities returns the capabilities of A/B directories that are switched by a symlink.
 func (d *Driver) Capabilities() install.Capabilities {
-	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: d.cfg.Application == "", SpaceFactor: 1}
+	return install.Capabilities{Atomic: true, AB: true, Revert: true, Agent: true, SpaceFactor: 1}
 }
 
-// Output returns the command that shows the output of the program that updates itself through this
-// driver.
-func (d *Driver) Output() string {
-	if d.cfg.Application != "" {
-		return ""
-	}
-	return "journalctl -u starlingd"
-}
+// Output returns the command that shows the output of starlingd.
+func (d *Driver) Output() string { return "journalctl -u starlingd" }
 
 func (d *Driver) runs(s update.Slot) bool { return d.cfg.program(s) == d.cfg.Program }
 
 // Find reads the slot symlinks. It reports the current slot as running if this process was started
 // from that slot's executable.
 func (d *Driver) Find(ctx context.Context) (install.Found, error) {
-	f, err := d.links.Find(ctx)
+	f, err := d.Data.Find(ctx)
 	f.Running = f.Linked && d.runs(f.Link)
 	return f, err
 }
@@ -152,10 +145,15 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 		}
 		return nil
 	}
-	d.cfg.Log.Info("restarting starlingd; other programs keep running", "release", p.Release.Version)
+	d.restart(ctx, p)
+	return nil
+}
+
+// restart ends this process, so that Boot runs again.
+func (d *Driver) restart(ctx context.Context, p install.Payload) {
+	d.cfg.Log.Info("restarting "+cmp.Or(d.cfg.Application, "starlingd")+"; other programs keep running", "release", p.Release.Version)
 	d.cfg.Restart()
 	<-ctx.Done() // block, so that the probes do not check this process instead of its successor
-	return nil
 }
 
 // checkSwitch verifies that both the running version and the new version accept the configuration
@@ -222,64 +220,9 @@ func (d *Driver) Run(ctx context.Context) error {
 	return nil
 }
 
-// Logs returns the journal of the starlingd service. It returns nil for an application, whose
-// service name is unknown.
+// Logs returns the journal of the starlingd service.
 func (d *Driver) Logs() []install.Log {
-	if d.cfg.Application != "" {
-		return nil
-	}
 	return []install.Log{{Unit: "starlingd", Program: "journalctl"}}
-}
-
-const (
-	// applicationProgram is the name of the executable in an application's releases.
-	applicationProgram = "run"
-	// supervisedBy is the environment variable that replaces the StartedBy flag for applications.
-	// The linker omits this string from programs that do not call Supervise, so they can be
-	// detected without running them.
-	supervisedBy = "STARLINGD_SUPERVISED_BY"
-)
-
-// Supervise enables self-update for an application that embeds a node. It calls Home.Boot, which
-// may replace this process with another version of the application, and then New. The replacement
-// process gets the same command-line arguments.
-func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Logger) (d *Driver, err error) {
-	cfg := Config{Home: Home{dir, os.Getenv(supervisedBy), component}, Program: os.Args[0], CheckProgram: checkSupervised, Restart: restart, Log: log}
-	if err := os.Unsetenv(supervisedBy); err != nil { // child processes must not inherit it
-		return nil, err
-	}
-	if cfg.Rescue == "" {
-		if cfg.Rescue, err = os.Executable(); err != nil {
-			return nil, err
-		}
-		cfg.Program = cfg.Rescue
-		cfg.Boot(func(program string) error {
-			return syscall.Exec(program, append([]string{program}, os.Args[1:]...), append(os.Environ(), supervisedBy+"="+cfg.Rescue))
-		}, log)
-	}
-	return New(cfg)
-}
-
-// checkSupervised rejects a new application binary that does not call Supervise. Such a binary
-// would run, but its update would never be committed.
-func checkSupervised(program string) error {
-	f, err := os.Open(program)
-	if err != nil {
-		return err
-	}
-	defer f.Close()
-	buf := make([]byte, 1<<20)
-	for at := int64(0); ; at += int64(len(buf) - len(supervisedBy)) {
-		n, err := f.ReadAt(buf, at)
-		switch {
-		case bytes.Contains(buf[:n], []byte(supervisedBy)):
-			return nil
-		case errors.Is(err, io.EOF):
-			return errors.New("the release's file \"run\" does not call node.Supervise")
-		case err != nil:
-			return err
-		}
-	}
 }
 
 // Shutdown records a clean shutdown. It resets the boot counters of both slots, so that Boot
