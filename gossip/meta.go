@@ -50,7 +50,7 @@ const (
 // because incompressible bytes make a full state exchange twelve times larger.
 type Meta struct {
 	Bulk, Control uint16       // ports of its two libp2p hosts; 0: none
-	Release       uint8        // low bits of the running release's counter
+	Release       uint8        // low bits of the sum of the running releases' counters
 	Phase         member.Phase // of its most active component
 	Progress      uint8        // download progress in tenths: 0 to 10
 	Health        uint8        // HealthUnknown, HealthGood or HealthBad

@@ -37,6 +37,15 @@ func (n *Node) Explain(node string) (*Explanation, error) {
 // has joined.
 func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 
+// NodesWithReleases is like Nodes. On a robot, it adds the releases that peers without reports have announced.
+func (n *Node) NodesWithReleases() *Nodes { return n.peers.Complete(n.Nodes()) }
+
+// RobotState describes this robot and its peers. Programs read it through package node/robot.
+type RobotState = model.RobotState
+
+// RobotState returns the state of this robot and its peers, or ErrNotReady.
+func (n *Node) RobotState() (*RobotState, error) { return n.peers.State() }
+
 // NodeByID returns the entry of Nodes for one member, or ErrNoMember.
 func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().NodeByID(id) }
 

@@ -7,6 +7,8 @@
 //	defer n.Close()
 //	err = n.Run(ctx) // blocks; returns nil when ctx ends
 //
+// A robot's own program should start with the smaller packages node/robot and node/robot/embedded.
+//
 // The documentation uses these terms:
 //
 //   - The roster is the signed list of the swarm's members.
@@ -48,6 +50,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/relay"
+	"github.com/starling-swarm/starling/node/internal/peers/releases"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
@@ -73,6 +76,7 @@ type Node struct {
 	discovery *discovery.Service
 	link      *discovery.MeteredMonitor
 	relay     *relay.Service
+	peers     *releases.Tracker
 	documents *documents.Fetcher
 	syncer    *metadata.Syncer
 	freezes   *metadata.Freezes
@@ -235,7 +239,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
-		n.rollbacks.Spread, n.branches.Spread, n.sharer.Run, n.voter.RecordSignedRollbacks, n.admin.DeliverCarry,
+		n.rollbacks.Spread, n.branches.Spread, n.sharer.Run, n.voter.RecordSignedRollbacks, n.admin.DeliverCarry, n.peers.Run,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)

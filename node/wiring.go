@@ -25,6 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/enrol"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/relay"
+	"github.com/starling-swarm/starling/node/internal/peers/releases"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/receipts"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
@@ -101,6 +102,7 @@ func (w *wiring) members() {
 func (w *wiring) programsAndImages() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
+	n.peers = releases.New(c, n.rpc, n.programs, n.history, log)
 	n.settings = robotconfig.New(robotconfig.Config{Cluster: c, RPC: n.rpc, Programs: n.programs, Log: log})
 	w.cache = inventory.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
 	n.documents.Held = w.cache.Held
@@ -229,6 +231,6 @@ func (w *wiring) protocols() {
 		n.documents.Protocols(), n.syncer.Protocols(), n.freezes.Protocols(), n.transfer.Protocols(), n.voter.Protocols(), n.reports.Protocols(),
 		n.admin.Protocols(), n.metrics.Protocols(), n.inspector.Protocols(), w.responder.Protocols(), n.rollouts.Protocols(), n.records.Protocols(), n.retrier.Protocols(),
 		n.receipts.Protocols(), n.settings.Protocols(), n.auditor.Protocols(), n.commands.Protocols(), n.joiner.Protocols(), n.mirror.Protocols(),
-		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), n.branches.Protocols(), n.sharer.Protocols(), []rpc.Protocol{w.joinNow},
+		n.stateCopy.Protocols(), n.relay.Protocols(), n.host.Permits.Protocols(), n.rollbacks.Protocols(), n.branches.Protocols(), n.sharer.Protocols(), n.peers.Protocols(), []rpc.Protocol{w.joinNow},
 	)...)
 }

@@ -34,7 +34,7 @@ func TestKeys(t *testing.T) {
 	for name, of := range map[string]any{
 		node.StatusSchema: node.Status{}, node.NodesSchema: node.Nodes{}, "starling.node/v1": nodeDoc{}, node.ReleasesSchema: node.Releases{},
 		node.RolloutsSchema: node.Rollouts{}, node.RolloutDetailSchema: node.RolloutDetail{}, node.ExplainSchema: node.Explanation{},
-		node.GateSchema: node.GateView{}, node.ConditionsSchema: node.Conditions{}, node.PacksSchema: node.Packs{},
+		"starling.robot/v1": node.RobotState{}, node.GateSchema: node.GateView{}, node.ConditionsSchema: node.Conditions{}, node.PacksSchema: node.Packs{},
 		"starling.member-packages/v1": node.MemberPackages{}, "starling.packages/v1": node.PackagesResponse{},
 		node.StoreSchema: node.StoreView{}, node.StoreCheckSchema: node.StoreCheck{}, node.CollectedSchema: node.Collected{}, node.RoomSchema: node.Room{}, node.WorksSchema: node.Works{},
 		node.MetricsSchema: node.MetricsView{}, node.FactsSchema: node.Facts{}, node.DepartureSchema: node.Departure{}, "POST /v1/metrics": measured{},

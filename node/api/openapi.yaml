@@ -633,6 +633,28 @@ paths:
                 $ref: '#/components/schemas/GateView'
         default:
           $ref: '#/components/responses/Problem'
+  /v1/robot:
+    get:
+      operationId: getRobot
+      tags: [look]
+      summary: This robot and the releases of its peers
+      description: Peers need no voter to learn each other's releases.
+      parameters:
+        - name: after
+          in: query
+          required: false
+          description: Wait up to 30 s for a state with another tag.
+          schema:
+            type: string
+      responses:
+        "200":
+          description: Success.
+          content:
+            application/json:
+              schema:
+                $ref: '#/components/schemas/RobotState'
+        default:
+          $ref: '#/components/responses/Problem'
   /v1/conditions:
     get:
       operationId: getConditions
@@ -3448,6 +3470,25 @@ components:
         making:
           type: boolean
           description: '`making` is true if the packs are still being built. They are served when they are ready.'
+    Peer:
+      type: object
+      description: A Peer is another robot, with the releases that it has announced. Any member of the swarm could forge them.
+      required: [name, labels, responding]
+      properties:
+        name:
+          type: string
+        labels:
+          type: object
+          additionalProperties:
+            type: string
+        releases:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`releases` maps each component to the version that it runs. It is absent while that is unknown.'
+        responding:
+          type: boolean
+          description: '`responding` is false while the robot misses the probes of gossip, so that its releases may be outdated.'
     PeerFaults:
       type: object
       description: PeerFaults counts one peer's faults of one kind since the node started.
@@ -3847,6 +3888,9 @@ components:
         stale:
           type: boolean
           description: '`stale` reports that the robot is offline, so the report shows its last known state.'
+        announced:
+          type: boolean
+          description: '`announced` reports that this is not a signed report, but the release that the robot announces to its peers. Only `component` and `running` are known.'
     RetryComponent:
       type: object
       description: A RetryComponent is the state of a retry of one component's active release.
@@ -3932,6 +3976,39 @@ components:
           type: integer
           format: int64
           description: '`lack_bytes` must be freed before the robot can download the release, and is 0 if there is enough space. `reserve_bytes` is the space that images may not use.'
+    RobotState:
+      type: object
+      description: A RobotState holds what a robot's program needs to know about its robot and its peers.
+      required: [schema, tag, name, swarm, labels, releases, frozen, peers]
+      properties:
+        schema:
+          type: string
+          const: starling.robot/v1
+        tag:
+          type: string
+          description: '`tag` changes with any other field.'
+        name:
+          type: string
+        swarm:
+          type: string
+        labels:
+          type: object
+          additionalProperties:
+            type: string
+        releases:
+          type: object
+          additionalProperties:
+            type: string
+          description: '`releases` maps each component to the version that it runs.'
+        frozen:
+          type: boolean
+        freeze_reason:
+          type: string
+        peers:
+          type: array
+          items:
+            $ref: '#/components/schemas/Peer'
+          description: '`peers` lists the other robots that are online.'
     RollbackDelivery:
       type: object
       description: A RollbackDelivery lists the other members by whether they have received a rollback without a quorum.

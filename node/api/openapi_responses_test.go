@@ -28,7 +28,7 @@ import (
 // looks lists the GET routes that are requested from every node in every phase. Error responses are
 // validated too.
 var looks = strings.Fields(`status health nodes nodes/r01 nodes/r01/own nodes/op/own nodes/r01/links nodes/op/links nodes/r01/packages nodes/r01/retry releases rollouts rollouts/1 rollouts/1/course explain explain?node=r01
-	alerts metrics metrics?node=r01&day=true facts departure store work gate conditions trust roster`)
+	alerts metrics metrics?node=r01&day=true facts departure store work gate robot conditions trust roster`)
 
 // unasked lists the routes whose success is not tested here. They change who controls the swarm,
 // and return an Outcome.

@@ -95,6 +95,8 @@ var lookRoutes = []route{
 		text: "Read-only. Robots that do not respond within four seconds are omitted."},
 	{pattern: "GET /v1/gate", id: "getLock", summary: "The update lock", out: node.GateView{}, text: "Reports whether this robot may switch a component now, and who permits or blocks it.",
 		params: []param{{name: "component", kind: "string", text: "Optional if the robot has only one component."}}},
+	{pattern: "GET /v1/robot", id: "getRobot", summary: "This robot and the releases of its peers", out: node.RobotState{},
+		params: []param{{name: "after", kind: "string", text: "Wait up to 30 s for a state with another tag."}}, text: "Peers need no voter to learn each other's releases."},
 	{pattern: "GET /v1/conditions", id: "getConditions", summary: "Conditions for downloading images", out: node.Conditions{}, text: "Also reports whether they currently hold."},
 	{pattern: "GET /v1/events", id: "streamEvents", summary: "Stream events", text: eventsText, out: streamed{{"message", node.Event{}}, {"gap", Gap{}}},
 		params: []param{

@@ -41,7 +41,7 @@ var documents = map[string]string{
 	"Releases": node.ReleasesSchema, "Rollouts": node.RolloutsSchema, "RolloutDetail": node.RolloutDetailSchema, "Course": node.CourseSchema,
 	"Variables": node.VariablesSchema, "Explanation": node.ExplainSchema, "Alerts": AlertsSchema, "AlertTest": AlertTestSchema, "MetricsView": node.MetricsSchema, "Facts": node.FactsSchema,
 	"StoreView": node.StoreSchema, "StoreCheck": node.StoreCheckSchema, "Collected": node.CollectedSchema, "Works": node.WorksSchema, "Room": node.RoomSchema, "Departure": node.DepartureSchema,
-	"GateView": node.GateSchema, "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
+	"GateView": node.GateSchema, "RobotState": "starling.robot/v1", "Conditions": node.ConditionsSchema, "Imported": "starling.imported/v1", "Packs": node.PacksSchema, "Reached": node.ReachSchema,
 	"Logs": node.LogsSchema, "EvidencePiece": node.EvidenceSchema, "AuditPage": audit.Schema, "Halting": "starling.halt/v1", "RollbackDelivery": "starling.rollback-delivery/v1",
 	"Checkup": node.CheckupSchema, "Delivery": node.DeliverySchema, "MemberPackages": "starling.member-packages/v1", "PackagesResponse": "starling.packages/v1",
 	"ProgramTicket": node.ProgramTicketSchema, "ProgramResult": node.ProgramResultSchema,

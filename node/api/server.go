@@ -1,5 +1,5 @@
 // Package api is the local API of a node: HTTP over a unix socket, with JSON requests and responses
-// and two event streams.
+// and two event streams. A robot's own program should use the smaller client in package node/robot.
 //
 //	GET  /v1/status /v1/nodes /v1/nodes/{id} /v1/releases /v1/health
 //	GET  /v1/rollouts /v1/rollouts/{id} /v1/explain?node=ID
@@ -14,7 +14,7 @@
 //	GET  /v1/fleet-config/{version}                            (binary)
 //	GET  /v1/events?since=N    (SSE; id = number, Last-Event-ID, event "gap")
 //	GET  /v1/watch             (SSE; the full status after each change)
-//	GET  /v1/gate?component=C /v1/conditions /v1/alerts
+//	GET  /v1/gate?component=C /v1/conditions /v1/alerts /v1/robot?after=TAG
 //	GET  /v1/metrics?node=ID&day=BOOL /v1/facts; POST /v1/metrics
 //	POST /v1/room                                              (an encoded release)
 //	POST /v1/decisions /v1/trust /v1/halt /v1/withdrawals /v1/publish /v1/succession (signed, binary)
@@ -150,7 +150,8 @@ func (s *Server) routes() {
 	get := func(path string, f handler) { s.mux.Handle("GET "+path, s.handle(f)) }
 	post := func(path string, f handler) { s.mux.Handle("POST "+path, s.handle(f)) }
 	get("/v1/status", func(*http.Request) (any, error) { return s.n.Status(), nil })
-	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.Nodes(), nil })
+	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.NodesWithReleases(), nil })
+	get("/v1/robot", s.getRobot)
 	get("/v1/nodes/{id}", s.getNode)
 	get("/v1/nodes/{id}/own", s.getOwn)
 	get("/v1/nodes/{id}/links", s.getLinks)

@@ -158,6 +158,9 @@ type ReportView struct {
 	Shortened bool `json:"shortened,omitempty"`
 	// Stale reports that the robot is offline, so the report shows its last known state.
 	Stale bool `json:"stale,omitempty"`
+	// Announced reports that this is not a signed report, but the release that the robot announces to its
+	// peers. Only Component and Running are known.
+	Announced bool `json:"announced,omitempty"`
 }
 
 // Cause returns the reason for the report's phase and result. It is zero if there is none.

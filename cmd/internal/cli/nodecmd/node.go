@@ -94,6 +94,8 @@ func printNodes(c *cli.Env, words vocabulary, s *node.Status, all *node.Nodes) {
 				if r.PhaseValue() != member.Committed && r.PhaseValue() != member.Idle && !r.Stale && !w.Revoked {
 					phase += " (settings: " + words.phase(r.Phase) + ")"
 				}
+			} else if j == 0 && r.Announced {
+				runs, said = r.Running.String(), "by gossip"
 			} else if j == 0 {
 				runs, phase, said = r.Running.String(), formatPhase(words, &r), human.FormatAge(r.AgeSeconds)+" ago"
 			}

@@ -37,7 +37,7 @@ func addComponent(m *gossip.Meta, s component.Snapshot) {
 	if s.Held {
 		m.Flags |= gossip.FlagHeld
 	}
-	m.Release = uint8(s.Running.Counter)
+	m.Release += uint8(s.Running.Counter)
 	if s.Result == member.Failed {
 		m.Health = gossip.HealthBad
 	} else if m.Health != gossip.HealthBad && s.Committed.Counter != 0 {

@@ -345,6 +345,9 @@ func (h Health) moreUrgentThan(other Health) bool {
 // reportsToAssess returns a member's reports. The local status replaces this robot's own reports until
 // it has sent one, and on an older agent, whose reports lack the state of the program.
 func reportsToAssess(s *model.Status, w *model.NodeView) (out []model.ReportView) {
+	if len(w.Reports) > 0 && w.Reports[0].Announced { // it shows nothing about health
+		return nil
+	}
 	if !w.Self || len(s.Here) == 0 || len(w.Reports) > 0 && w.Reports[0].Program != "" {
 		return w.Reports
 	}

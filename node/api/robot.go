@@ -1,0 +1,28 @@
+package api
+
+import (
+	"net/http"
+	"time"
+)
+
+// maxRobotWait limits the wait for a change of the robot's state. A failed request to a peer is repeated
+// only with the next call.
+const maxRobotWait = 30 * time.Second
+
+// getRobot returns the robot's state once its tag differs from the parameter after, or the wait has ended.
+func (s *Server) getRobot(r *http.Request) (any, error) {
+	for timeout := time.After(maxRobotWait); ; {
+		changed := s.n.Changed()
+		state, err := s.n.RobotState()
+		if err != nil || state.Tag != r.FormValue("after") {
+			return state, err
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return state, nil
+		case <-r.Context().Done():
+			return state, nil
+		}
+	}
+}
