@@ -98,7 +98,7 @@ func scriptParams(t *testing.T, dir string) testscript.Params {
 			_, noIP := exec.LookPath("ip")
 			return os.Geteuid() == 0 && noTun == nil && noIP == nil, nil
 		},
-		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sshagent": sshAgent, "sample": sampleCmd, "postdate": postdate, "stateless": stateless},
+		Cmds: map[string]func(*testscript.TestScript, bool, []string){"exits": exits, "until": until, "problem": problemCmd, "json": jsonCmd, "damage": damage, "program": program, "pasted": pasted, "keep": keep, "sshagent": sshAgent, "sample": sampleCmd, "postdate": postdate, "stateless": stateless, "guideprogram": guideProgram},
 	}
 }
 

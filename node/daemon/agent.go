@@ -20,10 +20,10 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// errRestart is the cancellation cause that stops a node so that another agent version can replace
+// ErrRestart is the cancellation cause that stops a node so that another agent version can replace
 // it. In this case the node does not announce that it is leaving the swarm. Otherwise the rollout
 // would continue without waiting for this robot.
-var errRestart = errors.New("daemon: restarting as another version of starlingd")
+var ErrRestart = errors.New("daemon: restarting as another version of starlingd")
 
 // KeepAgent is like Keep, but also lets the daemon update itself. Under systemd, starlingd is
 // updated as the component "agent", unless the configuration defines a component of that name.
@@ -53,7 +53,7 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 	}
 	running, end := context.WithCancelCause(ctx)
 	defer end(nil)
-	self.Restart = func() { end(errRestart) }
+	self.Restart = func() { end(ErrRestart) }
 	err = Keep(running, file, env, stderr, func(c *config.Config, log *slog.Logger) (Options, error) {
 		o, err := prepare(c, log)
 		o.agent = &self
@@ -64,7 +64,7 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 		if err := self.ResetBootCounters(update.A, update.B); err != nil {
 			log.Warn("cannot reset the boot counter; this start still counts as failed", "err", err)
 		}
-	case ctx.Err() == nil && context.Cause(running) == errRestart:
+	case ctx.Err() == nil && context.Cause(running) == ErrRestart:
 		if err != nil {
 			log.Warn("the node did not shut down cleanly", "err", err)
 		}

@@ -12,6 +12,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -37,6 +39,8 @@ type Options struct {
 	// Started, if not nil, is called when the node is open and the API is listening, before the
 	// node has joined.
 	Started func(n *node.Node)
+	// Application, if not nil, is the result of node.Supervise. It replaces the driver of the component app.
+	Application node.Installer
 
 	retry      bool // this process has made an earlier attempt; see Keep
 	warnings   []node.Warning
@@ -59,6 +63,9 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	warnings := append(warnOfMistakes(c, opts.mistakes, log), opts.warnings...)
 	cfg, err := Config(c, log)
 	cfg.Former = formerComponents(c, log)
+	if app := lists.FirstPointer(cfg.Components, func(c node.Component) bool { return c.Name == manifest.DefaultComponent }); app != nil && opts.Application != nil {
+		app.Installer, cfg.AnyPort = opts.Application, true // a port conflict must not end the program
+	}
 	programs := len(cfg.Components)
 	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
 		cfg.Components = withAgent(cfg.Components, opts.agent, c, log)
@@ -77,7 +84,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	}
 	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, slices.Concat(warnings, volatileWarnings(c)), true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {
-		cfg.AnyPort = underSystemd(opts.Env)
+		cfg.AnyPort = cfg.AnyPort || underSystemd(opts.Env)
 	}
 	opts.monitoring = newMonitoring(c, opts.OperatorKey != nil, log)
 	cfg.Amend = opts.monitoring.amend
@@ -125,7 +132,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 		defer stop()
 		select {
 		case <-ctx.Done():
-			if context.Cause(ctx) != errRestart {
+			if context.Cause(ctx) != ErrRestart {
 				leave(n, systemd, log)
 			}
 		case <-inner.Done():
