@@ -152,7 +152,7 @@ func TestHeap(t *testing.T) {
 			return
 		}
 		x := e.pop()
-		require.True(t, last.before(x), fmt.Sprint(last, x))
+		require.True(t, last.Before(x), fmt.Sprint(last, x))
 		last = x
 	}
 }
