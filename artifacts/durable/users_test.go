@@ -40,5 +40,6 @@ func TestNodesWriteTheirStateDurably(t *testing.T) {
 		"node/internal/inspect/logtimes/logtimes.go",
 		"node/internal/machine/systemd/files.go",
 		"node/operator/fleetconfig.go",
+		"node/robot/robot.go",
 	}, users, "use durable.WriteFile, or add the file to this list")
 }
