@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
@@ -38,13 +40,13 @@ func (n *Node) Explain(node string) (*Explanation, error) {
 func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 
 // NodesWithReleases is like Nodes. On a robot, it adds the releases that peers without reports have announced.
-func (n *Node) NodesWithReleases() *Nodes { return n.peers.Complete(n.Nodes()) }
+func (n *Node) NodesWithReleases(ctx context.Context) *Nodes { return n.peers.Complete(ctx, n.Nodes()) }
 
 // RobotState describes this robot and its peers. Programs read it through package node/robot.
 type RobotState = model.RobotState
 
 // RobotState returns the state of this robot and its peers, or ErrNotReady.
-func (n *Node) RobotState() (*RobotState, error) { return n.peers.State() }
+func (n *Node) RobotState(ctx context.Context) (*RobotState, error) { return n.peers.State(ctx) }
 
 // NodeByID returns the entry of Nodes for one member, or ErrNoMember.
 func (n *Node) NodeByID(id member.ID) (*NodeView, error) { return n.snapshot().NodeByID(id) }

@@ -102,7 +102,7 @@ func (w *wiring) members() {
 func (w *wiring) programsAndImages() {
 	n, c, cfg, log := w.n, w.n.cluster, &w.n.cfg, w.n.cfg.Log
 	n.programs = &programs.Set{Cluster: c, History: n.history, Log: log}
-	n.peers = releases.New(c, n.rpc, n.programs, n.history, log)
+	n.peers = releases.New(c, n.rpc, n.programs, log)
 	n.settings = robotconfig.New(robotconfig.Config{Cluster: c, RPC: n.rpc, Programs: n.programs, Log: log})
 	w.cache = inventory.New(c.Dir.Path("images"), c.Docs, cfg.ReserveBytes, n.documents.Want, log)
 	n.documents.Held = w.cache.Held

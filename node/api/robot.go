@@ -13,7 +13,7 @@ const maxRobotWait = 30 * time.Second
 func (s *Server) getRobot(r *http.Request) (any, error) {
 	for timeout := time.After(maxRobotWait); ; {
 		changed := s.n.Changed()
-		state, err := s.n.RobotState()
+		state, err := s.n.RobotState(r.Context())
 		if err != nil || state.Tag != r.FormValue("after") {
 			return state, err
 		}

@@ -150,7 +150,7 @@ func (s *Server) routes() {
 	get := func(path string, f handler) { s.mux.Handle("GET "+path, s.handle(f)) }
 	post := func(path string, f handler) { s.mux.Handle("POST "+path, s.handle(f)) }
 	get("/v1/status", func(*http.Request) (any, error) { return s.n.Status(), nil })
-	get("/v1/nodes", func(*http.Request) (any, error) { return s.n.NodesWithReleases(), nil })
+	get("/v1/nodes", func(r *http.Request) (any, error) { return s.n.NodesWithReleases(r.Context()), nil })
 	get("/v1/robot", s.getRobot)
 	get("/v1/nodes/{id}", s.getNode)
 	get("/v1/nodes/{id}/own", s.getOwn)

@@ -23,7 +23,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/model"
@@ -38,6 +37,8 @@ const (
 	retryAfter = 30 * time.Second
 	// maxRequests limits the concurrent requests.
 	maxRequests = 8
+	// maxWait is how long a caller waits for new requests to start. The rest are left to the next call.
+	maxWait = time.Second
 )
 
 var protocol = rpc.Method[request, response]{
@@ -79,17 +80,15 @@ type Tracker struct {
 	cluster  *cluster.State
 	rpc      *rpc.Client
 	programs *programs.Set
-	history  *history.Log
 	log      *slog.Logger
-	due      chan member.Index // a request is dropped if it is full, and repeated after retryAfter
 
 	mu      sync.Mutex // guards answers
 	answers map[member.Index]answer
 }
 
-// New returns a Tracker. It sends no request until Run is called.
-func New(c *cluster.State, rc *rpc.Client, ps *programs.Set, h *history.Log, log *slog.Logger) *Tracker {
-	return &Tracker{cluster: c, rpc: rc, programs: ps, history: h, log: log, due: make(chan member.Index, member.MaxMembers), answers: map[member.Index]answer{}}
+// New returns a Tracker.
+func New(c *cluster.State, rc *rpc.Client, ps *programs.Set, log *slog.Logger) *Tracker {
+	return &Tracker{cluster: c, rpc: rc, programs: ps, log: log, answers: map[member.Index]answer{}}
 }
 
 // Protocols lists the protocols that the Tracker serves.
@@ -108,55 +107,58 @@ func (t *Tracker) own() (all []running) {
 	return all
 }
 
-// Run sends the requests that callers have made necessary, until ctx ends.
-func (t *Tracker) Run(ctx context.Context) error {
-	var g errgroup.Group
-	g.SetLimit(maxRequests)
-	for {
-		select {
-		case <-ctx.Done():
-			return g.Wait()
-		case i := <-t.due:
-			g.Go(func() error { t.ask(ctx, i); return nil })
+// ofPeers returns the releases of the other online robots, as far as they are known after the requests that
+// are due.
+func (t *Tracker) ofPeers(ctx context.Context, v *verified.View, online map[member.Index]gossip.Member) map[member.Index][]running {
+	ctx, cancel := context.WithTimeout(ctx, maxWait+t.cluster.Timing.Call/4)
+	defer cancel()
+	byHint, began, all := releasesByHint(v.Trust.Releases()), time.Now(), map[member.Index][]running{}
+	peers := lists.Filter(v.Roster.Robots(), func(m member.Member) bool {
+		g, seen := online[m.Index]
+		return seen && g.State <= gossip.Suspect && m.Index != v.Self
+	})
+	var requests errgroup.Group
+	requests.SetLimit(maxRequests)
+	for _, m := range peers {
+		if a, due := t.lookUp(m.Key, online[m.Index], byHint); due && time.Since(began) < maxWait {
+			requests.Go(func() error { t.ask(ctx, m.Index, a); return nil })
 		}
 	}
+	_ = requests.Wait() // ask logs its errors
+	for _, m := range peers {
+		if a, _ := t.lookUp(m.Key, online[m.Index], byHint); a.known {
+			all[m.Index] = a.running
+		}
+	}
+	return all
 }
 
-func (t *Tracker) ask(ctx context.Context, i member.Index) {
-	t.mu.Lock()
-	a := t.answers[i]
-	t.mu.Unlock()
-	r, err := protocol.Call(ctx, t.rpc, a.key, request{format})
-	if err != nil {
+// ask completes a and stores it, even after a failure.
+func (t *Tracker) ask(ctx context.Context, i member.Index, a answer) {
+	if r, err := protocol.Call(ctx, t.rpc, a.key, request{format}); err != nil {
 		t.log.Debug("cannot fetch a member's releases", "member", i, "err", err)
-		return
-	}
-	t.mu.Lock()
-	if t.answers[i].asked.Equal(a.asked) { // otherwise the response may be outdated
+	} else {
 		a.known, a.running = true, r.Running
-		t.answers[i] = a
 	}
-	t.mu.Unlock()
-	t.history.NotifyChange()
+	a.asked = time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.answers[i] = a
 }
 
-// of returns the releases of an online peer, if they are known. byHint is the result of releasesByHint.
-func (t *Tracker) of(key envelope.Key, g gossip.Member, byHint map[uint8][]running) ([]running, bool) {
+// lookUp returns what is known about an online peer, and whether a request is due. byHint is the result of
+// releasesByHint.
+func (t *Tracker) lookUp(key envelope.Key, g gossip.Member, byHint map[uint8][]running) (_ answer, due bool) {
 	if r := byHint[g.Meta.Release]; len(r) == 1 {
-		return r, true
+		return answer{known: true, running: r}, false
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.answers[g.Index]
-	if a.key != key || a.hint != g.Meta.Release || !a.since.Equal(g.Since) || !a.known && time.Since(a.asked) > retryAfter {
-		a = answer{key: key, hint: g.Meta.Release, since: g.Since, asked: time.Now()}
-		t.answers[g.Index] = a
-		select {
-		case t.due <- g.Index:
-		default:
-		}
+	if a.key != key || a.hint != g.Meta.Release || !a.since.Equal(g.Since) {
+		return answer{key: key, hint: g.Meta.Release, since: g.Since}, true
 	}
-	return a.running, a.known
+	return a, !a.known && time.Since(a.asked) > retryAfter
 }
 
 // releasesByHint groups the signed releases by the byte that a robot gossips for them. The result is empty
@@ -177,7 +179,7 @@ func releasesByHint(signed []trust.Listed) map[uint8][]running {
 }
 
 // State returns the state of this robot and its peers. The error is model.ErrNotReady.
-func (t *Tracker) State() (*model.RobotState, error) {
+func (t *Tracker) State(ctx context.Context) (*model.RobotState, error) {
 	v := t.cluster.ReadyView()
 	if v == nil || v.Me() == nil {
 		return nil, model.ErrNotReady
@@ -186,11 +188,12 @@ func (t *Tracker) State() (*model.RobotState, error) {
 		Schema: model.RobotSchema, Name: v.ID, Swarm: v.Swarm, Labels: labelsOf(v.Me()), Releases: versions(v, t.own()),
 		Frozen: v.Halted, FreezeReason: v.HaltReason, Peers: []model.Peer{},
 	}
-	online, byHint := t.cluster.Members(), releasesByHint(v.Trust.Releases())
+	online := t.cluster.Members()
+	announced := t.ofPeers(ctx, v, online)
 	for _, m := range v.Roster.Robots() {
 		if g, seen := online[m.Index]; seen && g.State <= gossip.Suspect && m.Index != v.Self {
 			p := model.Peer{Name: m.ID, Labels: labelsOf(&m), Responding: g.State == gossip.Alive}
-			if r, known := t.of(m.Key, g, byHint); known {
+			if r, known := announced[m.Index]; known {
 				p.Releases = versions(v, r)
 			}
 			s.Peers = append(s.Peers, p)
@@ -201,16 +204,15 @@ func (t *Tracker) State() (*model.RobotState, error) {
 }
 
 // Complete adds the announced releases to the online robots in all that have no reports, if this node is a robot.
-func (t *Tracker) Complete(all *model.Nodes) *model.Nodes {
+func (t *Tracker) Complete(ctx context.Context, all *model.Nodes) *model.Nodes {
 	v := t.cluster.ReadyView()
 	if v == nil || v.Me() == nil || v.Me().Role != member.Robot {
 		return all
 	}
-	online, byHint := t.cluster.Members(), releasesByHint(v.Trust.Releases())
+	announced := t.ofPeers(ctx, v, t.cluster.Members())
 	for i := range all.Nodes {
-		if w := &all.Nodes[i]; len(w.Reports) == 0 && w.Online() && !w.Self && !w.Revoked && w.RoleValue() == member.Robot {
-			announced, _ := t.of(v.KeyOf(w.Index), online[w.Index], byHint)
-			for _, r := range announced {
+		if w := &all.Nodes[i]; len(w.Reports) == 0 {
+			for _, r := range announced[w.Index] {
 				w.Reports = append(w.Reports, model.ReportView{Component: r.Component, Running: model.ReleaseByDigest(v, r.Release), Program: member.ProgramUnknown, Announced: true})
 			}
 		}

@@ -31,30 +31,30 @@ func TestPeerIsAskedOnlyIfGossipIsAmbiguous(t *testing.T) {
 		"maybe no release":   {one, 0, true},
 		"several components": {append(one, listed("maps", 7)), 1, true},
 	} {
-		tracker := New(nil, nil, nil, nil, nil)
-		r, known := tracker.of(envelope.Key{1}, gossip.Member{Meta: gossip.Meta{Release: c.hint}}, releasesByHint(c.signed))
-		require.Equal(t, c.asked, !known, name)
-		require.Equal(t, c.asked, len(tracker.due) == 1, name)
-		if known {
-			require.Equal(t, []running{{"app", one[0].Ref.Digest}}, r)
+		a, due := New(nil, nil, nil, nil).lookUp(envelope.Key{1}, gossip.Member{Meta: gossip.Meta{Release: c.hint}}, releasesByHint(c.signed))
+		require.Equal(t, c.asked, !a.known, name)
+		require.Equal(t, c.asked, due, name)
+		if a.known {
+			require.Equal(t, []running{{"app", one[0].Ref.Digest}}, a.running)
 		}
 	}
 }
 
 func TestPeerIsAskedOncePerChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		tracker, peer := New(nil, nil, nil, nil, nil), gossip.Member{}
-		requests := func() int {
-			tracker.of(envelope.Key{1}, peer, nil)
-			return len(tracker.due)
+		tracker, peer := New(nil, nil, nil, nil), gossip.Member{}
+		due := func() bool {
+			_, due := tracker.lookUp(envelope.Key{1}, peer, nil)
+			return due
 		}
-		require.Equal(t, []int{1, 1}, []int{requests(), requests()})
+		require.True(t, due())
+		tracker.answers[0] = answer{key: envelope.Key{1}, asked: time.Now()}
+		require.False(t, due(), "a request has just failed")
 		time.Sleep(2 * retryAfter)
-		require.Equal(t, 2, requests(), "no response has arrived")
+		require.True(t, due())
 		tracker.answers[0] = answer{key: envelope.Key{1}, known: true}
-		time.Sleep(time.Hour)
-		require.Equal(t, 2, requests())
+		require.False(t, due())
 		peer.Meta.Release++
-		require.Equal(t, 3, requests())
+		require.True(t, due())
 	})
 }
