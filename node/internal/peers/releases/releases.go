@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"time"
 
@@ -209,12 +210,17 @@ func (t *Tracker) Complete(ctx context.Context, all *model.Nodes) *model.Nodes {
 	if v == nil || v.Me() == nil || v.Me().Role != member.Robot {
 		return all
 	}
-	announced := t.ofPeers(ctx, v, t.cluster.Members())
+	unreported := maps.Clone(t.cluster.Members())
 	for i := range all.Nodes {
-		if w := &all.Nodes[i]; len(w.Reports) == 0 {
-			for _, r := range announced[w.Index] {
-				w.Reports = append(w.Reports, model.ReportView{Component: r.Component, Running: model.ReleaseByDigest(v, r.Release), Program: member.ProgramUnknown, Announced: true})
-			}
+		if len(all.Nodes[i].Reports) > 0 { // a voter need not ask
+			delete(unreported, all.Nodes[i].Index)
+		}
+	}
+	announced := t.ofPeers(ctx, v, unreported)
+	for i := range all.Nodes {
+		w := &all.Nodes[i]
+		for _, r := range announced[w.Index] {
+			w.Reports = append(w.Reports, model.ReportView{Component: r.Component, Running: model.ReleaseByDigest(v, r.Release), Program: member.ProgramUnknown, Announced: true})
 		}
 	}
 	return all
