@@ -1,6 +1,7 @@
 // Package selfupdate lets starlingd update itself. Its releases use two slots and the same update state
 // machine as any other component. The difference is that the program being switched is the process
-// that runs the state machine.
+// that runs the state machine. An Application does the same for a program that embeds a node, and also
+// gives it its settings.
 //
 // systemd always starts the installed starlingd, called the rescue binary. It acts as a boot loader
 // (see Boot): it increments a boot counter and executes the program in the current slot. If that
