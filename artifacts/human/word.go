@@ -1,6 +1,7 @@
 package human
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -79,4 +80,13 @@ func editDistance(a, b string) int {
 		before, last = last, row
 	}
 	return last[len(b)]
+}
+
+// Enum returns names[n] for the String method of an enumeration. For a value without a name, it returns
+// the kind and the number, as in "phase 12".
+func Enum[N ~uint8](n N, kind string, names ...string) string {
+	if int(n) < len(names) {
+		return names[n]
+	}
+	return fmt.Sprintf("%s %d", kind, uint8(n))
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -148,12 +149,7 @@ const (
 var stageNames = [...]string{"verify", "sim", "hil", "canary", "wave", "soak", "done"}
 
 // String is the stage's lower-case name.
-func (s Stage) String() string {
-	if int(s) < len(stageNames) {
-		return stageNames[s]
-	}
-	return fmt.Sprintf("stage %d", uint8(s))
-}
+func (s Stage) String() string { return human.Enum(s, "stage", stageNames[:]...) }
 
 // A Status is the overall state of a rollout.
 type Status uint8
@@ -173,12 +169,7 @@ const (
 var statusNames = [...]string{"running", "held", "reverting", "done", "reverted", "aborted", "expired", "superseded"}
 
 // String is the status's lower-case name.
-func (s Status) String() string {
-	if int(s) < len(statusNames) {
-		return statusNames[s]
-	}
-	return fmt.Sprintf("status %d", uint8(s))
-}
+func (s Status) String() string { return human.Enum(s, "status", statusNames[:]...) }
 
 // Final reports whether a rollout with this status has ended.
 func (s Status) Final() bool { return s >= Finished }

@@ -1,10 +1,9 @@
 package rollout
 
 import (
-	"fmt"
-
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -168,12 +167,7 @@ const (
 var kindNames = [...]string{"?", "start", "intent", "observe", "advance", "publish", "set-voters", "level", "checkpoint", "report", "sample", "carry", "withdraw"}
 
 // String returns the name of k.
-func (k Kind) String() string {
-	if int(k) < len(kindNames) {
-		return kindNames[k]
-	}
-	return fmt.Sprintf("decision %d", uint8(k))
-}
+func (k Kind) String() string { return human.Enum(k, "decision", kindNames[:]...) }
 
 // A Decision is one entry of the replicated log. Only the field for its Kind is set.
 type Decision struct {

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -18,15 +19,8 @@ const (
 	Revert  Kind = 2 // the swarm is rolling back to it
 )
 
-var kindNames = [...]string{"rollout", "catch-up", "revert"}
-
 // String is "rollout", "catch-up" or "revert".
-func (k Kind) String() string {
-	if int(k) < len(kindNames) {
-		return kindNames[k]
-	}
-	return fmt.Sprintf("kind %d", uint8(k))
-}
+func (k Kind) String() string { return human.Enum(k, "kind", "rollout", "catch-up", "revert") }
 
 // An Event is an input to an Updater. Only this package defines events.
 //

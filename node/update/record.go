@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -217,15 +218,7 @@ const (
 func (s Slot) Other() Slot { return s ^ 1 }
 
 // String returns "a" or "b", the name of the slot's directory.
-func (s Slot) String() string {
-	switch s {
-	case A:
-		return "a"
-	case B:
-		return "b"
-	}
-	return fmt.Sprintf("slot %d", uint8(s))
-}
+func (s Slot) String() string { return human.Enum(s, "slot", "a", "b") }
 
 // ParseSlot is the inverse of String.
 func ParseSlot(text string) (Slot, error) {
@@ -250,15 +243,8 @@ const (
 	Whole SlotState = 2
 )
 
-var slotStateNames = [...]string{"empty", "dirty", "whole"}
-
 // String is "empty", "dirty" or "whole".
-func (s SlotState) String() string {
-	if int(s) < len(slotStateNames) {
-		return slotStateNames[s]
-	}
-	return fmt.Sprintf("slot state %d", uint8(s))
-}
+func (s SlotState) String() string { return human.Enum(s, "slot state", "empty", "dirty", "whole") }
 
 // A SlotRecord describes the contents of a slot.
 type SlotRecord struct {
