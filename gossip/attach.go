@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -216,13 +217,10 @@ func (c *relayClient) remove(a *attachment, holdUntil time.Time) {
 	c.sessions, c.holdUntil = slices.DeleteFunc(c.sessions, func(o *attachment) bool { return o == a }), holdUntil
 }
 
-func (c *relayClient) relays() (out []member.Index) {
+func (c *relayClient) relays() []member.Index {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, a := range c.sessions {
-		out = append(out, a.relay)
-	}
-	return out
+	return lists.Map(c.sessions, func(a *attachment) member.Index { return a.relay })
 }
 
 // active reports whether this node is relayed.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -99,19 +100,7 @@ const (
 )
 
 // String is "lan", "mesh", "local" or "narrow".
-func (p Profile) String() string {
-	switch p {
-	case LAN:
-		return "lan"
-	case Mesh:
-		return "mesh"
-	case Local:
-		return "local"
-	case Narrow:
-		return "narrow"
-	}
-	return fmt.Sprintf("profile %d", uint8(p))
-}
+func (p Profile) String() string { return human.Enum(p, "profile", "lan", "mesh", "local", "narrow") }
 
 const (
 	// dialTimeout bounds a dial. A robot that takes longer is out of range, and the rejoin loop has

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/binary"
+	"maps"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -32,11 +33,7 @@ func (m *Membership) resolveConflicts(ctx context.Context, list *memberlist.Memb
 		select {
 		case c := <-m.clashes:
 			now := time.Now()
-			for old, at := range asked {
-				if now.Sub(at) >= m.cfg.Profile.Rejoin() {
-					delete(asked, old)
-				}
-			}
+			maps.DeleteFunc(asked, func(_ Conflict, at time.Time) bool { return now.Sub(at) >= m.cfg.Profile.Rejoin() })
 			if _, lately := asked[c]; lately || len(asked) >= queueDepth {
 				continue
 			}

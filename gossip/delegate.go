@@ -83,15 +83,7 @@ func (d *delegate) ifCurrent(f func()) {
 
 // NotifyJoin is called when a member becomes alive.
 func (d *delegate) NotifyJoin(n *memberlist.Node) {
-	i, err := indexOf(n.Name)
-	if err != nil {
-		return // unreachable: NotifyAlive validated the name
-	}
-	meta, _ := DecodeMeta(n.Meta) // validated by NotifyAlive
-	d.ifCurrent(func() {
-		d.m.table.joined(Member{Index: i, Host: hostOf(n), Port: n.Port, Meta: meta}, time.Now())
-		d.m.changed(i, Alive)
-	})
+	d.recordAlive(n, func(i member.Index) { d.m.changed(i, Alive) })
 }
 
 func hostOf(n *memberlist.Node) string {
@@ -101,14 +93,19 @@ func hostOf(n *memberlist.Node) string {
 
 // NotifyUpdate is called when an alive member changes its metadata.
 func (d *delegate) NotifyUpdate(n *memberlist.Node) {
+	d.recordAlive(n, func(member.Index) { d.m.membersChanged() })
+}
+
+// recordAlive stores the address and metadata of an alive member, and then calls report.
+func (d *delegate) recordAlive(n *memberlist.Node, report func(member.Index)) {
 	i, err := indexOf(n.Name)
 	if err != nil {
-		return
+		return // unreachable: NotifyAlive validated the name
 	}
-	meta, _ := DecodeMeta(n.Meta)
+	meta, _ := DecodeMeta(n.Meta) // validated by NotifyAlive
 	d.ifCurrent(func() {
 		d.m.table.joined(Member{Index: i, Host: hostOf(n), Port: n.Port, Meta: meta}, time.Now())
-		d.m.membersChanged()
+		report(i)
 	})
 }
 

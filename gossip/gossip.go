@@ -26,8 +26,6 @@ package gossip
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -70,9 +68,9 @@ type Membership struct {
 	newcomers     newcomers
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
-	keys          keyLock
-	retired       atomic.Bool // see RetireKeys
-	unseenMoves   sync.Map    // by member.Index: a Conflict whose HostB is the member's advertised address
+	keysMu        sync.Mutex                            // serializes SetKeys
+	retired       atomic.Bool                           // see RetireKeys
+	unseenMoves   sync.Map                              // by member.Index: a Conflict whose HostB is the member's advertised address
 
 	delegateMu sync.Mutex // guards delegate; never held across calls of memberlist
 	delegate   *delegate  // of the running memberlist
@@ -136,7 +134,7 @@ func build(cfg Config) (*Membership, error) {
 	m := &Membership{
 		cfg: cfg, log: log, keyring: keyring,
 		table: newTable(cfg.Self), announcements: newAnnouncements(cfg.Profile.Rejoin()),
-		keys: newKeyLock(), newcomers: newcomers{wake: make(chan struct{}, 1)},
+		instance: newNonce(), newcomers: newcomers{wake: make(chan struct{}, 1)},
 		stop: make(chan struct{}), done: make(chan struct{}),
 		changes: make(chan struct{}, 1), metaChanged: make(chan struct{}, 1), announced: make(chan struct{}, 1),
 		heard: make(chan Heard), events: make(chan event, queueDepth), clashes: make(chan Conflict, queueDepth),
@@ -148,11 +146,6 @@ func build(cfg Config) (*Membership, error) {
 	m.wanted.set(cfg.Self)
 	m.meta.Store(&cfg.Meta)
 	m.queue = &memberlist.TransmitLimitedQueue{NumNodes: m.table.alive, RetransmitMult: cfg.Profile.memberlist().RetransmitMult}
-	var seed [8]byte
-	if _, err := rand.Read(seed[:]); err != nil {
-		return nil, fmt.Errorf("gossip: read the random source: %w", err)
-	}
-	m.instance = binary.BigEndian.Uint64(seed[:])
 	return m, nil
 }
 

@@ -3,6 +3,7 @@ package gossip
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/hashicorp/memberlist"
 )
@@ -25,15 +26,6 @@ func checkKeys(keys [][]byte) error {
 	return nil
 }
 
-// A keyLock serializes SetKeys. It is a channel of capacity 1 that holds a token while unlocked.
-type keyLock chan struct{}
-
-func newKeyLock() keyLock {
-	l := make(keyLock, 1)
-	l <- struct{}{}
-	return l
-}
-
 // SetKeys replaces the gossip keys with the given keys, newest first. The first key encrypts, and
 // all keys are tried for decryption. Members that lack the first key cannot read this node's
 // messages. To rotate keys, distribute the new key, then move it to the front, then drop the old
@@ -44,8 +36,8 @@ func (m *Membership) SetKeys(keys [][]byte) error {
 	if err := checkKeys(keys); err != nil {
 		return err
 	}
-	<-m.keys
-	defer func() { m.keys <- struct{}{} }()
+	m.keysMu.Lock()
+	defer m.keysMu.Unlock()
 	return replaceKeys(m.keyring, keys)
 }
 
@@ -67,11 +59,7 @@ func replaceKeys(ring *memberlist.Keyring, keys [][]byte) error {
 	for {
 		have := ring.GetKeys()
 		last := have[len(have)-1]
-		wanted := false
-		for _, k := range keys {
-			wanted = wanted || bytes.Equal(k, last)
-		}
-		if wanted {
+		if slices.ContainsFunc(keys, func(k []byte) bool { return bytes.Equal(k, last) }) {
 			return nil
 		}
 		if err := ring.RemoveKey(last); err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -78,9 +79,7 @@ func (m *Membership) meetNewcomers(ctx context.Context, list *memberlist.Memberl
 			return nil
 		}
 		wait := time.Duration(meetRounds+m.table.alive()) * m.cfg.Profile.memberlist().GossipInterval
-		select {
-		case <-time.After(wait/2 + rand.N(wait)):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, async.Jitter(wait)) {
 			return nil
 		}
 		if c, ok := m.nextNewcomer(); ok && !m.left.Load() {

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
+	"net/netip"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +17,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -47,17 +50,14 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 				m.dropUnreachable(list)
 			}
 		}
-		wait := m.cfg.Profile.Rejoin()
-		wait = wait/2 + rand.N(wait)
+		wait := async.Jitter(m.cfg.Profile.Rejoin())
 		if list.NumMembers() > 1 {
 			doublings = isolatedDoublings
 		} else if doublings > 0 {
 			wait >>= doublings
 			doublings--
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, wait) {
 			return nil
 		}
 	}
@@ -65,16 +65,10 @@ func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) er
 
 // sweepPeriodically takes the place of rejoin while this node is relayed.
 func (m *Membership) sweepPeriodically(ctx context.Context) error {
-	tick := time.NewTicker(m.cfg.Profile.Rejoin())
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-			m.sweep()
-		case <-ctx.Done():
-			return nil
-		}
+	for range async.Ticks(ctx, m.cfg.Profile.Rejoin()) {
+		m.sweep()
 	}
+	return nil
 }
 
 // sweep forgets members that have been removed from the roster.
@@ -239,11 +233,7 @@ func (m *Membership) lookup(ctx context.Context, host string, port uint16) []str
 		m.log.Debug("cannot resolve the seed address", "addr", host, "err", err)
 		return nil
 	}
-	var out []string
-	for _, ip := range ips {
-		out = append(out, hostPort(ip.Unmap().String(), port))
-	}
-	return out
+	return lists.Map(ips, func(ip netip.Addr) string { return hostPort(ip.Unmap().String(), port) })
 }
 
 // maxDialErrors bounds the addresses whose last dial error is stored. Further ones are ignored.
@@ -282,11 +272,8 @@ func (a *dialErrors) record(addr string, err error) {
 func (m *Membership) Attempts() []Attempt {
 	m.dialErrors.mu.Lock()
 	defer m.dialErrors.mu.Unlock()
-	var out []Attempt
-	for _, addr := range slices.Sorted(maps.Keys(m.dialErrors.errors)) {
-		out = append(out, Attempt{addr, m.dialErrors.errors[addr]})
-	}
-	return out
+	failed := m.dialErrors.errors
+	return lists.Map(slices.Sorted(maps.Keys(failed)), func(addr string) Attempt { return Attempt{addr, failed[addr]} })
 }
 
 // ErrNobody is wrapped by Meet if no member of this swarm responds at the address.

@@ -1,14 +1,13 @@
 package gossip
 
 import (
-	"fmt"
 	"net/netip"
 	"slices"
-	"sort"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -26,19 +25,7 @@ const (
 )
 
 // String is "alive", "suspect", "dead" or "left".
-func (s State) String() string {
-	switch s {
-	case Alive:
-		return "alive"
-	case Suspect:
-		return "suspect"
-	case Dead:
-		return "dead"
-	case Left:
-		return "left"
-	}
-	return fmt.Sprintf("state %d", uint8(s))
-}
+func (s State) String() string { return human.Enum(s, "state", "alive", "suspect", "dead", "left") }
 
 // A Member is this node's latest information about a member of the swarm.
 type Member struct {
@@ -107,8 +94,7 @@ func (t *table) find(i member.Index) (at int, known bool) {
 	if int(i) < len(t.rows) && t.rows[i].Index == i { // fast path: the table has no gaps
 		return int(i), true
 	}
-	at = sort.Search(len(t.rows), func(k int) bool { return t.rows[k].Index >= i })
-	return at, at < len(t.rows) && t.rows[at].Index == i
+	return findMember(t.rows, i)
 }
 
 // unshare prepares a change of rows. It copies them if a snapshot refers to them.
@@ -135,9 +121,7 @@ func (t *table) replace(at int, m Member) {
 func (t *table) insert(at int, m Member) {
 	t.unshare()
 	t.count(m.State, 1)
-	t.rows = append(t.rows, m)
-	copy(t.rows[at+1:], t.rows[at:])
-	t.rows[at] = m
+	t.rows = slices.Insert(t.rows, at, m)
 }
 
 func (t *table) remove(at int) {

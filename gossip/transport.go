@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/lists"
 )
 
 const (
@@ -115,22 +118,12 @@ func (t *transport) closeStreams() error {
 	t.mu.Lock()
 	open := slices.Clone(t.open)
 	t.mu.Unlock()
-	var errs []error
-	for _, s := range open {
-		errs = append(errs, s.Close())
-	}
-	return ignoreClosed(errs...)
+	return ignoreClosed(lists.Map(open, (*stream).Close)...)
 }
 
 // ignoreClosed joins the errors other than net.ErrClosed.
 func ignoreClosed(errs ...error) error {
-	var out error
-	for _, err := range errs {
-		if err != nil && !errors.Is(err, net.ErrClosed) {
-			out = errors.Join(out, err)
-		}
-	}
-	return out
+	return errors.Join(lists.Filter(errs, func(err error) bool { return !errors.Is(err, net.ErrClosed) })...)
 }
 
 func (t *transport) isClosed() bool {
@@ -201,15 +194,7 @@ func (t *transport) backoff(err error, failures int) bool {
 	if t.isClosed() || errors.Is(err, net.ErrClosed) {
 		return false
 	}
-	pause := min(time.Millisecond<<min(failures, 10), maxReadPause)
-	timer := time.NewTimer(pause)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-t.ctx.Done():
-		return false
-	}
+	return async.Sleep(t.ctx, min(time.Millisecond<<min(failures, 10), maxReadPause))
 }
 
 // ended returns the error to report when a socket has been closed unexpectedly. The first argument

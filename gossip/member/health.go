@@ -8,6 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -45,12 +46,7 @@ const (
 var phaseNames = [...]string{"idle", "fetching", "fetched", "staging", "staged", "armed", "trial", "committed", "reverting", "reverted"}
 
 // String is the phase's lower-case name.
-func (p Phase) String() string {
-	if int(p) < len(phaseNames) {
-		return phaseNames[p]
-	}
-	return fmt.Sprintf("phase %d", uint8(p))
-}
+func (p Phase) String() string { return human.Enum(p, "phase", phaseNames[:]...) }
 
 // Phases is the number of phases.
 const Phases = len(phaseNames)
@@ -68,17 +64,7 @@ const (
 
 // String is "unknown", "good", "deferred" or "failed".
 func (r Result) String() string {
-	switch r {
-	case Unknown:
-		return "unknown"
-	case Good:
-		return "good"
-	case Deferred:
-		return "deferred"
-	case Failed:
-		return "failed"
-	}
-	return fmt.Sprintf("result %d", uint8(r))
+	return human.Enum(r, "result", "unknown", "good", "deferred", "failed")
 }
 
 // A Metric is one measured number: Value × 10^-Scale.
@@ -206,9 +192,7 @@ func (t *Table) Merge(h *Health, sealed []byte) bool {
 		}
 		t.components[h.Robot]++
 		at := sort.Search(len(t.rows), func(i int) bool { return k.before(t.rows[i]) })
-		t.rows = append(t.rows, k)
-		copy(t.rows[at+1:], t.rows[at:])
-		t.rows[at] = k
+		t.rows = slices.Insert(t.rows, at, k)
 	}
 	r := Report{Health: *h, Sealed: sealed}
 	t.newest[k] = r

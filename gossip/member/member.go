@@ -11,6 +11,8 @@ import (
 	"sort"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -52,17 +54,7 @@ const (
 )
 
 // String is "robot", "operator" or "base".
-func (r Role) String() string {
-	switch r {
-	case Robot:
-		return "robot"
-	case Operator:
-		return "operator"
-	case Base:
-		return "base"
-	}
-	return fmt.Sprintf("role %d", uint8(r))
-}
+func (r Role) String() string { return human.Enum(r, "role", "robot", "operator", "base") }
 
 // A Member is one entry of the roster.
 type Member struct {
@@ -147,22 +139,12 @@ func OpenRoster(data []byte, swarm string, keys envelope.Keys) (*Roster, *envelo
 
 // ByKey returns the unrevoked member with key k, or nil.
 func (r *Roster) ByKey(k envelope.Key) *Member {
-	for i := range r.Members {
-		if m := &r.Members[i]; m.Key == k && !m.Revoked {
-			return m
-		}
-	}
-	return nil
+	return lists.FirstPointer(r.Members, func(m Member) bool { return m.Key == k && !m.Revoked })
 }
 
 // ByID returns the unrevoked member named id, or nil.
 func (r *Roster) ByID(id ID) *Member {
-	for i := range r.Members {
-		if m := &r.Members[i]; m.ID == id && !m.Revoked {
-			return m
-		}
-	}
-	return nil
+	return lists.FirstPointer(r.Members, func(m Member) bool { return m.ID == id && !m.Revoked })
 }
 
 // At returns the unrevoked member with index i, or nil.
@@ -175,13 +157,7 @@ func (r *Roster) At(i Index) *Member {
 
 // Robots returns the unrevoked members with role Robot, sorted by Index.
 func (r *Roster) Robots() []Member {
-	var out []Member
-	for _, m := range r.Members {
-		if m.Role == Robot && !m.Revoked {
-			out = append(out, m)
-		}
-	}
-	return out
+	return lists.Filter(r.Members, func(m Member) bool { return m.Role == Robot && !m.Revoked })
 }
 
 // Names returns the sorted IDs of the members in s, for display.

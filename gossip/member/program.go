@@ -1,6 +1,10 @@
 package member
 
-import "github.com/starling-swarm/starling/artifacts/cause"
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/cause"
+)
 
 // A ProgramState is the state of a component's program. It describes the release in Health.Running,
 // which is installed but may not be running.
@@ -39,10 +43,8 @@ var programCodes = [...]ProgramState{
 
 // SetProgram adds the state of the program to h. Call it at most once for a report.
 func (h *Health) SetProgram(s ProgramState) {
-	for code, known := range programCodes {
-		if known == s {
-			h.Metrics = append(h.Metrics, Metric{Name: programMetric, Value: int64(code)})
-		}
+	if code := slices.Index(programCodes[:], s); code >= 0 {
+		h.Metrics = append(h.Metrics, Metric{Name: programMetric, Value: int64(code)})
 	}
 }
 
