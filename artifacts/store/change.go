@@ -29,17 +29,19 @@ func (t *tree) create(p string, size int64) error {
 
 // resize changes the size of the regular file p. Added bytes are zero.
 func (t *tree) resize(p string, size int64) error {
-	if err := t.faultHook.step("resize", p); err != nil {
-		return err
+	return t.withFile("resize", p, unix.O_WRONLY, func(fd int) error { return unix.Ftruncate(fd, size) })
+}
+
+// withFile calls the fault hook, opens the regular file p, and performs the system call f on it.
+func (t *tree) withFile(op, p string, flags int, f func(fd int) error) error {
+	if err := t.faultHook.step(op, p); err != nil {
+		return t.pathError(op, p, err)
 	}
-	fd, _, err := t.open(p, unix.O_WRONLY)
+	fd, _, err := t.open(p, flags)
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(retryEINTR(func() error { return unix.Ftruncate(fd, size) }), unix.Close(fd)); err != nil {
-		return &os.PathError{Op: "resize", Path: path.Join(t.dir, p), Err: err}
-	}
-	return nil
+	return t.pathError(op, p, errors.Join(retryEINTR(func() error { return f(fd) }), unix.Close(fd)))
 }
 
 func (t *tree) mkdir(p string) error {
@@ -67,11 +69,9 @@ func chmodAt(dir int, base string, mode uint32) error {
 	if err != unix.EACCES {
 		return err
 	}
-	var st unix.Stat_t
-	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	if s, err := statAt(dir, base); err != nil {
 		return err
-	}
-	if k := statusOf(&st).kind; k != manifest.File && k != manifest.Dir {
+	} else if s.kind != manifest.File && s.kind != manifest.Dir {
 		return errKind
 	}
 	return unix.Fchmodat(dir, base, mode, 0)
@@ -85,12 +85,12 @@ func (t *tree) remove(p string) error {
 	if t.hasMountBelow(p) {
 		return t.empty(p)
 	}
-	dev, err := t.device()
+	root, err := t.stat(".")
 	if err != nil {
 		return err
 	}
-	r := remover{dev: dev, workers: make(chan struct{}, maxRemovers-1)}
-	return t.change("remove", p, func(dir int, base string) error { return r.remove(dir, base) })
+	r := remover{dev: root.dev, workers: make(chan struct{}, maxRemovers-1)}
+	return t.change("remove", p, r.remove)
 }
 
 // wipe removes the contents of the tree's root directory.
@@ -118,12 +118,6 @@ func (t *tree) empty(dir string) error {
 	return nil
 }
 
-// device returns the device number of the tree's file system.
-func (t *tree) device() (uint64, error) {
-	s, err := t.stat(".")
-	return s.dev, err
-}
-
 const (
 	// maxRemovers limits the goroutines that remove a tree. Parallelism helps because some disks
 	// receive a separate discard command for each file, and removal waits for it.
@@ -141,11 +135,10 @@ type remover struct {
 // remove removes base in dir recursively. It returns an error for a directory on another file
 // system, which scanMounts has missed, and leaves it untouched.
 func (r *remover) remove(dir int, base string) error {
-	var st unix.Stat_t
-	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+	s, err := statAt(dir, base)
+	if err != nil {
 		return err
 	}
-	s := statusOf(&st)
 	if s.kind != manifest.Dir {
 		return unix.Unlinkat(dir, base, 0)
 	}
@@ -155,7 +148,7 @@ func (r *remover) remove(dir int, base string) error {
 	if err := chmodAt(dir, base, 0o700); err != nil {
 		return err
 	}
-	fd, err := openat(dir, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+	fd, err := openDir(dir, base)
 	if err != nil {
 		return err
 	}
@@ -199,25 +192,12 @@ func (r *remover) removeAll(dir int, names []string) error {
 }
 
 // syncFile makes the contents of the regular file p durable.
-func (t *tree) syncFile(p string) error {
-	if err := t.faultHook.step("fsync", p); err != nil {
-		return &os.PathError{Op: "fsync", Path: path.Join(t.dir, p), Err: err}
-	}
-	fd, _, err := t.open(p, unix.O_RDONLY)
-	if err != nil {
-		return err
-	}
-	err = errors.Join(retryEINTR(func() error { return unix.Fsync(fd) }), unix.Close(fd))
-	if err != nil {
-		return &os.PathError{Op: "fsync", Path: path.Join(t.dir, p), Err: err}
-	}
-	return nil
-}
+func (t *tree) syncFile(p string) error { return t.withFile("fsync", p, unix.O_RDONLY, unix.Fsync) }
 
 // syncDir makes the entries of the directory p durable.
 func (t *tree) syncDir(p string) error {
 	return t.change("fsyncdir", p, func(dir int, base string) error {
-		fd, err := openat(dir, base, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
+		fd, err := openDir(dir, base)
 		if err != nil {
 			return err
 		}

@@ -2,8 +2,6 @@ package store
 
 import (
 	"errors"
-	"os"
-	"path"
 
 	"golang.org/x/sys/unix"
 
@@ -41,13 +39,10 @@ func (i *Image) cloneFiles(old *Image) manifest.Bitmap {
 
 // holdsSome reports whether any held chunk overlaps entry e.
 func (i *Image) holdsSome(e int) bool {
-	first, end := i.chunksOf(e)
-	for n := first; n < end; n++ {
-		if i.HasChunk(n) {
-			return true
-		}
-	}
-	return false
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	held, _ := i.count(i.heldChunks.held, e)
+	return held > 0
 }
 
 // adopt marks chunk n as held if the chunk lies entirely in cloned files and matches its digest. It
@@ -92,8 +87,5 @@ func (t *tree) clone(p string, from *tree) error {
 	if e := unix.Close(dst); err == nil {
 		err = e
 	}
-	if err != nil {
-		return &os.PathError{Op: "clone", Path: path.Join(t.dir, p), Err: err}
-	}
-	return nil
+	return t.pathError("clone", p, err)
 }

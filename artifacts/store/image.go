@@ -16,42 +16,6 @@ func (i *Image) Digest() manifest.Digest { return i.digest }
 // Dir returns Config.Dir.
 func (i *Image) Dir() string { return i.t.dir }
 
-// HasChunk reports whether chunk n of Manifest.Chunks is held.
-func (i *Image) HasChunk(n int) bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.heldChunks.has(n)
-}
-
-// Have returns the complete pieces, indexed like Manifest.Pieces. The caller owns the result.
-func (i *Image) Have() manifest.Bitmap {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.heldChunks.have.Clone()
-}
-
-// Missing returns the number and the total size of the missing chunks.
-func (i *Image) Missing() (chunks int, bytes int64) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.heldChunks.chunks, i.heldChunks.bytes
-}
-
-// Complete reports whether every chunk is held. Symbolic links, empty files and final modes may
-// still be missing until Seal.
-func (i *Image) Complete() bool {
-	chunks, _ := i.Missing()
-	return chunks == 0
-}
-
-// Sealed reports whether Seal has succeeded, in this process or an earlier one, and no corruption
-// was found since.
-func (i *Image) Sealed() bool {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.sealed
-}
-
 // ReadChunk reads and verifies chunk n. It uses buf if buf is large enough. It returns ErrNotHeld
 // if the chunk is missing.
 //

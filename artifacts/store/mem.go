@@ -3,7 +3,6 @@ package store
 import (
 	"context"
 	"fmt"
-	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -14,16 +13,14 @@ type Mem struct {
 	m      *manifest.Manifest
 	digest manifest.Digest
 
-	mu         sync.Mutex // guards all below
-	heldChunks *heldChunks
-	data       map[int][]byte // by index in Manifest.Chunks
-	sealed     bool
-	closed     bool
+	progress                // its mutex also guards the fields below
+	data     map[int][]byte // by index in Manifest.Chunks
+	closed   bool
 }
 
 // NewMem returns an empty in-memory image for m. m must pass Check and must not be modified.
 func NewMem(m *manifest.Manifest) *Mem {
-	return &Mem{m: m, digest: m.Digest(), heldChunks: newHeldChunks(m), data: map[int][]byte{}}
+	return &Mem{m: m, digest: m.Digest(), progress: progress{heldChunks: newHeldChunks(m)}, data: map[int][]byte{}}
 }
 
 // Manifest returns the image's manifest.
@@ -31,40 +28,6 @@ func (s *Mem) Manifest() *manifest.Manifest { return s.m }
 
 // Digest returns the digest of the manifest.
 func (s *Mem) Digest() manifest.Digest { return s.digest }
-
-// HasChunk is like [Image.HasChunk].
-func (s *Mem) HasChunk(n int) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.heldChunks.has(n)
-}
-
-// Have is like [Image.Have].
-func (s *Mem) Have() manifest.Bitmap {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.heldChunks.have.Clone()
-}
-
-// Missing is like [Image.Missing].
-func (s *Mem) Missing() (chunks int, bytes int64) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.heldChunks.chunks, s.heldChunks.bytes
-}
-
-// Complete is like [Image.Complete].
-func (s *Mem) Complete() bool {
-	chunks, _ := s.Missing()
-	return chunks == 0
-}
-
-// Sealed is like [Image.Sealed].
-func (s *Mem) Sealed() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.sealed
-}
 
 // WriteChunk is like [Image.WriteChunk]. It copies data.
 func (s *Mem) WriteChunk(n int, data []byte) error {

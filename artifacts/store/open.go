@@ -33,20 +33,19 @@ func open(cfg Config, s faultHook) (*Image, error) {
 		log = slog.New(slog.DiscardHandler)
 	}
 	i := &Image{
-		manifest:   cfg.Manifest,
-		digest:     cfg.Manifest.Digest(),
-		journal:    cfg.Journal,
-		index:      cfg.Index,
-		readOnly:   cfg.ReadOnly,
-		log:        log,
-		faultHook:  s,
-		flushing:   make(chan struct{}, 1),
-		shaping:    make(chan struct{}, 1),
-		heldChunks: newHeldChunks(cfg.Manifest),
-		dirty:      map[int]struct{}{},
-		pending:    map[int]struct{}{},
-		flushed:    time.Now(),
-		idle:       make(chan struct{}),
+		manifest:  cfg.Manifest,
+		digest:    cfg.Manifest.Digest(),
+		journal:   cfg.Journal,
+		index:     cfg.Index,
+		readOnly:  cfg.ReadOnly,
+		log:       log,
+		faultHook: s,
+		flushing:  make(chan struct{}, 1),
+		shaping:   make(chan struct{}, 1),
+		progress:  progress{heldChunks: newHeldChunks(cfg.Manifest)},
+		dirty:     map[int]struct{}{},
+		pending:   map[int]struct{}{},
+		flushed:   time.Now(),
 	}
 	start := i.resume
 	if cfg.ReadOnly {

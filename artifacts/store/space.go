@@ -62,7 +62,7 @@ func Admit(dir string, need, reserve int64) error { return AdmitAfter(dir, nil, 
 // Files that share blocks with other files (see Image.CopyFrom) count with their full size,
 // although removing them frees less.
 func AdmitAfter(dir string, gone []string, need, reserve int64) error {
-	free, err := freeBytes(dir)
+	free, _, err := Disk(dir)
 	if err == nil && free-reserve < need { // measuring a tree is slow
 		var more int64
 		more, err = freedBy(dir, gone)
@@ -108,12 +108,6 @@ func device(dir string) (uint64, error) {
 	var st unix.Stat_t
 	err := statNearest(dir, "file system", func(dir string) error { return unix.Stat(dir, &st) })
 	return uint64(st.Dev), err //nolint:unconvert // its type differs by system
-}
-
-// freeBytes returns the space available to the current user on the file system of dir.
-func freeBytes(dir string) (int64, error) {
-	free, _, err := Disk(dir)
-	return free, err
 }
 
 // statNearest calls the function stat for dir. If dir does not exist, it uses the nearest existing

@@ -148,19 +148,17 @@ type Image struct {
 	// writes. shaping serializes creating and removing entries of the tree.
 	flushing, shaping chan struct{}
 
-	mu         sync.Mutex // guards the fields below; never held across I/O
-	heldChunks *heldChunks
-	sealed     bool
-	unsaved    bool             // the journal differs from heldChunks or sealed
-	journaled  manifest.Bitmap  // chunks that the journal on disk lists, or may list
-	reshaped   bool             // entries were created since the last sync
-	dirty      map[int]struct{} // file entries with unsynced data
-	pending    map[int]struct{} // chunks with unsynced data
-	unflushed  int64            // bytes in pending
-	flushed    time.Time        // start of the last flush
-	users      int              // calls that are using the directory
-	closed     bool             // new calls are rejected
-	idle       chan struct{}    // closed by the last user once closed is set
+	users sync.WaitGroup // calls that are using the directory
+
+	progress                   // its mutex also guards the fields below
+	unsaved   bool             // the journal differs from heldChunks or sealed
+	journaled manifest.Bitmap  // chunks that the journal on disk lists, or may list
+	reshaped  bool             // entries were created since the last sync
+	dirty     map[int]struct{} // file entries with unsynced data
+	pending   map[int]struct{} // chunks with unsynced data
+	unflushed int64            // bytes in pending
+	flushed   time.Time        // start of the last flush
+	closed    bool             // new calls are rejected
 }
 
 // acquire registers a use of the directory, so that Close waits for it. Each successful call must
@@ -171,18 +169,11 @@ func (i *Image) acquire() error {
 	if i.closed {
 		return ErrClosed
 	}
-	i.users++
+	i.users.Add(1)
 	return nil
 }
 
-func (i *Image) release() {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	i.users--
-	if i.closed && i.users == 0 {
-		close(i.idle)
-	}
-}
+func (i *Image) release() { i.users.Done() }
 
 // Close flushes the image, waits for calls in progress, and closes the directory. Later calls
 // return ErrClosed. A second Close does nothing.
@@ -197,11 +188,8 @@ func (i *Image) Close() error {
 		return err
 	}
 	i.closed = true
-	if i.users == 0 {
-		close(i.idle)
-	}
 	i.mu.Unlock()
-	<-i.idle
+	i.users.Wait()
 	return errors.Join(err, i.t.close())
 }
 

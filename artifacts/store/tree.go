@@ -87,56 +87,37 @@ func openat(dir int, name string, flags int, mode uint32) (fd int, err error) {
 	return fd, err
 }
 
-// parent opens the directory that contains p. The caller must pass fd to release. The parent of "."
-// is the root of the tree.
-func (t *tree) parent(p string) (fd int, base string, err error) {
-	if t.dirs != nil {
-		dir, base := path.Split(p)
-		fd, err := t.dirs.open(t.fd, strings.TrimSuffix(dir, "/"))
-		return fd, base, err
-	}
-	fd = t.fd
-	for {
-		name, rest, more := strings.Cut(p, "/")
-		if !more {
-			return fd, name, nil
-		}
-		next, err := openDir(fd, name)
-		t.release(fd)
-		if err != nil {
-			return -1, "", err
-		}
-		fd, p = next, rest
-	}
-}
-
 func openDir(dir int, name string) (fd int, err error) {
 	return openat(dir, name, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_NOFOLLOW|unix.O_CLOEXEC, 0)
 }
 
-func (t *tree) release(fd int) {
-	if fd != t.fd && t.dirs == nil {
-		unix.Close(fd) // read-only, so a close error loses nothing
-	}
-}
-
-// at calls f with the parent directory of p and the last element of p.
+// at calls f with the parent directory of p and the last element of p. The parent of "." is the root.
 func (t *tree) at(op, p string, f func(dir int, base string) error) error {
-	dir, base, err := t.parent(p)
+	dirs := t.dirs
+	if dirs == nil {
+		dirs = &dirCache{}
+		defer dirs.keepAncestors("")
+	}
+	parent, base := path.Split(p)
+	dir, err := dirs.open(t.fd, strings.TrimSuffix(parent, "/"))
 	if err == nil {
 		err = f(dir, base)
-		t.release(dir)
 	}
-	if err != nil {
-		return &os.PathError{Op: op, Path: path.Join(t.dir, p), Err: err}
+	return t.pathError(op, p, err)
+}
+
+// pathError adds an operation and its path to err. It returns nil if err is nil.
+func (t *tree) pathError(op, p string, err error) error {
+	if err == nil {
+		return nil
 	}
-	return nil
+	return &os.PathError{Op: op, Path: path.Join(t.dir, p), Err: err}
 }
 
 // change is like at, for operations that change the disk. It calls the fault hook first.
 func (t *tree) change(op, p string, f func(dir int, base string) error) error {
 	if err := t.faultHook.step(op, p); err != nil {
-		return &os.PathError{Op: op, Path: path.Join(t.dir, p), Err: err}
+		return t.pathError(op, p, err)
 	}
 	if err := t.checkOwn(p); err != nil {
 		return err
@@ -177,14 +158,18 @@ func statusOf(st *unix.Stat_t) status {
 
 func (t *tree) stat(p string) (s status, err error) {
 	err = t.at("stat", p, func(dir int, base string) error {
-		var st unix.Stat_t
-		if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
-			return err
-		}
-		s = statusOf(&st)
-		return nil
+		s, err = statAt(dir, base)
+		return err
 	})
 	return s, err
+}
+
+func statAt(dir int, base string) (status, error) {
+	var st unix.Stat_t
+	if err := unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return status{}, err
+	}
+	return statusOf(&st), nil
 }
 
 // open opens the regular file p. O_NONBLOCK prevents blocking if p has been replaced by a FIFO. A
@@ -244,7 +229,7 @@ func (t *tree) readFrom(fd int, p string, b []byte, off int64) error {
 			err = errShort
 		}
 		if err != nil {
-			return &os.PathError{Op: "read", Path: path.Join(t.dir, p), Err: err}
+			return t.pathError("read", p, err)
 		}
 		b, off = b[n:], off+int64(n)
 	}
@@ -318,10 +303,7 @@ func (t *tree) writeTo(fd int, p string, b []byte, off int64, err error) error {
 		}
 		b, off = b[max(n, 0):], off+int64(max(n, 0))
 	}
-	if err = errors.Join(err, cut, unix.Close(fd)); err != nil {
-		return &os.PathError{Op: "write", Path: path.Join(t.dir, p), Err: err}
-	}
-	return nil
+	return t.pathError("write", p, errors.Join(err, cut, unix.Close(fd)))
 }
 
 // readlink returns the target of the symbolic link p.
