@@ -102,9 +102,7 @@ func (f *Fetch) opensAt(c Cost) time.Time {
 		}
 		if cheaper = true; f.Outranks(p, s.cost) || f.holdsRest(s) {
 			steps++
-			if s.suppliedAt.After(since) {
-				since = s.suppliedAt
-			}
+			since = later(since, s.suppliedAt)
 		}
 	}
 	if !cheaper {
@@ -242,9 +240,7 @@ func (f *Fetch) recallExpensive() (out []Ask) {
 			s := f.peers[p]
 			return s.reliable() && s.cost < f.peers[req.peer].cost && (s.have.Has(piece) || s.incoming.Has(piece) && f.Outranks(p, s.cost))
 		}) {
-			req.recalled = true
-			f.inFlight[piece] = req
-			out = append(out, Ask{Peer: req.peer, Piece: piece, Recall: true})
+			out = append(out, f.recall(piece))
 		}
 	}
 	return out

@@ -378,19 +378,13 @@ func (c *choice[T]) consider(candidate T, compare func(best T) int) {
 // compare returns a negative number if s is a better source for the piece than t, and zero if they
 // are equally good.
 func (s *source) compare(t *source, piece int) int {
-	switch {
-	case s.seed != t.seed:
-		return toInt(s.seed) - toInt(t.seed)
-	case s.stalls != t.stalls:
-		return s.stalls - t.stalls
-	case s.recalled.Has(piece) != t.recalled.Has(piece):
-		return toInt(s.recalled.Has(piece)) - toInt(t.recalled.Has(piece))
-	case s.pending != t.pending:
-		return s.pending - t.pending
-	case s.rate != t.rate:
-		return toInt(s.rate < t.rate) - toInt(s.rate > t.rate)
-	}
-	return 0
+	return cmp.Or(
+		toInt(s.seed)-toInt(t.seed),
+		s.stalls-t.stalls,
+		toInt(s.recalled.Has(piece))-toInt(t.recalled.Has(piece)),
+		s.pending-t.pending,
+		cmp.Compare(t.rate, s.rate),
+	)
 }
 
 func toInt(b bool) int {

@@ -102,12 +102,9 @@ func (f *Fetch) recallDuplicates() []Ask {
 	}
 	for _, piece := range f.inFlightPieces() {
 		req := f.inFlight[piece]
-		if req.recalled || f.allowed(f.peers[req.peer], piece, true) || !f.outranked(piece) {
-			continue
+		if !req.recalled && !f.allowed(f.peers[req.peer], piece, true) && f.outranked(piece) {
+			out = append(out, f.recall(piece))
 		}
-		req.recalled = true
-		f.inFlight[piece] = req
-		out = append(out, Ask{Peer: req.peer, Piece: piece, Recall: true})
 	}
 	return out
 }
@@ -154,10 +151,7 @@ func (f *Fetch) deferredPieces() manifest.Bitmap {
 // partition, or from any but the cheapest peers. The caller announces them to its peers, and each of
 // those peers passes them to its own Fetch.Soon.
 func (f *Fetch) Crossing() manifest.Bitmap {
-	partitionPeers := false
-	for _, p := range f.order {
-		partitionPeers = partitionPeers || f.peers[p].partitionPeer
-	}
+	partitionPeers := slices.ContainsFunc(f.order, func(p Peer) bool { return f.peers[p].partitionPeer })
 	lowest, highest := f.costRange()
 	if !partitionPeers && lowest >= highest {
 		return nil

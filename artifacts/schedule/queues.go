@@ -39,11 +39,7 @@ func (f *Fetch) Begun(p Peer, piece int, now time.Time) {
 // no other uploads are queued at the peer. If two requests to the peer are outstanding, the wait
 // for the second request starts when the first request completes.
 func (s *source) dueAt(req request) time.Time {
-	since := req.since
-	if s.lastPiece.After(since) {
-		since = s.lastPiece
-	}
-	return since.Add(2*s.minLatency + queueSlack)
+	return later(req.since, s.lastPiece).Add(2*s.minLatency + queueSlack)
 }
 
 // countFlowing returns how many of the requested pieces started to arrive within the last flowTime.
@@ -86,9 +82,8 @@ func (f *Fetch) recallQueued(now time.Time) (out []Ask) {
 	for _, piece := range f.inFlightPieces() {
 		req := f.inFlight[piece]
 		if at := f.recallAt(req); !at.IsZero() && !now.Before(at) {
-			req.recalled, f.peers[req.peer].hasQueue = true, true
-			f.inFlight[piece] = req
-			out = append(out, Ask{Peer: req.peer, Piece: piece, Recall: true})
+			f.peers[req.peer].hasQueue = true
+			out = append(out, f.recall(piece))
 		}
 	}
 	return out

@@ -132,9 +132,7 @@ func (f *Fetch) Ended(p Peer, piece int) {
 // measure updates the peer's rate with one completed piece. The second of two pipelined pieces is
 // timed from the completion of the first.
 func (s *source) measure(bytes int64, since, now time.Time) {
-	if s.lastPiece.After(since) {
-		since = s.lastPiece
-	}
+	since = later(since, s.lastPiece)
 	s.lastPiece, s.lastReceived = now, now
 	s.stalls = max(0, s.stalls-1)
 	if took := now.Sub(since).Seconds(); took > 0 {
@@ -230,6 +228,14 @@ func (f *Fetch) endRequest(piece int) {
 	f.peers[f.inFlight[piece].peer].pending--
 	f.bytes -= f.sizes[piece]
 	delete(f.inFlight, piece)
+}
+
+// recall returns the action that cancels the request for a piece unless the peer has started to send it.
+func (f *Fetch) recall(piece int) Ask {
+	req := f.inFlight[piece]
+	req.recalled = true
+	f.inFlight[piece] = req
+	return Ask{Peer: req.peer, Piece: piece, Recall: true}
 }
 
 // abandon cancels the request for a piece. The request counts as pending until the peer has stopped

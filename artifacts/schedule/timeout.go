@@ -9,16 +9,11 @@ import (
 // abandonStalled abandons the requests that have timed out.
 func (f *Fetch) abandonStalled(now time.Time) {
 	late := map[Peer]bool{}
-	var pieces []int
-	for piece, req := range f.inFlight {
-		if !now.Before(f.timeoutAt(req)) {
+	for _, piece := range f.inFlightPieces() {
+		if req := f.inFlight[piece]; !now.Before(f.timeoutAt(req)) {
 			late[req.peer] = true
-			pieces = append(pieces, piece)
+			f.abandon(piece)
 		}
-	}
-	slices.Sort(pieces)
-	for _, piece := range pieces {
-		f.abandon(piece)
 	}
 	for p := range late {
 		s := f.peers[p]
@@ -31,11 +26,14 @@ func (f *Fetch) abandonStalled(now time.Time) {
 // timeoutAt returns when a request times out if its peer sends nothing more.
 func (f *Fetch) timeoutAt(req request) time.Time {
 	s := f.peers[req.peer]
-	since := req.since
-	if s.lastReceived.After(since) {
-		since = s.lastReceived
+	return later(req.since, s.lastReceived).Add(min(f.timeout()<<min(s.stalls, 10), MaxPatience))
+}
+
+func later(a, b time.Time) time.Time {
+	if b.After(a) {
+		return b
 	}
-	return since.Add(min(f.timeout()<<min(s.stalls, 10), MaxPatience))
+	return a
 }
 
 // timeout returns the request timeout for a peer that has not timed out before.
@@ -68,9 +66,7 @@ func (f *Fetch) handOver(now time.Time) []Ask {
 			out = append(out, f.startRequest(p, piece, now))
 			idle = f.idlePeers()
 		case !req.recalled && !now.Before(recall):
-			req.recalled = true
-			f.inFlight[piece] = req
-			out = append(out, Ask{Peer: req.peer, Piece: piece, Recall: true})
+			out = append(out, f.recall(piece))
 		}
 	}
 	return out
