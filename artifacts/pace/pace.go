@@ -84,10 +84,8 @@ type Shaper struct {
 
 // NewShaper returns a Shaper that enforces limits.
 func NewShaper(limits Limits) *Shaper {
-	s := &Shaper{limits: limits, peers: map[string]*bucket{}}
-	s.node.set(limits.Node)
-	s.control.set(limits.Control)
-	s.manifests.set(limits.Node / manifestShare)
+	s := &Shaper{peers: map[string]*bucket{}}
+	s.SetLimits(limits)
 	return s
 }
 
