@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/model"
 )
 
 // Checks the status and the actions that are available on a robot and on the operator's node after
@@ -26,7 +25,7 @@ func TestStatusAndActionsAfterTheFirstRelease(t *testing.T) {
 
 	s.wait("the laptop heard of it", func() bool {
 		w, err := s.op.NodeByID("r01")
-		return err == nil && model.ReportOf(w, "app") != nil && model.ReportOf(w, "app").Phase == member.Committed.String()
+		return err == nil && w.ReportOf("app") != nil && w.ReportOf("app").Phase == member.Committed.String()
 	})
 	seeds := s.op.Status().Seeds
 	require.Len(t, seeds, 1)

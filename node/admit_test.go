@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
@@ -31,16 +31,16 @@ func TestProtocolAdmissionFollowsRoles(t *testing.T) {
 		}},
 		Electorate: &order.Electorate{Voters: []order.Voter{{Member: 0, Key: voting}, {Member: 2, Key: gone}}},
 	})
-	require.ErrorIs(t, n.rpc.Admit(voting, raft), model.ErrStarting)
+	require.ErrorIs(t, n.rpc.Admit(voting, raft), nodeerr.ErrStarting)
 	n.cluster.MarkReady()
 	for _, protocol := range []string{raft, sign, reports.BatchProtocol, voter.ArmProtocol, "/starling/halt/1", join.MetaProtocol, join.DocumentProtocol} {
 		votersOnly := protocol == raft || protocol == sign
 		require.NoError(t, n.rpc.Admit(voting, protocol), protocol)
-		require.Equal(t, votersOnly, errors.Is(n.rpc.Admit(plain, protocol), model.ErrStranger), protocol)
-		require.ErrorIs(t, n.rpc.Admit(gone, protocol), model.ErrStranger, protocol)
-		require.ErrorIs(t, n.rpc.Admit(stranger, protocol), model.ErrStranger, protocol)
+		require.Equal(t, votersOnly, errors.Is(n.rpc.Admit(plain, protocol), nodeerr.ErrStranger), protocol)
+		require.ErrorIs(t, n.rpc.Admit(gone, protocol), nodeerr.ErrStranger, protocol)
+		require.ErrorIs(t, n.rpc.Admit(stranger, protocol), nodeerr.ErrStranger, protocol)
 	}
-	require.ErrorIs(t, n.rpc.Admit(stranger, join.Protocol), model.ErrStranger, "this is no operator's node")
+	require.ErrorIs(t, n.rpc.Admit(stranger, join.Protocol), nodeerr.ErrStranger, "this is no operator's node")
 	n.cluster.OperatorNode = true
 	require.NoError(t, n.rpc.Admit(stranger, join.Protocol))
 }

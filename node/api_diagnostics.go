@@ -6,8 +6,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/audit"
-	"github.com/starling-swarm/starling/node/internal/inspect/checkup"
+	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Audit returns one page of a member's audit records. An operator's node may query any member;
@@ -34,7 +35,21 @@ func (n *Node) Course(ctx context.Context, id uint64) (*Course, error) {
 func (n *Node) Facts(ctx context.Context) (*Facts, error) { return n.inspector.Facts(ctx) }
 
 // Packages returns the service that queries the system packages of robots.
-func (n *Node) Packages() *Packages { return n.packages }
+func (n *Node) Packages() *Packages { return &Packages{n.packages} }
+
+// Packages queries the system packages of robots.
+type Packages struct{ service *diagnostics.Packages }
+
+// Query requests the packages of online robots. It omits robots that do not respond within a few seconds or do
+// not support the request, but a reference must respond. Robots respond only to an operator's node.
+func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResponse, error) {
+	return p.service.Query(ctx, q)
+}
+
+// Of requests the comparisons from a member. Errors wrap ErrNoMember, ErrNotSpoken or ErrNoAnswer.
+func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error) {
+	return p.service.Of(ctx, id)
+}
 
 // Links requests the measurements of a member's network links from that member. If the request
 // fails, the result holds only this machine's measurement of its own link to the member, and the
@@ -90,27 +105,27 @@ func (n *Node) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
 
 // The results of Node.Checkup and Node.Delivery, and their parts.
 type (
-	Checkup        = checkup.Checkup
-	CheckupMachine = checkup.Machine
-	CheckupMember  = checkup.Member
-	CheckupPath    = checkup.Path
-	CheckupPorts   = checkup.Ports
-	CheckupResult  = checkup.Result
-	Delivery       = checkup.Delivery
+	Checkup        = model.Checkup
+	CheckupMachine = model.CheckupMachine
+	CheckupMember  = model.CheckupMember
+	CheckupPath    = model.CheckupPath
+	CheckupPorts   = model.CheckupPorts
+	CheckupResult  = model.CheckupResult
+	Delivery       = model.Delivery
 )
 
 // The schemas of Checkup and Delivery, and the values of CheckupResult.
 const (
-	CheckupSchema  = checkup.Schema
-	DeliverySchema = checkup.DeliverySchema
+	CheckupSchema  = model.CheckupSchema
+	DeliverySchema = model.DeliverySchema
 
-	CheckupOK          = checkup.OK
-	CheckupTimeout     = checkup.Timeout
-	CheckupRefused     = checkup.Refused
-	CheckupNoRoute     = checkup.NoRoute
-	CheckupWrongKey    = checkup.WrongKey
-	CheckupUnsupported = checkup.Unsupported
-	CheckupRateLimited = checkup.RateLimited
+	CheckupOK          = model.CheckupOK
+	CheckupTimeout     = model.CheckupTimeout
+	CheckupRefused     = model.CheckupRefused
+	CheckupNoRoute     = model.CheckupNoRoute
+	CheckupWrongKey    = model.CheckupWrongKey
+	CheckupUnsupported = model.CheckupUnsupported
+	CheckupRateLimited = model.CheckupRateLimited
 )
 
 // Checkup measures this machine's clock, disk and container engine, and the ports, MTU, link and clock

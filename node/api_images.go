@@ -2,7 +2,9 @@ package node
 
 import (
 	"context"
+	"io"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -32,8 +34,21 @@ func (n *Node) RemoveRelease(ctx context.Context, component, version string) (*C
 // variant. If the trust metadata does not list the release, the error comes from package trust.
 // Other errors are ErrNoRelease and ErrNoDocument.
 func (n *Node) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
-	return n.images.Export(ctx, component, version, packs)
+	export, images, err := n.images.Export(ctx, component, version, packs)
+	if err != nil {
+		return nil, err
+	}
+	return &Exporting{export, images}, nil
 }
+
+// An Exporting is a release that is being exported as a bundle. The caller must close it.
+type Exporting struct {
+	*bundle.Export
+	images io.Closer
+}
+
+// Close releases the images.
+func (e *Exporting) Close() error { return e.images.Close() }
 
 // Pack builds, signs and serves the delta packs that update robots from one release to another.
 // This node must serve both releases. Existing packs are not rebuilt.

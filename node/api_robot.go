@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Gate returns the state of a component's update lock. The name may be empty if the robot has only

@@ -6,7 +6,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Status returns the state of the swarm as this node sees it. It may be called at any time.
@@ -100,42 +100,42 @@ func (n *Node) Events(since uint64) []Event { return n.history.Since(since) }
 
 // The result of Assess, and its parts.
 type (
-	Assessment    = status.Assessment
-	Health        = status.Health
-	HealthProblem = status.HealthProblem
-	MemberHealth  = status.MemberHealth
+	Assessment    = model.Assessment
+	Health        = model.Health
+	HealthProblem = model.HealthProblem
+	MemberHealth  = model.MemberHealth
 	Presence      = model.Presence
 	Subject       = model.Subject
-	Verdict       = status.Verdict
+	Verdict       = model.Verdict
 )
 
 // The classes of a robot's health.
 const (
-	HealthFailing  = status.HealthFailing
-	HealthOffline  = status.HealthOffline
-	HealthWarning  = status.HealthWarning
-	HealthUnknown  = status.HealthUnknown
-	HealthUpdating = status.HealthUpdating
-	HealthHealthy  = status.HealthHealthy
+	HealthFailing  = model.HealthFailing
+	HealthOffline  = model.HealthOffline
+	HealthWarning  = model.HealthWarning
+	HealthUnknown  = model.HealthUnknown
+	HealthUpdating = model.HealthUpdating
+	HealthHealthy  = model.HealthHealthy
 )
 
 // The verdicts on a swarm.
 const (
-	VerdictHealthy  = status.VerdictHealthy
-	VerdictUpdating = status.VerdictUpdating
-	VerdictResting  = status.VerdictResting
-	VerdictCaveat   = status.VerdictCaveat
-	VerdictProblem  = status.VerdictProblem
+	VerdictHealthy  = model.VerdictHealthy
+	VerdictUpdating = model.VerdictUpdating
+	VerdictResting  = model.VerdictResting
+	VerdictCaveat   = model.VerdictCaveat
+	VerdictProblem  = model.VerdictProblem
 )
 
 // The presences of a member.
 const (
-	PresenceOnline        = model.Online
-	PresenceNotResponding = model.NotResponding
-	PresenceOffline       = model.Offline
-	PresenceShutDown      = model.ShutDown
-	PresenceNotSeen       = model.NotSeen
-	PresenceRevoked       = model.Revoked
+	PresenceOnline        = model.PresenceOnline
+	PresenceNotResponding = model.PresenceNotResponding
+	PresenceOffline       = model.PresenceOffline
+	PresenceShutDown      = model.PresenceShutDown
+	PresenceNotSeen       = model.PresenceNotSeen
+	PresenceRevoked       = model.PresenceRevoked
 )
 
 // Assess assesses the health of a swarm from a node's status and its list of members. Both may come from

@@ -20,7 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -191,7 +191,7 @@ func TestAttackWithTheInviteOfARevokedRobot(t *testing.T) {
 	s.wait("another has joined", other.cluster.IsReady)
 	require.Equal(t, place, other.cluster.ReadyView().Self)
 
-	q, err := i.Request(stolen.cluster.Key(), "stolen", model.Platform(), 1)
+	q, err := i.Request(stolen.cluster.Key(), "stolen", policy.Platform(), 1)
 	require.NoError(t, err)
 	answer, err := s.op.rpc.Dispatch(s.ctx, stolen.cluster.Key(), join.Protocol, q.Encode())
 	require.NoError(t, err)

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/pace"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
 // countedDials counts the dials to one address.
@@ -41,7 +41,7 @@ func TestDialBackProbesOnlyKnownAddresses(t *testing.T) {
 	s.op = s.start(s.op.cfg)
 	s.wait("the founder is ready", s.op.cluster.IsReady)
 	robot := s.addRobot("r01")
-	s.wait("the robot is reachable", func() bool { return robot.relay.State().Reachability == model.Reachable })
+	s.wait("the robot is reachable", func() bool { return robot.relay.State().Reachability == network.Reachable })
 	request := func(addr string) int {
 		response, err := robot.rpc.Call(s.ctx, s.op.cluster.Key(), "/starling/dial-back/1", []byte(addr), 1)
 		require.NoError(t, err)

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -87,7 +87,7 @@ func TestSwarmRisesToLevelTwoAutomatically(t *testing.T) {
 		require.False(t, slices.ContainsFunc(m.Status().Warnings, func(w Warning) bool { return w.Code == "level_waits" }))
 	}
 	for _, w := range s.op.Nodes().Nodes {
-		require.False(t, slices.ContainsFunc(w.Reports, func(r ReportView) bool { return r.Component == model.LevelComponent }), w.ID)
+		require.False(t, slices.ContainsFunc(w.Reports, func(r ReportView) bool { return r.Component == reports.LevelComponent }), w.ID)
 	}
 	s.transfer = rollout.Transfer{UpBytesPerSec: 64 << 20}
 	s.ship("1.4.0")

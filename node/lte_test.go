@@ -15,7 +15,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -57,7 +56,7 @@ func (s *lteSwarm) startBase(n int) *testNode {
 func (s *lteSwarm) addBase(n int) *testNode {
 	base := s.startBase(n)
 	s.wait("the base is reachable, and has announced its address", func() bool {
-		return base.relay.State().Reachability == model.Reachable && len(s.op.discovery.Paths.Further(base.cluster.Key())) > 0
+		return base.relay.State().Reachability == network.Reachable && len(s.op.discovery.Paths.Further(base.cluster.Key())) > 0
 	})
 	return base
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
 // A firewall is a network that can drop all incoming connections and packets.
@@ -101,7 +101,7 @@ func TestOutboundOnlyMembers(t *testing.T) {
 	lte := s.start(cfg)
 	s.robots = append(s.robots, lte)
 	s.wait("a robot joins through a relay, and is relayed", s.relayedEverywhere(lte, true))
-	require.Equal(t, model.OutboundOnly, lte.relay.State().Reachability)
+	require.Equal(t, network.OutboundOnly, lte.relay.State().Reachability)
 
 	star := filepath.Join(s.dir, "1.1.0.star")
 	rel := s.build("1.1.0", star)

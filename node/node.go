@@ -47,7 +47,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/enrol"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/relay"
 	"github.com/starling-swarm/starling/node/internal/peers/releases"
@@ -207,7 +207,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 			start(func(ctx context.Context) error { return n.freezes.RunHooks(ctx, p.Name, p.Hooks) })
 		}
 	}
-	log.Info("member of the swarm", "swarm", c.Membership.Swarm, "member", c.Membership.ID, "platform", model.Platform())
+	log.Info("member of the swarm", "swarm", c.Membership.Swarm, "member", c.Membership.ID, "platform", policy.Platform())
 	c.MarkLoaded()
 
 	start(n.reserve.Run)

@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -101,6 +100,6 @@ func TestRestoredOperatorReplacesAMemberNewerThanItsBackup(t *testing.T) {
 	before := s.op.cluster.ReadyView().Roster.Epoch
 	h.Replaces = "r05"
 	r := s.restore(h)
-	require.True(t, model.RosterEntry(r, "r05").Revoked)
+	require.True(t, verified.RosterEntry(r, "r05").Revoked)
 	require.Equal(t, before+1, r.Epoch)
 }

@@ -1,16 +1,9 @@
 package node
 
 import (
-	"github.com/starling-swarm/starling/node/internal/images/maintenance"
-	"github.com/starling-swarm/starling/node/internal/images/transfer"
-	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
-	"github.com/starling-swarm/starling/node/internal/membership/admin"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/peers/discovery"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
-	"github.com/starling-swarm/starling/node/internal/robot/programs"
-	"github.com/starling-swarm/starling/node/internal/signed/metadata"
+	"github.com/starling-swarm/starling/node/model"
+	"github.com/starling-swarm/starling/node/osnet"
 )
 
 // The types and constants of the API are defined in the internal packages that use them, which also
@@ -20,11 +13,11 @@ import (
 // implementation. MobileNetwork and LocalNetwork are optional extensions, for address changes and
 // for the discovery of nearby members.
 type (
-	LocalNetwork  = network.LocalNetwork
-	MobileNetwork = network.MobileNetwork
-	Neighbour     = network.Neighbour
-	Network       = network.Network
-	OSNetwork     = network.OSNetwork
+	LocalNetwork  = model.LocalNetwork
+	MobileNetwork = model.MobileNetwork
+	Neighbour     = model.Neighbour
+	Network       = model.Network
+	OSNetwork     = osnet.OSNetwork
 )
 
 // The results of Node.Status, Node.Nodes, Node.Releases, Node.Rollouts, Node.Explain and
@@ -75,97 +68,95 @@ type (
 
 // The requests of Node.SetGate and Node.SetProgram.
 type (
-	GateRequest    = programs.GateRequest
-	ProgramRequest = programs.ProgramRequest
+	GateRequest    = model.GateRequest
+	ProgramRequest = model.ProgramRequest
 )
 
 // The request and result types of Node.Conditions and Node.SetConditions.
 type (
-	ConditionView     = transfer.ConditionView
-	Conditions        = transfer.Conditions
-	ConditionsRequest = transfer.ConditionsRequest
+	ConditionView     = model.ConditionView
+	Conditions        = model.Conditions
+	ConditionsRequest = model.ConditionsRequest
 )
 
 // Halting is the result of Node.Halt: it lists the members that have received a freeze token.
 type (
-	Halting = metadata.Halting
+	Halting = model.Halting
 )
 
 // Reached is the result of Node.Reach.
 type (
-	Reached = discovery.Reached
+	Reached = model.Reached
 )
 
 // Types for administering a swarm: invites, publications, revoking and replacing members, restoring
 // an operator's node (Heir), and key rotation (Handover, Successors, Succession).
 type (
-	Handover       = admin.Handover
-	Heir           = admin.Heir
-	InviteRequest  = admin.InviteRequest
-	Publication    = admin.Publication
-	ReplaceRequest = admin.ReplaceRequest
-	Replacement    = admin.Replacement
-	Revocation     = admin.Revocation
-	Succession     = admin.Succession
-	Successors     = admin.Successors
-	VotersChange   = admin.VotersChange
-	VotersRequest  = admin.VotersRequest
+	Handover       = model.Handover
+	Heir           = model.Heir
+	InviteRequest  = model.InviteRequest
+	Publication    = model.Publication
+	ReplaceRequest = model.ReplaceRequest
+	Replacement    = model.Replacement
+	Revocation     = model.Revocation
+	Succession     = model.Succession
+	Successors     = model.Successors
+	VotersChange   = model.VotersChange
+	VotersRequest  = model.VotersRequest
 )
 
 // Types for local images: importing, exporting, listing, verifying and removing them, delta packs,
 // and the progress of these operations (Work).
 type (
-	CheckedImage = maintenance.CheckedImage
-	Collected    = maintenance.Collected
-	Exporting    = maintenance.Exporting
-	Import       = maintenance.Import
-	PackView     = maintenance.PackView
-	Packs        = maintenance.Packs
-	StoreCheck   = maintenance.StoreCheck
-	StoreView    = maintenance.StoreView
-	StoredImage  = maintenance.StoredImage
-	Watermark    = maintenance.Watermark
-	Work         = maintenance.Work
-	Works        = maintenance.Works
+	CheckedImage = model.CheckedImage
+	Collected    = model.Collected
+	Import       = model.Import
+	PackView     = model.PackView
+	Packs        = model.Packs
+	StoreCheck   = model.StoreCheck
+	StoreView    = model.StoreView
+	StoredImage  = model.StoredImage
+	Watermark    = model.Watermark
+	Work         = model.Work
+	Works        = model.Works
 )
 
 // Types for the system packages of robots.
 type (
-	MemberPackages   = diagnostics.MemberPackages
-	Packages         = diagnostics.Packages
-	PackagesRequest  = diagnostics.PackagesRequest
-	PackagesResponse = diagnostics.PackagesResponse
-	ReleasePackages  = diagnostics.ReleasePackages
+	MemberPackages   = model.MemberPackages
+	PackagesRequest  = model.PackagesRequest
+	PackagesResponse = model.PackagesResponse
+	ReleasePackages  = model.ReleasePackages
 )
 
 // Diagnostic types: rollout progress (Course), diagnostic bundles (Evidence), facts, links, logs,
 // metrics and their configuration (Measure), a member's local details (Own), and disk space checks
 // (Room).
 type (
-	Course          = diagnostics.Course
-	CourseMetric    = diagnostics.CourseMetric
-	CourseStage     = diagnostics.CourseStage
-	EvidencePiece   = diagnostics.EvidencePiece
-	EvidenceRequest = diagnostics.EvidenceRequest
-	Facts           = diagnostics.Facts
-	Link            = diagnostics.Link
-	Links           = diagnostics.Links
-	LogLine         = diagnostics.LogLine
-	LogPage         = diagnostics.LogPage
-	Logs            = diagnostics.Logs
-	LogsRequest     = diagnostics.LogsRequest
-	Measure         = diagnostics.Measure
-	MetricDay       = diagnostics.MetricDay
-	MetricTrouble   = diagnostics.MetricTrouble
-	MetricView      = diagnostics.MetricView
-	MetricsView     = diagnostics.MetricsView
-	OwnLink         = diagnostics.OwnLink
-	OwnProbe        = diagnostics.OwnProbe
-	OwnProgram      = diagnostics.OwnProgram
-	OwnView         = diagnostics.OwnView
-	PiecesView      = diagnostics.PiecesView
-	RobotRoom       = diagnostics.RobotRoom
-	Room            = diagnostics.Room
+	Course          = model.Course
+	CourseMetric    = model.CourseMetric
+	CourseStage     = model.CourseStage
+	EvidencePiece   = model.EvidencePiece
+	EvidenceRequest = model.EvidenceRequest
+	Facts           = model.Facts
+	Link            = model.Link
+	Links           = model.Links
+	LogLine         = model.LogLine
+	LogPage         = model.LogPage
+	Logs            = model.Logs
+	LogsRequest     = model.LogsRequest
+	Measure         = model.Measure
+	MetricDay       = model.MetricDay
+	MetricTrouble   = model.MetricTrouble
+	MetricView      = model.MetricView
+	MetricsView     = model.MetricsView
+	OwnLink         = model.OwnLink
+	OwnProbe        = model.OwnProbe
+	OwnProgram      = model.OwnProgram
+	OwnView         = model.OwnView
+	PiecesView      = model.PiecesView
+	RobotRoom       = model.RobotRoom
+	Room            = model.Room
 )
 
 // Download conditions, the values of CongestionReason, the schema names of JSON documents, limits
@@ -196,20 +187,20 @@ const (
 	StoreSchema           = model.StoreSchema
 	WorksSchema           = model.WorksSchema
 
-	CourseSchema   = diagnostics.CourseSchema
-	EvidenceSchema = diagnostics.EvidenceSchema
-	FactsSchema    = diagnostics.FactsSchema
-	LogsSchema     = diagnostics.LogsSchema
-	MaxOwnLinks    = diagnostics.MaxOwnLinks
-	MaxPieceParts  = diagnostics.MaxPieceParts
-	MetricsSchema  = diagnostics.MetricsSchema
-	OwnSchema      = diagnostics.OwnSchema
+	CourseSchema   = model.CourseSchema
+	EvidenceSchema = model.EvidenceSchema
+	FactsSchema    = model.FactsSchema
+	LogsSchema     = model.LogsSchema
+	MaxOwnLinks    = model.MaxOwnLinks
+	MaxPieceParts  = model.MaxPieceParts
+	MetricsSchema  = model.MetricsSchema
+	OwnSchema      = model.OwnSchema
 
-	DefaultInviteLife   = admin.DefaultInviteLife
-	MaxInviteLife       = admin.MaxInviteLife
-	MaxPublicationBytes = admin.MaxPublicationBytes
-	ReplacementSchema   = admin.ReplacementSchema
-	VotersChangeSchema  = admin.VotersChangeSchema
+	DefaultInviteLife   = model.DefaultInviteLife
+	MaxInviteLife       = model.MaxInviteLife
+	MaxPublicationBytes = model.MaxPublicationBytes
+	ReplacementSchema   = model.ReplacementSchema
+	VotersChangeSchema  = model.VotersChangeSchema
 
 	DefaultProfile = cluster.DefaultProfile
 	SpareLabel     = cluster.SpareLabel
@@ -224,22 +215,22 @@ type (
 	// A DiscardedDecision was lost when split histories joined.
 	DiscardedDecision = model.DiscardedDecision
 	// Knowledge is the result of Node.CatchUp.
-	Knowledge = admin.Knowledge
+	Knowledge = model.Knowledge
 	// A PendingRollback is a rollback that the voters have yet to record.
 	PendingRollback = model.PendingRollback
 )
 
 // InterfaceNetwork is an optional extension of Network that describes the machine's interfaces.
 type (
-	Interface        = network.Interface
-	InterfaceKind    = network.InterfaceKind
-	InterfaceNetwork = network.InterfaceNetwork
+	Interface        = model.Interface
+	InterfaceKind    = model.InterfaceKind
+	InterfaceNetwork = model.InterfaceNetwork
 )
 
 // The values of InterfaceKind.
 const (
-	InterfaceCellular = network.InterfaceCellular
-	InterfaceTunnel   = network.InterfaceTunnel
-	InterfaceWired    = network.InterfaceWired
-	InterfaceWireless = network.InterfaceWireless
+	InterfaceCellular = model.InterfaceCellular
+	InterfaceTunnel   = model.InterfaceTunnel
+	InterfaceWired    = model.InterfaceWired
+	InterfaceWireless = model.InterfaceWireless
 )

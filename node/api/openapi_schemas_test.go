@@ -26,9 +26,6 @@ import (
 var renamed = map[string]string{
 	"syspkg.Status": "PackageStatus", "syspkg.Record": "PackageRecord", "syspkg.System": "SystemPackages", "syspkg.Constraint": "PackageConstraint",
 	"api.nodeDoc": "NodeDocument", "api.measured": "MetricsRequest",
-	"logs.Request": "LogsRequest", "logs.Answer": "Logs", "logs.Log": "LogPage", "logs.Line": "LogLine",
-	"spool.Request": "EvidenceRequest", "spool.Piece": "EvidencePiece",
-	"checkup.Machine": "CheckupMachine", "checkup.Member": "CheckupMember", "checkup.Path": "CheckupPath", "checkup.Ports": "CheckupPorts",
 	"audit.Request": "AuditRequest", "audit.Page": "AuditPage", "audit.Head": "AuditHead",
 }
 

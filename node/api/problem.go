@@ -21,7 +21,8 @@ import (
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -132,7 +133,7 @@ var causes = []struct {
 	{node.ErrClock, Refused, "set the clock (sudo timedatectl set-ntp true), or if the date is correct, run: starling key renew --today DATE"},
 	{node.ErrNoMember, Usage, "starling node ls"},
 	{node.ErrNobodyThere, Unreachable, "try the address of another member, which starling status shows on that member"},
-	{model.ErrRelayLost, Partly, "check the power and the network connection of the relay; the member may still be running, and reconnects automatically"},
+	{nodeerr.ErrRelayLost, Partly, "check the power and the network connection of the relay; the member may still be running, and reconnects automatically"},
 	{node.ErrNoAnswer, Partly, "check that the member is online (starling node ls), and test the connection: starling doctor ROBOT"},
 	{node.ErrNotSpoken, Refused, "try again in a minute; if that fails, update Starling on that member, or log in to it"},
 	{node.ErrNoMetrics, Refused, "update Starling on that member"},
@@ -147,7 +148,7 @@ var causes = []struct {
 	{node.ErrLocked, Locked, "check the running node with starling status; to stop the service, run: sudo systemctl stop starlingd"},
 	{ErrInUse, Locked, "stop the other process, or set another socket path with \"api\" in the configuration"},
 	{node.ErrPortTaken, Usage, "stop the other process, or set another port with \"listen\" in the configuration; to find the process, run: sudo ss -tulpn"},
-	{node.ErrNoQuorum, NoQuorum, "to see which voters are unreachable, run: starling status; " + model.ChooseVotersHint},
+	{node.ErrNoQuorum, NoQuorum, "to see which voters are unreachable, run: starling status; " + wording.ChooseVotersHint},
 	{node.ErrOvertaken, Refused, "run the command again, so that it applies to the latest published state"},
 	{node.ErrProposal, Refused, "starling rollout explain"},
 	{node.ErrRefused, Refused, "ask the operator for a new invite: starling invite"},

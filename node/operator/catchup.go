@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 // CatchUp makes the node fetch what it has missed from the members that it can reach, and then calls
@@ -21,7 +21,7 @@ func (v *Operator) CatchUp(ctx context.Context) error {
 	} else if err != nil {
 		v.warn("cannot check whether this node is up to date: %s", api.ProblemOf(err).Reason)
 	} else if k.OutdatedSince != nil {
-		v.warn("%s", model.DescribeOutdated(*k.OutdatedSince, time.Now()))
+		v.warn("%s", wording.DescribeOutdated(*k.OutdatedSince, time.Now()))
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 const (
@@ -57,7 +57,7 @@ func quorumPossible(q *node.Quorum) bool {
 
 // noQuorum returns an error that states the outcome of the request and names the missing voters.
 func noQuorum(s *node.Status, outcome string) error {
-	return problem(api.NoQuorum, "bring the missing voters online and run the command again; "+model.ChooseVotersHint,
+	return problem(api.NoQuorum, "bring the missing voters online and run the command again; "+wording.ChooseVotersHint,
 		"%s: %s", outcome, s.Quorum.Text)
 }
 

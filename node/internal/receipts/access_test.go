@@ -6,7 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestOnlyPersonsReadTheTextOfWarnings(t *testing.T) {

@@ -13,8 +13,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -84,7 +85,7 @@ func (x *Exchange) Serve(source func(rule string) List) { x.source.Store(&source
 
 func (x *Exchange) handle(_ context.Context, peer envelope.Key, q *request) (*List, error) {
 	if m := x.Cluster.View().Member(peer); m == nil || m.Role == member.Robot {
-		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read alert receipts", model.ErrStranger)
+		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read alert receipts", nodeerr.ErrStranger)
 	}
 	var l List
 	if source := x.source.Load(); source != nil {
@@ -130,7 +131,7 @@ type warning struct {
 // station receives only the codes.
 func (x *Exchange) handleWarnings(_ context.Context, peer envelope.Key, _ []byte) ([]byte, error) {
 	if m := x.Cluster.View().Member(peer); m == nil || m.Role == member.Robot {
-		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read a member's warnings", model.ErrStranger)
+		return nil, fmt.Errorf("%w: only operators' nodes and base stations may read a member's warnings", nodeerr.ErrStranger)
 	}
 	all, l := x.OwnWarnings(), warningList{Format: format}
 	for _, w := range all[:min(len(all), maxWarnings)] {

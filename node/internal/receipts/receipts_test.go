@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 )
 
 func TestResponseIsBoundedAndNotForRobots(t *testing.T) {
@@ -28,7 +28,7 @@ func TestResponseIsBoundedAndNotForRobots(t *testing.T) {
 	require.Len(t, l.Receipts, Max)
 
 	_, err = x.Protocols()[0].Handler(t.Context(), robot, q)
-	require.ErrorIs(t, err, model.ErrStranger)
+	require.ErrorIs(t, err, nodeerr.ErrStranger)
 }
 
 func FuzzDecode(f *testing.F) {

@@ -18,7 +18,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
@@ -247,7 +246,7 @@ func (rs *Service) reportsLevel(v *verified.View) bool {
 }
 
 func levelReport() (*member.Health, component.Snapshot) {
-	return &member.Health{Format: member.HealthFormat, Component: model.LevelComponent}, component.Snapshot{}
+	return &member.Health{Format: member.HealthFormat, Component: LevelComponent}, component.Snapshot{}
 }
 
 // deferUnable marks a report as deferred if its batch is open but a pin or a block keeps the robot from the

@@ -17,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
@@ -121,7 +120,7 @@ func (rs *Service) accept(h *member.Health, sealed []byte, firstHand bool) bool 
 	}
 	rs.Causes.observe(h)
 	rs.History.NotifyChange()
-	if h.Component != model.LevelComponent {
+	if h.Component != LevelComponent {
 		rs.Audit.RecordReport(h, sealed)
 	}
 	rs.Voter.Observe(h, sealed)
@@ -162,3 +161,7 @@ func (rs *Service) handleNewerReport(_ context.Context, _ envelope.Key, request 
 	}
 	return nil, nil
 }
+
+// LevelComponent is the component name in the report of a machine that runs no component. Such a
+// report only announces the machine's feature level, while the swarm's level is lower.
+const LevelComponent = "starling.level"

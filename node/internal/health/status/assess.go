@@ -12,38 +12,17 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
-)
-
-// An Assessment is the health of a swarm. Commands, the web page and Prometheus only display it.
-type Assessment struct {
-	Headline string // such as "Swarm orchard needs attention: 1 problem"
-	Verdict  Verdict
-	// Problems holds the node's warnings, and the problems that they do not cover yet: the node warns
-	// about an offline robot only after a delay.
-	Problems []HealthProblem
-	Members  []MemberHealth // in the order of the list of members
-}
-
-// A Verdict classifies the headline of an Assessment.
-type Verdict string
-
-// The verdicts.
-const (
-	VerdictHealthy  Verdict = "healthy"
-	VerdictUpdating Verdict = "updating"
-	VerdictResting  Verdict = "resting" // robots with intermittent power are offline, and all others are healthy
-	VerdictCaveat   Verdict = "caveat"  // no problem is known, but the swarm is not known to be healthy
-	VerdictProblem  Verdict = "problem"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Assess assesses a swarm from a node's status and its list of members. It uses only these two API
 // documents, so that a command can assess the responses of an older agent.
-func Assess(s *model.Status, nodes []model.NodeView) *Assessment {
-	a := &Assessment{Members: make([]MemberHealth, len(nodes))}
+func Assess(s *model.Status, nodes []model.NodeView) *model.Assessment {
+	a := &assessor{&model.Assessment{Members: make([]model.MemberHealth, len(nodes))}, make([]assessedMember, len(nodes))}
 	warned := warningsByRobot(s.Warnings)
 	for i := range nodes {
-		a.Members[i] = assessMember(s, &nodes[i], warned[string(nodes[i].ID)])
+		a.members[i] = assessMember(s, &nodes[i], warned[string(nodes[i].ID)])
+		a.Members[i] = a.members[i].MemberHealth
 	}
 	all := slices.Clone(s.Warnings)
 	if s.Joined {
@@ -51,60 +30,29 @@ func Assess(s *model.Status, nodes []model.NodeView) *Assessment {
 	}
 	a.Problems = foldConsequences(all)
 	a.Headline, a.Verdict = a.headline(s)
-	return a
+	return a.Assessment
+}
+
+// An assessor builds an Assessment.
+type assessor struct {
+	*model.Assessment
+	members []assessedMember
 }
 
 // names returns the names of the members that satisfy the predicate.
-func (a *Assessment) names(such func(*MemberHealth) bool) (out []string) {
-	for i := range a.Members {
-		if m := &a.Members[i]; such(m) {
+func (a *assessor) names(such func(*assessedMember) bool) (out []string) {
+	for i := range a.members {
+		if m := &a.members[i]; such(m) {
 			out = append(out, string(m.ID))
 		}
 	}
 	return out
 }
 
-// Robots returns the names of the unrevoked robots with the given health.
-func (a *Assessment) Robots(h Health) []string {
-	return a.names(func(m *MemberHealth) bool { return m.robot && m.Health == h })
-}
-
-// DescribeHealth counts the robots by their health, as in "1 failing, 4 healthy".
-func (a *Assessment) DescribeHealth() string {
-	var parts []string
-	for _, h := range Healths {
-		if n := len(a.Robots(h)); n > 0 {
-			parts = append(parts, fmt.Sprintf("%d %s", n, h))
-		}
-	}
-	return strings.Join(parts, ", ")
-}
-
-// absences lists the presences of members that are not online.
-var absences = []model.Presence{model.Offline, model.NotSeen, model.NotResponding, model.ShutDown}
-
-// DescribePresence counts the robots that are online and names the others, as in "2 of 3 online;
-// offline: r3".
-func (a *Assessment) DescribePresence() string {
-	online, all := a.countRobots()
-	text := fmt.Sprintf("%d of %d online", online, all)
-	for _, p := range absences {
-		if names := a.names(func(m *MemberHealth) bool { return m.robot && m.Presence == p }); len(names) > 0 {
-			text += fmt.Sprintf("; %s: %s", p, nameList(names))
-		}
-	}
-	return text
-}
-
-func (a *Assessment) countRobots() (online, all int) {
-	all = len(a.names(func(m *MemberHealth) bool { return m.robot }))
-	return all - len(a.Robots(HealthOffline)), all
-}
-
 // offlineProblem reports the members that should be online, unless the node's warnings name them.
-func (a *Assessment) offlineProblem(s *model.Status) []model.Warning {
-	names := a.names(func(m *MemberHealth) bool {
-		return m.missed && m.Presence == model.Offline && !slices.ContainsFunc(s.Warnings, func(w model.Warning) bool {
+func (a *assessor) offlineProblem(s *model.Status) []model.Warning {
+	names := a.names(func(m *assessedMember) bool {
+		return m.missed && m.Presence == model.PresenceOffline && !slices.ContainsFunc(s.Warnings, func(w model.Warning) bool {
 			return (w.Code == "silent" || w.Code == "relay_offline") && slices.Contains(w.Robots(), string(m.ID))
 		})
 	})
@@ -123,11 +71,11 @@ func (a *Assessment) offlineProblem(s *model.Status) []model.Warning {
 
 // programProblems reports the failing programs that the node's warnings do not cover, such as those on
 // trial. Robots with equal failures share one problem.
-func (a *Assessment) programProblems(s *model.Status) (out []model.Warning) {
+func (a *assessor) programProblems(s *model.Status) (out []model.Warning) {
 	var failures []failure
 	robots := map[failure][]string{}
-	for i := range a.Members {
-		m := &a.Members[i]
+	for i := range a.members {
+		m := &a.members[i]
 		for _, f := range m.failures {
 			covered := slices.ContainsFunc(s.Warnings, func(w model.Warning) bool { // an older agent names no subject
 				return slices.Contains(programCodes, w.Code) && (w.About == nil || w.About.Component == f.component && slices.Contains(w.About.Robots, string(m.ID)))
@@ -161,20 +109,20 @@ func heldProblems(s *model.Status) (out []model.Warning) {
 }
 
 // caveats lists the facts that need no action, but rule out the claim that the swarm is healthy.
-func (a *Assessment) caveats(s *model.Status) (out []string) {
-	for _, p := range absences {
-		if names := a.names(func(m *MemberHealth) bool { return m.missed && m.Presence == p }); len(names) > 0 {
+func (a *assessor) caveats(s *model.Status) (out []string) {
+	for _, p := range model.Absences {
+		if names := a.names(func(m *assessedMember) bool { return m.missed && m.Presence == p }); len(names) > 0 {
 			out = append(out, nameList(names)+" "+string(p))
 		}
 	}
 	seen := map[string]bool{"": true}
-	for i := range a.Members {
-		switch caveat := a.Members[i].caveat; {
+	for i := range a.members {
+		switch caveat := a.members[i].caveat; {
 		case seen[caveat]:
 		case caveat == noReport && s.Self.RoleValue() == member.Robot && !s.Self.Voter:
 			out, seen[caveat] = append(out, "the health of other robots is shown on the operator's laptop"), true
 		default:
-			out, seen[caveat] = append(out, caveat+" "+nameList(a.names(func(m *MemberHealth) bool { return m.caveat == caveat }))), true
+			out, seen[caveat] = append(out, caveat+" "+nameList(a.names(func(m *assessedMember) bool { return m.caveat == caveat }))), true
 		}
 	}
 	switch {
@@ -188,36 +136,37 @@ func (a *Assessment) caveats(s *model.Status) (out []string) {
 	return out
 }
 
-func (a *Assessment) headline(s *model.Status) (string, Verdict) {
-	online, all := a.countRobots()
+func (a *assessor) headline(s *model.Status) (string, model.Verdict) {
+	all := len(a.names(func(m *assessedMember) bool { return m.Robot }))
+	online := all - len(a.Robots(model.HealthOffline))
 	swarm, robots := "Swarm "+s.Swarm, fmt.Sprintf("%d of %s online", online, human.Count(all, "robot"))
 	if all == 0 {
 		robots = "no robots have joined"
 	}
 	switch open, caveats := s.Open(), a.caveats(s); {
 	case !s.Joined && s.Swarm == "":
-		return "This node has not joined a swarm", VerdictCaveat
+		return "This node has not joined a swarm", model.VerdictCaveat
 	case !s.Joined && s.Self.ID == "":
-		return "This node has not joined swarm " + s.Swarm + " yet", VerdictCaveat
+		return "This node has not joined swarm " + s.Swarm + " yet", model.VerdictCaveat
 	case !s.Joined:
-		return fmt.Sprintf("This node (%s in swarm %s) is not ready yet", s.Self.ID, s.Swarm), VerdictCaveat
+		return fmt.Sprintf("This node (%s in swarm %s) is not ready yet", s.Self.ID, s.Swarm), model.VerdictCaveat
 	case s.Halted:
-		return swarm + " is frozen: no updates are installed" + a.problemsOtherThan("halted"), VerdictCaveat
+		return swarm + " is frozen: no updates are installed" + a.problemsOtherThan("halted"), model.VerdictCaveat
 	case s.Order == nil:
-		return swarm + " is not bootstrapped yet: " + robots + a.problemsOtherThan("no_voters"), VerdictCaveat
+		return swarm + " is not bootstrapped yet: " + robots + a.problemsOtherThan("no_voters"), model.VerdictCaveat
 	case len(a.Problems) > 0:
 		if open = slices.DeleteFunc(open, func(r *model.RolloutView) bool { return r.StatusValue() == order.Held }); len(open) > 0 {
 			swarm += describeActivity(open) + " and"
 		}
-		return swarm + " needs attention: " + human.Count(len(a.Problems), "problem"), VerdictProblem
+		return swarm + " needs attention: " + human.Count(len(a.Problems), "problem"), model.VerdictProblem
 	case len(open) > 0:
-		return swarm + describeActivity(open) + ": " + robots, VerdictUpdating
+		return swarm + describeActivity(open) + ": " + robots, model.VerdictUpdating
 	case len(caveats) > 0:
-		return swarm + ": " + robots + "; " + strings.Join(caveats, "; "), VerdictCaveat
+		return swarm + ": " + robots + "; " + strings.Join(caveats, "; "), model.VerdictCaveat
 	case online < all:
-		return swarm + ": " + robots, VerdictResting
+		return swarm + ": " + robots, model.VerdictResting
 	}
-	return swarm + " is healthy: " + robots, VerdictHealthy
+	return swarm + " is healthy: " + robots, model.VerdictHealthy
 }
 
 // describeActivity returns the part of a headline that names the rollouts, such as " is updating to
@@ -242,43 +191,17 @@ func describeActivity(open []*model.RolloutView) string {
 }
 
 // problemsOtherThan returns the suffix for a headline that already states the warning with this code.
-func (a *Assessment) problemsOtherThan(code string) string {
-	others := slices.DeleteFunc(slices.Clone(a.Problems), func(p HealthProblem) bool { return p.Code == code })
+func (a *assessor) problemsOtherThan(code string) string {
+	others := slices.DeleteFunc(slices.Clone(a.Problems), func(p model.HealthProblem) bool { return p.Code == code })
 	if len(others) == 0 {
 		return ""
 	}
 	return "; " + human.Count(len(others), "other problem")
 }
 
-// A Health is the class by which robots are counted.
-type Health string
-
-// The classes of health.
-const (
-	HealthFailing  Health = "failing" // a program is down, crash-looping or unhealthy
-	HealthOffline  Health = "offline" // any presence other than online
-	HealthWarning  Health = "warning"
-	HealthUnknown  Health = "unknown"
-	HealthUpdating Health = "updating"
-	HealthHealthy  Health = "healthy"
-)
-
-// Healths lists the classes of health, the most urgent first.
-var Healths = []Health{HealthFailing, HealthOffline, HealthWarning, HealthUnknown, HealthUpdating, HealthHealthy}
-
-// A MemberHealth is the assessment of one member.
-type MemberHealth struct {
-	ID       member.ID
-	Presence model.Presence
-	// Health is empty for a revoked member, and for a laptop or base station without programs or
-	// warnings. State refines it, as in "crash-looping" or "shut down".
-	Health Health
-	State  string
-	// Component or Warning is the reason for State: the report on that component, or the warning with
-	// that text.
-	Component, Warning string
-
-	robot    bool      // it is an unrevoked robot
+// An assessedMember adds the facts from which the headline and the problems are derived.
+type assessedMember struct {
+	model.MemberHealth
 	missed   bool      // it is not online although it should be
 	caveat   string    // precedes its name in the headline
 	failures []failure // all its failing programs
@@ -307,39 +230,39 @@ func warningsByRobot(all []model.Warning) map[string]*model.Warning {
 }
 
 // assessMember assesses the member w. warning is a warning about it, or nil.
-func assessMember(s *model.Status, w *model.NodeView, warning *model.Warning) MemberHealth {
-	m := MemberHealth{ID: w.ID, Presence: w.Presence(), robot: w.RoleValue() == member.Robot && !w.Revoked}
+func assessMember(s *model.Status, w *model.NodeView, warning *model.Warning) assessedMember {
+	m := assessedMember{MemberHealth: model.MemberHealth{ID: w.ID, Presence: w.Presence(), Robot: w.RoleValue() == member.Robot && !w.Revoked}}
 	if w.Revoked {
 		return m
 	}
-	if m.Presence != model.Online {
-		if m.missed = !s.MayBeOffline(w.Role); m.robot && !m.missed { // how its power was cut does not matter
-			m.Presence = model.Offline
+	if m.Presence != model.PresenceOnline {
+		if m.missed = !s.MayBeOffline(w.Role); m.Robot && !m.missed { // how its power was cut does not matter
+			m.Presence = model.PresenceOffline
 		}
-		m.Health, m.State = HealthOffline, string(m.Presence)
+		m.Health, m.State = model.HealthOffline, string(m.Presence)
 		return m
 	}
 	reports := reportsToAssess(s, w)
-	if m.robot && len(reports) == 0 {
-		m.Health, m.State, m.caveat = HealthUnknown, string(HealthUnknown), noReport
+	if m.Robot && len(reports) == 0 {
+		m.Health, m.State, m.caveat = model.HealthUnknown, string(model.HealthUnknown), noReport
 	}
 	for i := range reports {
 		r := &reports[i]
 		if state := failingState(r); state != "" {
 			m.failures = append(m.failures, failure{r.Component, state, r.ProgramCause})
 		}
-		if health, state, caveat := assessReport(s, r); health.moreUrgentThan(m.Health) {
+		if health, state, caveat := assessReport(s, r); moreUrgent(health, m.Health) {
 			m.Health, m.State, m.caveat, m.Component = health, state, caveat, r.Component
 		}
 	}
-	if warning != nil && HealthWarning.moreUrgentThan(m.Health) {
-		m.Health, m.State, m.Component, m.Warning = HealthWarning, string(HealthWarning), "", warning.Text
+	if warning != nil && moreUrgent(model.HealthWarning, m.Health) {
+		m.Health, m.State, m.Component, m.Warning = model.HealthWarning, string(model.HealthWarning), "", warning.Text
 	}
 	return m
 }
 
-func (h Health) moreUrgentThan(other Health) bool {
-	return other == "" || slices.Index(Healths, h) < slices.Index(Healths, other)
+func moreUrgent(h, other model.Health) bool {
+	return other == "" || slices.Index(model.Healths, h) < slices.Index(model.Healths, other)
 }
 
 // reportsToAssess returns a member's reports. The local status replaces this robot's own reports until
@@ -376,31 +299,31 @@ func failingState(r *model.ReportView) member.ProgramState {
 }
 
 // assessReport assesses one component of a robot that is online.
-func assessReport(s *model.Status, r *model.ReportView) (health Health, state, caveat string) {
+func assessReport(s *model.Status, r *model.ReportView) (health model.Health, state, caveat string) {
 	active := lists.First(s.Components, func(c model.SwarmComponent) bool { return c.Name == r.Component }).Active
 	blocked := func(q model.ReleaseName) bool { return q.Digest == r.Release.Digest }
 	switch phase, failing := r.PhaseValue(), failingState(r); {
 	case failing != "":
-		return HealthFailing, string(failing), "program failing on"
+		return model.HealthFailing, string(failing), "program failing on"
 	case rolledBack(r) && r.Release.Counter >= active.Ref().Counter && !slices.ContainsFunc(s.Quarantine, blocked): // the swarm still wants the release
 		if r.Cause().Code == cause.ManualRollback {
-			return HealthWarning, "rolled back", "manual rollback on"
+			return model.HealthWarning, "rolled back", "manual rollback on"
 		}
-		return HealthWarning, "update failed", "update failed on"
+		return model.HealthWarning, "update failed", "update failed on"
 	case r.Program == member.ProgramStopped:
-		return HealthWarning, string(r.Program), "program stopped on"
+		return model.HealthWarning, string(r.Program), "program stopped on"
 	case phase == member.Trial:
-		return HealthUpdating, string(HealthUpdating), "health check in progress on"
+		return model.HealthUpdating, string(model.HealthUpdating), "health check in progress on"
 	case updating(r):
-		return HealthUpdating, string(HealthUpdating), "update in progress on"
+		return model.HealthUpdating, string(model.HealthUpdating), "update in progress on"
 	case r.Program == member.ProgramStarting:
-		return HealthUpdating, string(r.Program), "program starting on"
+		return model.HealthUpdating, string(r.Program), "program starting on"
 	case r.Component == fleetconfig.Component, r.Program == member.ProgramRunning, r.Program == member.ProgramNone && active == nil:
-		return HealthHealthy, string(HealthHealthy), ""
+		return model.HealthHealthy, string(model.HealthHealthy), ""
 	case r.Program == member.ProgramNone:
-		return HealthWarning, "no release", "no release of " + r.Component + " is installed on"
+		return model.HealthWarning, "no release", "no release of " + r.Component + " is installed on"
 	}
-	return HealthUnknown, string(HealthUnknown), "program state unknown on" // or a state of a newer build
+	return model.HealthUnknown, string(model.HealthUnknown), "program state unknown on" // or a state of a newer build
 }
 
 // updating reports whether the robot is working on an update or a rollback, and not waiting for its turn.

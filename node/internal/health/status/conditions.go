@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/lists"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Severity is the urgency of a condition. The values are those that Prometheus users route by.

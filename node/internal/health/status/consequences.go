@@ -4,14 +4,8 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// A HealthProblem is a root cause, with the warnings that follow from it.
-type HealthProblem struct {
-	model.Warning
-	Consequences []model.Warning `json:"consequences,omitempty"`
-}
 
 // offlineCode is the code of the problem about members for which the alert "silent" is not due yet.
 const offlineCode = "offline"
@@ -72,12 +66,12 @@ func rootOf(all []model.Warning, i int) int {
 
 // foldConsequences groups warnings by their root cause. Each group takes the place of its first
 // warning, so the most severe problems stay first.
-func foldConsequences(all []model.Warning) []HealthProblem {
-	out, place := []HealthProblem{}, map[int]int{}
+func foldConsequences(all []model.Warning) []model.HealthProblem {
+	out, place := []model.HealthProblem{}, map[int]int{}
 	for i, w := range all {
 		root := rootOf(all, i)
 		if _, placed := place[root]; !placed {
-			place[root], out = len(out), append(out, HealthProblem{Warning: all[root]})
+			place[root], out = len(out), append(out, model.HealthProblem{Warning: all[root]})
 		}
 		if p := &out[place[root]]; i != root {
 			p.Consequences = append(p.Consequences, w)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func warningAbout(code string, robots ...string) model.Warning {
@@ -20,7 +20,7 @@ func TestAReplacedRobotWithoutItsSecretIsOneProblem(t *testing.T) {
 	root, other := warningAbout("secrets_unsealed", "r3"), warningAbout("ill", "r1", "r3")
 	s := &model.Status{Joined: true, Swarm: "orchard", Order: &model.OrderView{}, Warnings: append(effects[:3:3], other, root)}
 	a := Assess(s, nil)
-	require.Equal(t, []HealthProblem{{root, effects}, {Warning: other}}, a.Problems, "r1 has its secrets")
+	require.Equal(t, []model.HealthProblem{{Warning: root, Consequences: effects}, {Warning: other}}, a.Problems, "r1 has its secrets")
 	require.Equal(t, "Swarm orchard needs attention: 2 problems", a.Headline)
 
 	f := Finding{Condition: alertstate.Condition{Key: alertstate.Key{Member: "r3"}, Description: alertstate.Description{Code: "program_down", Text: "down"}}}

@@ -13,8 +13,9 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -269,7 +270,7 @@ func (sn *Snapshot) anyUnusualReport() bool {
 
 // robotList formats the names of robots for a warning.
 func robotList(names []string) string {
-	return human.JoinFirst(names, 2*model.MaxNamed, ", ")
+	return human.JoinFirst(names, 2*wording.MaxNamed, ", ")
 }
 
 // localDiskCodes lists the warnings about this machine's disk that trackDiskError reads.

@@ -16,10 +16,11 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Explain explains why the named node is or is not updating. If the name is empty, it explains the
@@ -191,7 +192,7 @@ const oneAtATime = "voters update one at a time"
 
 // explainUpdate explains the update progress of one component on a reachable robot.
 func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name string, x *model.Explanation) {
-	rep := model.ReportOf(w, name)
+	rep := w.ReportOf(name)
 	if rep == nil && w.Self && !sn.HasComponents {
 		explainAs(x, "no_payload", "add the robot's components to its robot.yaml", "%s runs no program", w.ID)
 		return
@@ -269,7 +270,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case code == cause.SettingsAwaitStart:
 		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not change its settings", "%s %s; %s", w.ID, rep.Describe(), rep.Why())
 	case code.ManualStop():
-		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was stopped %s", w.ID, name, model.DescribeStop(rep.Cause()))
+		explainAs(x, "stopped", "start the program again when it is safe; until then the robot does not update, and a trial is suspended", "%s is not running %s: the program was stopped %s", w.ID, name, wording.DescribeStop(rep.Cause()))
 	case phase == member.Reverting:
 		explainAs(x, "reverting", wait, "%s is rolling back from %s%s", w.ID, release, because)
 	case rep.TrialWaits():
@@ -324,7 +325,7 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 	case t.Cause == rollout.Stay:
 		explainAs(x, "stays", model.NoNextStep, "%s %s%s%s", w.ID, rep.Describe(), stayReason(v.Order, name, running(rep), t.Reason), because)
 	case t.Rule == assign.Withdrawn:
-		explainAs(x, "stays", model.FixHint(name), "%s cannot switch to %s, because the owners have withdrawn that release", w.ID, to)
+		explainAs(x, "stays", wording.FixHint(name), "%s cannot switch to %s, because the owners have withdrawn that release", w.ID, to)
 	case t.Rule == assign.Blocked:
 		explainAs(x, "blocked", "to decide about the discarded rollback, run: starling status", "%s may refuse %s: %s", w.ID, to, t.Reason)
 	case t.May == rollout.MayFetch:
@@ -395,7 +396,7 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 // of the lock are known only if w is the local robot.
 func (sn *Snapshot) describeGate(w *model.NodeView, component string) string {
 	if !w.Self {
-		if rep := model.ReportOf(w, component); component == fleetconfig.Component && rep != nil && rep.Held && !w.Held {
+		if rep := w.ReportOf(component); component == fleetconfig.Component && rep != nil && rep.Held && !w.Held {
 			return "a program that must restart is stopped or is being updated"
 		} else if w.Held && (component != fleetconfig.Component || rep != nil && rep.Held) {
 			return "its update lock is locked"
@@ -430,7 +431,7 @@ func (sn *Snapshot) unreadyPeers(v *verified.View, w *model.NodeView) []string {
 			out = out.With(i)
 		}
 	}
-	return model.MemberNames(v, out)
+	return v.MemberNames(out)
 }
 
 // refOf returns the full reference of a release, or only its digest if this node does not have the

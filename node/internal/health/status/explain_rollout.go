@@ -11,9 +11,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // rolloutDetails returns sentences that add to the order's summary of the rollout: a voter's view
@@ -52,10 +53,10 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 		}
 	}
 	way := sn.explainBlockers(v, r, p, sn.Nodes().Nodes, of)
-	for _, x := range way[:min(len(way), model.MaxNamed)] {
+	for _, x := range way[:min(len(way), wording.MaxNamed)] {
 		out = append(out, x.Text)
 	}
-	if more := len(way) - model.MaxNamed; more > 0 {
+	if more := len(way) - wording.MaxNamed; more > 0 {
 		out = append(out, fmt.Sprintf("and %d more; to list all robots, run: starling node ls", more))
 	}
 	return out
@@ -109,7 +110,7 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 	}
 	slices.SortStableFunc(short, func(a, b robot) int { return cmp.Compare(a.healthy, b.healthy) })
 	var names []string
-	for _, s := range short[:min(len(short), model.MaxNamed)] {
+	for _, s := range short[:min(len(short), wording.MaxNamed)] {
 		names = append(names, fmt.Sprintf("%s: %s so far", s.name, seconds(int64(s.healthy))))
 	}
 	text := fmt.Sprintf("%s: %d of %s healthy for %s", soakName(r.Stage), len(run)-len(short), human.Count(len(run), "robot"), seconds(int64(g.SoakSeconds)))
@@ -170,14 +171,14 @@ func stallsBatch(x *model.Explanation) bool {
 
 // reportsProblem reports whether a robot's report for the component names a problem.
 func reportsProblem(w *model.NodeView, component string) bool {
-	rep := model.ReportOf(w, component)
+	rep := w.ReportOf(component)
 	return rep != nil && rep.Reason != ""
 }
 
 // silentInUpdate reports whether a robot went offline in the middle of its switch to r's release, without
 // announcing a shutdown. The silence deadline then applies to it instead of the install deadline.
 func silentInUpdate(w *model.NodeView, r *order.Rollout, p *rollout.Plan) bool {
-	rep := model.ReportOf(w, r.Component)
+	rep := w.ReportOf(r.Component)
 	if w.Online() || w.Leaving || w.Revoked || rep == nil || rep.Release.Ref().Digest != r.Release.Digest || !r.Opened.Has(int(w.Index)) {
 		return false
 	}
@@ -218,7 +219,7 @@ func describeBatchTimeout(p *rollout.Plan, w *model.NodeView) string {
 		return "; the batch is waiting for this robot"
 	}
 	waits := p.SecondsWaitedFor(w.Index)
-	if rep := model.ReportOf(w, p.Component); rep != nil && rep.Release != nil && rep.Release.Digest == p.Release.Digest {
+	if rep := w.ReportOf(p.Component); rep != nil && rep.Release != nil && rep.Release.Digest == p.Release.Digest {
 		waits = p.InstallDeadlineSeconds
 	}
 	return fmt.Sprintf("; the batch waits up to %s, then continues without this robot", seconds(int64(waits)))

@@ -11,8 +11,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -20,7 +22,7 @@ const (
 	// for a missing quorum.
 	unfreezeHint = "when updates are safe again, run: starling freeze --clear"
 	voterHint    = "switch on an offline voter, or move it into network range"
-	quorumHint   = voterHint + "; " + model.ChooseVotersHint
+	quorumHint   = voterHint + "; " + wording.ChooseVotersHint
 	// recoverHint is the next step when the voters cannot continue.
 	recoverHint = "on the operator's laptop, run: starling recover"
 )
@@ -40,7 +42,7 @@ const (
 )
 
 // noVotersHint returns the next step for the user while the swarm is not bootstrapped yet.
-func noVotersHint(wait model.BootstrapWait) string {
+func noVotersHint(wait electorate.BootstrapWait) string {
 	if wait.Enough {
 		return "keep the robots switched on and within range of the operator's laptop; to bootstrap without waiting, run: starling bootstrap"
 	}
@@ -65,15 +67,15 @@ func noQuorumHint(s *model.Status, worse []model.Warning) string {
 	}
 	switch q := &s.Quorum; {
 	case q.Fixed && len(q.Voters) == 1:
-		return fmt.Sprintf("start Starling on %s (on a laptop: starling agent), and move it into network range; %s", q.Voters[0].ID, model.ChooseVotersHint)
+		return fmt.Sprintf("start Starling on %s (on a laptop: starling agent), and move it into network range; %s", q.Voters[0].ID, wording.ChooseVotersHint)
 	case s.Members.Alive > 1 || s.IntermittentPower:
 		return quorumHint
 	case s.Self.Operator:
-		return "switch on robots, or move this laptop into their network range; " + model.ChooseVotersHint +
+		return "switch on robots, or move this laptop into their network range; " + wording.ChooseVotersHint +
 			"; if the swarm was restored on another laptop, this laptop was revoked, so use the other laptop"
 	}
-	return "move this machine into network range of the other members; " + model.ChooseVotersHint +
-		"; if the others reach each other but not this machine, it was revoked; " + model.RejoinHint(false)
+	return "move this machine into network range of the other members; " + wording.ChooseVotersHint +
+		"; if the others reach each other but not this machine, it was revoked; " + wording.RejoinHint(false)
 }
 
 // rolloutHint returns the recommended next step for a rollout.
@@ -96,7 +98,7 @@ func rolloutHint(r *order.Rollout) string {
 		return "no action is needed; to roll back: starling rollout rollback " + id
 	}
 	if r.Component == fleetconfig.Component {
-		return model.FixHint(r.Component)
+		return wording.FixHint(r.Component)
 	}
 	return "ship a fix with a new version number: starling ship PATH --version V"
 }
@@ -109,7 +111,7 @@ func catchUpHint(v *verified.View, r *order.Rollout, missing, only member.Set) s
 		return "pending robots update automatically as soon as they can"
 	}
 	return fmt.Sprintf("pending robots do not update automatically, because the rollout was for selected robots; to update them: starling rollout start %s/%s --only %s",
-		r.Component, r.Release.Version, strings.Join(model.MemberNames(v, missing), ","))
+		r.Component, r.Release.Version, strings.Join(v.MemberNames(missing), ","))
 }
 
 // furtherRollbackHint suggests a second rollback after a rollout was rolled back, because the
@@ -140,7 +142,7 @@ func widespreadFailureHint(o *order.Order, all []model.NodeView, component strin
 	}
 	robots, failing := 0, 0
 	for i := range all {
-		r := model.ReportOf(&all[i], component)
+		r := all[i].ReportOf(component)
 		if r == nil || !all[i].Online() || all[i].Revoked {
 			continue
 		}
@@ -168,7 +170,7 @@ func unhealthyHint(o *order.Order, robot member.ID, component string, d manifest
 	case c != nil && c.Active.Digest == d && !c.Previous.IsZero():
 		return repair + "run: starling rollback --to " + rollbackTarget(c)
 	}
-	return repair + model.FixHint(component)
+	return repair + wording.FixHint(component)
 }
 
 // restartHint returns the start of the next step for a program that runs but fails its probes. It is empty
@@ -177,12 +179,12 @@ func restartHint(w *model.NodeView, r *model.ReportView) string {
 	if r.Program != member.ProgramUnhealthy || r.Component == manifest.AgentComponent {
 		return ""
 	}
-	return "if the program hangs, run: " + model.RobotCommand("program restart", string(w.ID), r.Component, hasOneProgram(w)) + "; otherwise "
+	return "if the program hangs, run: " + wording.RobotCommand("program restart", string(w.ID), r.Component, hasOneProgram(w)) + "; otherwise "
 }
 
 // logsHint returns the next step for a release that has failed on a robot and is no longer its target.
 func logsHint(robot member.ID, component string) string {
-	return "read the program's output (starling logs " + string(robot) + "), then " + model.FixHint(component)
+	return "read the program's output (starling logs " + string(robot) + "), then " + wording.FixHint(component)
 }
 
 // repairHint returns the next step for a robot on which a release has failed for what may be a local

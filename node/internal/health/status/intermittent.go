@@ -8,8 +8,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // In a swarm with intermittent power, robots and laptops are offline most of the time. This file
@@ -65,6 +65,6 @@ func suspects(v *verified.View, r *order.Rollout, all []model.NodeView, robots m
 
 // silentOnTrial reports whether a robot lost power or contact during its trial of r's release.
 func silentOnTrial(w *model.NodeView, r *order.Rollout) bool {
-	rep := model.ReportOf(w, r.Component)
+	rep := w.ReportOf(r.Component)
 	return !w.Online() && !w.Goodbye && rep != nil && rep.PhaseValue() == member.Trial && rep.Release.Ref().Digest == r.Release.Digest
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // shelf returns a fleet whose two robots have lost power during a wave that began a day ago.

@@ -14,8 +14,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -35,9 +37,9 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	}
 	var configs, agents []member.Report
 	var empty member.Set
-	reports := map[member.Index][]member.Report{}
+	byRobot := map[member.Index][]member.Report{}
 	for _, r := range sn.Health.All() {
-		if r.Component == model.LevelComponent {
+		if r.Component == reports.LevelComponent {
 			empty = empty.With(int(r.Robot))
 			continue // carries only the feature level
 		}
@@ -47,25 +49,25 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 		case fleetconfig.Component:
 			configs = append(configs, r)
 		default:
-			reports[r.Robot] = append(reports[r.Robot], r)
+			byRobot[r.Robot] = append(byRobot[r.Robot], r)
 		}
 	}
 	for _, r := range append(configs, agents...) { // last, because callers expect the robot's own software in the first report
-		reports[r.Robot] = append(reports[r.Robot], r)
+		byRobot[r.Robot] = append(byRobot[r.Robot], r)
 	}
 	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
 		w := sn.viewNode(v, m, there)
 		w.Leader = w.Voter && known && leader == m.Index
-		for _, r := range reports[m.Index] {
+		for _, r := range byRobot[m.Index] {
 			view := sn.viewReport(v, r)
 			sn.addCauses(&w, &r.Health, &view)
 			addReport(&w, view)
 		}
 		w.NoComponents = len(w.Reports) == 0 && empty.Has(int(m.Index))
 		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
-		if !w.Revoked && !w.Self && w.Presence() != model.ShutDown {
+		if !w.Revoked && !w.Self && w.Presence() != model.PresenceShutDown {
 			w.LostRelays = sn.lostRelays(m.Index)
 		}
 		out.Nodes = append(out.Nodes, w)
@@ -80,7 +82,7 @@ func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
 			return &w, nil
 		}
 	}
-	return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 }
 
 func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
@@ -120,7 +122,7 @@ func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportVi
 
 // releaseOf names a release that a robot has reported for a component.
 func releaseOf(v *verified.View, component string, d manifest.Digest) *model.ReleaseName {
-	r := model.ReleaseByDigest(v, d)
+	r := v.ReleaseName(d)
 	if d == update.Packaged.Digest && component == fleetconfig.Component {
 		r.Component = component
 	}
@@ -156,17 +158,17 @@ func (sn *Snapshot) addCauses(w *model.NodeView, h *member.Health, view *model.R
 			view.Result, why = member.Unknown.String(), cause.Cause{}
 		}
 	}
-	why = model.DeriveStopCommand(why, string(w.ID), h.Component)
+	why = wording.DeriveStopCommand(why, string(w.ID), h.Component)
 	if view.Shortened = why.Shortened; why.Shortened && !pending {
 		why.Detail += " [shortened; " + sn.fullCauseHint(w, announced) + "]"
 	}
-	view.Reason, view.ReasonCause = legacy.ReportText(why), model.OptionalCause(why)
+	view.Reason, view.ReasonCause = legacy.ReportText(why), nodeerr.OptionalCause(why)
 
 	stopped := view.Program == member.ProgramStopped
 	fetched := announced && full.Program != "" && full.Running == h.Running
 	stop := why
 	if stopped && fetched { // after a failure, the report's cause is that failure
-		stop = model.DeriveStopCommand(legacy.ParseReport(full.Program), string(w.ID), h.Component)
+		stop = wording.DeriveStopCommand(legacy.ParseReport(full.Program), string(w.ID), h.Component)
 	}
 	switch {
 	case !view.Program.Failing() && !stopped:

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // lacksPermit is the consequence of a failing program in lock mode permit. It follows a colon.
@@ -32,7 +33,7 @@ func permitHint(robots []*model.NodeView, component string) string {
 		names, sole = append(names, string(w.ID)), sole && hasOneProgram(w)
 	}
 	if !robots[0].Self {
-		return model.PermitHint(strings.Join(names[:min(len(names), maxPermitted)], " "), component, sole)
+		return wording.PermitHint(strings.Join(names[:min(len(names), maxPermitted)], " "), component, sole)
 	}
 	return "make sure that an interruption is safe, and run on this robot: sudo starling lock permit --component " + component
 }

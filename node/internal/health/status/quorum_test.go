@@ -9,9 +9,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // In its first seconds, a node has not contacted the other members yet. It must not report that
@@ -46,8 +47,8 @@ func TestStartingNodeReportsNoMemberOffline(t *testing.T) {
 			require.Contains(t, q.Text, c.text)
 		})
 	}
-	require.Contains(t, noVotersHint(model.BootstrapWait{Enough: true}), "keep the robots switched on")
-	require.Contains(t, noVotersHint(model.BootstrapWait{}), "starling invite")
+	require.Contains(t, noVotersHint(electorate.BootstrapWait{Enough: true}), "keep the robots switched on")
+	require.Contains(t, noVotersHint(electorate.BootstrapWait{}), "starling invite")
 }
 
 // A robot without a network connection does not suggest that it was revoked.

@@ -13,9 +13,9 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // rolloutOf describes the rollout in v's order, or returns nil if there is none.
@@ -29,14 +29,14 @@ func (sn *Snapshot) rolloutOf(v *verified.View) *model.RolloutView {
 		ID: r.ID, Component: r.Component, Release: *model.ReleaseByRef(r.Component, r.Release), From: model.ReleaseByRef(r.Component, r.From), Plan: r.Plan.String(),
 		Status: r.Status.String(), Final: r.Status.Final(), Stage: r.Stage.String(), Wave: r.Wave, Batch: r.Batch,
 		Reason: sn.withFullQuote(v, r.Component, why.Cause(), why.String()), Cause: why.Cause(),
-		Text: sn.rolloutText(v), Open: model.MemberNames(v, r.Open), Opened: model.MemberNames(v, r.Opened),
+		Text: sn.rolloutText(v), Open: v.MemberNames(r.Open), Opened: v.MemberNames(r.Opened),
 	}
 	if p := sn.Plans[r.Plan]; p != nil {
 		view.Settings, view.SettingsFrom = model.ReleaseByRef(fleetconfig.Component, p.Settings), model.ReleaseByRef(fleetconfig.Component, p.SettingsFrom)
 	}
 	view.Counts, view.Updated = sn.countRollout(v, r)
 	if missing, known := sn.pendingRobots(v, r); known {
-		view.Missing = model.MemberNames(v, missing)
+		view.Missing = v.MemberNames(missing)
 	}
 	return view
 }

@@ -10,8 +10,9 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // finalStatuses maps the name of each rollout status to whether the status is final.
@@ -39,7 +40,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 		}
 		for _, e := range sn.Selections {
 			if c := v.Order.Component(e.Component); c != nil && e.Release.Counter > c.Active.Counter && !v.Order.Quarantined(e.Release.Digest) {
-				out.Selections = append(out.Selections, model.SelectionView{Release: *model.ReleaseByRef(e.Component, e.Release), Robots: model.MemberNames(v, e.Robots)})
+				out.Selections = append(out.Selections, model.SelectionView{Release: *model.ReleaseByRef(e.Component, e.Release), Robots: v.MemberNames(e.Robots)})
 			}
 		}
 	}
@@ -69,7 +70,7 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	all := sn.Rollouts()
 	i := slices.IndexFunc(all.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
 	if i < 0 {
-		return nil, fmt.Errorf("%w: %d (rollouts known to this node: %d)", model.ErrNoRollout, id, len(all.Rollouts))
+		return nil, fmt.Errorf("%w: %d (rollouts known to this node: %d)", nodeerr.ErrNoRollout, id, len(all.Rollouts))
 	}
 	out := &model.RolloutDetail{Schema: model.RolloutDetailSchema, RolloutView: all.Rollouts[i], Details: []string{}, Events: []model.Event{}}
 	for _, e := range sn.Events {

@@ -15,9 +15,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A rollout is complete when every robot with a matching variant runs the release. Pending robots

@@ -9,7 +9,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -62,7 +63,7 @@ func TestRobotCannotInjectTheStartHint(t *testing.T) {
 		f.reportOn("app", member.ProgramStopped, h)
 		w, err := f.NodeByID("r01")
 		require.NoError(t, err)
-		for _, text := range []string{w.Reports[0].DescribeProblem(), model.DescribeStop(w.Reports[0].Cause())} {
+		for _, text := range []string{w.Reports[0].DescribeProblem(), wording.DescribeStop(w.Reports[0].Cause())} {
 			require.Regexp(t, "; to start it, "+want+"$", text)
 		}
 	}

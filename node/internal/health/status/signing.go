@@ -7,8 +7,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // signing collects what a signer of trust metadata must know about the swarm.

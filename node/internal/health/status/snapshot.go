@@ -16,9 +16,12 @@ import (
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Snapshot is what a node knows of its swarm at one moment. Its lookup functions only read.
@@ -50,7 +53,7 @@ type Snapshot struct {
 	// IsSpare reports whether a member is a CI job or a spare node in a backup. It may be nil.
 	IsSpare func(*member.Member) bool
 	// Bootstrap describes what the swarm is waiting for while it has no voters.
-	Bootstrap model.BootstrapWait
+	Bootstrap electorate.BootstrapWait
 
 	Release func(manifest.Digest) *manifest.Release // nil if the document is not stored here
 	Served  func(image manifest.Digest) (artifacts.Stats, bool)
@@ -62,7 +65,7 @@ type Snapshot struct {
 	Concurrent []*verified.View
 	PlanLimits *model.PlanTransfer
 	// Config is nil without an active fleet configuration, and on robots.
-	Config *model.ConfigReview
+	Config *robotconfig.ConfigReview
 
 	HasComponents bool
 	Gates         map[string]install.GateState // by component
@@ -95,7 +98,7 @@ type Machine struct {
 	RefusedBy   []member.Index // members that persistently treat this node as a stranger
 	Clones      []gossip.Conflict
 	Leaderless  time.Duration // see LeaderlessTimer
-	Relay       model.RelayState
+	Relay       network.RelayState
 
 	FeatureLevel       *model.LevelView
 	RosterPending      bool // the roster here derives from the order's, and is not decided yet

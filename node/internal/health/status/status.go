@@ -18,9 +18,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -31,7 +32,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		Quorum: model.Quorum{Voters: []model.Voter{}}, Components: []model.SwarmComponent{}, Quarantine: []model.ReleaseName{}, Here: m.Components, Seeds: []model.Seed{},
 	}
 	s.Transfer, s.Mirrored = m.Transfer, m.Mirrored
-	s.Self.Key, s.Self.Platform, s.Self.Operator = m.Key, model.Platform(), sn.OperatorNode
+	s.Self.Key, s.Self.Platform, s.Self.Operator = m.Key, policy.Platform(), sn.OperatorNode
 	v := sn.View
 	if v == nil {
 		m.Joining.describe(s)
@@ -41,7 +42,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 	s.Halted, s.Halt, s.Alarm = v.Halted, v.HaltReason, v.Alarm
 	s.Self.ID, s.Self.Index, s.Self.Address = v.ID, v.Self, m.Host
 	if me := v.Me(); me != nil {
-		s.Self.Role, s.Self.Labels = me.Role.String(), model.LabelsWithPlatform(me)
+		s.Self.Role, s.Self.Labels = me.Role.String(), policy.LabelsWithPlatform(me)
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
 	s.IntermittentPower, s.Development = policy.ExpectsPowerCuts(v.Roster, v.Electorate), policy.Of(v.Roster).Development
@@ -60,7 +61,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 			if d.IsZero() { // marks a truncated list
 				continue
 			}
-			s.Quarantine = append(s.Quarantine, *model.ReleaseByDigest(v, d))
+			s.Quarantine = append(s.Quarantine, *v.ReleaseName(d))
 		}
 		for _, w := range v.SignedRollbacks.Pending {
 			s.PendingRollbacks = append(s.PendingRollbacks, model.PendingRollback{Release: *model.ReleaseByRef(w.Component, w.Releases[0]), To: model.ReleaseByRef(w.Component, w.To), Reason: w.Reason})
@@ -169,7 +170,7 @@ func (sn *Snapshot) inactiveReleases(v *verified.View, c *order.Component) []mod
 	slices.SortStableFunc(out, func(a, b model.RunsOn) int {
 		return cmp.Or(cmp.Compare(b.Robots, a.Robots), cmp.Compare(b.Release.Counter, a.Release.Counter), bytes.Compare(a.Release.Digest[:], b.Release.Digest[:]))
 	})
-	return out[:min(len(out), model.MaxNamed)]
+	return out[:min(len(out), wording.MaxNamed)]
 }
 
 // describe fills in the status of a node that has not joined yet, including the reason. The texts
@@ -200,7 +201,7 @@ func (j *Joining) describe(s *model.Status) {
 		if j.WaitReason == "" {
 			s.NotJoined.Code = cause.JoinRequested
 		} else if j.OperatorOffline {
-			s.NotJoined.Code, next = cause.JoinAwaitsOperator, model.StartOperatorHint
+			s.NotJoined.Code, next = cause.JoinAwaitsOperator, wording.StartOperatorHint
 		}
 		warn("not_joined", strings.TrimSuffix("has not joined swarm "+s.Swarm+" yet: "+j.WaitReason, ": "), next)
 	default:

@@ -12,9 +12,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -95,7 +96,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 
 func batchWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
 	return model.Wait{
-		Reason: fmt.Sprintf("batch %d is updating (%s)", r.Batch, nameList(model.MemberNames(v, r.Open))),
+		Reason: fmt.Sprintf("batch %d is updating (%s)", r.Batch, nameList(v.MemberNames(r.Open))),
 		Until: fmt.Sprintf("each robot has been healthy for %s (a robot that has not activated the release within %s is deferred)",
 			duration(uint64(p.MinHealthySeconds)), duration(uint64(p.InstallDeadlineSeconds))),
 	}
@@ -321,7 +322,7 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 	return ""
 }
 
-func nameList(names []string) string { return human.JoinFirst(names, model.MaxNamed, ", ") }
+func nameList(names []string) string { return human.JoinFirst(names, wording.MaxNamed, ", ") }
 
 func duration(seconds uint64) string {
 	return human.FormatDuration(time.Duration(seconds) * time.Second)

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 var release10, release11 = clustertest.Ref("1.0.0", 1).Digest, clustertest.Ref("1.1.0", 2).Digest

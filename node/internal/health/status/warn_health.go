@@ -11,7 +11,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // eachReport calls f for each health report of the monitored robots that are online. The alerts of
@@ -42,7 +43,7 @@ func (c *check) retryHint(robot string, r *model.ReportView) string {
 		}
 	}
 	if r.Component == fleetconfig.Component {
-		return repairHint(member.ID(robot), open) + "; if a value is at fault, " + model.FixHint(r.Component)
+		return repairHint(member.ID(robot), open) + "; if a value is at fault, " + wording.FixHint(r.Component)
 	}
 	return repairHint(member.ID(robot), open) + "; if the release is at fault: starling ship PATH --version V"
 }

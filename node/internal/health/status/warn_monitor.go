@@ -13,7 +13,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -173,7 +174,7 @@ func trackEquivocations(c *check) {
 // trackPeerFaults raises an alert for each member with a recent event of the given kind.
 func trackPeerFaults(c *check, kind string) {
 	for _, e := range slices.Backward(c.Events) {
-		if e.Kind == kind && c.watched[e.Member] && c.Now.Sub(e.Time).Abs() < model.RecentEvents {
+		if e.Kind == kind && c.watched[e.Member] && c.Now.Sub(e.Time).Abs() < history.RecentEvents {
 			c.holds(e.Member, "", alertstate.Description{Text: e.Text, Next: revokeHint(e.Member), Over: e.Member + " has sent no invalid data for an hour"}).shown = true
 		}
 	}

@@ -11,8 +11,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // discoveryGrace is how long after its start a node shows no warning about unreachable members.
@@ -67,12 +69,12 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if m.Alone && mayBeAlone(sn.View, s) {
 		return
 	}
-	if lost := sn.lostRelays(sn.View.Self); len(lost) > 0 && (m.Alone || m.Relay.Reachability == model.OutboundOnly) {
+	if lost := sn.lostRelays(sn.View.Self); len(lost) > 0 && (m.Alone || m.Relay.Reachability == network.OutboundOnly) {
 		warn(true, "no_relay", "check this machine's uplink; "+lostRelayHint(lost)+"; if a relay's address has changed, run: starling node reach ADDRESS",
-			"this node is cut off from the swarm, because it has no relay: %s or unreachable from here", model.DescribeLostRelays(lost))
+			"this node is cut off from the swarm, because it has no relay: %s or unreachable from here", wording.DescribeLostRelays(lost))
 		return
 	}
-	if m.Relay.Reachability == model.OutboundOnly && m.Relay.Problem != "" {
+	if m.Relay.Reachability == network.OutboundOnly && m.Relay.Problem != "" {
 		warn(true, "no_relay", "switch on a member that accepts connections, or update Starling on it; if its address has changed, run: starling node reach ADDRESS",
 			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)
 		return
@@ -105,7 +107,7 @@ func (sn *Snapshot) lostRelays(i member.Index) []member.ID {
 }
 
 func lostRelayHint(relays []member.ID) string {
-	return "check the power and the network connection of " + model.JoinRelays(relays)
+	return "check the power and the network connection of " + wording.JoinRelays(relays)
 }
 
 // warnLostRelays warns about the members that are cut off because their relays are offline.
@@ -124,16 +126,16 @@ func warnLostRelays(c *localCheck) {
 			continue
 		}
 		if lost := c.lostRelays(m.Index); len(lost) > 0 && (isMissed(m.ID) || slices.ContainsFunc(lost, isMissed)) {
-			key := model.JoinRelays(lost)
+			key := wording.JoinRelays(lost)
 			if cutOff[key] = append(cutOff[key], string(m.ID)); len(cutOff[key]) == 1 {
 				outages = append(outages, lost)
 			}
 		}
 	}
 	for _, lost := range outages {
-		names := cutOff[model.JoinRelays(lost)]
+		names := cutOff[wording.JoinRelays(lost)]
 		c.warn(true, "relay_offline", lostRelayHint(lost)+"; to tolerate a failure, make another member reachable from outside",
-			"%s, so %s cannot be reached, but may still be running", model.DescribeLostRelays(lost), robotList(names)).about(names...)
+			"%s, so %s cannot be reached, but may still be running", wording.DescribeLostRelays(lost), robotList(names)).about(names...)
 	}
 }
 
@@ -149,12 +151,12 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 		subject = "this laptop or its operator"
 	}
 	if v.Me() == nil {
-		warn(true, "revoked", model.RejoinHint(sn.OperatorNode), "%s was revoked and is no longer a member of the swarm"+lost, subject)
+		warn(true, "revoked", wording.RejoinHint(sn.OperatorNode), "%s was revoked and is no longer a member of the swarm"+lost, subject)
 		return
 	}
 	names := lists.Map(m.RefusedBy, v.NameOf)
 	slices.Sort(names)
-	warn(len(names) > 0, "turned_away", model.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
+	warn(len(names) > 0, "turned_away", wording.RejoinHint(sn.OperatorNode), "%s was probably revoked: the reachable members (%s) reject its requests"+lost, subject, robotList(names))
 }
 
 // warnRelayedVoters warns about voters that are online only through relays.

@@ -9,7 +9,9 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // relayedSwarm returns what r5 knows of six online members, of which r1 to r4 are voters.
@@ -28,7 +30,7 @@ func relayedSwarm(relayed ...member.Index) *Snapshot {
 
 func TestRelayedMembersAreOnlineWithoutAWarning(t *testing.T) {
 	sn := relayedSwarm(0, 5)
-	s := sn.Status(&Machine{Relay: model.RelayState{Reachability: model.OutboundOnly, Wanted: true, Relays: []member.Index{3, 1}}})
+	s := sn.Status(&Machine{Relay: network.RelayState{Reachability: network.OutboundOnly, Wanted: true, Relays: []member.Index{3, 1}}})
 	require.Empty(t, s.Warnings)
 	require.Equal(t, []member.ID{"r3", "r1"}, s.Self.Relays)
 	require.True(t, s.Self.Relayed)
@@ -49,13 +51,13 @@ func TestARelayedVoterIsAWarning(t *testing.T) {
 }
 
 func TestTheHintForTooFewReachableMembers(t *testing.T) {
-	require.Contains(t, noVotersHint(model.BootstrapWait{Relayed: true}), "starling bootstrap --voters N")
+	require.Contains(t, noVotersHint(electorate.BootstrapWait{Relayed: true}), "starling bootstrap --voters N")
 }
 
 func TestAMissingRelayReplacesTheWarningAlone(t *testing.T) {
 	sn := relayedSwarm()
 	sn.Members = nil
-	s := sn.Status(&Machine{Alone: true, Relay: model.RelayState{Reachability: model.OutboundOnly, Wanted: true, Problem: "r1 is too old"}})
+	s := sn.Status(&Machine{Alone: true, Relay: network.RelayState{Reachability: network.OutboundOnly, Wanted: true, Problem: "r1 is too old"}})
 	require.Len(t, s.Warnings, 2)
 	require.Equal(t, "no_relay", s.Warnings[0].Code)
 	require.Contains(t, s.Warnings[0].Text, "r1 is too old")

@@ -13,9 +13,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // stallAfter is how long a rollout may make no progress, beyond the waits in its plan, before it
@@ -100,7 +101,7 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 			}
 		}
 	}
-	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), model.MaxNamed)], "; ")).about(robots...)
+	warn(len(why) > 0, "rollout_missing", next, "%s: %s", sn.rolloutText(v), strings.Join(why[:min(len(why), wording.MaxNamed)], "; ")).about(robots...)
 }
 
 // warnBatchBlocked warns about robots in the current batch that are offline or lack the component,
@@ -116,7 +117,7 @@ func (sn *Snapshot) warnBatchBlocked(v *verified.View, r *order.Rollout, p *roll
 			why, robots, next = append(why, x.Text), append(robots, string(x.Node)), x.Next
 		}
 	}
-	warn(len(why) > 0, "rollout_waits", next, "rollout %d (%s %s) is waiting: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), model.MaxNamed)], "; ")).about(robots...)
+	warn(len(why) > 0, "rollout_waits", next, "rollout %d (%s %s) is waiting: %s", r.ID, r.Component, r.Release.Version, strings.Join(why[:min(len(why), wording.MaxNamed)], "; ")).about(robots...)
 }
 
 // warnSoakStalled warns about robots that became unreachable before their soak time was over. The
@@ -130,7 +131,7 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 	g := plans.GateOf(p, r.Stage)
 	var offline []string
 	for _, w := range all().Nodes {
-		rep := model.ReportOf(&w, r.Component)
+		rep := w.ReportOf(r.Component)
 		if !r.Opened.Has(int(w.Index)) || w.Revoked || w.StateValue() != gossip.Dead || w.Leaving || rep == nil || running(rep) != r.Release.Digest {
 			continue
 		}
@@ -153,7 +154,7 @@ func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, 
 		case i == 0:
 			next = x.Next
 		}
-		if i < model.MaxNamed {
+		if i < wording.MaxNamed {
 			why += "; " + x.Text
 		}
 	}

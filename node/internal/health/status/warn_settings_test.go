@@ -8,14 +8,14 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
 )
 
 func TestStatusNamesTheSecretsToSealOrRotate(t *testing.T) {
 	f := newFleet(order.Running, order.Canary)
 	ntrip := &fleetconfig.Entry{Name: "NTRIP", Scope: fleetconfig.Scope{Labels: map[string]string{"site": "north"}}}
 	key := &fleetconfig.Entry{Name: "KEY", Scope: fleetconfig.Scope{Robot: "r07", Component: "nav"}}
-	f.Config = &model.ConfigReview{Outdated: []string{"r01", "r02"}, Stale: []fleetconfig.StaleSecret{
+	f.Config = &robotconfig.ConfigReview{Outdated: []string{"r01", "r02"}, Stale: []fleetconfig.StaleSecret{
 		{Entry: ntrip, Missing: []string{"r02"}, Exposed: []string{"r07"}}, {Entry: key, Exposed: []string{"r07"}},
 	}}
 	only := func(code string) [2]string {
@@ -36,6 +36,6 @@ func TestStatusNamesTheSecretsToSealOrRotate(t *testing.T) {
 	require.Regexp(t, "^wait for rollout 4 .*: starling config unset --all --only r07 &&", only("secrets_exposed")[1])
 	require.Empty(t, f.warningsOf("secrets_unsealed"))
 
-	f.Config = &model.ConfigReview{Version: "3", Err: errors.New("no reachable member has the image")}
+	f.Config = &robotconfig.ConfigReview{Version: "3", Err: errors.New("no reachable member has the image")}
 	require.Contains(t, only("settings_unchecked")[0], "no reachable member")
 }

@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // warnUnmerged warns while the members do not agree on the trust metadata or the roster.
@@ -28,7 +29,7 @@ func warnUnmerged(c *localCheck) {
 	next := "an operator's node merges them automatically; run on an operator's laptop: starling agent"
 	switch {
 	case v.Split.Ordered != nil && !c.status.Quorum.OK:
-		next = "the merge needs a quorum; switch on the voters; " + model.ChooseVotersHint
+		next = "the merge needs a quorum; switch on the voters; " + wording.ChooseVotersHint
 	case c.OperatorNode:
 		next = "keep this node running; if the warning stays, read: starling logs --daemon"
 	}
@@ -36,7 +37,7 @@ func warnUnmerged(c *localCheck) {
 	c.warn(len(v.Split.Rosters) > 0, "merge_pending", next, "the member list was changed in two places; all revocations apply, but new members and labels are waiting for a merge")
 	names := lists.Map(c.machine.Holdouts, func(i member.Index) member.ID { return member.ID(v.NameOf(i)) })
 	c.warn(len(names) > 0 && !unsigned, "trust_rejected", "install the current Starling package there by hand; if it is current, check the disk, or join the robot again",
-		"these members do not accept the swarm's trust metadata, so they receive no new release: %s", model.JoinIDs(names))
+		"these members do not accept the swarm's trust metadata, so they receive no new release: %s", wording.JoinIDs(names))
 }
 
 func describeMerge(c trust.Change) string {
@@ -47,7 +48,7 @@ func describeMerge(c trust.Change) string {
 	for _, l := range c.Releases {
 		facts = append(facts, l.Component+" "+l.Ref.Version)
 	}
-	return cmp.Or(human.JoinFirst(facts, model.MaxNamed, ", "), "a change of keys")
+	return cmp.Or(human.JoinFirst(facts, wording.MaxNamed, ", "), "a change of keys")
 }
 
 // DescribeDiscarded states which decision was discarded, and why.
@@ -55,9 +56,9 @@ func DescribeDiscarded(d verified.Discarded) string {
 	release := model.ReleaseByRef(d.Component, d.Release)
 	switch d.Kind {
 	case verified.RevocationDecision:
-		return fmt.Sprintf("the revocation of %s was discarded, because its operator key was removed", model.JoinIDs(d.Members))
+		return fmt.Sprintf("the revocation of %s was discarded, because its operator key was removed", wording.JoinIDs(d.Members))
 	case verified.VotersDecision:
-		return fmt.Sprintf("the choice of %s as voters was discarded, because another operator has also chosen voters", model.JoinIDs(d.Members))
+		return fmt.Sprintf("the choice of %s as voters was discarded, because another operator has also chosen voters", wording.JoinIDs(d.Members))
 	case verified.RosterDecision:
 		return "two operators have made conflicting changes to the member list; discarded: " + human.Printable(d.Detail)
 	case verified.OutdatedRollback:
@@ -124,7 +125,7 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 		if c.Active == d.Release && !c.Previous.IsZero() {
 			next += " --to " + c.Name + "/" + c.Previous.Version
 		}
-		return "to roll back all robots, run: " + next + "; or " + model.FixHint(d.Component)
+		return "to roll back all robots, run: " + next + "; or " + wording.FixHint(d.Component)
 	}
 	next := "to repeat it, ship its files with a new version: starling ship PATH --version V"
 	if _, listed := v.Trust.ReleaseByDigest(d.Release.Digest); listed {
@@ -145,7 +146,7 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 func warnDiscarded(c *localCheck) {
 	for _, d := range c.status.Discarded {
 		if len(d.Robots) > 0 && d.Kind != string(verified.RevocationDecision) {
-			d.Text += "; affected robots: " + model.JoinIDs(d.Robots)
+			d.Text += "; affected robots: " + wording.JoinIDs(d.Robots)
 		}
 		c.warn(true, "decisions_discarded", d.Next, "%s", d.Text)
 	}

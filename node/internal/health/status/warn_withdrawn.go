@@ -12,7 +12,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/alertstate"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // rollbackShownFor is how long the automatic rollback of a rollout is reported, unless the
@@ -59,7 +60,7 @@ func findRolloutRollback(c *check) {
 		}
 		var failed []string
 		for _, w := range c.members {
-			if rep := model.ReportOf(w, r.Component); rep != nil && rep.ResultValue() == member.Failed && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
+			if rep := w.ReportOf(r.Component); rep != nil && rep.ResultValue() == member.Failed && rep.Release != nil && rep.Release.Digest == r.Release.Digest {
 				failed = append(failed, string(w.ID))
 			}
 		}
@@ -68,7 +69,7 @@ func findRolloutRollback(c *check) {
 		if len(failed) > 0 {
 			text += " after it failed on " + robotList(failed)
 		}
-		next := "read starling rollout show " + id + ", then " + model.FixHint(r.Component)
+		next := "read starling rollout show " + id + ", then " + wording.FixHint(r.Component)
 		if r.Component == fleetconfig.Component { // a corrected file may equal the active version, which leaves nothing to apply
 			next = "the robots return to the earlier settings automatically; find the cause (starling rollout show " + id +
 				"), and correct the source file before the next starling config apply; this notice ends after 24 hours, or when the next version is rolled out"
@@ -132,7 +133,7 @@ func findBlockedRelease(c *check) {
 		next := "to see the reason, run: starling rollout explain " + robot
 		switch {
 		case component.Active.IsZero() || c.Order.Quarantined(component.Active.Digest):
-			next = "there is no release to roll back to; " + model.FixHint(r.Component)
+			next = "there is no release to roll back to; " + wording.FixHint(r.Component)
 		case rolledBack(r):
 			next = c.retryHint(robot, r)
 		case w.Held:

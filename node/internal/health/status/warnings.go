@@ -17,9 +17,11 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A warnFunc adds a warning if on is true. next is the step that a person should take.
@@ -121,7 +123,7 @@ func (sn *Snapshot) warnIdle(v *verified.View, warn warnFunc) {
 	}
 	reported := map[member.Index]bool{}
 	for _, r := range sn.Health.All() {
-		reported[r.Robot] = reported[r.Robot] || r.Component != model.LevelComponent
+		reported[r.Robot] = reported[r.Robot] || r.Component != reports.LevelComponent
 	}
 	var silent []string
 	for _, g := range sn.Members {
@@ -174,7 +176,7 @@ func (sn *Snapshot) warnImages(v *verified.View, m *Machine, warn warnFunc) {
 		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), cmp.Or(what, "to list them, run there: starling store verify")).about(changed...)
 	for _, c := range m.Components {
 		warn(len(c.Modified) > 0, "image_changed", "change the program to write to $STARLING_DATA; the next release replaces these files",
-			"files of the installed release of %s are modified or damaged: %s", c.Name, human.JoinFirst(c.Modified, model.MaxNamed, ", "))
+			"files of the installed release of %s are modified or damaged: %s", c.Name, human.JoinFirst(c.Modified, wording.MaxNamed, ", "))
 	}
 	warn(m.DamagedImages > 0, "store_damaged", "to list the releases, run: starling store verify; then import or ship their files again",
 		"this machine's store has %s", human.Count(m.DamagedImages, "damaged image"))
@@ -226,7 +228,7 @@ func eventCode(kind string) string {
 func (sn *Snapshot) warnEvents(warn warnFunc) {
 	seen := map[string]bool{}
 	all := sn.Events
-	for i := len(all) - 1; i >= 0 && sn.Now.Sub(all[i].Time) < model.RecentEvents; i-- {
+	for i := len(all) - 1; i >= 0 && sn.Now.Sub(all[i].Time) < history.RecentEvents; i-- {
 		e := all[i]
 		if e.Kind == "joined" {
 			seen["not-let-in"+e.Member] = true // the robot has since joined with another invite
@@ -268,7 +270,7 @@ func stillAccused(r *member.Roster, e model.Event) bool {
 	case key != "":
 		return key == m.Key.Short()
 	}
-	return model.RosterEntry(r, member.ID(model.FormerName(m.ID))) == nil
+	return verified.RosterEntry(r, member.ID(wording.FormerName(m.ID))) == nil
 }
 
 // warnMetrics warns about breached thresholds and failing metric sources on this machine.
@@ -306,5 +308,5 @@ func warnMirror(c *localCheck) {
 	if x.DiskFull {
 		next = "free space on the disk that holds " + c.machine.Dir + ", or " + reduceReserveHint
 	}
-	c.warn(true, "base_incomplete", next, "this %s cannot download %s: %s", self, model.DescribeImage(&x.Release, x.Variant), x.Problem)
+	c.warn(true, "base_incomplete", next, "this %s cannot download %s: %s", self, wording.DescribeImage(x.Release.Component, x.Release.String(), x.Variant), x.Problem)
 }

@@ -4,27 +4,20 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
-	"github.com/starling-swarm/starling/node/internal/images/inventory"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
-// An Import is the result of importing a .star file.
-type Import struct {
-	Release *manifest.Release
-	Packs   int     // the number of the file's delta packs that are stored and served
-	Refused []error // why the other packs were refused; robots download chunks instead
-	Text    string
-}
-
 // addPacks appends a summary of the packs to i.Text.
-func (i *Import) addPacks() {
+func addPacks(i *model.Import) {
 	if i.Packs > 0 {
 		i.Text += fmt.Sprintf("; delta packs imported: %d", i.Packs)
 	}
@@ -41,9 +34,9 @@ func (i *Import) addPacks() {
 // Delta packs are imported before the images, so that robots find them as soon as they can
 // download. If disk space may be too short for the images, the packs are imported afterwards. Packs
 // with an unknown signer are tried again after the file's trust metadata is adopted.
-func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
+func (im *Images) Import(ctx context.Context, path string) (*model.Import, error) {
 	if !im.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	done, err := im.Cache.Lock(ctx)
 	if err != nil {
@@ -94,9 +87,9 @@ func (im *Images) Import(ctx context.Context, path string) (*Import, error) {
 			return nil, errors.Join(fmt.Errorf("trust metadata in %s: %w", path, err), b.Close())
 		}
 	}
-	out := &Import{Release: rel, Text: rel.Describe() + " is imported, and robots can now download it from this machine"}
+	out := &model.Import{Release: rel, Text: rel.Describe() + " is imported, and robots can now download it from this machine"}
 	out.Packs, out.Refused = im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
-	out.addPacks()
+	addPacks(out)
 	im.Log.Info("release imported", "release", rel.Describe(), "packs", out.Packs)
 	if len(out.Refused) > 0 {
 		im.Log.Warn("ignoring delta packs", "release", rel.Describe(), "err", errors.Join(out.Refused...))
@@ -113,7 +106,7 @@ func (im *Images) checkRemovals(rel *manifest.Release, metadata []byte) error {
 		return nil
 	}
 	if v.Trust.Removed(rel.Component, rel.Version) {
-		return fmt.Errorf("%w: %s has been removed from the list of releases; ship its files with a new version", model.ErrRequest, rel.Describe())
+		return fmt.Errorf("%w: %s has been removed from the list of releases; ship its files with a new version", nodeerr.ErrRequest, rel.Describe())
 	}
 	b, err := trust.DecodeBundle(metadata)
 	if err != nil || !im.Cluster.OperatorNode {
@@ -128,7 +121,7 @@ func (im *Images) checkRemovals(rel *manifest.Release, metadata []byte) error {
 		d := l.Ref.Digest
 		if _, listed := next.ReleaseByDigest(d); needs.Requires(d) && !listed && !next.Withdrawn(d) {
 			return fmt.Errorf("%w: it omits %s %s, which is in use (%s); sign the file again on a machine whose agent is connected to the swarm",
-				model.ErrRequest, l.Component, l.Ref.Version, needs.InUse(l.Component, d))
+				nodeerr.ErrRequest, l.Component, l.Ref.Version, needs.InUse(l.Component, d))
 		}
 	}
 	return nil
@@ -145,48 +138,39 @@ func (im *Images) isSuperseded(err error, release []byte) bool {
 	return err == nil
 }
 
-// An Exporting is a release that is being exported as a bundle. The caller must close it.
-type Exporting struct {
-	*bundle.Export
-	held *inventory.Export
-}
-
 // Export creates a bundle of a release from the images in the slots and the cache. The bundle
 // includes this node's trust metadata, so it is self-contained. The release's provenance is fetched
 // from other members if necessary. If packs is true, the bundle also includes the local delta packs
 // that lead to the release. Starling versions that do not support packs reject a bundle that
-// contains them.
+// contains them. The Closer releases the images.
 //
 // Errors wrap model.ErrNoRelease, model.ErrNoImage or verified.ErrNoDocument. model.ErrNoImage
 // means that a variant's image is missing; a robot has only the image of its own variant. If the
 // trust metadata does not list the release, the error wraps the error from that check.
-func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*Exporting, error) {
+func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*bundle.Export, io.Closer, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil || v.Trust == nil {
-		return nil, model.ErrNotReady
+		return nil, nil, nodeerr.ErrNotReady
 	}
 	rel, err := im.releaseNamed(component, version)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	doc := rel.Encode()
 	if _, err := v.Trust.VerifyRelease(doc); err != nil {
-		return nil, fmt.Errorf("export %s: %w", releaseName(rel), err)
+		return nil, nil, fmt.Errorf("export %s: %w", releaseName(rel), err)
 	}
 	provenance, err := im.Documents.Get(ctx, join.ProvenanceDocument, rel.Provenance)
 	if err != nil {
-		return nil, fmt.Errorf("export %s: cannot get the release's provenance, because no member that imported it is reachable: %w", releaseName(rel), err)
+		return nil, nil, fmt.Errorf("export %s: cannot get the release's provenance, because no member that imported it is reachable: %w", releaseName(rel), err)
 	}
 	held, err := im.Cache.OpenExport(ctx, v, rel, packs)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	out, err := bundle.NewExport(doc, provenance, v.Trust.Bundle().Encode(), held.Images, held.Packs)
 	if err != nil {
-		return nil, errors.Join(err, held.Close())
+		return nil, nil, errors.Join(err, held.Close())
 	}
-	return &Exporting{out, held}, nil
+	return out, held, nil
 }
-
-// Close releases the images.
-func (e *Exporting) Close() error { return e.held.Close() }

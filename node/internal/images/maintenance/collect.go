@@ -17,62 +17,43 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
-// A Watermark is a limit for the image cache, which holds the images outside the slots. Permille
-// limits the total usage of the disk, and Bytes limits the size of the cached images. The zero
-// value means no limit.
-type Watermark struct {
-	Permille int
-	Bytes    int64
-}
-
-// IsZero reports whether w sets no limit.
-func (w Watermark) IsZero() bool { return w == Watermark{} }
-
 // excess returns the number of bytes above the limit. It is zero or negative if the limit holds.
-func (w Watermark) excess(free, disk, images int64) int64 {
+func excess(w model.Watermark, free, disk, images int64) int64 {
 	if w.Permille > 0 {
 		return disk - free - disk/1000*int64(w.Permille)
 	}
 	return images - w.Bytes
 }
 
-// A Collected lists the images that were removed or, with DryRun, would be removed.
-type Collected struct {
-	Schema  string        `json:"schema"`
-	DryRun  bool          `json:"dry_run"`
-	Removed []StoredImage `json:"removed"`
-	Bytes   int64         `json:"bytes"`
-	Text    string        `json:"text"`
-}
-
 // Collect removes all cached images that are not needed. It keeps the images of releases that the
 // swarm runs, is updating to or may roll back to. It also keeps the images of newer releases, pinned
 // releases and intermediate releases on an upgrade path. If dryRun is true, it only lists the images
 // that it would remove.
-func (im *Images) Collect(ctx context.Context, dryRun bool) (*Collected, error) {
-	return im.collect(ctx, dryRun, func(_ *StoreView, s *StoredImage, _ int64) bool { return s.Needed == "" })
+func (im *Images) Collect(ctx context.Context, dryRun bool) (*model.Collected, error) {
+	return im.collect(ctx, dryRun, func(_ listing, s *model.StoredImage, _ int64) bool { return s.Needed == "" })
 }
 
 // RemoveRelease removes the images of a release from the cache. The release stays signed and can be
 // imported again. RemoveRelease returns model.ErrNeeded for a release that the swarm runs, is
 // updating to or may roll back to.
-func (im *Images) RemoveRelease(ctx context.Context, component, version string) (*Collected, error) {
+func (im *Images) RemoveRelease(ctx context.Context, component, version string) (*model.Collected, error) {
 	if !im.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	rel, err := im.releaseNamed(component, version)
 	if err != nil {
 		return nil, err
 	}
 	if need := im.needs(im.Cluster.View()).Of(rel.Component, rel.Ref()); need.Required {
-		return nil, fmt.Errorf("%w: %s (%s)", model.ErrNeeded, releaseName(rel), need.Reason)
+		return nil, fmt.Errorf("%w: %s (%s)", nodeerr.ErrNeeded, releaseName(rel), need.Reason)
 	}
-	out, err := im.collect(ctx, false, func(_ *StoreView, s *StoredImage, _ int64) bool {
-		return !s.required && slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == s.Image })
+	out, err := im.collect(ctx, false, func(l listing, s *model.StoredImage, _ int64) bool {
+		return !l.required[s.Image] && slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Manifest == s.Image })
 	})
 	if err != nil {
 		return nil, err
@@ -80,10 +61,10 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	if len(out.Removed) == 0 {
 		for _, v := range rel.Variants {
 			if im.Cache.InSlot(v.Manifest) {
-				return nil, fmt.Errorf("%w: %s is installed in a slot of this robot, and stays until the next release replaces it", model.ErrNeeded, releaseName(rel))
+				return nil, fmt.Errorf("%w: %s is installed in a slot of this robot, and stays until the next release replaces it", nodeerr.ErrNeeded, releaseName(rel))
 			}
 		}
-		return nil, fmt.Errorf("%w: %s has no image to remove, or shares its images with a release that is in use", model.ErrNoImage, releaseName(rel))
+		return nil, fmt.Errorf("%w: %s has no image to remove, or shares its images with a release that is in use", nodeerr.ErrNoImage, releaseName(rel))
 	}
 	return out, nil
 }
@@ -95,17 +76,17 @@ func describeImages(n int, bytes int64) string {
 
 // collect removes the images that the function pick selects, oldest first. The last argument of
 // pick is the number of bytes removed so far.
-func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreView, s *StoredImage, gone int64) bool) (*Collected, error) {
+func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v listing, s *model.StoredImage, gone int64) bool) (*model.Collected, error) {
 	done, err := im.Cache.Lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	all, err := im.Stored()
+	all, err := im.list()
 	if err != nil {
 		return nil, err
 	}
-	out := &Collected{Schema: model.CollectedSchema, DryRun: dryRun, Removed: []StoredImage{}}
+	out := &model.Collected{Schema: model.CollectedSchema, DryRun: dryRun, Removed: []model.StoredImage{}}
 	var names []string
 	for i := range all.Images {
 		s := &all.Images[i]
@@ -123,7 +104,7 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v *StoreVi
 		}
 		out.Removed = append(out.Removed, *s)
 		out.Bytes += s.Bytes
-		names = append(names, s.name())
+		names = append(names, imageName(s))
 	}
 	out.Text = "no unused images to remove"
 	if len(names) > 0 {
@@ -193,7 +174,7 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		case <-tick.C:
 			if v := im.Cluster.ReadyView(); v != nil && v.Trust != listed && im.Cache.Len() > 0 {
 				listed = v.Trust
-				obsolete := func(_ *StoreView, s *StoredImage, _ int64) bool { return s.obsolete && s.Needed == "" }
+				obsolete := func(v listing, s *model.StoredImage, _ int64) bool { return v.obsolete[s.Image] && s.Needed == "" }
 				if _, err := im.collect(ctx, false, obsolete); err != nil && ctx.Err() == nil {
 					im.Log.Warn("cannot remove unused images", "err", err)
 				}
@@ -207,7 +188,7 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		}
 		if im.StoreHigh.Permille > 0 {
 			free, disk, err := store.Disk(string(im.Cluster.Dir))
-			in.diskFull = err != nil || im.StoreHigh.excess(free, disk, 0) > 0 // the scan reports the error
+			in.diskFull = err != nil || excess(im.StoreHigh, free, disk, 0) > 0 // the scan reports the error
 			if !in.diskFull && in.cached <= maxCached {
 				schedule, told = scanSchedule{}, false
 				continue
@@ -233,28 +214,28 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 // otherwise. It stops removing at the low watermark. It returns the number of bytes that remain
 // above the low watermark.
 func (im *Images) collectAbove(ctx context.Context) (over int64, err error) {
-	all, err := im.Stored()
+	all, err := im.list()
 	if err != nil {
 		return 0, err
 	}
-	tooLarge, surplus := im.StoreHigh.excess(all.Free, all.Disk, all.bytes()) > 0, 0
+	tooLarge, surplus := excess(im.StoreHigh, all.Free, all.Disk, all.bytes()) > 0, 0
 	if len(all.Images) > maxCached {
 		surplus = len(all.Images) - lowCached
 	}
 	if !tooLarge && surplus == 0 {
 		return 0, nil
 	}
-	out, err := im.collect(ctx, false, func(v *StoreView, s *StoredImage, gone int64) bool {
+	out, err := im.collect(ctx, false, func(v listing, s *model.StoredImage, gone int64) bool {
 		if s.Needed != "" {
 			return false
 		}
 		surplus--
-		return surplus >= 0 || tooLarge && im.StoreLow.excess(v.Free, v.Disk, v.bytes())-gone > 0
+		return surplus >= 0 || tooLarge && excess(im.StoreLow, v.Free, v.Disk, v.bytes())-gone > 0
 	})
 	if err != nil || !tooLarge {
 		return 0, err
 	}
-	return im.StoreLow.excess(all.Free, all.Disk, all.bytes()) - out.Bytes, nil
+	return excess(im.StoreLow, all.Free, all.Disk, all.bytes()) - out.Bytes, nil
 }
 
 // Sweep removes the temporary files of writes that a power loss interrupted. It only removes files

@@ -9,7 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -20,26 +21,6 @@ const (
 	maxPackJobs = 8
 )
 
-// Packs lists the delta packs from one release to another, by variant of the newer release.
-type Packs struct {
-	Schema string     `json:"schema"`
-	From   string     `json:"from"`
-	To     string     `json:"to"`
-	Packs  []PackView `json:"packs"`
-	// Making is true if the packs are still being built. They are served when they are ready.
-	Making bool `json:"making,omitempty"`
-}
-
-// A PackView shows how much a delta pack saves the robots of one variant.
-type PackView struct {
-	Variant string `json:"variant"`
-	Image   int64  `json:"image_bytes"`
-	Missing int64  `json:"missing_bytes"` // bytes of the image that the older image does not contain
-	Wire    int64  `json:"wire_bytes"`    // the transfer size of the missing bytes as chunks
-	Fetch   int64  `json:"fetch_bytes"`   // the transfer size with the pack, including chunks that it does not cover
-	Text    string `json:"text"`
-}
-
 // A packJob is a request to build the packs between two releases.
 type packJob struct {
 	from, to *manifest.Release
@@ -47,7 +28,7 @@ type packJob struct {
 }
 
 type packResult struct {
-	packs *Packs
+	packs *model.Packs
 	err   error
 }
 
@@ -68,7 +49,7 @@ func NewPacker(im *Images, key func() ed25519.PrivateKey) *Packer {
 // both releases. Existing packs are not rebuilt. A build takes one or two seconds per 20 MB of
 // changes. It uses half of the processors and about 300 MiB of memory. Errors wrap
 // model.ErrNotOperator, model.ErrRequest for a missing release, model.ErrNoImage, or a disk error.
-func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
+func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*model.Packs, error) {
 	j, err := pk.packJob(from, to)
 	if err != nil {
 		return nil, err
@@ -79,7 +60,7 @@ func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*Packs, e
 // PackBeside is like Pack, but returns after at most a second. If the build has not finished by
 // then, it continues in the background and the result has Making set. Robots that are still
 // downloading use the packs once they are ready.
-func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Packs, error) {
+func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*model.Packs, error) {
 	j, err := pk.packJob(from, to)
 	if err != nil {
 		return nil, err
@@ -87,13 +68,13 @@ func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Pa
 	select {
 	case pk.jobs <- j:
 	default:
-		return nil, fmt.Errorf("%w: the queue is full: %d delta packs are waiting to be built", model.ErrRequest, maxPackJobs)
+		return nil, fmt.Errorf("%w: the queue is full: %d delta packs are waiting to be built", nodeerr.ErrRequest, maxPackJobs)
 	}
 	select {
 	case m := <-j.done:
 		return m.packs, m.err
 	case <-time.After(packGrace):
-		return &Packs{Schema: model.PacksSchema, From: j.from.Version, To: j.to.Version, Packs: []PackView{}, Making: true}, nil
+		return &model.Packs{Schema: model.PacksSchema, From: j.from.Version, To: j.to.Version, Packs: []model.PackView{}, Making: true}, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -101,20 +82,20 @@ func (pk *Packer) PackBeside(ctx context.Context, from, to manifest.Digest) (*Pa
 
 func (pk *Packer) packJob(from, to manifest.Digest) (packJob, error) {
 	if !pk.Images.Cluster.OperatorNode {
-		return packJob{}, model.ErrNotOperator
+		return packJob{}, nodeerr.ErrNotOperator
 	}
 	if !pk.Images.Cluster.IsReady() {
-		return packJob{}, model.ErrNotReady
+		return packJob{}, nodeerr.ErrNotReady
 	}
 	j := packJob{from: pk.Images.Cluster.Releases.Get(from), to: pk.Images.Cluster.Releases.Get(to), done: make(chan packResult, 1)}
 	if j.from == nil || j.to == nil || j.from.Component != j.to.Component {
-		return j, fmt.Errorf("%w: releases %s and %s must belong to one component and be stored on this node; to import a release, run: starling release import FILE.star", model.ErrRequest, from.Short(), to.Short())
+		return j, fmt.Errorf("%w: releases %s and %s must belong to one component and be stored on this node; to import a release, run: starling release import FILE.star", nodeerr.ErrRequest, from.Short(), to.Short())
 	}
 	return j, nil
 }
 
 // build waits for any other build to finish, and then builds the packs of j.
-func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
+func (pk *Packer) build(ctx context.Context, j packJob) (*model.Packs, error) {
 	select {
 	case pk.busy <- struct{}{}:
 		defer func() { <-pk.busy }()
@@ -128,9 +109,9 @@ func (pk *Packer) build(ctx context.Context, j packJob) (*Packs, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Packs{Schema: model.PacksSchema, From: j.from.Version, To: j.to.Version, Packs: []PackView{}}
+	out := &model.Packs{Schema: model.PacksSchema, From: j.from.Version, To: j.to.Version, Packs: []model.PackView{}}
 	for _, p := range packs {
-		out.Packs = append(out.Packs, PackView(p))
+		out.Packs = append(out.Packs, model.PackView(p))
 	}
 	return out, nil
 }

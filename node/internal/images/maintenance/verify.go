@@ -10,55 +10,34 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// A StoreCheck is the result of verifying all images of this node.
-type StoreCheck struct {
-	Schema string         `json:"schema"`
-	OK     bool           `json:"ok"`
-	Bytes  int64          `json:"bytes"` // the number of bytes read
-	Images []CheckedImage `json:"images"`
-	Text   string         `json:"text"`
-}
-
 // A storeReader reads images for a StoreCheck.
 type storeReader struct {
-	*StoreCheck
+	*model.StoreCheck
 	uses     inventory.Uses
 	progress func(read int64)
-}
-
-// A CheckedImage is the result of verifying one image.
-type CheckedImage struct {
-	Image    manifest.Digest `json:"image"`
-	Place    string          `json:"place"` // "images", or a slot such as "app/a"
-	Releases []string        `json:"releases"`
-	Chunks   int             `json:"chunks"`
-	Damaged  int             `json:"damaged"` // chunks that do not match the manifest
-	Missing  int             `json:"missing"` // chunks that were already known to be missing
-	// Modified and Added are set for slots, and have up to 100 paths each. Added files are not damage.
-	Modified []string `json:"modified,omitempty"`
-	Added    []string `json:"added,omitempty"`
-	Text     string   `json:"text"`
 }
 
 // VerifyStore reads and verifies every image in the slots and the cache. The node stops serving
 // chunks that are damaged. To repair a cached image, import its .star file again. A slot is
 // repaired when a release is installed in it.
-func (im *Images) VerifyStore(ctx context.Context) (*StoreCheck, error) {
+func (im *Images) VerifyStore(ctx context.Context) (*model.StoreCheck, error) {
 	v := im.Cluster.ReadyView()
 	if v == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	done, err := im.Cache.Lock(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer done()
-	out := &StoreCheck{Schema: model.StoreCheckSchema, OK: true, Images: []CheckedImage{}}
+	out := &model.StoreCheck{Schema: model.StoreCheckSchema, OK: true, Images: []model.CheckedImage{}}
 	all, _, err := im.Cache.List()
 	if err != nil {
 		return nil, err
@@ -106,10 +85,10 @@ func (c storeReader) verifySlot(ctx context.Context, of *component.Runner, slot 
 	}
 	if len(out.Modified) > 0 {
 		c.OK = false
-		out.Text = "modified or damaged: " + human.JoinFirst(out.Modified, model.MaxNamed, ", ") + "; the next release runs from intact files, and an update into this slot repairs it"
+		out.Text = "modified or damaged: " + human.JoinFirst(out.Modified, wording.MaxNamed, ", ") + "; the next release runs from intact files, and an update into this slot repairs it"
 	}
 	if len(out.Added) > 0 {
-		out.Text += "; added files, which the next update discards: " + human.JoinFirst(out.Added, model.MaxNamed, ", ")
+		out.Text += "; added files, which the next update discards: " + human.JoinFirst(out.Added, wording.MaxNamed, ", ")
 	}
 	return nil
 }
@@ -137,7 +116,7 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 	img := im.Cache.At(d)
 	if img == nil {
 		r.OK = false
-		r.Images = append(r.Images, CheckedImage{
+		r.Images = append(r.Images, model.CheckedImage{
 			Image: d, Place: "images", Releases: r.uses.Names(d),
 			Text: "not served, because its manifest is missing or its import was interrupted; import its .star file again, or run: starling store gc",
 		})
@@ -164,7 +143,7 @@ func (im *Images) verifyCached(ctx context.Context, d manifest.Digest, r storeRe
 // the damaged chunks. The parameter mend is the repair advice to show if there is damage.
 func (c storeReader) read(ctx context.Context, img *store.Image, place, mend string) (bad []int, err error) {
 	m := img.Manifest()
-	out := CheckedImage{Image: img.Digest(), Place: place, Releases: c.uses.Names(img.Digest()), Chunks: len(m.Chunks)}
+	out := model.CheckedImage{Image: img.Digest(), Place: place, Releases: c.uses.Names(img.Digest()), Chunks: len(m.Chunks)}
 	buf := make([]byte, manifest.MaxChunkBytes)
 	for i := range m.Chunks {
 		if err := ctx.Err(); err != nil {

@@ -20,10 +20,11 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/images/maintenance"
 	"github.com/starling-swarm/starling/node/internal/images/transfer"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxNames limits the members or releases that one sentence lists.
@@ -56,7 +57,7 @@ type station struct {
 func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
 	v := c.Cluster.ReadyView()
 	if v == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	out := &model.Departure{Schema: model.DepartureSchema, Missing: c.unpublished(v)}
 	targets := c.heldTargets(v)
@@ -72,7 +73,7 @@ func (c *Checker) Departure(ctx context.Context) (*model.Departure, error) {
 			releases, holders = append(releases, t.component+" "+t.release.Version), append(holders, holder)
 		}
 	}
-	building := slices.ContainsFunc(c.Images.Works().Works, func(w maintenance.Work) bool { return w.Kind == "pack" })
+	building := slices.ContainsFunc(c.Images.Works().Works, func(w model.Work) bool { return w.Kind == "pack" })
 	if building && slices.ContainsFunc(stations, func(s station) bool { return s.images != nil }) {
 		out.Missing = append(out.Missing, "a delta pack is still being built")
 	}

@@ -19,9 +19,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/transfer"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxDownloads limits the variants of one release that are downloaded at a time.
@@ -155,7 +156,7 @@ func (m *Mirror) View() (out []model.MirroredImage) {
 				if len(waiting) == 0 {
 					continue
 				} else if x.Problem != "" {
-					x.Problem += " (needed by " + human.JoinFirst(waiting, model.MaxNamed, ", ") + ")"
+					x.Problem += " (needed by " + human.JoinFirst(waiting, wording.MaxNamed, ", ") + ")"
 				}
 			}
 		}

@@ -15,9 +15,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // The longest delay before a failed download is retried, in multiples of Timing.Pull. Each attempt
@@ -129,7 +130,7 @@ func describe(err error) string {
 }
 
 func (t *target) name() string {
-	return model.DescribeImage(model.ReleaseByRef(t.component, t.release), t.variant)
+	return wording.DescribeImage(t.component, model.ReleaseByRef(t.component, t.release).String(), t.variant)
 }
 
 // sync downloads whatever is missing.

@@ -10,7 +10,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // conditions holds the required download conditions and the values that the application last
@@ -33,7 +34,7 @@ type reportedValue struct {
 func CheckConditions(need []model.Condition) error {
 	for _, c := range need {
 		if !slices.Contains(model.AllConditions, c) {
-			return fmt.Errorf("%w: condition %q: expected charging, still or idle", model.ErrConfig, c)
+			return fmt.Errorf("%w: condition %q: expected charging, still or idle", nodeerr.ErrConfig, c)
 		}
 	}
 	return nil
@@ -107,34 +108,14 @@ func (ts *Service) unmetOf(need []model.Condition) string {
 	return ts.conditions.unmet(need, time.Now(), ts.Programs.ClosedGate())
 }
 
-// Conditions is the state of the conditions under which this robot downloads images.
-type Conditions struct {
-	Schema string `json:"schema"`
-	// Hold is true if images may be downloaded now. Otherwise Text explains what is missing.
-	Hold bool            `json:"hold"`
-	Text string          `json:"text"`
-	All  []ConditionView `json:"conditions"`
-}
-
-// A ConditionView is the state of one condition. Said is true if the application has reported a
-// value that has not expired. LeftSeconds is how long that value remains valid, or 0 if there is
-// none.
-type ConditionView struct {
-	Name        model.Condition `json:"name"`
-	Needed      bool            `json:"needed"`
-	Holds       bool            `json:"holds"`
-	Said        bool            `json:"said"`
-	LeftSeconds float64         `json:"left_seconds"`
-}
-
 // Conditions returns the current state of the download conditions.
-func (ts *Service) Conditions() *Conditions {
+func (ts *Service) Conditions() *model.Conditions {
 	now, closed, lacks := time.Now(), ts.Programs.ClosedGate(), ts.blocked()
 	need := slices.Clone(ts.conditions.need)
 	if p := ts.PlanLimits(); p != nil && len(ts.Programs.Components) > 0 {
 		need = append(need, p.OnlyWhen...)
 	}
-	out := &Conditions{Schema: model.ConditionsSchema, Hold: lacks == "", Text: lacks}
+	out := &model.Conditions{Schema: model.ConditionsSchema, Hold: lacks == "", Text: lacks}
 	switch {
 	case lacks == "" && len(need) == 0:
 		out.Text = "transfer.only_when is empty: downloads are allowed at any time"
@@ -143,7 +124,7 @@ func (ts *Service) Conditions() *Conditions {
 	}
 	for _, name := range model.AllConditions {
 		w, said := ts.conditions.get(name, now)
-		v := ConditionView{Name: name, Needed: slices.Contains(need, name), Holds: said && w.holds, Said: said}
+		v := model.ConditionView{Name: name, Needed: slices.Contains(need, name), Holds: said && w.holds, Said: said}
 		if said {
 			v.LeftSeconds = w.until.Sub(now).Seconds()
 		}
@@ -155,22 +136,15 @@ func (ts *Service) Conditions() *Conditions {
 	return out
 }
 
-// A ConditionsRequest is the application's report of this robot's state. Words maps each condition
-// to whether it holds.
-type ConditionsRequest struct {
-	Words   map[model.Condition]bool `json:"words"`
-	Seconds float64                  `json:"seconds"` // how long the values are valid, at most a day
-}
-
 // SetConditions stores the values that the application reports. Errors wrap model.ErrRequest.
-func (ts *Service) SetConditions(q ConditionsRequest) (*Conditions, error) {
+func (ts *Service) SetConditions(q model.ConditionsRequest) (*model.Conditions, error) {
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	if ttl <= 0 || ttl > install.MaxLease || len(q.Words) == 0 {
-		return nil, fmt.Errorf("%w: expected at least one condition, and a positive duration of at most %s", model.ErrRequest, install.MaxLease)
+		return nil, fmt.Errorf("%w: expected at least one condition, and a positive duration of at most %s", nodeerr.ErrRequest, install.MaxLease)
 	}
 	for _, name := range slices.Sorted(maps.Keys(q.Words)) {
 		if name != model.Charging && name != model.Still {
-			return nil, fmt.Errorf("%w: condition %q: expected \"charging\" or \"still\"; the condition \"idle\" is set by the update lock (see starling lock)", model.ErrRequest, name)
+			return nil, fmt.Errorf("%w: condition %q: expected \"charging\" or \"still\"; the condition \"idle\" is set by the update lock (see starling lock)", nodeerr.ErrRequest, name)
 		}
 	}
 	ts.conditions.set(q.Words, time.Now().Add(ttl))

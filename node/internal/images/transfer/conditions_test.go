@@ -6,7 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestUnmetConditionsAreListed(t *testing.T) {
@@ -36,5 +37,5 @@ func TestUnmetConditionsAreListed(t *testing.T) {
 		})
 	}
 	err := CheckConditions([]model.Condition{"flying"})
-	require.ErrorIs(t, err, model.ErrConfig)
+	require.ErrorIs(t, err, nodeerr.ErrConfig)
 }

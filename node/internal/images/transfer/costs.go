@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // siteLabel is the label that names a member's site.
@@ -213,7 +214,7 @@ type route struct {
 func (r route) cost() (c schedule.Cost) {
 	// Under an upload limit, one wired member would be much slower than all robots together. A peer
 	// that has not described its link is assumed to have the same kind as this node.
-	if !r.mesh && !r.uploadLimited && cmp.Or(r.Peer, r.Own) == network.InterfaceWireless {
+	if !r.mesh && !r.uploadLimited && cmp.Or(r.Peer, r.Own) == model.InterfaceWireless {
 		c |= schedule.Wireless
 	}
 	if r.isRemote() {

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -23,18 +23,18 @@ const configStall = 30 * time.Second
 func (ts *Service) FleetConfig(ctx context.Context, version string) ([]byte, error) {
 	v := ts.Cluster.ReadyView()
 	if v == nil || v.Trust == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	l, ok := v.Trust.Release(fleetconfig.Component, version)
 	if !ok {
-		return nil, fmt.Errorf("%w: %s %s is not signed", model.ErrNoRelease, fleetconfig.Component, version)
+		return nil, fmt.Errorf("%w: %s %s is not signed", nodeerr.ErrNoRelease, fleetconfig.Component, version)
 	}
 	rel, err := ts.Documents.Release(ctx, v, l.Ref)
 	if err != nil {
 		return nil, err
 	}
 	if len(rel.Variants) != 1 || rel.Variants[0].Driver != fleetconfig.Component || rel.Variants[0].Bytes > fleetconfig.MaxLargeBytes {
-		return nil, fmt.Errorf("%w: %s does not contain a fleet configuration", model.ErrRequest, rel.Describe())
+		return nil, fmt.Errorf("%w: %s does not contain a fleet configuration", nodeerr.ErrRequest, rel.Describe())
 	}
 	image := rel.Variants[0].Manifest
 	// On a full disk, the collector removes an unneeded image as soon as it has been downloaded.

@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // ApplyLimits sets the rate limits of the image exchange. For each limit it uses the lowest value

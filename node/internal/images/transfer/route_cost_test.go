@@ -8,13 +8,14 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/schedule"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestRouteCost(t *testing.T) {
 	const (
 		ms       = time.Millisecond
-		wired    = network.InterfaceWired
-		wireless = network.InterfaceWireless
+		wired    = model.InterfaceWired
+		wireless = model.InterfaceWireless
 	)
 	local, tunnel := network.Path{Local: true}, network.Path{Tunnel: true}
 	for name, c := range map[string]struct {

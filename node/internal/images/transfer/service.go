@@ -19,11 +19,11 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Config holds the dependencies and settings of a Service. node.Config describes the settings.

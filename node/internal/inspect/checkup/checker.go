@@ -16,11 +16,12 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Checker measures the paths from this node to other members.
@@ -32,55 +33,55 @@ type Checker struct {
 	Prober    *Prober
 	Responder *Responder
 	// RelayState describes this node's use of relays.
-	RelayState func() model.RelayState
+	RelayState func() network.RelayState
 	Log        *slog.Logger
 }
 
 // Check measures this machine, and the path to the member id. If id is empty or names this node, it
 // measures the paths to a sample of members. Errors wrap model.ErrNotReady or model.ErrNoMember.
-func (ck *Checker) Check(ctx context.Context, id member.ID) (*Checkup, error) {
+func (ck *Checker) Check(ctx context.Context, id member.ID) (*model.Checkup, error) {
 	v := ck.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	own, others := ck.Responder.describeSelf(v), ck.others(v)
 	self := ck.self(v)
 	self.UnconnectedVoters = namesOf(v, own.Unconnected)
 	chosen, named := sample(others, self.Relays, sampleSize(ck.Cluster.Timing)), id != "" && id != v.ID
 	if named {
-		i := slices.IndexFunc(others, func(m Member) bool { return m.ID == id })
+		i := slices.IndexFunc(others, func(m model.CheckupMember) bool { return m.ID == id })
 		if i < 0 {
-			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+			return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 		}
 		chosen = others[i : i+1]
 	}
 
-	out := &Checkup{Schema: Schema, Self: self, Others: len(others), Paths: make([]Path, len(chosen))}
+	out := &model.Checkup{Schema: model.CheckupSchema, Self: self, Others: len(others), Paths: make([]model.CheckupPath, len(chosen))}
 	var checks sync.WaitGroup
 	checks.Go(func() { out.Self.Machine = ck.Responder.Machine.check(ctx) })
 	for i, peer := range chosen {
 		checks.Go(func() { out.Paths[i] = ck.measure(ctx, v, self, peer, own.Freeze, named) })
 	}
 	checks.Wait()
-	slices.SortFunc(out.Paths, func(a, b Path) int { return cmp.Compare(a.Peer.ID, b.Peer.ID) })
+	slices.SortFunc(out.Paths, func(a, b model.CheckupPath) int { return cmp.Compare(a.Peer.ID, b.Peer.ID) })
 	return out, ctx.Err()
 }
 
 // measure checks one path. ownFreeze means that this machine runs the freeze service. If machine is
 // set, the state of the peer's machine is requested too.
-func (ck *Checker) measure(ctx context.Context, v *verified.View, self, peer Member, ownFreeze, machine bool) Path {
-	m, p := v.Roster.ByID(peer.ID), Path{Peer: peer}
+func (ck *Checker) measure(ctx context.Context, v *verified.View, self, peer model.CheckupMember, ownFreeze, machine bool) model.CheckupPath {
+	m, p := v.Roster.ByID(peer.ID), model.CheckupPath{Peer: peer}
 	set, udp := probeBulk|probeControl|probeMTU, !self.Relayed && !peer.Relayed // relays carry no UDP
 	if udp {
 		set |= probeGossip
 	}
 	var steps sync.WaitGroup
 	steps.Go(func() {
-		if p.Outbound = ck.Prober.probe(ctx, m, set); p.Outbound.GossipUDP == OK {
+		if p.Outbound = ck.Prober.probe(ctx, m, set); p.Outbound.GossipUDP == model.CheckupOK {
 			p.PingLoss = new(ck.Prober.pingLoss(ctx, m.Index))
 		}
 	})
-	var freeze Result
+	var freeze model.CheckupResult
 	if d := ck.describe(ctx, v, m, &p); d != nil {
 		if d.Freeze && udp {
 			steps.Go(func() { freeze = ck.Prober.probe(ctx, m, probeFreeze).Freeze })
@@ -100,7 +101,7 @@ func (ck *Checker) measure(ctx context.Context, v *verified.View, self, peer Mem
 }
 
 // describe requests a member's description and adds it to p. It returns nil if the request fails.
-func (ck *Checker) describe(ctx context.Context, v *verified.View, m *member.Member, p *Path) *description {
+func (ck *Checker) describe(ctx context.Context, v *verified.View, m *member.Member, p *model.CheckupPath) *description {
 	p.Dialed, p.ExcludedHere = ck.Prober.dialedBy(m.Key), ck.Prober.excludes(m.Key)
 	ctx, cancel := context.WithTimeout(ctx, 2*ck.Cluster.Timing.Dial) // a direct dial, and then a relay
 	defer cancel()
@@ -126,7 +127,7 @@ func clockOffset(peer, sent, received int64) int64 {
 
 // isForeign reports whether this machine certainly does not have an address.
 func (ck *Checker) isForeign(at netip.Addr) bool {
-	mobile, ok := ck.Discovery.Network.(network.MobileNetwork)
+	mobile, ok := ck.Discovery.Network.(model.MobileNetwork)
 	if !ok || at.IsLoopback() {
 		return false
 	}
@@ -135,17 +136,17 @@ func (ck *Checker) isForeign(at netip.Addr) bool {
 }
 
 // probeInbound asks a member to probe this node. After an error, no port counts as checked.
-func (ck *Checker) probeInbound(ctx context.Context, m *member.Member, set probeSet) Ports {
+func (ck *Checker) probeInbound(ctx context.Context, m *member.Member, set probeSet) model.CheckupPorts {
 	r, err := portsProtocol.Call(ctx, ck.RPC, m.Key, portsRequest{messageFormat, set})
 	if err != nil {
 		ck.Log.Debug("inbound ports not checked", "member", m.ID, "err", err)
-		return Ports{}
+		return model.CheckupPorts{}
 	}
 	return r.Ports
 }
 
 // requestMachine returns the state of a member's machine, or nil if the member does not send it.
-func (ck *Checker) requestMachine(ctx context.Context, m *member.Member) *Machine {
+func (ck *Checker) requestMachine(ctx context.Context, m *member.Member) *model.CheckupMachine {
 	d, err := describeProtocol.Call(ctx, ck.RPC, m.Key, describeRequest{messageFormat, true})
 	if err != nil {
 		ck.Log.Debug("machine not checked", "member", m.ID, "err", err)
@@ -155,8 +156,8 @@ func (ck *Checker) requestMachine(ctx context.Context, m *member.Member) *Machin
 }
 
 // self describes this node.
-func (ck *Checker) self(v *verified.View) Member {
-	out := Member{ID: v.ID}
+func (ck *Checker) self(v *verified.View) model.CheckupMember {
+	out := model.CheckupMember{ID: v.ID}
 	if m := v.Me(); m != nil {
 		out = ck.memberOf(v, m)
 	}
@@ -167,7 +168,7 @@ func (ck *Checker) self(v *verified.View) Member {
 }
 
 // others describes all other members, except revoked ones and spares that are offline, such as a CI job.
-func (ck *Checker) others(v *verified.View) (out []Member) {
+func (ck *Checker) others(v *verified.View) (out []model.CheckupMember) {
 	for i := range v.Roster.Members {
 		if m := &v.Roster.Members[i]; m.Index != v.Self && !m.Revoked && (!cluster.IsSpare(m) || ck.Cluster.MayBeOnline(m.Key)) {
 			out = append(out, ck.memberOf(v, m))
@@ -177,10 +178,10 @@ func (ck *Checker) others(v *verified.View) (out []Member) {
 }
 
 // memberOf returns what this node knows about a member without a request.
-func (ck *Checker) memberOf(v *verified.View, m *member.Member) Member {
+func (ck *Checker) memberOf(v *verified.View, m *member.Member) model.CheckupMember {
 	at, _ := ck.Discovery.Book.Lookup(m.Index) // zero if unknown
 	g, known := ck.Cluster.Gossip.Lookup(m.Index)
-	return Member{
+	return model.CheckupMember{
 		ID: m.ID, Role: m.Role.String(), Host: at.Host, Outside: ck.Discovery.Paths.Outside(m.Key), GossipPort: at.Gossip, BulkPort: at.Bulk, ControlPort: at.Control,
 		Online: known && g.State <= gossip.Suspect, Voter: v.Electorate != nil && v.Electorate.Seat(m.Key) >= 0,
 		Relayed: g.Relayed, Metered: g.Metered, Relays: namesOf(v, ck.Cluster.Gossip.Relays(m.Index)),
@@ -210,11 +211,11 @@ func sampleSize(t cluster.Timing) int {
 
 // sample selects at most size members: this node's relays, the voters, a few of each special kind,
 // and random others. Offline laptops are normal, so they are selected only if no member is online.
-func sample(all []Member, relays []member.ID, size int) (out []Member) {
+func sample(all []model.CheckupMember, relays []member.ID, size int) (out []model.CheckupMember) {
 	rest := slices.Clone(all)
 	rand.Shuffle(len(rest), func(i, j int) { rest[i], rest[j] = rest[j], rest[i] })
-	pick := func(limit int, wanted func(Member) bool) {
-		rest = slices.DeleteFunc(rest, func(m Member) bool {
+	pick := func(limit int, wanted func(model.CheckupMember) bool) {
+		rest = slices.DeleteFunc(rest, func(m model.CheckupMember) bool {
 			if limit == 0 || len(out) == size || !wanted(m) {
 				return false
 			}
@@ -222,14 +223,14 @@ func sample(all []Member, relays []member.ID, size int) (out []Member) {
 			return true
 		})
 	}
-	pick(size, func(m Member) bool { return slices.Contains(relays, m.ID) })
-	pick(size, func(m Member) bool { return m.Voter })
-	pick(perKind, func(m Member) bool { return m.Online && m.Role == member.Base.String() })
-	pick(perKind, func(m Member) bool { return m.Online && m.Relayed })
-	pick(perKind, func(m Member) bool { return !m.Online && m.Role != member.Operator.String() })
-	pick(size, func(m Member) bool { return m.Online && !m.Metered })
-	if !slices.ContainsFunc(all, func(m Member) bool { return m.Online }) {
-		pick(size, func(Member) bool { return true })
+	pick(size, func(m model.CheckupMember) bool { return slices.Contains(relays, m.ID) })
+	pick(size, func(m model.CheckupMember) bool { return m.Voter })
+	pick(perKind, func(m model.CheckupMember) bool { return m.Online && m.Role == member.Base.String() })
+	pick(perKind, func(m model.CheckupMember) bool { return m.Online && m.Relayed })
+	pick(perKind, func(m model.CheckupMember) bool { return !m.Online && m.Role != member.Operator.String() })
+	pick(size, func(m model.CheckupMember) bool { return m.Online && !m.Metered })
+	if !slices.ContainsFunc(all, func(m model.CheckupMember) bool { return m.Online }) {
+		pick(size, func(model.CheckupMember) bool { return true })
 	}
 	return out
 }

@@ -12,31 +12,32 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestObstacleNamesTheCause(t *testing.T) {
 	for _, c := range []struct {
 		name              string
 		relayed, starting bool
-		path              Path
+		path              model.CheckupPath
 		want              string // part of the cause, "" if there is none, or "unknown"
 	}{
-		{name: "open", path: Path{Request: OK, Inbound: Ports{Bulk: OK, Control: Timeout}}},
-		{name: "no response", path: Path{Request: Timeout}, want: "unknown"},
-		{name: "rate-limited", path: Path{Request: OK}, want: "unknown"},
-		{name: "bulk port", path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: OK}}, want: "%s cannot connect to TCP port 7947"},
-		{name: "own interfaces", path: Path{Request: Unsupported, ExcludedHere: true}, want: "transfer.interfaces on this machine"},
-		{name: "its interfaces", path: Path{Request: OK, ExcludedThere: true, Inbound: Ports{Bulk: OK}}, want: "transfer.interfaces on %s"},
-		{name: "older", path: Path{Request: Unsupported, Outbound: Ports{GossipUDP: OK}}},
-		{name: "older, behind NAT", path: Path{Request: Unsupported, Outbound: Ports{GossipUDP: Timeout}}, want: "too old"},
-		{name: "older, relayed", relayed: true, path: Path{Request: Unsupported, Outbound: Ports{Bulk: OK}}, want: "too old"},
-		{name: "relayed", relayed: true, path: Path{Request: OK, Outbound: Ports{Bulk: OK}}},
-		{name: "relayed, its bulk port", relayed: true, path: Path{Request: OK, Outbound: Ports{Bulk: Refused}}, want: "(bulk) of %s"},
-		{name: "both relayed", relayed: true, path: Path{Request: OK}, want: "unknown"},
-		{name: "not relayed", path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: Timeout}}, want: "does not use relays"},
-		{name: "not relayed yet", starting: true, path: Path{Request: OK, Inbound: Ports{Bulk: Timeout, Control: Timeout}}, want: "unknown"},
+		{name: "open", path: model.CheckupPath{Request: model.CheckupOK, Inbound: model.CheckupPorts{Bulk: model.CheckupOK, Control: model.CheckupTimeout}}},
+		{name: "no response", path: model.CheckupPath{Request: model.CheckupTimeout}, want: "unknown"},
+		{name: "rate-limited", path: model.CheckupPath{Request: model.CheckupOK}, want: "unknown"},
+		{name: "bulk port", path: model.CheckupPath{Request: model.CheckupOK, Inbound: model.CheckupPorts{Bulk: model.CheckupTimeout, Control: model.CheckupOK}}, want: "%s cannot connect to TCP port 7947"},
+		{name: "own interfaces", path: model.CheckupPath{Request: model.CheckupUnsupported, ExcludedHere: true}, want: "transfer.interfaces on this machine"},
+		{name: "its interfaces", path: model.CheckupPath{Request: model.CheckupOK, ExcludedThere: true, Inbound: model.CheckupPorts{Bulk: model.CheckupOK}}, want: "transfer.interfaces on %s"},
+		{name: "older", path: model.CheckupPath{Request: model.CheckupUnsupported, Outbound: model.CheckupPorts{GossipUDP: model.CheckupOK}}},
+		{name: "older, behind NAT", path: model.CheckupPath{Request: model.CheckupUnsupported, Outbound: model.CheckupPorts{GossipUDP: model.CheckupTimeout}}, want: "too old"},
+		{name: "older, relayed", relayed: true, path: model.CheckupPath{Request: model.CheckupUnsupported, Outbound: model.CheckupPorts{Bulk: model.CheckupOK}}, want: "too old"},
+		{name: "relayed", relayed: true, path: model.CheckupPath{Request: model.CheckupOK, Outbound: model.CheckupPorts{Bulk: model.CheckupOK}}},
+		{name: "relayed, its bulk port", relayed: true, path: model.CheckupPath{Request: model.CheckupOK, Outbound: model.CheckupPorts{Bulk: model.CheckupRefused}}, want: "(bulk) of %s"},
+		{name: "both relayed", relayed: true, path: model.CheckupPath{Request: model.CheckupOK}, want: "unknown"},
+		{name: "not relayed", path: model.CheckupPath{Request: model.CheckupOK, Inbound: model.CheckupPorts{Bulk: model.CheckupTimeout, Control: model.CheckupTimeout}}, want: "does not use relays"},
+		{name: "not relayed yet", starting: true, path: model.CheckupPath{Request: model.CheckupOK, Inbound: model.CheckupPorts{Bulk: model.CheckupTimeout, Control: model.CheckupTimeout}}, want: "unknown"},
 	} {
-		why, known := obstacle(Member{BulkPort: 7947, Relayed: c.relayed}, c.path, c.starting)
+		why, known := obstacle(model.CheckupMember{BulkPort: 7947, Relayed: c.relayed}, c.path, c.starting)
 		if !known {
 			why = "unknown"
 		}
@@ -46,12 +47,12 @@ func TestObstacleNamesTheCause(t *testing.T) {
 }
 
 func TestSamplePrefersTheMembersThatMatter(t *testing.T) {
-	all := []Member{
+	all := []model.CheckupMember{
 		{ID: "relay", Online: true}, {ID: "voter", Voter: true}, {ID: "base", Role: "base", Online: true},
 		{ID: "relayed", Online: true, Relayed: true}, {ID: "laptop", Role: "operator"},
 	}
 	for i := range 100 {
-		all = append(all, Member{ID: member.ID(fmt.Sprint("on", i)), Online: true}, Member{ID: member.ID(fmt.Sprint("off", i))})
+		all = append(all, model.CheckupMember{ID: member.ID(fmt.Sprint("on", i)), Online: true}, model.CheckupMember{ID: member.ID(fmt.Sprint("off", i))})
 	}
 	var kinds []string
 	for _, m := range sample(all, []member.ID{"relay"}, 8) {
@@ -81,8 +82,8 @@ func TestEachMemberHasItsOwnRateLimit(t *testing.T) {
 }
 
 var (
-	someDescription = description{messageFormat, 1, "::1", true, true, []member.Index{3}, &Machine{new(true), 4, 5, 6, "a", "b", "c", true}}
-	somePorts       = portsResponse{messageFormat, Ports{OK, OK, Refused, OK, "", Timeout, 1280}}
+	someDescription = description{messageFormat, 1, "::1", true, true, []member.Index{3}, &model.CheckupMachine{ClockSynchronized: new(true), FreeBytes: 4, ReserveBytes: 5, LackBytes: 6, DiskError: "a", Engine: "b", EngineError: "c", EngineNeeded: true}}
+	somePorts       = portsResponse{messageFormat, model.CheckupPorts{GossipUDP: model.CheckupOK, GossipTCP: model.CheckupOK, Bulk: model.CheckupRefused, Control: model.CheckupOK, Freeze: "", FullPackets: model.CheckupTimeout, MaxPacketBytes: 1280}}
 )
 
 // Other builds reject a message with another field.
@@ -100,9 +101,9 @@ func TestMessagesNeverChange(t *testing.T) {
 func FuzzResponses(f *testing.F) {
 	f.Add(canonical.Encode(someDescription))
 	f.Add(canonical.Encode(somePorts))
-	f.Add(canonical.Encode(portsResponse{messageFormat, Ports{Bulk: "\x1b[2J"}}))
+	f.Add(canonical.Encode(portsResponse{messageFormat, model.CheckupPorts{Bulk: "\x1b[2J"}}))
 	f.Add(canonical.Encode(description{Format: messageFormat, SeenAt: "fe80::1%\x1b"}))
-	f.Add(canonical.Encode(description{Format: messageFormat, Machine: &Machine{EngineError: "\x1b[2J"}}))
+	f.Add(canonical.Encode(description{Format: messageFormat, Machine: &model.CheckupMachine{EngineError: "\x1b[2J"}}))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		if d, err := describeProtocol.Decode(data); err == nil {
 			require.NotContains(t, fmt.Sprint(d.SeenAt, d.Machine), "\x1b")

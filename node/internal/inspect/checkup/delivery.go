@@ -12,12 +12,10 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// DeliverySchema is the schema of a Delivery.
-const DeliverySchema = "starling.delivery/v1"
 
 const (
 	// maxDownloaders limits the members that Delivery checks.
@@ -29,23 +27,15 @@ const (
 	detectionDials = 5
 )
 
-// A Delivery is the result of checking whether members can download images from this node.
-type Delivery struct {
-	Schema string `json:"schema"`
-	// Problem explains why none of the checked members can download from this node. It is absent if
-	// one can, and if no member is online or responds.
-	Problem string `json:"problem,omitempty"`
-}
-
 // errCanDownload ends the remaining checks of Delivery.
 var errCanDownload = errors.New("checkup: a member can download from this node")
 
 // Delivery checks a few online robots and base stations concurrently. It returns as soon as one of
 // them can download from this node, which takes three round trips. Errors wrap model.ErrNotReady.
-func (ck *Checker) Delivery(ctx context.Context) (*Delivery, error) {
+func (ck *Checker) Delivery(ctx context.Context) (*model.Delivery, error) {
 	v := ck.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	self, peers := ck.self(v), ck.others(v)
 	peers = downloaders(peers, self.Relays, min(maxDownloaders, sampleSize(ck.Cluster.Timing)))
@@ -71,7 +61,7 @@ func (ck *Checker) Delivery(ctx context.Context) (*Delivery, error) {
 		})
 	}
 	checks.Wait()
-	out := &Delivery{Schema: DeliverySchema}
+	out := &model.Delivery{Schema: model.DeliverySchema}
 	if context.Cause(limited) != errCanDownload {
 		var causes []string
 		for _, why := range slices.Sorted(maps.Keys(blocked)) {
@@ -84,16 +74,16 @@ func (ck *Checker) Delivery(ctx context.Context) (*Delivery, error) {
 }
 
 // downloaders selects at most size online members that download releases, or relay them for this node.
-func downloaders(all []Member, relays []member.ID, size int) []Member {
-	all = slices.DeleteFunc(all, func(m Member) bool {
+func downloaders(all []model.CheckupMember, relays []member.ID, size int) []model.CheckupMember {
+	all = slices.DeleteFunc(all, func(m model.CheckupMember) bool {
 		return !m.Online || m.Role == member.Operator.String() && !slices.Contains(relays, m.ID)
 	})
 	return sample(all, relays, size)
 }
 
 // measureDelivery takes only the measurements that obstacle needs.
-func (ck *Checker) measureDelivery(ctx context.Context, v *verified.View, self, peer Member) Path {
-	m, p := v.Roster.ByID(peer.ID), Path{Peer: peer}
+func (ck *Checker) measureDelivery(ctx context.Context, v *verified.View, self, peer model.CheckupMember) model.CheckupPath {
+	m, p := v.Roster.ByID(peer.ID), model.CheckupPath{Peer: peer}
 	var steps sync.WaitGroup
 	steps.Go(func() {
 		if !self.Relayed {
@@ -104,7 +94,7 @@ func (ck *Checker) measureDelivery(ctx context.Context, v *verified.View, self, 
 	})
 	ck.describe(ctx, v, m, &p)
 	steps.Wait()
-	if p.Request == Unsupported && !self.Relayed && !p.Dialed {
+	if p.Request == model.CheckupUnsupported && !self.Relayed && !p.Dialed {
 		p.Outbound = ck.Prober.probe(ctx, m, probeGossip)
 	}
 	return p
@@ -113,10 +103,10 @@ func (ck *Checker) measureDelivery(ctx context.Context, v *verified.View, self, 
 // obstacle returns why the peer of p cannot download from this node, as a format that takes its name,
 // or "" if it probably can. known is false if the measurements do not show either. starting means that
 // this node may not have detected yet that it is outbound-only.
-func obstacle(self Member, p Path, starting bool) (why string, known bool) {
-	older := p.Request == Unsupported
+func obstacle(self model.CheckupMember, p model.CheckupPath, starting bool) (why string, known bool) {
+	older := p.Request == model.CheckupUnsupported
 	switch {
-	case p.Request != OK && !older:
+	case p.Request != model.CheckupOK && !older:
 		return "", false
 	case p.ExcludedHere:
 		return "transfer.interfaces on this machine excludes the path to %s", true
@@ -128,8 +118,8 @@ func obstacle(self Member, p Path, starting bool) (why string, known bool) {
 	case p.Outbound.Bulk.Failed():
 		return fmt.Sprintf("this machine is outbound-only, and cannot connect to TCP port %d (bulk) of %%s", p.Peer.BulkPort), true
 	case !p.Inbound.Bulk.Failed(): // two relayed members depend on their relays, so nothing was probed
-		return "", older || p.Inbound.Bulk == OK || p.Outbound.Bulk == OK
-	case p.Inbound.Control == OK:
+		return "", older || p.Inbound.Bulk == model.CheckupOK || p.Outbound.Bulk == model.CheckupOK
+	case p.Inbound.Control == model.CheckupOK:
 		return fmt.Sprintf("%%s cannot connect to TCP port %d (bulk) of this machine", self.BulkPort), true
 	}
 	return "%s cannot connect to this machine, which does not use relays", !starting

@@ -13,12 +13,13 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // CheckInvite probes the operator's node at each address of an invite, which may be that of a relay. It
 // needs no node and no identity, and does not use up the invite. Path.Request is NoRoute for a relay that
 // cannot reach the operator's node.
-func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
+func CheckInvite(ctx context.Context, i *join.Invite) ([]model.CheckupPath, error) {
 	t, ok := cluster.Profiles[i.Profile]
 	if !ok {
 		t = cluster.Profiles[cluster.DefaultProfile]
@@ -37,29 +38,29 @@ func CheckInvite(ctx context.Context, i *join.Invite) ([]Path, error) {
 	defer cancel()
 	ran := make(chan error, 1)
 	go func() { ran <- h.Run(ctx) }()
-	paths := make([]Path, len(i.Addrs))
+	paths := make([]model.CheckupPath, len(i.Addrs))
 	var probes sync.WaitGroup
 	for n, addr := range i.Addrs {
 		p := &paths[n]
-		p.Peer = Member{ID: member.ID(addr), Role: member.Operator.String()}
+		p.Peer = model.CheckupMember{ID: member.ID(addr), Role: member.Operator.String()}
 		if host, port, err := net.SplitHostPort(addr); err == nil {
 			number, _ := strconv.ParseUint(port, 10, 16) // the probe fails for an invalid port
 			p.Peer.Host, p.Peer.BulkPort = host, uint16(number)
 		}
 		probes.Go(func() {
-			if p.Outbound.Bulk = resultOf(h.Probe(ctx, addr, i.Operator)); p.Outbound.Bulk != OK && p.Outbound.Bulk != WrongKey {
+			if p.Outbound.Bulk = resultOf(h.Probe(ctx, addr, i.Operator)); p.Outbound.Bulk != model.CheckupOK && p.Outbound.Bulk != model.CheckupWrongKey {
 				return
 			}
 			p.Outbound.FullPackets, p.Outbound.MaxPacketBytes = probePacketSize(ctx, h, addr)
-			if p.Outbound.Bulk != WrongKey {
+			if p.Outbound.Bulk != model.CheckupWrongKey {
 				return
 			}
 			// Behind a relay, the operator's node proves its key, and then refuses the protocol.
 			switch _, err := h.CallAt(ctx, addr, i.Operator, describeProtocol.Name, nil, 0); {
 			case errors.Is(err, p2p.ErrRefused):
-				p.Outbound.Bulk = OK
+				p.Outbound.Bulk = model.CheckupOK
 			case errors.Is(err, p2p.ErrNoCircuit):
-				p.Request = NoRoute
+				p.Request = model.CheckupNoRoute
 			}
 		})
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxTextBytes limits each text of a Machine.
@@ -29,8 +30,8 @@ type MachineChecker struct {
 }
 
 // NewMachine checks the clock, and the disk of a state directory. synchronized may be nil.
-func NewMachine(dir string, reserve int64, synchronized func() bool) *Machine {
-	m := &Machine{ReserveBytes: reserve}
+func NewMachine(dir string, reserve int64, synchronized func() bool) *model.CheckupMachine {
+	m := &model.CheckupMachine{ReserveBytes: reserve}
 	if synchronized != nil && runtime.GOOS == "linux" { // other systems do not report the state
 		m.ClockSynchronized = new(synchronized())
 	}
@@ -38,12 +39,12 @@ func NewMachine(dir string, reserve int64, synchronized func() bool) *Machine {
 	if m.FreeBytes, _, err = store.Disk(dir); err == nil {
 		err = store.Admit(dir, 1, reserve)
 	}
-	m.addSpace(err)
+	addSpace(m, err)
 	return m
 }
 
 // addSpace records the result of a check of disk space.
-func (m *Machine) addSpace(err error) {
+func addSpace(m *model.CheckupMachine, err error) {
 	if full, ok := errors.AsType[*store.SpaceError](err); ok {
 		m.LackBytes = max(m.LackBytes, full.Lack())
 	} else if err != nil {
@@ -51,21 +52,14 @@ func (m *Machine) addSpace(err error) {
 	}
 }
 
-// SetEngine records the result of install.CheckEngine. A missing engine is an error only if it is needed.
-func (m *Machine) SetEngine(name string, err error) {
-	if m.Engine = name; err != nil && (name != "" || m.EngineNeeded) {
-		m.EngineError = err.Error()
-	}
-}
-
 // bound makes the texts printable, and limits their length.
-func (m *Machine) bound() {
+func bound(m *model.CheckupMachine) {
 	for _, text := range []*string{&m.DiskError, &m.Engine, &m.EngineError} {
 		*text = human.OneLine(*text, maxTextBytes)
 	}
 }
 
-func (mc *MachineChecker) check(ctx context.Context) *Machine {
+func (mc *MachineChecker) check(ctx context.Context) *model.CheckupMachine {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout(mc.Cluster.Timing))
 	defer cancel()
 	m := NewMachine(string(mc.Cluster.Dir), mc.ReserveBytes, mc.ClockSynchronized)
@@ -76,7 +70,7 @@ func (mc *MachineChecker) check(ctx context.Context) *Machine {
 	compose := false
 	for _, r := range mc.Programs.Components {
 		variant := mc.currentVariant(r.Name())
-		m.addSpace(r.CheckSpace(manifest.Sum(nil), int64(variant.Bytes))) // no slot holds an image with that digest
+		addSpace(m, r.CheckSpace(manifest.Sum(nil), int64(variant.Bytes))) // no slot holds an image with that digest
 		d, ok := r.Driver().(*install.DirSlot)
 		needed := variant.Driver == manifest.ContainerDriver || variant.Driver == manifest.ComposeDriver
 		if ok && (engineOf == nil || needed && !compose) {
@@ -86,7 +80,7 @@ func (mc *MachineChecker) check(ctx context.Context) *Machine {
 	if engineOf != nil {
 		m.SetEngine(engineOf.CheckEngine(ctx, compose))
 	}
-	m.bound()
+	bound(m)
 	return m
 }
 

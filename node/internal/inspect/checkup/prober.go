@@ -20,9 +20,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/transfer"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/freeze"
+	"github.com/starling-swarm/starling/node/model"
+	"github.com/starling-swarm/starling/node/osnet"
 )
 
 // A probeSet selects probes. The values are part of portsProtocol.
@@ -60,7 +61,7 @@ type Prober struct {
 func stepTimeout(t cluster.Timing) time.Duration { return min(2*t.Dial, t.Call*4/5) }
 
 // probe runs the selected probes concurrently.
-func (pr *Prober) probe(ctx context.Context, m *member.Member, set probeSet) (out Ports) {
+func (pr *Prober) probe(ctx context.Context, m *member.Member, set probeSet) (out model.CheckupPorts) {
 	at, known := pr.Discovery.Book.Lookup(m.Index)
 	host, err := netip.ParseAddr(at.Host)
 	if !known || err != nil {
@@ -79,7 +80,7 @@ func (pr *Prober) probe(ctx context.Context, m *member.Member, set probeSet) (ou
 	start(probeBulk, func() {
 		var addr string
 		addr, out.Bulk = probeHost(ctx, pr.RPC.Bulk, m.Key, pr.Discovery.Resolve(m.Key, pace.Bulk))
-		if out.Bulk == OK && set&probeMTU != 0 {
+		if out.Bulk == model.CheckupOK && set&probeMTU != 0 {
 			out.FullPackets, out.MaxPacketBytes = probePacketSize(whole, pr.RPC.Bulk, addr)
 		}
 	})
@@ -89,7 +90,7 @@ func (pr *Prober) probe(ctx context.Context, m *member.Member, set probeSet) (ou
 	gossipAddr := netip.AddrPortFrom(host, at.Gossip).String()
 	start(probeGossip, func() { out.GossipTCP = resultOf(pr.Cluster.Gossip.ProbeStreams(ctx, gossipAddr)) })
 	start(probeGossip, func() { out.GossipUDP = pr.ping(ctx, m.Index, gossipAddr) })
-	if _, real := pr.Discovery.Network.(network.OSNetwork); real { // the freeze service uses no other network
+	if _, real := pr.Discovery.Network.(osnet.OSNetwork); real { // the freeze service uses no other network
 		start(probeFreeze, func() {
 			out.Freeze = resultOf(freeze.Ping(ctx, pr.Cluster.Membership, pr.Cluster.PrivateKey, m.Key, netip.AddrPortFrom(host, at.Control)))
 		})
@@ -100,39 +101,39 @@ func (pr *Prober) probe(ctx context.Context, m *member.Member, set probeSet) (ou
 
 // probeHost probes the addresses of one listener concurrently, and returns an address that works. If
 // none does, the result is that of the first address.
-func probeHost(ctx context.Context, h *p2p.Host, key envelope.Key, addrs []string) (string, Result) {
+func probeHost(ctx context.Context, h *p2p.Host, key envelope.Key, addrs []string) (string, model.CheckupResult) {
 	if addrs = addrs[:min(len(addrs), maxAddresses)]; len(addrs) == 0 {
-		return "", NoRoute
+		return "", model.CheckupNoRoute
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make([]Result, len(addrs))
+	results := make([]model.CheckupResult, len(addrs))
 	var probes sync.WaitGroup
 	for i, addr := range addrs {
 		probes.Go(func() {
-			if results[i] = resultOf(h.Probe(ctx, addr, key)); results[i] == OK {
+			if results[i] = resultOf(h.Probe(ctx, addr, key)); results[i] == model.CheckupOK {
 				cancel()
 			}
 		})
 	}
 	probes.Wait()
-	i := max(0, slices.Index(results, OK))
+	i := max(0, slices.Index(results, model.CheckupOK))
 	return addrs[i], results[i]
 }
 
 // probePacketSize returns the values of Ports.FullPackets and Ports.MaxPacketBytes.
-func probePacketSize(ctx context.Context, h *p2p.Host, addr string) (Result, uint16) {
+func probePacketSize(ctx context.Context, h *p2p.Host, addr string) (model.CheckupResult, uint16) {
 	switch limit, err := h.ProbeMTU(ctx, addr); {
 	case err != nil:
 		return "", 0 // inconclusive, which the command reports as not checked
 	case limit > 0:
-		return Timeout, uint16(limit)
+		return model.CheckupTimeout, uint16(limit)
 	}
-	return OK, 0
+	return model.CheckupOK, 0
 }
 
 // ping sends gossip pings until one gets a response or ctx ends.
-func (pr *Prober) ping(ctx context.Context, i member.Index, addr string) Result {
+func (pr *Prober) ping(ctx context.Context, i member.Index, addr string) model.CheckupResult {
 	for {
 		_, err := pr.Cluster.Gossip.PingMember(ctx, i, addr)
 		if errors.Is(err, gossip.ErrNotRunning) {

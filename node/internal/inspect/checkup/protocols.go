@@ -17,10 +17,11 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/freeze"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // The messages of both protocols, which include Ports and Machine, never gain fields.
@@ -53,13 +54,13 @@ type describeRequest struct {
 
 // A description is the response to a describeRequest.
 type description struct {
-	Format      uint           `cbor:"0,keyasint"`
-	UnixMillis  int64          `cbor:"1,keyasint"`
-	SeenAt      string         `cbor:"2,keyasint"` // the source address of the requester's connection, or ""
-	Excluded    bool           `cbor:"3,keyasint"` // transfer.interfaces forbids images to the requester
-	Freeze      bool           `cbor:"4,keyasint"` // the freeze service is running
-	Unconnected []member.Index `cbor:"5,keyasint"` // see Member.UnconnectedVoters
-	Machine     *Machine       `cbor:"6,keyasint"`
+	Format      uint                  `cbor:"0,keyasint"`
+	UnixMillis  int64                 `cbor:"1,keyasint"`
+	SeenAt      string                `cbor:"2,keyasint"` // the source address of the requester's connection, or ""
+	Excluded    bool                  `cbor:"3,keyasint"` // transfer.interfaces forbids images to the requester
+	Freeze      bool                  `cbor:"4,keyasint"` // the freeze service is running
+	Unconnected []member.Index        `cbor:"5,keyasint"` // see Member.UnconnectedVoters
+	Machine     *model.CheckupMachine `cbor:"6,keyasint"`
 }
 
 type portsRequest struct {
@@ -69,8 +70,8 @@ type portsRequest struct {
 
 // A portsResponse has no results if the requester has exceeded its rate limit.
 type portsResponse struct {
-	Format uint  `cbor:"0,keyasint"`
-	Ports  Ports `cbor:"1,keyasint"`
+	Format uint               `cbor:"0,keyasint"`
+	Ports  model.CheckupPorts `cbor:"1,keyasint"`
 }
 
 // A Responder serves the checkups of other members.
@@ -129,7 +130,7 @@ func (rs *Responder) describeSelf(v *verified.View) *description {
 func (rs *Responder) handlePorts(ctx context.Context, peer envelope.Key, q *portsRequest) (*portsResponse, error) {
 	m := rs.Cluster.View().Member(peer)
 	if m == nil {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	response := portsResponse{Format: messageFormat}
 	if rs.allow(m.Index) {
@@ -156,15 +157,15 @@ func checkDescription(d *description) error {
 		return canonical.ErrMalformed
 	}
 	if d.Machine != nil {
-		d.Machine.bound()
+		bound(d.Machine)
 	}
 	return nil
 }
 
 func checkPorts(r *portsResponse) error {
 	p := r.Ports
-	for _, result := range []Result{p.GossipUDP, p.GossipTCP, p.Bulk, p.Control, p.Freeze, p.FullPackets} {
-		if result != "" && result != OK && !result.Failed() {
+	for _, result := range []model.CheckupResult{p.GossipUDP, p.GossipTCP, p.Bulk, p.Control, p.Freeze, p.FullPackets} {
+		if result != "" && result != model.CheckupOK && !result.Failed() {
 			return canonical.ErrMalformed
 		}
 	}
@@ -172,12 +173,12 @@ func checkPorts(r *portsResponse) error {
 }
 
 // requestResult classifies the error of a request.
-func requestResult(err error) Result {
+func requestResult(err error) model.CheckupResult {
 	switch {
 	case errors.Is(err, p2p.ErrRefused):
-		return Unsupported
+		return model.CheckupUnsupported
 	case errors.Is(err, rpc.ErrRateLimited), errors.Is(err, p2p.ErrBusy):
-		return RateLimited
+		return model.CheckupRateLimited
 	}
 	return resultOf(err)
 }

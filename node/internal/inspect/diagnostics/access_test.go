@@ -11,8 +11,9 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // The Records have no sources here, so the requests must be refused before anything is read.
@@ -23,9 +24,9 @@ func TestLogsEvidenceAndAuditRecordsAreOnlyForPersons(t *testing.T) {
 		require.NoError(t, err)
 		data, err := rd.RPC.Packer.Unpack(packed, logs.MaxResponseBytes)
 		require.NoError(t, err)
-		require.Equal(t, canonical.Encode(&Logs{Format: logs.Format, Refusal: OperatorsOnly}), data)
+		require.Equal(t, canonical.Encode(&model.Logs{Format: logs.Format, Refusal: OperatorsOnly}), data)
 
-		piece, err := rd.handleEvidence(t.Context(), peer, &EvidenceRequest{})
+		piece, err := rd.handleEvidence(t.Context(), peer, &model.EvidenceRequest{})
 		require.NoError(t, err)
 		require.Equal(t, OperatorsOnly, piece.Refusal)
 
@@ -40,6 +41,6 @@ func TestOnlyOperatorsMayInspectTheFileSystem(t *testing.T) {
 	p.ip.Cluster = clustertest.Mixed(t)
 	clustertest.RequireOnly(t, func(peer envelope.Key) bool {
 		_, err := p.handle(t.Context(), peer, &packagesRequest{Record: []byte("invalid")})
-		return !errors.Is(err, model.ErrStranger)
+		return !errors.Is(err, nodeerr.ErrStranger)
 	}, clustertest.Person, clustertest.Job)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
@@ -123,7 +123,7 @@ func checkConcurrent(m *concurrentMessage, o *order.Order) ([]order.Rollout, err
 func (ro *Rollouts) handleConcurrent(_ context.Context, _ envelope.Key, m *concurrentMessage) (*concurrentMessage, error) {
 	r := ro.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	s := r.State()
 	response := concurrentMessage{Format: concurrentFormat, At: order.Pointer{Generation: s.Generation, Index: s.OrderIndex}}

@@ -10,8 +10,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -43,31 +44,14 @@ type diskSpaceResponse struct {
 	Reserve uint64 `cbor:"2,keyasint"` // bytes that images may not use
 }
 
-// Room shows which robots report enough disk space for a release.
-type Room struct {
-	Schema    string      `json:"schema"`
-	Component string      `json:"component"`
-	Version   string      `json:"version"`
-	Robots    []RobotRoom `json:"robots"` // the robots that responded, in roster order
-}
-
-// RobotRoom is one robot's report of its disk space for a release.
-type RobotRoom struct {
-	ID member.ID `json:"id"`
-	// LackBytes must be freed before the robot can download the release, and is 0 if there is
-	// enough space. ReserveBytes is the space that images may not use.
-	LackBytes    int64 `json:"lack_bytes"`
-	ReserveBytes int64 `json:"reserve_bytes"`
-}
-
 // Room checks the disk space of all online robots for which a release has a variant. The release
 // need not be signed yet. Room omits robots that do not respond within a few seconds or do not
 // support the request.
-func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
+func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*model.Room, error) {
 	if !ip.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
-	out := &Room{Schema: model.RoomSchema, Component: rel.Component, Version: rel.Version, Robots: []RobotRoom{}}
+	out := &model.Room{Schema: model.RoomSchema, Component: rel.Component, Version: rel.Version, Robots: []model.RobotRoom{}}
 	v := ip.Cluster.View()
 	if v.Roster == nil {
 		return out, nil
@@ -82,7 +66,7 @@ func (ip *Inspector) Room(ctx context.Context, rel *manifest.Release) (*Room, er
 	}
 	for _, m := range robots {
 		if a := answers[m.ID]; a != nil {
-			out.Robots = append(out.Robots, RobotRoom{ID: m.ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
+			out.Robots = append(out.Robots, model.RobotRoom{ID: m.ID, LackBytes: int64(a.Lack), ReserveBytes: int64(a.Reserve)})
 		}
 	}
 	return out, nil

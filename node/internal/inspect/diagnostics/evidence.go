@@ -19,12 +19,14 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/evidence"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 	"github.com/starling-swarm/starling/node/internal/inspect/spool"
 	"github.com/starling-swarm/starling/node/internal/metrics/series"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -32,40 +34,31 @@ const (
 	PreserveProtocol         = "/starling/preserve/1"
 	maxEvidenceRequestBytes  = 256
 	maxEvidenceResponseBytes = spool.MaxPieceBytes + 4<<10
-	// EvidenceSchema is the schema of EvidencePiece.
-	EvidenceSchema = "starling.evidence/v1"
 )
 
-var evidenceProtocol = rpc.Method[EvidenceRequest, EvidencePiece]{
+var evidenceProtocol = rpc.Method[model.EvidenceRequest, model.EvidencePiece]{
 	Name: PreserveProtocol, Format: spool.Format, MaxRequest: maxEvidenceRequestBytes, MaxResponse: maxEvidenceResponseBytes, Bulk: true,
 }
-
-type (
-	// EvidenceRequest requests a piece of a machine's evidence.
-	EvidenceRequest = spool.Request
-	// EvidencePiece is a part of the stream that package evidence reads.
-	EvidencePiece = spool.Piece
-)
 
 // Evidence returns one part of a machine's signed evidence. The evidence consists of the machine's
 // documents, history, metrics and complete logs at the time of the first request. An operator's
 // node may query any member. Other nodes may query only themselves.
-func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidencePiece, error) {
+func (rd *Records) Evidence(ctx context.Context, q *model.EvidenceRequest) (*model.EvidencePiece, error) {
 	if !rd.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	if q.Seal != "" {
 		list, err := manifest.ParseDigest(q.Seal)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+			return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 		}
-		return &EvidencePiece{Schema: EvidenceSchema, Data: evidence.Collected.Sign(rd.Cluster.PrivateKey, list)}, nil
+		return &model.EvidencePiece{Schema: model.EvidenceSchema, Data: evidence.Collected.Sign(rd.Cluster.PrivateKey, list)}, nil
 	}
 	m, err := rd.authorizedTarget(q.Node)
 	if err != nil {
 		return nil, err
 	}
-	var p *EvidencePiece
+	var p *model.EvidencePiece
 	from := rd.Cluster.ID()
 	if m == nil {
 		p = rd.readEvidence(ctx, q)
@@ -78,22 +71,22 @@ func (rd *Records) Evidence(ctx context.Context, q *EvidenceRequest) (*EvidenceP
 		}
 	}
 	if p.Refusal != "" {
-		return nil, rpc.Refused(from, logs.Sanitize(p.Refusal))
+		return nil, rpc.Refused(from, logtext.Sanitize(p.Refusal))
 	}
-	p.Schema = EvidenceSchema
+	p.Schema = model.EvidenceSchema
 	return p, nil
 }
 
 // handleEvidence responds with a piece of evidence, or with a refusal if the peer is not an
 // operator.
-func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, q *EvidenceRequest) (*EvidencePiece, error) {
+func (rd *Records) handleEvidence(ctx context.Context, peer envelope.Key, q *model.EvidenceRequest) (*model.EvidencePiece, error) {
 	if !rd.Cluster.IsPerson(peer) {
-		return &EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}, nil
+		return &model.EvidencePiece{Format: spool.Format, Refusal: OperatorsOnly}, nil
 	}
 	return rd.readEvidence(ctx, q), nil
 }
 
-func (rd *Records) readEvidence(ctx context.Context, q *EvidenceRequest) *EvidencePiece {
+func (rd *Records) readEvidence(ctx context.Context, q *model.EvidenceRequest) *model.EvidencePiece {
 	id, of := q.ID, q.Of
 	p, err := rd.spools.Piece(ctx, q, string(rd.Cluster.Dir), func(ctx context.Context, put func([]byte, bool) error) error {
 		w := evidenceWriter{records: rd, v: rd.Cluster.View(), Writer: evidence.NewWriter(put)}
@@ -101,7 +94,7 @@ func (rd *Records) readEvidence(ctx context.Context, q *EvidenceRequest) *Eviden
 		return w.Close(rd.Cluster.PrivateKey)
 	})
 	if err != nil {
-		return &EvidencePiece{Format: spool.Format, Refusal: logs.Sanitize(err.Error())}
+		return &model.EvidencePiece{Format: spool.Format, Refusal: logtext.Sanitize(err.Error())}
 	}
 	return p
 }

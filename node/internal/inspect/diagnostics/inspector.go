@@ -21,12 +21,13 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // An Inspector queries the state of members: links, programs, system facts and disk space.
@@ -53,23 +54,14 @@ func (ip *Inspector) Protocols() []rpc.Protocol {
 	}
 }
 
-// FactsSchema is the schema of Facts.
-const FactsSchema = "starling.facts/v1"
-
-// Facts holds the system information that each robot reports. See MetricsView.
-type Facts struct {
-	Schema string                          `json:"schema"`
-	Robots map[member.ID]map[string]string `json:"robots"`
-}
-
 // Facts requests the system information of all online robots. It omits robots that do not respond
 // within a few seconds, do not support the request, or have no facts.
-func (ip *Inspector) Facts(ctx context.Context) (*Facts, error) {
+func (ip *Inspector) Facts(ctx context.Context) (*model.Facts, error) {
 	v := ip.Cluster.ReadyView()
 	if v == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
-	out := &Facts{Schema: FactsSchema, Robots: map[member.ID]map[string]string{}}
+	out := &model.Facts{Schema: model.FactsSchema, Robots: map[member.ID]map[string]string{}}
 	if v.Roster == nil {
 		return out, nil
 	}

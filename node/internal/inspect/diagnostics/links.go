@@ -14,73 +14,47 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // linksTimeout limits the request for another member's measurements, because a user is waiting for
 // them.
 const linksTimeout = 5 * time.Second
 
-// Links holds the measurements of one member's network links.
-type Links struct {
-	Schema string    `json:"schema"`
-	Node   member.ID `json:"node"`
-	// Links starts with this machine's measurement of its link to Node, unless Node is this
-	// machine. Node's own measurements follow, sorted by peer.
-	Links []Link `json:"links"`
-	// Omitted is the number of peers that Node has left out. It reports the 64 with the most traffic.
-	Omitted int `json:"omitted"`
-	// Unavailable explains why Node's own measurements are missing. It is absent if they are not.
-	Unavailable string `json:"unavailable,omitempty"`
-}
-
-// A Link is one member's measurement of its link to a peer. Unknown values are absent.
-type Link struct {
-	MeasuredBy member.ID `json:"measured_by"`
-	Peer       member.ID `json:"peer"`
-	// RoundTripMicros is the smoothed round-trip time in microseconds.
-	RoundTripMicros int64 `json:"round_trip_us,omitempty"`
-	// Loss is the share of TCP packets to the peer that were retransmissions, from 0 to 1.
-	Loss *float64 `json:"loss,omitempty"`
-	// Up is the throughput of recent image transfers to the peer, in bytes per second.
-	Up int64 `json:"up,omitempty"`
-	// Down is the throughput of recent image transfers from the peer, in bytes per second.
-	Down int64 `json:"down,omitempty"`
-}
-
 // Links requests the measurements of a member's network links from that member. If the request
 // fails, the result holds only this machine's measurement of its own link to the member, and the
 // field Unavailable holds the reason. Errors wrap ErrNoMember.
-func (ip *Inspector) Links(ctx context.Context, id member.ID) (*Links, error) {
+func (ip *Inspector) Links(ctx context.Context, id member.ID) (*model.Links, error) {
 	v := ip.Cluster.ReadyView()
 	if v == nil || v.Roster == nil || v.Roster.ByID(id) == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 	}
 	m, meter := v.Roster.ByID(id), ip.linkMeter()
-	out := &Links{Schema: model.LinksSchema, Node: id, Links: []Link{}}
+	out := &model.Links{Schema: model.LinksSchema, Node: id, Links: []model.Link{}}
 	if m.Index == v.Self {
-		out.add(v.Roster, meter.measureAll(v))
+		addLinks(out, v.Roster, meter.measureAll(v))
 		return out, nil
 	}
 	out.Links = append(out.Links, ip.Link(v, m))
 	if measured, err := ip.requestLinks(ctx, m); err != nil {
 		out.Unavailable = err.Error()
 	} else {
-		out.add(v.Roster, measured)
+		addLinks(out, v.Roster, measured)
 	}
 	return out, nil
 }
 
 // Link returns this node's measurement of its link to a member. It sends no request.
-func (ip *Inspector) Link(v *verified.View, m *member.Member) Link {
+func (ip *Inspector) Link(v *verified.View, m *member.Member) model.Link {
 	return viewLink(v.ID, m.ID, ip.linkMeter().measure(m.Index, m.Key))
 }
 
 func (ip *Inspector) requestLinks(ctx context.Context, m *member.Member) (*selfreport.Measurements, error) {
 	if !ip.Cluster.MayBeOnlineAt(m.Index) {
-		if why := ip.RPC.WhyNoResponse(m.ID); errors.Is(why, model.ErrRelayLost) {
-			return nil, fmt.Errorf("%s %w: %w", m.ID, model.ErrNoAnswer, why)
+		if why := ip.RPC.WhyNoResponse(m.ID); errors.Is(why, nodeerr.ErrRelayLost) {
+			return nil, fmt.Errorf("%s %w: %w", m.ID, nodeerr.ErrNoAnswer, why)
 		}
 		return nil, fmt.Errorf("%s is offline or unreachable", m.ID)
 	}
@@ -101,21 +75,21 @@ func (ip *Inspector) handleLinks(_ context.Context, _ envelope.Key, request []by
 	return ip.linkMeter().measureAll(ip.Cluster.ReadyView()).Encode(), nil
 }
 
-// add appends to l the link measurements that the member l.Node made. It skips peers that are not
+// addLinks appends to l the link measurements that the member l.Node made. It skips peers that are not
 // in the roster.
-func (l *Links) add(roster *member.Roster, measured *selfreport.Measurements) {
-	var links []Link
+func addLinks(l *model.Links, roster *member.Roster, measured *selfreport.Measurements) {
+	var links []model.Link
 	for _, p := range measured.Peers {
 		if peer := roster.At(p.Peer); peer != nil && peer.ID != l.Node {
 			links = append(links, viewLink(l.Node, peer.ID, p))
 		}
 	}
-	slices.SortFunc(links, func(a, b Link) int { return cmp.Compare(a.Peer, b.Peer) })
+	slices.SortFunc(links, func(a, b model.Link) int { return cmp.Compare(a.Peer, b.Peer) })
 	l.Links, l.Omitted = append(l.Links, links...), int(measured.Omitted)
 }
 
-func viewLink(by, peer member.ID, m selfreport.Measurement) Link {
-	l := Link{MeasuredBy: by, Peer: peer, RoundTripMicros: int64(m.RoundTripMicros), Up: int64(m.Up), Down: int64(m.Down)}
+func viewLink(by, peer member.ID, m selfreport.Measurement) model.Link {
+	l := model.Link{MeasuredBy: by, Peer: peer, RoundTripMicros: int64(m.RoundTripMicros), Up: int64(m.Up), Down: int64(m.Down)}
 	if loss, known := (p2p.Link{Packets: int64(m.Packets), Retransmitted: int64(m.Retransmitted)}).Loss(); known {
 		l.Loss = &loss
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestLinkMeterCombinesItsSources(t *testing.T) {
@@ -35,7 +36,7 @@ func TestLinkMeterCombinesItsSources(t *testing.T) {
 		probe: func(i member.Index) time.Duration { return map[member.Index]time.Duration{1: 9 * ms, 4: 4 * ms}[i] },
 		rates: []artifacts.Rate{{Peer: envelope.Key{1}, Up: 400_000}, {Peer: envelope.Key{3}, Down: 7}},
 	}
-	for peer, want := range map[byte]Link{
+	for peer, want := range map[byte]model.Link{
 		1: {RoundTripMicros: 250_000, Loss: new(0.15), Up: 400_000},
 		2: {RoundTripMicros: 1000},                          // too few packets to estimate loss
 		3: {RoundTripMicros: 3000, Loss: new(0.0), Down: 7}, // no loss is not the same as unknown
@@ -48,15 +49,15 @@ func TestLinkMeterCombinesItsSources(t *testing.T) {
 
 func TestLinksSkipPeersThatAreNotInTheRoster(t *testing.T) {
 	roster := &member.Roster{Members: []member.Member{{ID: "op"}, {Index: 1, ID: "r02"}, {Index: 2, ID: "r01"}}}
-	links := &Links{Node: "r02"}
-	links.add(roster, &selfreport.Measurements{Peers: []selfreport.Measurement{{Peer: 2}, {Peer: 1}, {Peer: 900}, {Peer: 0}}, Omitted: 3})
-	require.Equal(t, &Links{Node: "r02", Links: []Link{{MeasuredBy: "r02", Peer: "op"}, {MeasuredBy: "r02", Peer: "r01"}}, Omitted: 3}, links)
+	links := &model.Links{Node: "r02"}
+	addLinks(links, roster, &selfreport.Measurements{Peers: []selfreport.Measurement{{Peer: 2}, {Peer: 1}, {Peer: 900}, {Peer: 0}}, Omitted: 3})
+	require.Equal(t, &model.Links{Node: "r02", Links: []model.Link{{MeasuredBy: "r02", Peer: "op"}, {MeasuredBy: "r02", Peer: "r01"}}, Omitted: 3}, links)
 }
 
 func TestLinksToStrangersAreLeftOut(t *testing.T) {
 	v := &verified.View{Roster: &member.Roster{Members: []member.Member{{ID: "op"}, {Index: 1, ID: "r01"}}}}
 	o := viewOwn(v, "r01", &selfreport.View{Links: []selfreport.Link{{Member: 0, Up: 3}, {Member: 1}, {Member: math.MaxUint16}}})
-	require.Equal(t, []OwnLink{{Member: "op", Up: 3}}, o.Links)
+	require.Equal(t, []model.OwnLink{{Member: "op", Up: 3}}, o.Links)
 }
 
 func TestReceivedCoursesAreValidated(t *testing.T) {

@@ -8,9 +8,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -18,36 +19,23 @@ const (
 	// compressed.
 	LogsProtocol        = "/starling/logs/1"
 	maxLogsRequestBytes = logs.MaxRequestBytes
-	// LogsSchema is the schema of Logs.
-	LogsSchema = "starling.logs/v1"
 	// OperatorsOnly is the refusal that a member sends when a node other than an operator requests
 	// its logs.
 	OperatorsOnly = "logs may contain secrets, so only an operator's node may request them from another member"
 )
 
-type (
-	// LogsRequest requests a machine's last log lines, or the lines after the given cursors.
-	LogsRequest = logs.Request
-	// Logs holds one page of each requested log.
-	Logs = logs.Answer
-	// LogPage is a page of the log of one program or of the daemon.
-	LogPage = logs.Log
-	// LogLine is one log line, sanitised for display in a terminal.
-	LogLine = logs.Line
-)
-
 // Logs returns a page of the output of the programs and the daemon. Local logs are available even
 // before the node has joined. An operator node may also query any member. The daemon's log is
 // available only if the node logs through daemon.Logger.
-func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
+func (rd *Records) Logs(ctx context.Context, q *model.LogsRequest) (*model.Logs, error) {
 	if err := q.Check(); err != nil {
-		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 	}
 	m, err := rd.authorizedTarget(q.Node)
 	if err != nil {
 		return nil, err
 	}
-	a, from := &Logs{}, rd.Cluster.ID()
+	a, from := &model.Logs{}, rd.Cluster.ID()
 	if m == nil {
 		a = rd.readLogs(ctx, q)
 	} else {
@@ -65,13 +53,13 @@ func (rd *Records) Logs(ctx context.Context, q *LogsRequest) (*Logs, error) {
 	if a.Refusal != "" {
 		return nil, rpc.Refused(from, a.Refusal)
 	}
-	a.Schema, a.Node, a.PauseMillis = LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
+	a.Schema, a.Node, a.PauseMillis = model.LogsSchema, string(from), rd.Cluster.Timing.Retry.Milliseconds()/2
 	return a, nil
 }
 
 // unpackLogs decodes and sanitises a member's response. The member is not trusted to have sanitised
 // it.
-func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
+func unpackLogs(packer *join.Packer, answer []byte, a *model.Logs) error {
 	data, err := packer.Unpack(answer, logs.MaxResponseBytes)
 	if err != nil {
 		return err
@@ -81,9 +69,9 @@ func unpackLogs(packer *join.Packer, answer []byte, a *Logs) error {
 
 // handleLogs responds with a page of logs, or with a refusal if the peer is not an operator.
 func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
-	a := &Logs{Format: logs.Format, Refusal: OperatorsOnly}
+	a := &model.Logs{Format: logs.Format, Refusal: OperatorsOnly}
 	if rd.Cluster.IsPerson(peer) {
-		var q LogsRequest
+		var q model.LogsRequest
 		if err := errors.Join(canonical.DecodeFormat(request, logs.MaxRequestBytes, "logs", logs.Format, &q), q.Check()); err != nil {
 			return nil, err
 		}
@@ -94,14 +82,14 @@ func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []
 
 // readLogs reads this machine's logs. Its timeout is shorter than the request's, so that a hanging
 // log command can still be reported.
-func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
+func (rd *Records) readLogs(ctx context.Context, q *model.LogsRequest) *model.Logs {
 	ctx, cancel := context.WithTimeout(ctx, rd.Cluster.Timing.Call*2/3)
 	defer cancel()
 	var streams []logs.Stream
 	if q.Daemon || !q.Program && q.Component == "" {
-		s := logs.Stream{Name: logs.Daemon, Elsewhere: "this node is embedded in an application; see that application's log"}
+		s := logs.Stream{Name: model.DaemonLog, Elsewhere: "this node is embedded in an application; see that application's log"}
 		if h, ok := rd.Log.Handler().(logs.Handler); ok {
-			s = logs.Stream{Name: logs.Daemon, Source: h.Ring}
+			s = logs.Stream{Name: model.DaemonLog, Source: h.Ring}
 		}
 		streams = append(streams, s)
 	}
@@ -122,7 +110,7 @@ func (rd *Records) readLogs(ctx context.Context, q *LogsRequest) *Logs {
 		streams = append(streams, s)
 	}
 	if len(streams) == programs && (q.Component != "" || len(streams) == 0) {
-		return &Logs{Format: logs.Format, Refusal: "no such component (available: " + has + ")"}
+		return &model.Logs{Format: logs.Format, Refusal: "no such component (available: " + has + ")"}
 	}
 	for i := range streams {
 		streams[i].Secrets = rd.Cluster.Secrets.Redactor()

@@ -18,32 +18,22 @@ import (
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/metrics/measure"
 	"github.com/starling-swarm/starling/node/internal/metrics/series"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // saveInterval is how often the metrics are saved, and thus how much of them a power loss can
 // destroy.
 const saveInterval = 10 * time.Minute
-
-// Measure configures what a machine measures, in addition to the metrics that its releases define
-// and those passed to Record. The zero value measures nothing.
-type Measure struct {
-	// Root is the directory that contains proc, sys and etc, which is "/" on a robot. If it is set,
-	// the machine collects its built-in metrics and system facts.
-	Root string
-	// Measures lists the machine's metric sources and thresholds. See install.MachineMeasures.
-	install.Measures
-}
 
 // MetricsConfig holds the dependencies of Metrics.
 type MetricsConfig struct {
@@ -52,7 +42,7 @@ type MetricsConfig struct {
 	Documents *documents.Fetcher
 	Programs  *programs.Set
 	History   *history.Log
-	Measure   Measure
+	Measure   model.Measure
 	Log       *slog.Logger
 }
 
@@ -125,7 +115,7 @@ func (mt *Metrics) Record(values map[string]float64) error {
 		errs = append(errs, mt.Board.Add(now, name, values[name]))
 	}
 	if err := errors.Join(errs...); err != nil {
-		return fmt.Errorf("%w: %w", model.ErrRequest, err)
+		return fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 	}
 	return nil
 }
@@ -148,70 +138,16 @@ func (mt *Metrics) SavePeriodically(ctx context.Context) error {
 	return nil
 }
 
-// MetricsSchema is the schema of MetricsView.
-const MetricsSchema = "starling.metrics/v1"
-
 var (
 	ErrNoMetrics      = errors.New("the node runs an older version of Starling without metrics")
 	ErrMetricsUnheard = errors.New("the node did not respond")
 )
 
-// MetricsView holds the metrics that a machine reports about itself. Times use the requester's
-// clock.
-//
-// The daemon's built-in metrics are cpu_percent, memory_percent, disk_percent, disk_free_bytes,
-// temperature_celsius, battery_percent and program_restarts. A metric is absent if the machine
-// cannot measure it.
-type MetricsView struct {
-	Schema  string       `json:"schema"`
-	Node    member.ID    `json:"node"`
-	Time    time.Time    `json:"time"`
-	Metrics []MetricView `json:"metrics"` // sorted by name
-	// Facts holds system information that rarely changes: "system", "kernel", "drivers",
-	// "firmware", "hardware".
-	Facts map[string]string `json:"facts"`
-	// Breached lists the thresholds that are currently breached, and Failing the sources that
-	// produce no values.
-	Breached []MetricTrouble `json:"breached"`
-	Failing  []MetricTrouble `json:"failing"`
-}
-
-// MetricView holds the newest value of one metric, regardless of its age.
-type MetricView struct {
-	Name       string     `json:"name"`
-	Value      float64    `json:"value"`
-	AgeSeconds int64      `json:"age_seconds"`
-	Day        *MetricDay `json:"day,omitempty"` // present if it was requested and there are values
-}
-
-// MetricDay summarises the last 24 hours of a metric, to seven significant digits.
-type MetricDay struct {
-	Count  int64   `json:"count"` // the number of values
-	Min    float32 `json:"min"`
-	Median float32 `json:"median"`
-	Max    float32 `json:"max"`
-	// Hours holds the median of each hour, oldest first. An hour without values is nil.
-	Hours []*float32 `json:"hours"`
-}
-
-// MetricTrouble is a breached threshold or a failing metric source. Its Name stays the same while
-// the problem lasts, so it can be used to identify the problem.
-type MetricTrouble struct {
-	Name  string    `json:"name"`
-	Words string    `json:"words"`
-	Since time.Time `json:"since"`
-}
-
-// Metric returns the metric with the given name.
-func (v *MetricsView) Metric(name string) (MetricView, bool) {
-	return lists.Find(v.Metrics, func(m MetricView) bool { return m.Name == name })
-}
-
 // View returns a member's metrics. An empty id selects this machine, which can be queried at any
 // time after OpenMetrics. If the parameter day is set, the result also covers the last 24 hours.
 // Otherwise the response is only a few hundred bytes. Errors wrap model.ErrNotReady,
 // model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
-func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*MetricsView, error) {
+func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*model.MetricsView, error) {
 	detail := measure.Now
 	if day {
 		detail = measure.LastDay
@@ -259,24 +195,24 @@ func (mt *Metrics) handleQuery(_ context.Context, _ envelope.Key, request []byte
 	return mt.Board.Report(time.Now(), d).Encode(), nil
 }
 
-func viewMetrics(id member.ID, r *measure.Report) *MetricsView {
+func viewMetrics(id member.ID, r *measure.Report) *model.MetricsView {
 	now := time.Now().UTC()
-	troubles := func(list []measure.Problem) []MetricTrouble {
-		out := []MetricTrouble{}
+	troubles := func(list []measure.Problem) []model.MetricTrouble {
+		out := []model.MetricTrouble{}
 		for _, t := range list {
-			out = append(out, MetricTrouble{t.Name, t.Text, now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
+			out = append(out, model.MetricTrouble{Name: t.Name, Words: t.Text, Since: now.Add(-time.Duration(t.Age) * time.Second).Truncate(time.Second)})
 		}
 		return out
 	}
-	out := &MetricsView{
-		Schema: MetricsSchema, Node: id, Time: now, Metrics: []MetricView{}, Facts: map[string]string{},
+	out := &model.MetricsView{
+		Schema: model.MetricsSchema, Node: id, Time: now, Metrics: []model.MetricView{}, Facts: map[string]string{},
 		Breached: troubles(r.Breaches), Failing: troubles(r.Faults),
 	}
 	maps.Copy(out.Facts, r.Facts)
 	for _, v := range r.Values {
-		m := MetricView{Name: v.Name, Value: v.Value, AgeSeconds: int64(v.Age)}
+		m := model.MetricView{Name: v.Name, Value: v.Value, AgeSeconds: int64(v.Age)}
 		if d := v.Day; d != nil {
-			m.Day = &MetricDay{Count: int64(d.Count), Min: d.Min, Median: d.Median, Max: d.Max, Hours: d.Hours[:]}
+			m.Day = &model.MetricDay{Count: int64(d.Count), Min: d.Min, Median: d.Median, Max: d.Max, Hours: d.Hours[:]}
 		}
 		out.Metrics = append(out.Metrics, m)
 	}

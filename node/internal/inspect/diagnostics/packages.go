@@ -12,8 +12,9 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/machine/hostpkg"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const packagesFormat = 2
@@ -77,36 +78,17 @@ func PackagesProtocols(p *Packages) []rpc.Protocol {
 	return all
 }
 
-// A PackagesRequest selects robots, and the packages and libraries that they report.
-type PackagesRequest struct {
-	Robots    []member.ID `json:"robots"`
-	Component string      `json:"component,omitempty"` // whose LD_LIBRARY_PATH is searched
-	// Record lists the packages and libraries. If it is nil, the record of Image in this node's store is used.
-	Record *syspkg.Record  `json:"record,omitempty"`
-	Image  manifest.Digest `json:"image,omitzero"`
-	// Reference requests all packages of a single robot, and the owners of the libraries.
-	Reference bool `json:"reference,omitempty"`
-}
-
-// A PackagesResponse holds the record that was used, and the robots that responded.
-type PackagesResponse struct {
-	Schema string                      `json:"schema"`
-	Record syspkg.Record               `json:"record"`
-	Robots map[member.ID]syspkg.System `json:"robots"`
-}
-
-// Query requests the packages of online robots. It omits robots that do not respond within a few seconds or do
-// not support the request, but a reference must respond. Robots respond only to an operator's node.
-func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResponse, error) {
+// Query implements node.Packages.Query.
+func (p *Packages) Query(ctx context.Context, q *model.PackagesRequest) (*model.PackagesResponse, error) {
 	v := p.ip.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	var robots []member.Member
 	for _, id := range q.Robots {
 		m := v.Roster.ByID(id)
 		if m == nil {
-			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+			return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 		}
 		robots = append(robots, *m)
 	}
@@ -114,7 +96,7 @@ func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResp
 	if err != nil {
 		return nil, err
 	}
-	out := &PackagesResponse{Schema: "starling.packages/v1", Record: syspkg.Record{Packages: []syspkg.Package{}}, Robots: map[member.ID]syspkg.System{}}
+	out := &model.PackagesResponse{Schema: "starling.packages/v1", Record: syspkg.Record{Packages: []syspkg.Package{}}, Robots: map[member.ID]syspkg.System{}}
 	if record == nil {
 		return out, nil
 	}
@@ -124,7 +106,7 @@ func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResp
 	request := packagesRequest{1, q.Component, record, q.Reference}
 	if q.Reference {
 		if len(robots) != 1 {
-			return nil, fmt.Errorf("%w: a reference is a single robot", model.ErrRequest)
+			return nil, fmt.Errorf("%w: a reference is a single robot", nodeerr.ErrRequest)
 		}
 		a, err := packagesProtocol.CallForUser(ctx, p.ip.RPC, &robots[0], request)
 		if err == nil {
@@ -142,11 +124,11 @@ func (p *Packages) Query(ctx context.Context, q *PackagesRequest) (*PackagesResp
 }
 
 // record returns the encoded record of a request, or nil if its image has none.
-func (p *Packages) record(ctx context.Context, q *PackagesRequest) ([]byte, error) {
+func (p *Packages) record(ctx context.Context, q *model.PackagesRequest) ([]byte, error) {
 	if q.Record != nil {
 		data, err := q.Record.Encode()
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+			return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 		}
 		return data, nil
 	}
@@ -158,27 +140,14 @@ func (p *Packages) record(ctx context.Context, q *PackagesRequest) ([]byte, erro
 	if err != nil || !slices.ContainsFunc(m.Entries, func(e manifest.Entry) bool { return e.Path == syspkg.File }) {
 		return nil, err
 	}
-	return nil, fmt.Errorf("%w: this machine does not have the release's image", model.ErrRequest)
+	return nil, fmt.Errorf("%w: this machine does not have the release's image", nodeerr.ErrRequest)
 }
 
-// MemberPackages compares a robot's system packages with those of its installed and its next releases.
-type MemberPackages struct {
-	Schema   string            `json:"schema"`
-	Releases []ReleasePackages `json:"releases"`
-}
-
-// ReleasePackages is the comparison for one release.
-type ReleasePackages struct {
-	Component string `json:"component"`
-	Version   string `json:"version"`
-	syspkg.Comparison
-}
-
-// Of requests the comparisons from a member. Errors wrap ErrNoMember, ErrNotSpoken or ErrNoAnswer.
-func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error) {
+// Of implements node.Packages.Of.
+func (p *Packages) Of(ctx context.Context, id member.ID) (*model.MemberPackages, error) {
 	v := p.ip.Cluster.ReadyView()
 	if v == nil || v.Roster == nil || v.Roster.ByID(id) == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 	}
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
@@ -186,14 +155,14 @@ func (p *Packages) Of(ctx context.Context, id member.ID) (*MemberPackages, error
 	if err != nil {
 		return nil, err
 	}
-	out := &MemberPackages{Schema: "starling.member-packages/v1", Releases: []ReleasePackages{}}
+	out := &model.MemberPackages{Schema: "starling.member-packages/v1", Releases: []model.ReleasePackages{}}
 	for _, r := range a.Releases {
 		record, err := syspkg.Decode(r.Record)
 		if err != nil {
 			return nil, rpc.InvalidResponse(id, err)
 		}
 		if c := syspkg.Compare(record, r.System); len(c.Packages) > 0 {
-			out.Releases = append(out.Releases, ReleasePackages{r.Component, r.Version, c})
+			out.Releases = append(out.Releases, model.ReleasePackages{Component: r.Component, Version: r.Version, Comparison: c})
 		}
 	}
 	return out, nil
@@ -204,7 +173,7 @@ func (p *Packages) handle(ctx context.Context, peer envelope.Key, q *packagesReq
 		return p.ownReleases(ctx)
 	}
 	if !p.ip.Cluster.IsOperator(peer) { // a record can probe any directory
-		return nil, fmt.Errorf("%w: not an operator's node", model.ErrStranger)
+		return nil, fmt.Errorf("%w: not an operator's node", nodeerr.ErrStranger)
 	}
 	record, err := syspkg.Decode(q.Record)
 	if err != nil {

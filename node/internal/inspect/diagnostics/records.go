@@ -11,13 +11,14 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
-	"github.com/starling-swarm/starling/node/internal/inspect/logs"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 	"github.com/starling-swarm/starling/node/internal/inspect/spool"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Records serves a node's logs, audit records and evidence bundles. These may contain secrets, so a
@@ -67,12 +68,12 @@ var auditProtocol = rpc.Method[audit.Request, audit.Page]{
 // nodes may query only themselves. The records are not verified.
 func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, error) {
 	if !rd.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	if q.Seal != "" {
 		d, err := manifest.ParseDigest(q.Seal)
 		if err != nil {
-			return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+			return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 		}
 		return &audit.Page{Schema: audit.Schema, Signature: audit.Collected.Sign(rd.Cluster.PrivateKey, d)}, nil
 	}
@@ -93,7 +94,7 @@ func (rd *Records) Audit(ctx context.Context, q *audit.Request) (*audit.Page, er
 		}
 	}
 	if p.Refusal != "" {
-		return nil, rpc.Refused(from, logs.Sanitize(p.Refusal))
+		return nil, rpc.Refused(from, logtext.Sanitize(p.Refusal))
 	}
 	p.Schema = audit.Schema
 	return p, nil

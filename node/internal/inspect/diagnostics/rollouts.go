@@ -14,14 +14,14 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/consensus/terms"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Rollouts queries voters for those details of a rollout that other members do not have.
@@ -70,12 +70,12 @@ type courseMessage struct {
 // nodes request them from a voter. Voters keep the stages of all unfinished rollouts, and of the
 // newest rollout even after it has ended. Errors wrap model.ErrNotReady, model.ErrNoRollout,
 // model.ErrNotSpoken or model.ErrNoAnswer.
-func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
+func (ro *Rollouts) Course(ctx context.Context, id uint64) (*model.Course, error) {
 	v := ro.Cluster.ReadyView()
 	if v == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
-	forgotten := fmt.Errorf("%w: the stages of rollout %d are no longer available: voters keep them only for the latest rollout and for rollouts in progress", model.ErrNoRollout, id)
+	forgotten := fmt.Errorf("%w: the stages of rollout %d are no longer available: voters keep them only for the latest rollout and for rollouts in progress", nodeerr.ErrNoRollout, id)
 	if r := ro.Replica(); r != nil {
 		s := r.State()
 		if c := s.CourseOf(id); c != nil {
@@ -86,14 +86,14 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 		}
 	}
 	if v.Order == nil || id == 0 || id > v.Order.Rollouts {
-		return nil, fmt.Errorf("%w: %d", model.ErrNoRollout, id)
+		return nil, fmt.Errorf("%w: %d", nodeerr.ErrNoRollout, id)
 	}
 	if onlooker.Looks() {
-		return nil, model.ErrNoAnswer
+		return nil, nodeerr.ErrNoAnswer
 	}
 	c, err := ro.requestCourse(ctx, v, id)
 	switch {
-	case errors.Is(err, model.ErrNoRollout):
+	case errors.Is(err, nodeerr.ErrNoRollout):
 		return nil, forgotten
 	case err != nil:
 		return nil, ro.RPC.DescribeFailure(ctx, "the voter", err)
@@ -103,7 +103,7 @@ func (ro *Rollouts) Course(ctx context.Context, id uint64) (*Course, error) {
 
 // requestCourse returns the first valid response from another voter. It skips voters that lag
 // behind or send invalid data.
-func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint64) (*Course, error) {
+func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint64) (*model.Course, error) {
 	ctx, cancel := context.WithTimeout(ctx, courseTimeout)
 	defer cancel()
 	var voters []envelope.Key
@@ -112,7 +112,7 @@ func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint
 			voters = append(voters, s.Key)
 		}
 	}
-	return rpc.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) (*Course, error) {
+	return rpc.Hedge(ctx, voters, courseTimeout/10, func(ctx context.Context, to envelope.Key) (*model.Course, error) {
 		m, err := courseProtocol.Call(ctx, ro.RPC, to, courseMessage{Format: courseFormat, Rollout: id})
 		if err == nil {
 			err = m.check(id)
@@ -127,7 +127,7 @@ func (ro *Rollouts) requestCourse(ctx context.Context, v *verified.View, id uint
 // check validates the response to a request for the rollout id.
 func (m *courseMessage) check(id uint64) error {
 	if m.Course == nil || m.Rollout != id {
-		return model.ErrNoRollout
+		return nodeerr.ErrNoRollout
 	}
 	return m.Course.Check()
 }
@@ -136,67 +136,23 @@ func (m *courseMessage) check(id uint64) error {
 func (ro *Rollouts) handleCourse(_ context.Context, _ envelope.Key, m *courseMessage) (*courseMessage, error) {
 	r := ro.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	m.Course = r.State().CourseOf(m.Rollout)
 	return m, nil
 }
 
-func viewCourse(v *verified.View, by member.ID, id uint64, c *rollout.Course) *Course {
-	out := &Course{
-		Schema: CourseSchema, Time: time.Now().UTC(), ToldBy: by, Rollout: id, InUse: c.InUse, Stages: []CourseStage{}, Metrics: []CourseMetric{},
+func viewCourse(v *verified.View, by member.ID, id uint64, c *rollout.Course) *model.Course {
+	out := &model.Course{
+		Schema: model.CourseSchema, Time: time.Now().UTC(), ToldBy: by, Rollout: id, InUse: c.InUse, Stages: []model.CourseStage{}, Metrics: []model.CourseMetric{},
 	}
 	for _, s := range c.Stages {
-		out.Stages = append(out.Stages, CourseStage{s.Stage.String(), s.Wave, model.MemberNames(v, s.Robots), int(s.MayFail), s.SoakSeconds, s.ExposureSeconds})
+		out.Stages = append(out.Stages, model.CourseStage{Stage: s.Stage.String(), Wave: s.Wave, Robots: v.MemberNames(s.Robots), MayFail: int(s.MayFail), SoakSeconds: s.SoakSeconds, ExposureSeconds: s.ExposureSeconds})
 	}
 	for _, m := range c.Metrics {
-		out.Metrics = append(out.Metrics, CourseMetric{m.Watch.Name, m.Watch.LimitPermille, human.OneLine(order.NameRobots(m.Finding, v.Roster), maxFindingBytes), m.Holds})
+		out.Metrics = append(out.Metrics, model.CourseMetric{Name: m.Watch.Name, LimitPermille: m.Watch.LimitPermille, Finding: human.OneLine(order.NameRobots(m.Finding, v.Roster), maxFindingBytes), Holds: m.Holds})
 	}
 	return out
-}
-
-// CourseSchema is the schema of Course.
-const CourseSchema = "starling.course/v1"
-
-// A Course describes all stages of a rollout, as reported by the voter in ToldBy.
-type Course struct {
-	Schema  string    `json:"schema"`
-	Time    time.Time `json:"time"`
-	ToldBy  member.ID `json:"told_by"`
-	Rollout uint64    `json:"rollout"`
-	// Stages lists the stages in order. Skipped stages are omitted.
-	Stages []CourseStage `json:"stages"`
-	// InUse is true if soak time counts only while a robot is in use.
-	InUse bool `json:"in_use"`
-	// Metrics lists the metrics that the plan monitors.
-	Metrics []CourseMetric `json:"metrics"`
-}
-
-// A CourseStage lists the robots that update in one stage, and the requirements of its gate.
-type CourseStage struct {
-	Stage string `json:"stage"` // as in RolloutView
-	Wave  uint8  `json:"wave,omitempty"`
-	// Robots lists the robots that update in this stage. In the soak stage it lists all monitored
-	// robots.
-	Robots  []string `json:"robots"`
-	MayFail int      `json:"may_fail"`
-	// Each robot must be healthy for SoakSeconds, and their healthy times must add up to
-	// ExposureSeconds.
-	SoakSeconds     uint32 `json:"soak_seconds"`
-	ExposureSeconds uint64 `json:"exposure_seconds"`
-}
-
-// StageValue returns Stage as a constant.
-func (s *CourseStage) StageValue() order.Stage { return terms.Parse[order.Stage](s.Stage) }
-
-// A CourseMetric is a metric that a plan monitors.
-type CourseMetric struct {
-	Name          string `json:"name"`
-	LimitPermille int16  `json:"limit_permille"` // the allowed increase or, if negative, decrease
-	// Finding describes the result of the newest comparison, and is empty before the first. Holds
-	// is true if that result holds the rollout.
-	Finding string `json:"finding,omitempty"`
-	Holds   bool   `json:"holds"`
 }
 
 const (
@@ -225,7 +181,7 @@ type comparisonMessage struct {
 func (ro *Rollouts) handleComparison(_ context.Context, _ envelope.Key, m *comparisonMessage) (*comparisonMessage, error) {
 	r := ro.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	m.Comparison = r.State().ComparisonOf(m.Rollout)
 	return m, nil

@@ -21,7 +21,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -287,3 +287,6 @@ func (hl *Log) RecordPhase(self member.ID, component string, s update.Status) {
 	}
 	hl.Record(ev)
 }
+
+// RecentEvents is how long an event is shown as a warning.
+const RecentEvents = time.Hour

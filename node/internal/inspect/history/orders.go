@@ -9,9 +9,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // RecordOrders adds events for the swarm's decisions as k verifies them, until ctx ends. It calls
@@ -82,7 +83,7 @@ func Changes(was, v *verified.View) []model.Event {
 		old = &order.Order{}
 	}
 	if v.Order.Generation != old.Generation || v.GenesisRef != was.GenesisRef {
-		say(model.OrderEvent, "%s: %s", model.DescribeBootstrap(v.Order.Generation), v.Genesis.Reason)
+		say(model.OrderEvent, "%s: %s", wording.DescribeBootstrap(v.Order.Generation), v.Genesis.Reason)
 	}
 	out = append(out, decisionEvents(old, v)...)
 	return append(out, rolloutEvents(old, v)...)
@@ -106,7 +107,7 @@ func decisionEvents(old *order.Order, v *verified.View) []model.Event {
 	}
 	for _, d := range o.Quarantine {
 		if !d.IsZero() && !old.Quarantined(d) {
-			r := model.ReleaseByDigest(v, d)
+			r := v.ReleaseName(d)
 			out = append(out, model.Event{Kind: model.OrderEvent, Component: r.Component, Release: r.Version, Digest: d.String(), Text: fmt.Sprintf("release %s is blocked", r)})
 		}
 	}

@@ -4,57 +4,15 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"strings"
-	"unicode/utf8"
 
-	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 )
 
 const (
-	// MaxLineBytes limits the length of a displayed line.
-	MaxLineBytes = 2 << 10
 	// rawLineBytes is how much of a raw line is read. It exceeds MaxLineBytes because colour codes
 	// are removed.
-	rawLineBytes = 4 * MaxLineBytes
-	// cutMark ends a truncated line.
-	cutMark = " [cut]"
+	rawLineBytes = 4 * logtext.MaxLineBytes
 )
-
-// Sanitize makes a line safe for terminals and truncates it to MaxLineBytes. It removes colour codes.
-// Other unprintable characters, except tabs, are escaped in Go syntax (\x1b, \u202e) so that they
-// stay visible for debugging. Sanitize is idempotent.
-func Sanitize(s string) string {
-	s = strings.TrimRight(s, "\r")
-	var out []byte
-	fits := 0 // the last length of out that leaves space for cutMark
-	for len(s) > 0 {
-		r, n := utf8.DecodeRuneInString(s)
-		switch colour := colourAt(s); {
-		case colour > 0:
-			n = colour
-		case r == '\t':
-			out = append(out, '\t')
-		default:
-			out = append(out, human.Printable(s[:n])...)
-		}
-		if s = s[n:]; len(out) <= MaxLineBytes-len(cutMark) {
-			fits = len(out)
-		} else if len(out) > MaxLineBytes {
-			return string(out[:fits]) + cutMark
-		}
-	}
-	return string(out)
-}
-
-// colourAt returns the length of the colour sequence (ECMA-48 SGR) at the start of s, or 0.
-func colourAt(s string) int {
-	if rest, ok := strings.CutPrefix(s, "\x1b["); ok {
-		if rest = strings.TrimLeft(rest, "0123456789;:"); strings.HasPrefix(rest, "m") {
-			return len(s) - len(rest) + 1
-		}
-	}
-	return 0
-}
 
 // errEnough aborts a copy into a splitter that accepts no more lines.
 var errEnough = errors.New("enough lines")
@@ -118,7 +76,7 @@ func (s *splitter) endLine() {
 func (s *splitter) text() string {
 	switch {
 	case s.cut:
-		return string(s.head) + cutMark
+		return string(s.head) + logtext.CutMark
 	case s.nuls >= minHoleBytes:
 		return fmt.Sprintf("%s[%d NUL bytes]", bytes.TrimRight(s.head, "\x00"), s.nuls)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 )
 
 const (
@@ -52,7 +53,7 @@ func runLogCommand(ctx context.Context, l install.Log, s *splitter, mixed bool, 
 
 // lastLine returns a writer that stores the last line written to it in the given string variable.
 func lastLine(into *string) *splitter {
-	s := &splitter{max: MaxLineBytes / 8}
+	s := &splitter{max: logtext.MaxLineBytes / 8}
 	s.each = func() bool { *into = s.text(); return true }
 	return s
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // double creates a fake log command that runs script on a printer's file, "$log".
@@ -40,7 +41,7 @@ esac; done; cat "$log"`)
 	entry(`[27,91,50,74,255]`)
 	entry(`null`)
 	require.Equal(t, []string{"one", `\x1b[2J\xff`, message(nil)}, f.news())
-	require.Equal(t, Line{Text: message(nil), UnixMillis: 1700000000000}, follow(t, s, 1).page().Lines[0])
+	require.Equal(t, model.LogLine{Text: message(nil), UnixMillis: 1700000000000}, follow(t, s, 1).page().Lines[0])
 	none := follow(t, s, 0)
 	require.Empty(t, none.news())
 	var want []string

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/filetime"
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
 )
 
@@ -194,7 +195,7 @@ func (h filePair) read(p *page, times logtimes.Index, cursor string, last int) (
 	if _, err := io.Copy(s, h.from(pos)); err != nil && !s.done {
 		return "", err
 	}
-	if long := s.size-s.nuls > MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
+	if long := s.size-s.nuls > logtext.MaxLineBytes; s.size > 0 && (long || cursor == "" || time.Since(h.current.modTime).Abs() > partialLineDelay) {
 		if line == lineTruncated || p.add(written(), p.secrets.Fragment(s.text())) {
 			pos, line = pos+s.size, max(line, linePartlyShown)
 			if long {

@@ -12,26 +12,29 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A follower reads pages as starling logs does. It renders gaps as "-- TEXT".
 type follower struct {
 	t      *testing.T
 	source Source
-	q      Request
+	q      model.LogsRequest
 }
 
 func follow(t *testing.T, s Source, last int) *follower {
-	return &follower{t, s, Request{Lines: last, PageBytes: MinPageBytes}}
+	return &follower{t, s, model.LogsRequest{Lines: last, PageBytes: MinPageBytes}}
 }
 
-func (f *follower) page() Log {
+func (f *follower) page() model.LogPage {
 	a := Read(f.t.Context(), &f.q, []Stream{{Name: "app", Source: f.source}})
 	f.q.Cursors = a.Cursors()
 	return a.Logs[0]
 }
 
-func texts(l Log) (out []string) {
+func texts(l model.LogPage) (out []string) {
 	for _, line := range l.Lines {
 		if line.Gap {
 			line.Text = "-- " + line.Text
@@ -171,7 +174,7 @@ func TestUnterminatedAndOverlongLines(t *testing.T) {
 	touch(time.Minute)
 	require.Equal(t, []string{"half", "prompt: "}, f.news())
 	p.print("\n" + strings.Repeat("x", 1<<20))
-	require.Equal(t, []string{Sanitize(strings.Repeat("x", 1<<20))}, f.news())
+	require.Equal(t, []string{logtext.Sanitize(strings.Repeat("x", 1<<20))}, f.news())
 	p.print(strings.Repeat("x", 1<<20) + "\nafter\n")
 	require.Equal(t, []string{"after"}, f.news())
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/node/internal/inspect/logtimes"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // printAt prints text at the given Unix second.
@@ -70,11 +71,11 @@ func TestAFullIndexKeepsTheTimesOfAllLinesThatCanBeRequested(t *testing.T) {
 	p := newPrinter(t)
 	r := logtimes.NewRecorder(p.path)
 	var want []string
-	for i := range int64(2 * MaxLines) {
+	for i := range int64(2 * model.MaxLogLines) {
 		p.printAt(i+1, "x\n")
 		require.NoError(t, r.Record())
 		want = append(want, fmt.Sprint(i+1, " x"))
 	}
-	require.Equal(t, want[MaxLines:], p.timed(MaxLines))
-	require.Equal(t, "0 x", p.timed(2 * MaxLines)[0])
+	require.Equal(t, want[model.MaxLogLines:], p.timed(model.MaxLogLines))
+	require.Equal(t, "0 x", p.timed(2 * model.MaxLogLines)[0])
 }

@@ -10,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // RingBytes limits the daemon's in-memory log to about 2,000 lines. The oldest lines are dropped.
@@ -22,7 +24,7 @@ type Ring struct {
 	run uint64 // random ID that distinguishes this process's cursors
 
 	mu    sync.Mutex // guards the fields below
-	lines []Line
+	lines []model.LogLine
 	first uint64 // sequence number of lines[0]
 	bytes int
 }
@@ -40,18 +42,18 @@ type Handler struct {
 
 // Add appends a line with the current time.
 func (r *Ring) Add(text string) {
-	l := Line{Text: Sanitize(text), UnixMillis: time.Now().UnixMilli()}
+	l := model.LogLine{Text: logtext.Sanitize(text), UnixMillis: time.Now().UnixMilli()}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.lines, r.bytes = append(r.lines, l), r.bytes+len(l.Text)+2*lineOverhead
 	for r.bytes > RingBytes {
 		r.bytes -= len(r.lines[0].Text) + 2*lineOverhead
-		r.lines[0] = Line{}
+		r.lines[0] = model.LogLine{}
 		r.lines, r.first = r.lines[1:], r.first+1
 	}
 }
 
-func (r *Ring) all() (lines []Line, first uint64) {
+func (r *Ring) all() (lines []model.LogLine, first uint64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return slices.Clone(r.lines), r.first

@@ -9,12 +9,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestPagesShowNoPartOfASecret(t *testing.T) {
 	long := strings.Repeat("0123456789", rawLineBytes/8)
 	p := newPrinter(t)
-	q := Request{Lines: 10}
+	q := model.LogsRequest{Lines: 10}
 	printAndRead := func(text string) []string {
 		p.print(text)
 		require.NoError(t, os.Chtimes(p.path, time.Time{}, time.Unix(1, 0))) // an incomplete line is due

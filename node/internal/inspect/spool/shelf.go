@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -25,41 +26,6 @@ const (
 	// Format is the wire format version of Request and Piece.
 	Format = 1
 )
-
-// A Request requests a piece of a machine's evidence archive. The first request, with Offset 0,
-// starts the collection.
-type Request struct {
-	Format uint `cbor:"0,keyasint" json:"-"`
-	// Node is the member to query; empty means this machine.
-	Node string `cbor:"-" json:"node,omitempty"`
-	// Of requests this machine's information about the named member, instead of its own logs and
-	// metrics.
-	Of string `cbor:"-" json:"of,omitempty"`
-	// Seal requests only a signature: this machine signs the file list with this digest as
-	// evidence.Collected.
-	Seal string `cbor:"-" json:"seal,omitempty"`
-	// ID is a random string that is the same for all pieces of one archive.
-	ID string `cbor:"1,keyasint" json:"id"`
-	// Offset and Bytes select the piece. A request for the offset at the end frees the archive on
-	// the machine.
-	Offset int64 `cbor:"2,keyasint" json:"offset"`
-	Bytes  int64 `cbor:"3,keyasint" json:"bytes"`
-}
-
-// A Piece is a part of the stream that package evidence decodes.
-type Piece struct {
-	Format uint   `cbor:"0,keyasint" json:"-"`
-	Schema string `cbor:"-" json:"schema"`
-	Data   []byte `cbor:"1,keyasint" json:"data"`
-	// Total is the length of the stream. It is 0 while collection is in progress, and the client
-	// should then retry.
-	Total int64 `cbor:"2,keyasint" json:"total"`
-	// Gone is true if the machine has discarded the archive, for example in a restart. The client
-	// must start again.
-	Gone bool `cbor:"3,keyasint" json:"gone,omitempty"`
-	// Refusal is the reason why the machine rejected the request.
-	Refusal string `cbor:"4,keyasint" json:"-"`
-}
 
 // A Fill writes a stream through put, which is suitable for evidence.NewWriter.
 type Fill func(ctx context.Context, put func(frame []byte, vital bool) error) error
@@ -85,11 +51,11 @@ type entry struct {
 // Piece returns the requested part of an archive. If the request is the first for that archive,
 // Piece creates the archive by running the function fill in the background. If necessary, the
 // archive is kept in a temporary file in dir.
-func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*Piece, error) {
+func (s *Store) Piece(ctx context.Context, q *model.EvidenceRequest, dir string, fill Fill) (*model.EvidencePiece, error) {
 	if len(q.ID) < 8 || len(q.ID) > 64 {
 		return nil, errors.New("invalid request ID: expected 8 to 64 random characters")
 	}
-	p := &Piece{Format: Format}
+	p := &model.EvidencePiece{Format: Format}
 	h := s.findOrStart(q, dir, fill)
 	if p.Gone = h == nil; p.Gone {
 		return p, nil
@@ -114,7 +80,7 @@ func (s *Store) Piece(ctx context.Context, q *Request, dir string, fill Fill) (*
 
 // findOrStart returns the spool with the request's ID. If the ID is unknown and the request is for
 // offset 0, it starts a new spool. If the ID is unknown and the offset is not 0, it returns nil.
-func (s *Store) findOrStart(q *Request, dir string, fill Fill) *entry {
+func (s *Store) findOrStart(q *model.EvidenceRequest, dir string, fill Fill) *entry {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if i := slices.IndexFunc(s.entries, func(h *entry) bool { return h.id == q.ID }); i >= 0 {

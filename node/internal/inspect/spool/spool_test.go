@@ -16,6 +16,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/evidence"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func giving(data []byte) Fill {
@@ -32,7 +33,7 @@ func fetch(t *testing.T, dir string, fill Fill) map[string]*bytes.Buffer {
 	defer s.Close()
 	var stream []byte
 	for total := int64(0); total == 0 || int64(len(stream)) < total; {
-		p, err := s.Piece(t.Context(), &Request{ID: "12345678", Offset: int64(len(stream)), Bytes: 100_000}, dir, fill)
+		p, err := s.Piece(t.Context(), &model.EvidenceRequest{ID: "12345678", Offset: int64(len(stream)), Bytes: 100_000}, dir, fill)
 		require.NoError(t, err)
 		stream, total = append(stream, p.Data...), p.Total
 	}
@@ -70,8 +71,8 @@ func TestSpoolExpiresWithoutRequests(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s Store
 		defer s.Close()
-		ask := func(id string, offset int64) *Piece {
-			p, err := s.Piece(t.Context(), &Request{ID: "request " + id, Offset: offset}, "", func(ctx context.Context, put func([]byte, bool) error) error {
+		ask := func(id string, offset int64) *model.EvidencePiece {
+			p, err := s.Piece(t.Context(), &model.EvidenceRequest{ID: "request " + id, Offset: offset}, "", func(ctx context.Context, put func([]byte, bool) error) error {
 				time.Sleep(fillWait * 3 / 2)
 				return giving([]byte(id))(ctx, put)
 			})
@@ -93,7 +94,7 @@ func TestSpoolExpiresWithoutRequests(t *testing.T) {
 		require.True(t, ask("b", 1).Gone, "two at most")
 		require.Empty(t, ask("c", ask("c", 1).Total).Data)
 		require.True(t, ask("c", 1).Gone, "all of it has come")
-		_, err := s.Piece(t.Context(), &Request{ID: "request d", Offset: -1}, "", nil)
+		_, err := s.Piece(t.Context(), &model.EvidenceRequest{ID: "request d", Offset: -1}, "", nil)
 		require.Error(t, err)
 	})
 }

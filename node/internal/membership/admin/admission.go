@@ -15,10 +15,12 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // joinWaitDivisor sets how long a join request waits for the voters: Timing.Call divided by this
@@ -50,7 +52,7 @@ func (ad *Service) recordRefusal(name string, why join.Refusal) {
 		name = "robot"
 	}
 	text = fmt.Sprintf("%s was not allowed to join: %s", name, text)
-	last := slices.DeleteFunc(ad.History.Since(0), func(e model.Event) bool { return e.Kind != "not-let-in" || time.Since(e.Time) >= model.RecentEvents })
+	last := slices.DeleteFunc(ad.History.Since(0), func(e model.Event) bool { return e.Kind != "not-let-in" || time.Since(e.Time) >= history.RecentEvents })
 	if len(last) >= maxRefusals || slices.ContainsFunc(last, func(e model.Event) bool { return e.Text == text }) {
 		return
 	}
@@ -211,31 +213,8 @@ func (ad *Service) admit(ctx context.Context, v *verified.View, j joinJob) (join
 	return r, nil
 }
 
-const (
-	// DefaultInviteLife is how long an invite is valid by default.
-	DefaultInviteLife = time.Hour
-	// MaxInviteLife limits how long an invite is valid, because an invite is a credential.
-	MaxInviteLife = 30 * 24 * time.Hour
-)
-
-// An InviteRequest holds the settings of a new invite.
-type InviteRequest struct {
-	// Labels are assigned to the robots that join with the invite.
-	Labels map[string]string `json:"labels"`
-	// Uses is how many robots may use the invite. Zero means one.
-	Uses int `json:"uses"`
-	// Seconds is how long the invite is valid. Zero means DefaultInviteLife.
-	Seconds int64 `json:"seconds"`
-	// Role is "robot" (or empty) or "base".
-	Role   string `json:"role"`
-	NoVote bool   `json:"no_vote"`
-	// Addresses are the host:port addresses at which robots reach this node's bulk listener. If it
-	// is empty, the node lists its own addresses, and those of members that can relay to it.
-	Addresses []string `json:"addresses"`
-}
-
 // Invite creates an invite, stores it in Book and returns it.
-func (ad *Service) Invite(ctx context.Context, r InviteRequest) (*join.Invite, error) {
+func (ad *Service) Invite(ctx context.Context, r model.InviteRequest) (*join.Invite, error) {
 	var out *join.Invite
 	err := ad.Do(ctx, func(_ context.Context, v *verified.View) (err error) {
 		if out, err = ad.newInvite(v, r); err != nil {
@@ -246,16 +225,16 @@ func (ad *Service) Invite(ctx context.Context, r InviteRequest) (*join.Invite, e
 	return out, err
 }
 
-func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, error) {
+func (ad *Service) newInvite(v *verified.View, r model.InviteRequest) (*join.Invite, error) {
 	if err := v.CheckClock(); err != nil {
 		return nil, err
 	}
 	if err := checkOrdinaryLabels(r.Labels); err != nil {
 		return nil, err
 	}
-	life := cmp.Or(time.Duration(r.Seconds)*time.Second, DefaultInviteLife)
-	if r.Seconds < 0 || r.Seconds > int64(MaxInviteLife/time.Second) {
-		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", model.ErrRequest, life.Hours()/24, MaxInviteLife/(24*time.Hour))
+	life := cmp.Or(time.Duration(r.Seconds)*time.Second, model.DefaultInviteLife)
+	if r.Seconds < 0 || r.Seconds > int64(model.MaxInviteLife/time.Second) {
+		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", nodeerr.ErrRequest, life.Hours()/24, model.MaxInviteLife/(24*time.Hour))
 	}
 	role := member.Robot
 	switch r.Role {
@@ -263,17 +242,17 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 	case member.Base.String():
 		role = member.Base
 	default:
-		return nil, fmt.Errorf(`%w: invalid role %q: expected "robot" or "base"`, model.ErrRequest, r.Role)
+		return nil, fmt.Errorf(`%w: invalid role %q: expected "robot" or "base"`, nodeerr.ErrRequest, r.Role)
 	}
 	if len(r.Addresses) == 0 {
 		if r.Addresses = ad.InviteAddresses(v); len(r.Addresses) == 0 {
-			return nil, fmt.Errorf("%w: this machine has no network connection, so robots cannot reach it; connect it to the robots' network, or specify an address", model.ErrRequest)
+			return nil, fmt.Errorf("%w: this machine has no network connection, so robots cannot reach it; connect it to the robots' network, or specify an address", nodeerr.ErrRequest)
 		}
 	}
 	for _, a := range r.Addresses {
 		host, port, err := net.SplitHostPort(a)
 		if n, badPort := strconv.ParseUint(port, 10, 16); err != nil || badPort != nil || n == 0 || host == "" || strings.ContainsAny(host, " /,@") {
-			return nil, fmt.Errorf("%w: invalid address %q: expected HOST:PORT, with a port from 1 to 65535", model.ErrRequest, a)
+			return nil, fmt.Errorf("%w: invalid address %q: expected HOST:PORT, with a port from 1 to 65535", nodeerr.ErrRequest, a)
 		}
 	}
 	i, err := join.New(join.Invite{
@@ -281,7 +260,7 @@ func (ad *Service) newInvite(v *verified.View, r InviteRequest) (*join.Invite, e
 		Expires: time.Now().Add(life).UTC().Truncate(time.Second), Uses: max(r.Uses, 1), Profile: ad.Cluster.Profile,
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 	}
 	return i, nil
 }

@@ -16,11 +16,13 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Begin bootstraps generation 1 with the given number of voters, which may be fewer than the usual
@@ -30,7 +32,7 @@ func (ad *Service) Begin(ctx context.Context, voters int) error {
 	ad.awaitFounders(ctx, voters)
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		if v.Order != nil {
-			return fmt.Errorf("%w: the swarm is already bootstrapped; to choose other voters, run: starling voters set laptop (or name members that are online)", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is already bootstrapped; to choose other voters, run: starling voters set laptop (or name members that are online)", nodeerr.ErrRequest)
 		}
 		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
@@ -84,9 +86,9 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 	return ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order == nil:
-			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", nodeerr.ErrRequest)
 		case v.Order.Generation != after:
-			return fmt.Errorf("%w: the swarm is in generation %d, not %d", model.ErrRequest, v.Order.Generation, after)
+			return fmt.Errorf("%w: the swarm is in generation %d, not %d", nodeerr.ErrRequest, v.Order.Generation, after)
 		}
 		seats, err := chooseVoters(v, ad.Cluster.Members(), voters)
 		if err != nil {
@@ -108,7 +110,7 @@ func (ad *Service) BeginAnew(ctx context.Context, after uint32, voters int) erro
 // adds this node, unless this node is relayed.
 func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, voters int) ([]order.Voter, error) {
 	if voters < 1 || voters > order.MaxVoters {
-		return nil, fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", model.ErrRequest, voters, order.MaxVoters)
+		return nil, fmt.Errorf("%w: invalid number of voters %d: expected 1 to %d", nodeerr.ErrRequest, voters, order.MaxVoters)
 	}
 	seats := founders(v, members, voters)
 	if me := v.Me(); me != nil && !members[me.Index].Relayed && len(seats) < min(voters, electorate.InitialVoters) {
@@ -119,7 +121,7 @@ func chooseVoters(v *verified.View, members map[member.Index]gossip.Member, vote
 		if members[v.Self].Relayed {
 			self = "and this node cannot vote because it is relayed"
 		}
-		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", model.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members).Text)
+		return nil, fmt.Errorf("%w: %d voters were requested, but only %d can be found, %s; %s", nodeerr.ErrRequest, voters, len(seats), self, describeMissingVoters(v, members).Text)
 	}
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return int(a.Member) - int(b.Member) })
 	return seats, nil
@@ -181,7 +183,7 @@ func (ad *Service) writeGenesis(ctx context.Context, g *order.Genesis, roster []
 	if err := ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Genesis: e.Encode(), Roster: roster}); err != nil {
 		return err
 	}
-	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s; voters: %d", model.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})
+	ad.History.Record(model.Event{Kind: "genesis", Text: fmt.Sprintf("%s; voters: %d", wording.DescribeBootstrap(g.Order.Generation), len(g.Order.Electorate.Voters))})
 	return nil
 }
 
@@ -201,7 +203,7 @@ func baseline(s *trust.Set) []order.Component {
 
 // describeMissingVoters describes which machines must join or come online before the first
 // generation can start.
-func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) (wait model.BootstrapWait) {
+func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) (wait electorate.BootstrapWait) {
 	var off, relayed []string
 	may := 0
 	if v.Roster != nil {
@@ -231,7 +233,7 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 		wait.Text = fmt.Sprintf("the swarm bootstraps when %d robots that can vote are online (%d of %d online); start %d of these robots: %s", electorate.InitialVoters, on, may, electorate.InitialVoters-on, strings.Join(off, ", "))
 	case len(relayed) > 0:
 		wait.Relayed, wait.Text = true, fmt.Sprintf("the swarm bootstraps when %d robots or base stations that accept connections are online (%d so far); relayed members (behind NAT or a firewall, or metered) cannot vote: %s",
-			electorate.InitialVoters, on, human.JoinFirst(relayed, model.MaxNamed, ", "))
+			electorate.InitialVoters, on, human.JoinFirst(relayed, wording.MaxNamed, ", "))
 	case len(off) > 0:
 		wait.Text = fmt.Sprintf("the swarm bootstraps when %d robots that can vote have joined and are online (%d joined; offline: %s)", electorate.InitialVoters, may, strings.Join(off, ", "))
 	default:
@@ -241,10 +243,10 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 }
 
 // DescribeBootstrap explains why the swarm has not bootstrapped yet.
-func (ad *Service) DescribeBootstrap(v *verified.View, members map[member.Index]gossip.Member) model.BootstrapWait {
+func (ad *Service) DescribeBootstrap(v *verified.View, members map[member.Index]gossip.Member) electorate.BootstrapWait {
 	if ad.Cluster.OperatorNode && v.Self == cluster.Founder && v.Roster != nil {
 		if text := ad.founding.describe(ad.founding.candidates(time.Now(), v, members)); text != "" {
-			return model.BootstrapWait{Text: text, Enough: true}
+			return electorate.BootstrapWait{Text: text, Enough: true}
 		}
 	}
 	return describeMissingVoters(v, members)

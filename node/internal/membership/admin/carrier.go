@@ -18,7 +18,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
@@ -112,7 +112,7 @@ func (cr carrier) await(ctx context.Context) error {
 		}
 		async.Sleep(ctx, cr.Cluster.Timing.Retry/8)
 	}
-	return fmt.Errorf("%w: the swarm was re-bootstrapped, but the voters have not received its state yet; keep this node running, and start no rollout until \"starling status\" shows a quorum", model.ErrRequest)
+	return fmt.Errorf("%w: the swarm was re-bootstrapped, but the voters have not received its state yet; keep this node running, and start no rollout until \"starling status\" shows a quorum", nodeerr.ErrRequest)
 }
 
 // propose sends the stored Carry to the leader, and removes the file once the leader has responded.
@@ -131,7 +131,7 @@ func (cr carrier) propose(ctx context.Context) error {
 	}
 	if err == nil {
 		err = cr.Proposer.ProposeOnce(ctx, v, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindCarry, Carry: data})
-		if err != nil && !errors.Is(err, model.ErrProposal) {
+		if err != nil && !errors.Is(err, nodeerr.ErrProposal) {
 			return err
 		}
 	}

@@ -6,31 +6,17 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
-// KnowledgeSchema is the schema of a Knowledge.
-const KnowledgeSchema = "starling.knowledge/v1"
-
-// Knowledge describes how current a node's view of the swarm is.
-type Knowledge struct {
-	Schema string `json:"schema"`
-	// OutdatedSince is set if the node has reached no member, and others can have changed the swarm. It is
-	// the time of the last contact or, if that is unknown, of the newest known decision.
-	OutdatedSince *time.Time `json:"outdated_since,omitempty"`
-	// Branches holds the trust metadata that an owner must merge, and InUse the releases that the order needs.
-	Branches [][]byte          `json:"branches,omitempty"`
-	InUse    []manifest.Digest `json:"in_use,omitempty"`
-}
-
 // CatchUp brings this node up to date from the members that it can reach, and merges what it can.
-func (ad *Service) CatchUp(ctx context.Context) (*Knowledge, error) {
-	c, out := ad.Cluster, &Knowledge{Schema: KnowledgeSchema}
+func (ad *Service) CatchUp(ctx context.Context) (*model.Knowledge, error) {
+	c, out := ad.Cluster, &model.Knowledge{Schema: model.KnowledgeSchema}
 	v := c.ReadyView()
 	if v == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	// Gossip announces each decision of other voters.
 	follows := !v.IsVoter() && ad.hasQuorum(v, c.Members()) && time.Since(ad.Syncer.LastContact()) < min(2*c.Timing.Pull, time.Since(c.Started)+time.Second)

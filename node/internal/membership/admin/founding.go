@@ -11,9 +11,9 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 const (
@@ -149,7 +149,7 @@ func (f *founding) describe(all []candidate) string {
 	}
 	text := fmt.Sprintf("enough robots have joined: the swarm bootstraps when %d of them have been online for %s", electorate.InitialVoters, f.steady)
 	if len(waits) > 0 {
-		text += "; waiting for " + strings.Join(human.Shorten(waits, model.MaxNamed), ", ")
+		text += "; waiting for " + strings.Join(human.Shorten(waits, wording.MaxNamed), ", ")
 	}
 	return text
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
@@ -166,7 +166,7 @@ func TestBootstrapWithTooFewVotersNamesTheMissingRobots(t *testing.T) {
 	r.set(3, gossip.Dead)
 	r.set(4, gossip.Dead)
 	_, err := chooseVoters(r.v, r.there, 4)
-	require.ErrorIs(t, err, model.ErrRequest)
+	require.ErrorIs(t, err, nodeerr.ErrRequest)
 	require.Regexp(t, `including this node; the swarm bootstraps when .*: r3, r4$`, err.Error())
 }
 

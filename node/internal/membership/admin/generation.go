@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -94,7 +94,7 @@ func (t transition) nextState(g *order.Genesis) *rollout.State {
 func droppedSelections(v *verified.View, before, after *rollout.State) (out []string) {
 	for _, e := range before.Selections {
 		if !slices.ContainsFunc(after.Selections, func(x rollout.Selection) bool { return x.Release == e.Release }) {
-			out = append(out, fmt.Sprintf("the partial rollout of %s %s to %s", e.Component, e.Release.Version, human.JoinFirst(model.MemberNames(v, e.Robots), model.MaxNamed, ", ")))
+			out = append(out, fmt.Sprintf("the partial rollout of %s %s to %s", e.Component, e.Release.Version, human.JoinFirst(v.MemberNames(e.Robots), wording.MaxNamed, ", ")))
 		}
 	}
 	return out

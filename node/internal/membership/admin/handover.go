@@ -7,6 +7,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // StateFormat is the format of a Handover with State, and of a Succession with Carry.
@@ -24,7 +25,7 @@ type handoverState struct {
 }
 
 // HandoverWithState is like Handover, and adds the state that NewSuccession carries over.
-func (ad *Service) HandoverWithState(ctx context.Context) (*Handover, error) {
+func (ad *Service) HandoverWithState(ctx context.Context) (*model.Handover, error) {
 	h, err := ad.Handover(ctx)
 	if err != nil {
 		return nil, err
@@ -47,12 +48,12 @@ func (ad *Service) HandoverWithState(ctx context.Context) (*Handover, error) {
 	return h, nil
 }
 
-// transition verifies h.State against v, the view of h.Documents, and applies the rollbacks to v.Order.
+// transitionOf verifies h.State against v, the view of h.Documents, and applies the rollbacks to v.Order.
 // It ignores the parts without a valid proof, because they must not prevent a key rotation.
-func (h *Handover) transition(v *verified.View) transition {
+func transitionOf(h *model.Handover, v *verified.View) transition {
 	t := transition{from: v, endRollouts: true}
 	var in handoverState
-	if v.Order == nil || canonical.Decode(h.State, MaxPublicationBytes, &in) != nil {
+	if v.Order == nil || canonical.Decode(h.State, model.MaxPublicationBytes, &in) != nil {
 		return t
 	}
 	var state []byte

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"math"
@@ -20,53 +19,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// A Succession is a key rotation. It re-bootstraps a swarm in one step with all documents that an
-// operator signs: trust metadata, roster, genesis and freeze token. It needs no quorum and no
-// operator's node.
-//
-// Removing an operator's key invalidates its signatures, so all these documents are signed again. A
-// rollout in progress ends.
-type Succession struct {
-	Format    uint   `cbor:"0,keyasint"`
-	Documents []byte `cbor:"1,keyasint"` // an encoded join.MetaReply
-	// Confirm makes an operator's node get the voters' confirmation first, as Renew does, so that
-	// none of their decisions is lost.
-	Confirm bool `cbor:"2,keyasint"`
-	// Carry is the signed state for the new voters, and Plan is the plan of its last rollout, signed
-	// again. Both require format 2, which only results from a Handover of format 2.
-	Carry []byte `cbor:"3,keyasint,omitempty"`
-	Plan  []byte `cbor:"4,keyasint,omitempty"`
-	// Dropped describes the state that is not kept, apart from open rollouts. It is not encoded.
-	Dropped []string `cbor:"-"`
-}
-
-// Successors describes the keys, members and voters after a key rotation.
-type Successors struct {
-	Trust *trust.Set // the Handover's trust metadata, or a newer version
-	// Members revokes and labels members in a copy of the roster. It may be nil.
-	Members func([]member.Member)
-	// Voters are the new voters. If it is empty, the current voters stay. Revoked members are
-	// dropped.
-	Voters []order.Voter
-	Reason string
-	// Keys are the keys that sign each document. One must be valid in Trust. If one was also valid
-	// before, builds without support for key rotation accept the documents too.
-	Keys []ed25519.PrivateKey
-	// Stolen means that a removed key was compromised. Values that an attacker may have signed to
-	// block the swarm are then reset. If no voter would remain, the first eligible robots become
-	// voters.
-	Stolen bool
-}
 
 // NewSuccession signs a key rotation that is based on a member's Handover. It verifies the Handover
 // against the root of next.Trust.
-func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, error) {
+func NewSuccession(swarm string, h *model.Handover, next model.Successors) (*model.Succession, error) {
 	v, err := verifyHandover(swarm, next.Trust.Root(), h)
 	if err != nil {
 		return nil, err
@@ -81,7 +43,7 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 		return e.Encode()
 	}
 	docs := &join.MetaReply{Format: join.MetaFormat, Trust: next.Trust.Bundle().Encode()}
-	was, change := v.Trust.Roles(), h.transition(v)
+	was, change := v.Trust.Roles(), transitionOf(h, v)
 	change.stolen = next.Stolen
 	v.Trust = next.Trust
 	roster, err := rotatedRoster(v, next, docs)
@@ -111,7 +73,7 @@ func NewSuccession(swarm string, h *Handover, next Successors) (*Succession, err
 		}
 	}
 	docs.Genesis = signed.genesis
-	out := &Succession{Format: 1, Documents: canonical.Encode(docs), Dropped: signed.dropped}
+	out := &model.Succession{Format: 1, Documents: canonical.Encode(docs), Dropped: signed.dropped}
 	if signed.carry != nil {
 		out.Format, out.Carry, out.Plan = StateFormat, signed.carry, signed.plan
 	}
@@ -125,7 +87,7 @@ func isValidHalt(sealed []byte, v *verified.View) bool {
 
 // verifyHandover verifies a Handover, trusting only the given root digest, as a node without any
 // state would.
-func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.View, error) {
+func verifyHandover(swarm string, root manifest.Digest, h *model.Handover) (*verified.View, error) {
 	docs, err := join.DecodeMetaReply(h.Documents)
 	if err != nil {
 		return nil, err
@@ -136,7 +98,7 @@ func verifyHandover(swarm string, root manifest.Digest, h *Handover) (*verified.
 // rotatedRoster returns the roster that replaces v's roster after a key rotation. If a member is
 // newly revoked, or if the gossip key's sequence number had to be reset (see nextCounter), it also
 // adds a new gossip key to docs.
-func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*member.Roster, error) {
+func rotatedRoster(v *verified.View, to model.Successors, docs *join.MetaReply) (*member.Roster, error) {
 	next := nextRoster(v.Roster)
 	_, _, void := member.OpenRoster(v.SealedRoster, v.Swarm, v.Roles().Roster)
 	epoch, err := nextCounter(v.RosterRef.Epoch, math.MaxUint64, void != nil, v.Trust.Ref().Root)
@@ -166,7 +128,7 @@ func rotatedRoster(v *verified.View, to Successors, docs *join.MetaReply) (*memb
 	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
 }
 
-func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*order.Genesis, error) {
+func rotatedGenesis(v *verified.View, roster *member.Roster, next model.Successors) (*order.Genesis, error) {
 	voters := next.Voters
 	if len(voters) == 0 {
 		voters = v.Electorate.Voters
@@ -180,7 +142,7 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*
 		}
 	}
 	if len(voters) == 0 {
-		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling voters set NAME", model.ErrRequest)
+		return nil, fmt.Errorf("%w: the change would revoke all voters; to choose new voters first, run: starling voters set NAME", nodeerr.ErrRequest)
 	}
 	g := v.NextGenesis(voters, next.Reason)
 	_, _, void := order.OpenGenesis(v.SealedGenesis, v.Swarm, v.Roles().Genesis)
@@ -198,8 +160,8 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next Successors) (*
 // Succeed applies an encoded Succession. Other members then pull it from this node. The error wraps
 // ErrOvertaken if the swarm has made further decisions since the Succession was signed.
 func (ad *Service) Succeed(ctx context.Context, data []byte) error {
-	var s Succession
-	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "succession", StateFormat, &s); err != nil {
+	var s model.Succession
+	if err := canonical.DecodeFormat(data, model.MaxPublicationBytes, "succession", StateFormat, &s); err != nil {
 		return err
 	}
 	docs, err := join.DecodeMetaReply(s.Documents)
@@ -207,7 +169,7 @@ func (ad *Service) Succeed(ctx context.Context, data []byte) error {
 		return err
 	}
 	if !ad.Cluster.IsReady() {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	v := ad.Cluster.View()
 	next, err := verified.Read(v.Swarm, v.Root, docs)
@@ -263,7 +225,7 @@ const (
 
 // errCounterExhausted means that a key that is still valid has signed a counter's maximum value.
 var errCounterExhausted = fmt.Errorf("%w: an operator key has set a sequence number to its maximum value, so the key was probably stolen; "+
-	"the key's holder must run: starling key rotate operator --stolen", model.ErrRequest)
+	"the key's holder must run: starling key rotate operator --stolen", nodeerr.ErrRequest)
 
 // nextCounter returns the next value of a counter whose current value is n and whose maximum is
 // limit. The next value is normally n+1. The parameter root is the version of the trust root. The

@@ -16,9 +16,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // runLaptop runs the operator's node of a new swarm, without a network. Call it in a synctest bubble.
@@ -44,7 +45,7 @@ func runLaptop(t *testing.T) *Service {
 
 // inviteRobot returns a new invite, and a function with which the robot uses it.
 func inviteRobot(t *testing.T, ad *Service, robot envelope.Key) (*join.Invite, func() join.Refusal) {
-	invite, err := ad.newInvite(ad.Cluster.View(), InviteRequest{Uses: 2, Addresses: []string{"127.0.0.1:7947"}})
+	invite, err := ad.newInvite(ad.Cluster.View(), model.InviteRequest{Uses: 2, Addresses: []string{"127.0.0.1:7947"}})
 	require.NoError(t, err)
 	require.NoError(t, ad.Book.Add(invite))
 	return invite, func() join.Refusal {
@@ -108,7 +109,7 @@ func TestJoiningNeedsTheSecretOfAValidInvite(t *testing.T) {
 		invite.Token[0]++
 		require.Equal(t, join.Unknown, use())
 		invite.Token[0]--
-		time.Sleep(DefaultInviteLife + time.Second)
+		time.Sleep(model.DefaultInviteLife + time.Second)
 		require.Equal(t, join.ExpiredAt, use())
 	})
 }
@@ -116,8 +117,8 @@ func TestJoiningNeedsTheSecretOfAValidInvite(t *testing.T) {
 func TestAnInviteLastsAtMostThirtyDays(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ad := runLaptop(t)
-		for seconds, want := range map[int64]error{30 * 24 * 3600: nil, 30*24*3600 + 1: model.ErrRequest} {
-			_, err := ad.newInvite(ad.Cluster.View(), InviteRequest{Seconds: seconds, Addresses: []string{"127.0.0.1:7947"}})
+		for seconds, want := range map[int64]error{30 * 24 * 3600: nil, 30*24*3600 + 1: nodeerr.ErrRequest} {
+			_, err := ad.newInvite(ad.Cluster.View(), model.InviteRequest{Seconds: seconds, Addresses: []string{"127.0.0.1:7947"}})
 			require.ErrorIs(t, err, want)
 		}
 	})

@@ -19,9 +19,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A merger signs the documents that join split histories; see ../../signed/DESIGN.md. It runs in the
@@ -93,7 +94,7 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 	if len(conflicts) == 0 {
 		return nil
 	}
-	lost := verified.Discarded{Kind: verified.RosterDecision, Members: []member.ID{v.ID}, Detail: human.JoinFirst(conflicts, model.MaxNamed, ", ")}
+	lost := verified.Discarded{Kind: verified.RosterDecision, Members: []member.ID{v.ID}, Detail: human.JoinFirst(conflicts, wording.MaxNamed, ", ")}
 	return mg.ad.Cluster.Keeper.OfferDiscarded(ctx, mg.ad.Cluster.View().GenesisRef, []verified.Discarded{lost})
 }
 
@@ -101,7 +102,7 @@ func mergeEvent(r *rostermerge.Result) model.Event {
 	text := "merged another operator's changes to the member list"
 	for i, names := range [][]member.ID{r.Revoked, r.Admitted} {
 		if len(names) > 0 {
-			text += fmt.Sprintf("; %s: %s", []string{"revoked", "admitted"}[i], model.JoinIDs(names))
+			text += fmt.Sprintf("; %s: %s", []string{"revoked", "admitted"}[i], wording.JoinIDs(names))
 		}
 	}
 	return model.Event{Kind: "merged", Text: text}

@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -36,5 +36,5 @@ func checkExtraPins(v *verified.View, known map[member.Index]gossip.Member, id m
 		return nil
 	}
 	return fmt.Errorf("%w: %s would have more than %d labels and pins, which requires feature level %d on every member; remove a label, or %s",
-		model.ErrRequest, id, member.MaxLabels, feature.ExtraPins, remedy)
+		nodeerr.ErrRequest, id, member.MaxLabels, feature.ExtraPins, remedy)
 }

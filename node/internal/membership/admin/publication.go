@@ -15,40 +15,28 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// MaxPublicationBytes limits the size of an encoded Publication, Handover or Succession.
-const MaxPublicationBytes = join.MaxMetaReplyBytes + 1<<10
-
-// A Publication holds trust metadata or a roster that an operator has signed on a machine without
-// an operator's node. It includes the signed publish decision, so any member can submit it to the
-// voters.
-type Publication struct {
-	Format uint   `cbor:"0,keyasint"`
-	Trust  []byte `cbor:"1,keyasint"` // a trust.Bundle; empty means unchanged
-	Roster []byte `cbor:"2,keyasint"` // a signed roster; empty means unchanged
-	Word   []byte `cbor:"3,keyasint"` // a signed rollout.Publish; empty before the first generation
-}
 
 // Publish stores the documents of an encoded Publication, so that other members can fetch them, and
 // proposes it to the voters. It returns once this node uses the new documents. Errors come from
 // Propose or from verifying the documents.
 func (ad *Service) Publish(ctx context.Context, data []byte) error {
-	var p Publication
-	if err := canonical.DecodeFormat(data, MaxPublicationBytes, "publication", 1, &p); err != nil {
+	var p model.Publication
+	if err := canonical.DecodeFormat(data, model.MaxPublicationBytes, "publication", 1, &p); err != nil {
 		return err
 	}
 	if !ad.Cluster.IsReady() {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	v := ad.Cluster.View()
 	if v.Order == nil { // there are no voters yet, so the operator's node is authoritative
 		if !ad.Cluster.OperatorNode {
-			return fmt.Errorf("%w; until the swarm is bootstrapped, only the operator's node can publish changes", model.ErrNotOperator)
+			return fmt.Errorf("%w; until the swarm is bootstrapped, only the operator's node can publish changes", nodeerr.ErrNotOperator)
 		}
 		return ad.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: p.Trust, Roster: p.Roster})
 	}
@@ -76,7 +64,7 @@ func (ad *Service) Publish(ctx context.Context, data []byte) error {
 
 // storePublished verifies the documents and stores them, so that voters can fetch them from this
 // node.
-func (ad *Service) storePublished(v *verified.View, p *Publication) error {
+func (ad *Service) storePublished(v *verified.View, p *model.Publication) error {
 	roles := v.Roles()
 	if len(p.Trust) > 0 {
 		set, err := v.OpenTrust(p.Trust)
@@ -107,10 +95,10 @@ func (ad *Service) storePublished(v *verified.View, p *Publication) error {
 // changes. Other errors come from package trust.
 func (ad *Service) TakeTrust(ctx context.Context, bundle []byte) (published bool, err error) {
 	if !ad.Cluster.OperatorNode {
-		return false, model.ErrNotOperator
+		return false, nodeerr.ErrNotOperator
 	}
 	if !ad.Cluster.IsReady() {
-		return false, model.ErrNotReady
+		return false, nodeerr.ErrNotReady
 	}
 	before := ad.Cluster.View()
 	ours, err := before.OpenTrust(bundle)
@@ -258,7 +246,7 @@ func (pb *publisher) publishOnce(ctx context.Context, v *verified.View) error {
 	err := pb.Proposer.Submit(ctx, &rollout.Decision{
 		Format: rollout.DecisionFormat, Kind: rollout.KindPublish, Publish: p.Seal().Sign(pb.key()).Encode(),
 	})
-	if errors.Is(err, model.ErrProposal) {
+	if errors.Is(err, nodeerr.ErrProposal) {
 		pb.backoff.record(p, time.Now(), pb.Cluster.Timing)
 	}
 	if err == nil {

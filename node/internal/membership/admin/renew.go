@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/forecast"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -90,7 +90,7 @@ func (ad *Service) Renew(ctx context.Context) error {
 	err := ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		switch {
 		case v.Order == nil:
-			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", model.ErrRequest)
+			return fmt.Errorf("%w: the swarm is not bootstrapped yet; run: starling bootstrap", nodeerr.ErrRequest)
 		case v.Order.Rollout != nil && v.Order.Rollout.Status < order.Finished:
 			return errInProgress(v.Order.Rollout.ID)
 		}
@@ -114,7 +114,7 @@ func (ad *Service) Renew(ctx context.Context) error {
 }
 
 func errInProgress(id uint64) error {
-	return fmt.Errorf("%w: rollout %d is in progress; wait for it to end or run \"starling rollback\", then try again", model.ErrRequest, id)
+	return fmt.Errorf("%w: rollout %d is in progress; wait for it to end or run \"starling rollback\", then try again", nodeerr.ErrRequest, id)
 }
 
 // stateToRenew returns the state from which the next generation continues, or nil if the genesis holds
@@ -125,7 +125,7 @@ func (ad *Service) stateToRenew(ctx context.Context, v *verified.View) (*rollout
 	case s == nil && (!canCarry(v) || ad.awaitsCarry(ctx, v)):
 		return nil, nil
 	case s == nil, !complete && !ad.awaitsCarry(ctx, v):
-		return nil, fmt.Errorf("%w: nothing was changed, because no voter has sent the swarm state; try again in a minute", model.ErrRequest)
+		return nil, fmt.Errorf("%w: nothing was changed, because no voter has sent the swarm state; try again in a minute", nodeerr.ErrRequest)
 	case !s.Rollout.Status.Final():
 		return nil, errInProgress(s.Rollout.ID)
 	case len(s.Beside) > 0:
@@ -157,8 +157,8 @@ func (ad *Service) requireDecidedRoster(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-timeout.C:
-			return fmt.Errorf("%w: the voters have not accepted the latest member list yet; try again when \"starling status\" shows no warnings", model.ErrRequest)
+			return fmt.Errorf("%w: the voters have not accepted the latest member list yet; try again when \"starling status\" shows no warnings", nodeerr.ErrRequest)
 		}
 	}
-	return model.ErrNotReady
+	return nodeerr.ErrNotReady
 }

@@ -10,46 +10,27 @@ import (
 
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
-	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // When a robot's computer is replaced, the new computer joins as a new member with the old member's
 // name and labels. It inherits nothing else, such as being a voter or being in a rollout batch,
 // because the swarm's decisions refer to members by index and key.
 
-// ReplacementSchema identifies the JSON format of a Replacement.
-const ReplacementSchema = "starling.replacement/v1"
-
-// A ReplaceRequest holds the settings of the new computer's invite. Its fields have the same
-// meaning as in InviteRequest.
-type ReplaceRequest struct {
-	Seconds   int64    `json:"seconds"`
-	Addresses []string `json:"addresses"`
-}
-
-// A Replacement is the result of Replace.
-type Replacement struct {
-	Schema string       `json:"schema"`
-	Invite *join.Invite `json:"invite"`
-	// Revoked is nil if the member was already revoked.
-	Revoked *Revocation `json:"revoked,omitempty"`
-	// Withdrawn lists the IDs of earlier, unused invites for this name.
-	Withdrawn []string `json:"withdrawn"`
-}
-
 // Replace revokes a robot or base station, if it is not revoked yet, and creates an invite for the
 // computer that takes over its name. An invalid request revokes nothing. It is safe to call Replace
 // again after an error.
-func (ad *Service) Replace(ctx context.Context, id member.ID, q ReplaceRequest) (*Replacement, error) {
-	out := &Replacement{Schema: ReplacementSchema}
+func (ad *Service) Replace(ctx context.Context, id member.ID, q model.ReplaceRequest) (*model.Replacement, error) {
+	out := &model.Replacement{Schema: model.ReplacementSchema}
 	var old member.Member
 	err := ad.Do(ctx, func(_ context.Context, v *verified.View) (err error) {
 		if old, err = replaceable(v.Roster, id); err != nil {
 			return err
 		}
-		out.Invite, err = ad.newInvite(v, InviteRequest{
+		out.Invite, err = ad.newInvite(v, model.InviteRequest{
 			Labels: inheritedLabels(old.Labels), Role: old.Role.String(), NoVote: old.NoVote, Seconds: q.Seconds, Addresses: q.Addresses,
 		})
 		return err
@@ -73,13 +54,13 @@ func (ad *Service) Replace(ctx context.Context, id member.ID, q ReplaceRequest) 
 }
 
 func replaceable(r *member.Roster, id member.ID) (member.Member, error) {
-	switch m := model.RosterEntry(r, id); {
+	switch m := verified.RosterEntry(r, id); {
 	case m == nil:
-		return member.Member{}, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		return member.Member{}, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 	case m.Role == member.Operator:
-		return *m, fmt.Errorf("%w: %s is an operator's node, which cannot be replaced with an invite; use: starling restore", model.ErrRequest, id)
+		return *m, fmt.Errorf("%w: %s is an operator's node, which cannot be replaced with an invite; use: starling restore", nodeerr.ErrRequest, id)
 	case m.Revoked && regexp.MustCompile(`\.old(-\d+)?$`).MatchString(string(id)):
-		return *m, fmt.Errorf("%w: %s is an old computer that has been replaced; use the robot's current name", model.ErrRequest, id)
+		return *m, fmt.Errorf("%w: %s is an old computer that has been replaced; use the robot's current name", nodeerr.ErrRequest, id)
 	default:
 		return *m, nil
 	}
@@ -102,13 +83,13 @@ func inheritedLabels(labels map[string]string) map[string]string {
 // The revoked member is renamed, and the result former is its new name. If no other roster index is
 // free, the revoked member's index is reused instead, and the result former is empty.
 func allocateReplacementSlot(r *member.Roster, id member.ID) (slot member.Index, former member.ID, ok bool) {
-	old := model.RosterEntry(r, id)
+	old := verified.RosterEntry(r, id)
 	if old == nil {
 		slot, ok = allocateSlot(r)
 		return slot, "", ok
 	}
 	was := *old
-	was.ID = freeName(r, model.FormerName(id))
+	was.ID = freeName(r, wording.FormerName(id))
 	old.JoinedAt = 1 // keep allocateSlot from choosing this slot
 	slot, ok = allocateSlot(r)
 	if r.Members[was.Index] = was; !ok {

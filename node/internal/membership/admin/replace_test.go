@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
 // Each computer gets a new slot and all names stay unique, for any name length and whether or not
@@ -18,7 +18,7 @@ func TestReplacedComputerReleasesItsName(t *testing.T) {
 	for _, id := range []member.ID{"r07", member.ID(strings.Repeat("r", 32))} {
 		r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{{ID: id, Key: envelope.Key{1}}}}
 		for i := range 12 {
-			old := model.RosterEntry(r, id)
+			old := verified.RosterEntry(r, id)
 			old.Revoked, old.JoinedAt = true, uint64(i%3) // 0 means freed by a re-bootstrap
 			was := *old
 			place, former, ok := allocateReplacementSlot(r, id)

@@ -19,47 +19,24 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// A Handover is an export of the swarm's metadata. A node whose key is in the roster can start from
-// it. It contains the secret gossip key.
-type Handover struct {
-	Format  uint   `cbor:"0,keyasint"`
-	Profile string `cbor:"1,keyasint"`
-	// Documents is an encoded join.MetaReply with everything that a new member would receive.
-	Documents []byte `cbor:"2,keyasint"`
-	// State holds the replicated state and the unrecorded rollbacks, for NewSuccession. It requires format 2.
-	State []byte `cbor:"3,keyasint,omitempty"`
-}
 
 // Handover exports the swarm's metadata. The result is secret, and must be given only to the owner
 // of this machine.
-func (ad *Service) Handover(ctx context.Context) (*Handover, error) {
+func (ad *Service) Handover(ctx context.Context) (*model.Handover, error) {
 	if !ad.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	docs, err := ad.RPC.Dispatch(ctx, ad.Cluster.Key(), join.MetaProtocol, canonical.Encode(join.MetaRequest{Format: join.MetaFormat}))
 	if err != nil {
 		return nil, err
 	}
-	return &Handover{Format: 1, Profile: ad.Cluster.Profile, Documents: docs}, nil
-}
-
-// A Heir describes a restored operator's node, which replaces a lost one.
-type Heir struct {
-	Swarm string
-	Root  manifest.Digest
-	// Key is the new node's key. The roster must have a member with this key and the role Operator.
-	Key ed25519.PrivateKey
-	// Documents is the Documents field of a Handover.
-	Documents []byte
-	// Replaces names the lost member, or is empty. The new node revokes that member once it has
-	// reached the swarm.
-	Replaces member.ID
+	return &model.Handover{Format: 1, Profile: ad.Cluster.Profile, Documents: docs}, nil
 }
 
 // MemberKey returns the member key in the state directory at path. It creates the key if there is
@@ -76,7 +53,7 @@ func MemberKey(path string) (key ed25519.PrivateKey, err error) {
 
 // Restore initializes the state directory at path for a restored operator's node. The directory
 // must not belong to a swarm yet. The documents are verified as if a member had sent them.
-func Restore(path string, h *Heir) (id member.ID, err error) {
+func Restore(path string, h *model.Heir) (id member.ID, err error) {
 	d := statedir.Dir(path)
 	l, err := d.Lock()
 	if err != nil {
@@ -90,7 +67,7 @@ func Restore(path string, h *Heir) (id member.ID, err error) {
 	if err != nil {
 		return "", err
 	}
-	me, err := h.member(docs)
+	me, err := heirEntry(h, docs)
 	if err != nil {
 		return "", err
 	}
@@ -101,8 +78,8 @@ func Restore(path string, h *Heir) (id member.ID, err error) {
 	return me.ID, writeRestoredState(d, m, h, docs)
 }
 
-// member returns the restored node's entry in the roster.
-func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
+// heirEntry returns the restored node's entry in the roster.
+func heirEntry(h *model.Heir, docs *join.MetaReply) (*member.Member, error) {
 	set, err := (&verified.View{Root: h.Root}).OpenTrust(docs.Trust)
 	if err != nil {
 		return nil, err
@@ -113,7 +90,7 @@ func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
 	}
 	me := r.ByKey(envelope.KeyOf(h.Key))
 	if me == nil {
-		return nil, fmt.Errorf("%w: the swarm has no member with this key", model.ErrNoMember)
+		return nil, fmt.Errorf("%w: the swarm has no member with this key", nodeerr.ErrNoMember)
 	}
 	return me, nil
 }
@@ -121,7 +98,7 @@ func (h *Heir) member(docs *join.MetaReply) (*member.Member, error) {
 // writeRestoredState writes the documents to the state directory. It writes the membership file
 // last. Without that file the directory belongs to no swarm, so an interrupted Restore can be
 // repeated.
-func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *join.MetaReply) error {
+func writeRestoredState(d statedir.Dir, m statedir.Membership, h *model.Heir, docs *join.MetaReply) error {
 	if h.Replaces != "" {
 		if err := statedir.Save(d.Path("replaces"), h.Replaces); err != nil {
 			return err
@@ -143,7 +120,7 @@ func writeRestoredState(d statedir.Dir, m statedir.Membership, h *Heir, docs *jo
 		return err
 	}
 	if n := len(docs.GossipKeys); n == 0 || len(docs.GossipKeys[0]) != gossip.KeyBytes {
-		return fmt.Errorf("%w: the swarm metadata contains no gossip key", model.ErrRequest)
+		return fmt.Errorf("%w: the swarm metadata contains no gossip key", nodeerr.ErrRequest)
 	}
 	m.GossipKeys, m.GossipKey = docs.GossipKeys, docs.GossipKey
 	k, err := verified.Open(d, m, envelope.KeyOf(h.Key), slog.New(slog.DiscardHandler))
@@ -231,7 +208,7 @@ func WithOperator(r *member.Roster, previous manifest.Digest, key envelope.Key, 
 	}
 	slot, ok := allocateSlot(next)
 	if !ok {
-		return nil, fmt.Errorf("%w: %s", model.ErrRefused, join.Full.Text())
+		return nil, fmt.Errorf("%w: %s", nodeerr.ErrRefused, join.Full.Text())
 	}
 	m := member.Member{Index: slot, ID: freeName(next, base), Key: key, Role: member.Operator, Labels: map[string]string{}, JoinedAt: next.Epoch}
 	if spare {

@@ -13,26 +13,17 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
-
-// A Revocation is the result of Revoke.
-type Revocation struct {
-	Schema   string             `json:"schema"`
-	Node     member.ID          `json:"node"`
-	Epoch    uint64             `json:"epoch"` // epoch of the roster that revokes the member
-	WasVoter bool               `json:"was_voter"`
-	Held     []model.ReportView `json:"held"` // the releases it was known to hold, to assess the exposure
-	Text     string             `json:"text"`
-}
 
 // Revoke permanently removes a member from the roster and rotates the gossip key. Robots receive
 // the new key with the roster. The revoked member cannot read gossip once the new key has
 // propagated; see verified.KeyPropagationPulls.
-func (ad *Service) Revoke(ctx context.Context, id member.ID) (*Revocation, error) {
-	var out *Revocation
+func (ad *Service) Revoke(ctx context.Context, id member.ID) (*model.Revocation, error) {
+	var out *model.Revocation
 	err := ad.changeRoster(ctx, func(ctx context.Context, v *verified.View) (err error) {
 		out, err = ad.revokeOnce(ctx, v, id)
 		return err
@@ -46,15 +37,15 @@ func (ad *Service) Revoke(ctx context.Context, id member.ID) (*Revocation, error
 	return out, nil
 }
 
-func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.ID) (*Revocation, error) {
+func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.ID) (*model.Revocation, error) {
 	m := v.Roster.ByID(id)
 	if m == nil {
-		return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 	}
 	if m.Index == v.Self {
-		return nil, fmt.Errorf("%w: %s is this node; revoke it from another operator's node", model.ErrRequest, id)
+		return nil, fmt.Errorf("%w: %s is this node; revoke it from another operator's node", nodeerr.ErrRequest, id)
 	}
-	out := &Revocation{Schema: "starling.revocation/v1", Node: id, Held: []model.ReportView{}}
+	out := &model.Revocation{Schema: "starling.revocation/v1", Node: id, Held: []model.ReportView{}}
 	if w, err := ad.NodeByID(id); err == nil {
 		out.Held = append(out.Held, w.Reports...)
 	}

@@ -17,9 +17,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxRosterAttempts limits how often a change is signed when other operators' rosters keep
@@ -149,7 +150,7 @@ func (ad *Service) SetLabels(ctx context.Context, id member.ID, change map[strin
 func checkOrdinaryLabels(labels map[string]string) error {
 	for name := range labels {
 		if policy.IsLabel(name) {
-			return fmt.Errorf("%w: label %s is reserved; use starling voters set or starling swarm power", model.ErrRequest, name)
+			return fmt.Errorf("%w: label %s is reserved; use starling voters set or starling swarm power", nodeerr.ErrRequest, name)
 		}
 	}
 	return nil
@@ -158,14 +159,14 @@ func checkOrdinaryLabels(labels map[string]string) error {
 func (ad *Service) labelOnce(ctx context.Context, v *verified.View, id member.ID, change map[string]string) error {
 	m := v.Roster.ByID(id)
 	if m == nil {
-		return fmt.Errorf("%w: %q", model.ErrNoMember, id)
+		return fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 	}
 	labels := map[string]string{}
 	maps.Copy(labels, m.Labels)
 	for k, val := range change {
 		switch {
 		case k == member.PlatformLabel:
-			return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", model.ErrRequest, k)
+			return fmt.Errorf("%w: label %s is reported by the robot and cannot be changed", nodeerr.ErrRequest, k)
 		case val == "":
 			delete(labels, k)
 		default:
@@ -175,7 +176,7 @@ func (ad *Service) labelOnce(ctx context.Context, v *verified.View, id member.ID
 	next := nextRoster(v.Roster)
 	next.Members[m.Index].Labels = labels
 	if err := next.Check(); err != nil {
-		return fmt.Errorf("%w: %w", model.ErrRequest, err)
+		return fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 	}
 	if hasExtraPins(next) && !hasExtraPins(v.Roster) {
 		if err := checkExtraPins(v, ad.Cluster.Members(), id); err != nil {
@@ -276,12 +277,12 @@ func (ad *Service) handleRename(ctx context.Context, peer envelope.Key, request 
 // taken, it adds a numeric suffix.
 func (ad *Service) rename(ctx context.Context, key envelope.Key, name string) (id member.ID, err error) {
 	if !manifest.ValidName(name) {
-		return "", fmt.Errorf("%w: invalid name %q", model.ErrRequest, name)
+		return "", fmt.Errorf("%w: invalid name %q", nodeerr.ErrRequest, name)
 	}
 	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		m := v.Roster.ByKey(key)
 		if m == nil {
-			return fmt.Errorf("%w: %s", model.ErrNoMember, key.Short())
+			return fmt.Errorf("%w: %s", nodeerr.ErrNoMember, key.Short())
 		}
 		if id = m.ID; HasName(id, name) {
 			return nil

@@ -25,7 +25,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
@@ -34,6 +34,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/voting/statecopy"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Config holds the dependencies of a Service.
@@ -185,13 +186,13 @@ func (ad *Service) serve(ctx context.Context) error {
 // function's error.
 func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verified.View) error) error {
 	if !ad.Cluster.OperatorNode {
-		return model.ErrNotOperator
+		return nodeerr.ErrNotOperator
 	}
 	if !ad.Cluster.IsReady() {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	if !ad.KeyIsValid(ad.Cluster.View()) {
-		return cause.Errorf(cause.Cause{Code: cause.OperatorKeyInvalid}, "%w: %s; for details, run: starling key ls", model.ErrRequest, legacy.OperatorKeyInvalidText)
+		return cause.Errorf(cause.Cause{Code: cause.OperatorKeyInvalid}, "%w: %s; for details, run: starling key ls", nodeerr.ErrRequest, legacy.OperatorKeyInvalidText)
 	}
 	a := job{do, make(chan error, 1)}
 	select {
@@ -212,11 +213,11 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 func (ad *Service) SetOperatorKey(key ed25519.PrivateKey) error {
 	switch {
 	case !ad.Cluster.OperatorNode:
-		return model.ErrNotOperator
+		return nodeerr.ErrNotOperator
 	case !ad.Cluster.IsReady():
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	case len(key) != ed25519.PrivateKeySize || !slices.Contains(ad.Cluster.View().Roles().Roster.Keys, envelope.KeyOf(key)):
-		return fmt.Errorf("%w: the key is not an operator key of this swarm", model.ErrRequest)
+		return fmt.Errorf("%w: the key is not an operator key of this swarm", nodeerr.ErrRequest)
 	}
 	ad.key.Store(&key)
 	ad.History.NotifyChange()

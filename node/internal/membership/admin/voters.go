@@ -15,51 +15,20 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
-	// VotersChangeSchema is the schema of a VotersChange.
-	VotersChangeSchema = "starling.voters-change/v1"
 	// Laptop names the node that handles a VotersRequest, unless a member has this name.
 	Laptop member.ID = "laptop"
 )
 
-// A VotersRequest chooses the swarm's voters.
-type VotersRequest struct {
-	// Names are the voters; "laptop" is this operator's node. If it is empty, Starling chooses the
-	// voters, and replaces them automatically.
-	Names []member.ID `json:"names"`
-	// DryRun returns the result without changing anything.
-	DryRun bool `json:"dry_run"`
-}
-
-// A VotersChange is the result of a VotersRequest.
-type VotersChange struct {
-	Schema string      `json:"schema"`
-	Voters []member.ID `json:"voters"`
-	Need   int         `json:"need"`  // the size of a quorum
-	Fixed  bool        `json:"fixed"` // false if Starling replaces the voters automatically
-	// Changed is false if the swarm already has these voters, with a quorum.
-	Changed bool `json:"changed"`
-	// Offline, Laptops and Outdated are the voters that are offline, that are operators' nodes, and
-	// that run a version of Starling which does not know about fixed voters.
-	Offline  []member.ID `json:"offline"`
-	Laptops  []member.ID `json:"laptops"`
-	Outdated []member.ID `json:"outdated"`
-	// KnownUntil is set if no quorum of the previous voters is online. It is the time of the newest
-	// decision that this node could find. Any later decision is lost.
-	KnownUntil *time.Time `json:"known_until,omitempty"`
-	// Carried is true if the new voters continue from the previous voters' state. Otherwise the open
-	// rollouts end, and robots that have missed a partial rollout may not catch up with it.
-	Carried bool `json:"carried"`
-}
-
 // SetVoters starts a generation with the requested voters. It needs no quorum. It is a re-bootstrap,
 // so every member that learns of the new generation ignores the previous voters from then on.
-func (ad *Service) SetVoters(ctx context.Context, q VotersRequest) (out *VotersChange, err error) {
+func (ad *Service) SetVoters(ctx context.Context, q model.VotersRequest) (out *model.VotersChange, err error) {
 	err = ad.Do(ctx, func(ctx context.Context, v *verified.View) error {
 		members := ad.Cluster.Members()
 		seats, err := requestedVoters(v, members, q.Names)
@@ -191,7 +160,7 @@ func (ad *Service) recordFixed(v *verified.View, g *order.Genesis, fixed bool) (
 func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, names []member.ID) (seats []order.Voter, err error) {
 	if len(names) == 0 {
 		if names = automaticVoters(v, members); len(names) == 0 {
-			return nil, fmt.Errorf("%w: no member that can vote is online; switch on a robot or base station that accepts connections", model.ErrRequest)
+			return nil, fmt.Errorf("%w: no member that can vote is online; switch on a robot or base station that accepts connections", nodeerr.ErrRequest)
 		}
 	}
 	for _, name := range names {
@@ -202,19 +171,19 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 		why := ""
 		switch {
 		case m == nil:
-			return nil, fmt.Errorf("%w: %q", model.ErrNoMember, name)
+			return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, name)
 		case slices.ContainsFunc(seats, func(s order.Voter) bool { return s.Member == m.Index }):
 			why = "it is named twice"
 		default:
 			why = whyNoVoter(v, m, members)
 		}
 		if why != "" {
-			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", model.ErrRequest, m.ID, why)
+			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", nodeerr.ErrRequest, m.ID, why)
 		}
 		seats = append(seats, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 	}
 	if len(seats) > order.MaxVoters {
-		return nil, fmt.Errorf("%w: %d voters were named, but the limit is %d", model.ErrRequest, len(seats), order.MaxVoters)
+		return nil, fmt.Errorf("%w: %d voters were named, but the limit is %d", nodeerr.ErrRequest, len(seats), order.MaxVoters)
 	}
 	slices.SortFunc(seats, func(a, b order.Voter) int { return cmp.Compare(a.Member, b.Member) })
 	return seats, nil
@@ -249,8 +218,8 @@ func automaticVoters(v *verified.View, members map[member.Index]gossip.Member) (
 	return names
 }
 
-func describeVoters(v *verified.View, members map[member.Index]gossip.Member, seats []order.Voter, fixed bool) *VotersChange {
-	out := &VotersChange{Schema: VotersChangeSchema, Need: order.Quorum(len(seats)), Fixed: fixed, Offline: []member.ID{}, Laptops: []member.ID{}, Outdated: []member.ID{}}
+func describeVoters(v *verified.View, members map[member.Index]gossip.Member, seats []order.Voter, fixed bool) *model.VotersChange {
+	out := &model.VotersChange{Schema: model.VotersChangeSchema, Need: order.Quorum(len(seats)), Fixed: fixed, Offline: []member.ID{}, Laptops: []member.ID{}, Outdated: []member.ID{}}
 	byName := func(a, b order.Voter) int { return cmp.Compare(v.NameOf(a.Member), v.NameOf(b.Member)) }
 	for _, s := range slices.SortedFunc(slices.Values(seats), byName) {
 		id := member.ID(v.NameOf(s.Member))

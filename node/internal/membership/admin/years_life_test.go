@@ -32,6 +32,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/voter"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -168,7 +169,7 @@ func (d *longRun) joined(i member.Index) string {
 
 // join admits a robot with a new invite.
 func (d *longRun) join() {
-	invite, err := d.op.Invite(d.t.Context(), InviteRequest{Labels: map[string]string{"model": "mk1"}, Addresses: []string{"192.0.2.1:7947"}})
+	invite, err := d.op.Invite(d.t.Context(), model.InviteRequest{Labels: map[string]string{"model": "mk1"}, Addresses: []string{"192.0.2.1:7947"}})
 	require.NoError(d.t, err)
 	key := clustertest.NewKey(d.t)
 	q, err := invite.Request(envelope.KeyOf(key), "cart", "linux/arm64", order.Level)

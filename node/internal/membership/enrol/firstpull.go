@@ -13,9 +13,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -33,7 +34,7 @@ func (jn *Joiner) FirstPull(ctx context.Context) error {
 			return nil
 		}
 		if v.Trust != nil && v.Roster != nil && len(v.GossipKeys) > 0 {
-			return cause.Errorf(cause.Cause{Code: cause.JoinKeyRejected}, "%w: %s is no longer a member of the swarm, and was probably revoked; %s", model.ErrRefused, v.ID, model.RejoinHint(jn.Cluster.OperatorNode))
+			return cause.Errorf(cause.Cause{Code: cause.JoinKeyRejected}, "%w: %s is no longer a member of the swarm, and was probably revoked; %s", nodeerr.ErrRefused, v.ID, wording.RejoinHint(jn.Cluster.OperatorNode))
 		}
 		pause := time.After(async.Jitter(jn.Cluster.Timing.Retry)) // start now, so that a timed-out attempt is retried at once
 		err := jn.pullFromAnyMember(ctx)

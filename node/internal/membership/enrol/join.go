@@ -26,13 +26,16 @@ import (
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/admin"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Joiner enrols one node. node.Config describes the settings.
@@ -69,7 +72,7 @@ var errWait = errors.New("node: admitted, waiting for the voters to confirm")
 // ends.
 func (jn *Joiner) Join(ctx context.Context) error {
 	i := jn.Invite
-	q, err := i.Request(jn.Cluster.Key(), jn.Name, model.Platform(), jn.Cluster.Level())
+	q, err := i.Request(jn.Cluster.Key(), jn.Name, policy.Platform(), jn.Cluster.Level())
 	if err != nil {
 		return err
 	}
@@ -83,7 +86,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if err == nil {
 			return jn.saveMembership(i, r, addr)
 		}
-		if errors.Is(err, model.ErrRefused) {
+		if errors.Is(err, nodeerr.ErrRefused) {
 			return err
 		}
 		if ctx.Err() != nil { // stopping a waiting node deserves no warning
@@ -100,7 +103,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		if errors.Is(err, errWait) {
 			explanation, next = join.Wait.Text(), "bring an offline voter back online"
 		} else if offline {
-			next = model.StartOperatorHint
+			next = wording.StartOperatorHint
 		}
 		jn.Log.Warn("cannot join the swarm yet; retrying", "addresses", i.Addrs, "err", err, "explanation", explanation, "next", next)
 		jn.Queued.Store(errors.Is(err, errWait))
@@ -158,7 +161,7 @@ func (jn *Joiner) describeWait(err error) string {
 // local network for members, because the operator's node may have changed its address. The members
 // found are tried only if no address in the invite responds.
 func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Request, search bool) (*join.Reply, string, error) {
-	var found []network.Neighbour
+	var found []model.Neighbour
 	var searching sync.WaitGroup
 	defer searching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -171,7 +174,7 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 		addrs = withFirst(jn.responded, addrs)
 	}
 	r, addr, err := jn.requestJoinAt(ctx, addrs, i, q)
-	if r != nil || errors.Is(err, errWait) || errors.Is(err, model.ErrRefused) || operatorIsBusy(err) || ctx.Err() != nil {
+	if r != nil || errors.Is(err, errWait) || errors.Is(err, nodeerr.ErrRefused) || operatorIsBusy(err) || ctx.Err() != nil {
 		return r, addr, err
 	}
 	searching.Wait()
@@ -181,7 +184,7 @@ func (jn *Joiner) requestJoin(ctx context.Context, i *join.Invite, q *join.Reque
 			near = append(near, a)
 		}
 	}
-	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, model.ErrRefused) || errors.Is(again, p2p.ErrNoCircuit) {
+	if r, addr, again := jn.requestJoinAt(ctx, near, i, q); r != nil || errors.Is(again, errWait) || errors.Is(again, nodeerr.ErrRefused) || errors.Is(again, p2p.ErrNoCircuit) {
 		return r, addr, again
 	}
 	return nil, "", err
@@ -282,7 +285,7 @@ func refusalError(r join.Refusal) error {
 	if r == join.KeyInUse {
 		code = cause.JoinKeyRejected
 	}
-	return cause.Errorf(cause.Cause{Code: code}, "%w: %s", model.ErrRefused, r.Text())
+	return cause.Errorf(cause.Cause{Code: code}, "%w: %s", nodeerr.ErrRefused, r.Text())
 }
 
 // JoinNow serves discovery.JoinNowProtocol to the operator's node that has issued the invite, which may
@@ -291,7 +294,7 @@ func JoinNow(invite *join.Invite) (rpc.Protocol, <-chan struct{}) {
 	requests := make(chan struct{}, 1)
 	handle := func(_ context.Context, peer envelope.Key, _ []byte) ([]byte, error) {
 		if invite == nil || peer != invite.Operator {
-			return nil, model.ErrStranger
+			return nil, nodeerr.ErrStranger
 		}
 		async.Signal(requests)
 		return nil, nil

@@ -2,7 +2,6 @@ package enrol
 
 import (
 	"context"
-	"crypto/ed25519"
 	"errors"
 	"fmt"
 	"net"
@@ -15,14 +14,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -45,23 +44,12 @@ func (jn *Joiner) Protocols() []rpc.Protocol {
 	}}}
 }
 
-// A Visitor is a member that keeps no state between its runs, such as a CI job.
-type Visitor struct {
-	Swarm   string
-	Root    manifest.Digest
-	Profile string             // the swarm's network profile
-	Key     ed25519.PrivateKey // the member's key
-	// Addresses are the bulk listeners of other members, as "host:port", in order of preference. A
-	// host may be a DNS name.
-	Addresses []string
-}
-
 // FetchDocuments downloads and verifies the swarm's current metadata from the first member that
 // responds. The result is an encoded join.MetaReply.
 //
 // The error wraps model.ErrLocked if the visitor's key is in use on another machine, model.ErrRefused
 // if a node rejects the key, and otherwise model.ErrNobodyThere.
-func FetchDocuments(ctx context.Context, vi Visitor) ([]byte, error) {
+func FetchDocuments(ctx context.Context, vi model.Visitor) ([]byte, error) {
 	t, err := cluster.TimingOf(vi.Profile)
 	if err != nil {
 		return nil, err
@@ -71,7 +59,7 @@ func FetchDocuments(ctx context.Context, vi Visitor) ([]byte, error) {
 		docs, err := rpc.Hedge(ctx, vi.Addresses, t.HedgeDelay(), f.try)
 		switch {
 		case err == nil && docs == nil:
-			return nil, &visitError{model.ErrLocked, "the member is online on another machine"}
+			return nil, &visitError{nodeerr.ErrLocked, "the member is online on another machine"}
 		case err == nil:
 			return docs, nil
 		case round == visitRounds && ctx.Err() == nil:
@@ -84,7 +72,7 @@ func FetchDocuments(ctx context.Context, vi Visitor) ([]byte, error) {
 
 // A visit is one call of FetchDocuments.
 type visit struct {
-	Visitor
+	model.Visitor
 	timing cluster.Timing
 
 	mu       sync.Mutex       // guards failures
@@ -121,7 +109,7 @@ func (f *visit) fetch(ctx context.Context, addr string) (docs []byte, err error)
 
 	peer, err := h.Identify(ctx, addr) // the member there may be newer than the visitor's credential
 	if errors.Is(err, p2p.ErrRefused) {
-		return nil, model.ErrNotSpoken
+		return nil, nodeerr.ErrNotSpoken
 	} else if err != nil {
 		return nil, err
 	}
@@ -155,7 +143,7 @@ func (f *visit) verify(data []byte, peer envelope.Key, remote string) ([]byte, e
 	}
 	m := v.Roster.ByKey(peer)
 	if m == nil {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	r.Addresses = slices.DeleteFunc(r.Addresses, func(a join.Address) bool { return a.Member != m.Index })
 	for i := range r.Addresses {
@@ -171,16 +159,16 @@ func (f *visit) explain() error {
 		switch err := f.failures[addr]; {
 		case errors.Is(err, p2p.ErrRefused):
 			refusing = append(refusing, addr)
-		case errors.Is(err, model.ErrNotSpoken):
+		case errors.Is(err, nodeerr.ErrNotSpoken):
 			others = append(others, addr+" runs an older version of Starling, or is not a bulk port")
 		default:
 			others = append(others, addr+" "+rpc.WhyUnreachable(err))
 		}
 	}
 	if len(refusing) > 0 {
-		return &visitError{model.ErrRefused, fmt.Sprintf("the member's key is rejected by %s", human.JoinFirst(refusing, maxListedFailures, ", "))}
+		return &visitError{nodeerr.ErrRefused, fmt.Sprintf("the member's key is rejected by %s", human.JoinFirst(refusing, maxListedFailures, ", "))}
 	}
-	return &visitError{model.ErrNobodyThere, strings.Join(human.Shorten(others, maxListedFailures), "; ")}
+	return &visitError{nodeerr.ErrNobodyThere, strings.Join(human.Shorten(others, maxListedFailures), "; ")}
 }
 
 // A visitError has a kind that callers can match, without the text of that kind.

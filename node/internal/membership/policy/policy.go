@@ -7,6 +7,7 @@ package policy
 
 import (
 	"maps"
+	"runtime"
 	"slices"
 
 	"github.com/starling-swarm/starling/consensus/order"
@@ -91,4 +92,15 @@ func ExpectsPowerCuts(r *member.Roster, e *order.Electorate) bool {
 	return !slices.ContainsFunc(e.Voters, func(v order.Voter) bool {
 		return int(v.Member) >= len(r.Members) || r.Members[v.Member].Role != member.Operator
 	})
+}
+
+// Platform returns this machine's platform, such as "linux/arm64".
+func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
+
+// LabelsWithPlatform returns a copy of m's labels. The platform label defaults to this machine's
+// platform.
+func LabelsWithPlatform(m *member.Member) map[string]string {
+	out := map[string]string{member.PlatformLabel: Platform()}
+	maps.Copy(out, OrdinaryLabels(m.Labels))
+	return out
 }

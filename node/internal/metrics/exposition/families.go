@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
-	"github.com/starling-swarm/starling/node/internal/health/status"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxMetricAge is the age in seconds at which a metric's last value is omitted.
@@ -108,7 +108,7 @@ func (p *page) members(s *node.Status, all []node.NodeView) {
 func (p *page) health(a *node.Assessment) {
 	p.one("problems", "Number of problems that starling status shows, without their consequences.", float64(len(a.Problems)))
 	p.family("robots", "Number of robots by their health, as seen by this node.")
-	for _, h := range status.Healths {
+	for _, h := range model.Healths {
 		p.add(float64(len(a.Robots(h))), "health", string(h))
 	}
 }

@@ -9,10 +9,10 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // loopbackHost is the address of a machine without a network. Such a machine still runs its
@@ -116,7 +116,7 @@ func (ds *Service) Host() string {
 
 // ownAddresses returns this machine's addresses, or nil if the network cannot list them.
 func (ds *Service) ownAddresses() []netip.Addr {
-	m, ok := ds.Network.(network.MobileNetwork)
+	m, ok := ds.Network.(model.MobileNetwork)
 	if !ok {
 		return nil
 	}
@@ -201,7 +201,7 @@ func (ds *Service) InviteAddresses(v *verified.View) []string {
 
 // WatchInterfaces wakes AnnounceAddress when the machine's addresses change.
 func (ds *Service) WatchInterfaces(ctx context.Context) error {
-	if m, ok := ds.Network.(network.MobileNetwork); ok && ds.fixedHost() == "" {
+	if m, ok := ds.Network.(model.MobileNetwork); ok && ds.fixedHost() == "" {
 		m.WatchAddresses(ctx, ds.RecheckAddress)
 	}
 	return nil

@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // cloneWarningTime is how long the warning about a cloned member lasts after the last conflict. Gossip

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxStoredContacts limits the entries of the address book that contactMembers tries at a time.
@@ -26,10 +27,10 @@ func (ds *Service) hasChoice() bool { return ds.fixedHost() == "" && len(ds.last
 //
 // It tries the given neighbours, except those that gossip already reaches. While this node's
 // address is unconfirmed, it tries all neighbours and some entries of the address book.
-func (ds *Service) contactMembers(ctx context.Context, near []network.Neighbour) bool {
+func (ds *Service) contactMembers(ctx context.Context, near []model.Neighbour) bool {
 	confirmed := ds.confirmed.Load()
 	// A neighbour responds over both IP versions. Prefer IPv4, as the ranking of addresses does.
-	ipv4 := slices.ContainsFunc(near, func(n network.Neighbour) bool { return n.Host.Is4() })
+	ipv4 := slices.ContainsFunc(near, func(n model.Neighbour) bool { return n.Host.Is4() })
 	targets := map[member.Index]string{}
 	for _, n := range near {
 		if m, ok := ds.Cluster.Gossip.Lookup(n.Member); n.Host.Is4() == ipv4 && !(confirmed && ok && m.State == gossip.Alive) {

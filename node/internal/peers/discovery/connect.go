@@ -14,34 +14,27 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // gossipPort is the default gossip port.
 const gossipPort = 7946
 
-// Reached is the result of contacting a member at a given address.
-type Reached struct {
-	Schema  string `json:"schema"`
-	Address string `json:"address"`
-	Alive   int    `json:"alive"` // the number of reachable members, including this one
-	Text    string `json:"text"`
-}
-
 // Reach joins the gossip through the member at the given address. The address is a host, optionally
 // with its gossip port. One member is enough to find all others. Errors wrap model.ErrNotReady,
 // model.ErrRequest or model.ErrNobodyThere.
-func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) {
+func (ds *Service) Reach(ctx context.Context, address string) (*model.Reached, error) {
 	if !ds.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	host, at, err := resolveAddress(ctx, address)
 	if err != nil {
-		return nil, fmt.Errorf("%w: address %q: %w", model.ErrRequest, address, err)
+		return nil, fmt.Errorf("%w: address %q: %w", nodeerr.ErrRequest, address, err)
 	}
 	if ds.hasChoice() && ds.IsOwnAddress(at.String()) {
-		return nil, fmt.Errorf("%w: %s is this machine's own address", model.ErrNobodyThere, at)
+		return nil, fmt.Errorf("%w: %s is this machine's own address", nodeerr.ErrNobodyThere, at)
 	}
 	met := make(chan error, 1) // Meet has its own timeout and takes no context
 	go func() { met <- ds.Cluster.Gossip.Meet(at.String()) }()
@@ -52,7 +45,7 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 		return nil, ctx.Err()
 	}
 	if errors.Is(contactErr, errNotJoined) {
-		return nil, fmt.Errorf("%w: %s %w", model.ErrNobodyThere, at, contactErr)
+		return nil, fmt.Errorf("%w: %s %w", nodeerr.ErrNobodyThere, at, contactErr)
 	}
 	if contactErr == nil && err != nil { // it may have only just joined
 		if err := ds.Cluster.Gossip.Meet(at.String()); err != nil {
@@ -63,11 +56,11 @@ func (ds *Service) Reach(ctx context.Context, address string) (*Reached, error) 
 		err = contactErr
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: %s %s", model.ErrNobodyThere, at, rpc.WhyUnreachable(err))
+		return nil, fmt.Errorf("%w: %s %s", nodeerr.ErrNobodyThere, at, rpc.WhyUnreachable(err))
 	}
 	ds.reached.set(at.String())
 	ds.RecheckAddress() // the route to that member may use another source address
-	r := &Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
+	r := &model.Reached{Schema: model.ReachSchema, Address: at.String(), Alive: ds.Cluster.Gossip.Stats().Alive}
 	r.Text = fmt.Sprintf("connected to %s; members online: %d", at, r.Alive)
 	return r, nil
 }
@@ -137,7 +130,7 @@ func (ds *Service) letJoin(ctx context.Context, key envelope.Key, addr string) e
 	defer cancel()
 	if _, err := ds.RPC.Bulk.CallAt(ctx, addr, key, JoinNowProtocol, nil, 0); err != nil {
 		ds.Log.Debug("no joining machine at the address", "addr", addr, "err", err)
-		return model.ErrStranger
+		return nodeerr.ErrStranger
 	}
 	for async.Sleep(ctx, t.Retry/rpc.RedialShare) { // nothing announces that it has started
 		if ds.Cluster.IsMember(key) && ds.Contact(ctx, key, addr) == nil {

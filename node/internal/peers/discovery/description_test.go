@@ -7,13 +7,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
-var twoInterfaces = []network.Interface{
-	{Name: "wlan0", Prefix: netip.MustParsePrefix("192.168.1.7/24"), Kind: network.InterfaceWireless},
-	{Name: "wlan0", Prefix: netip.MustParsePrefix("192.168.1.8/24"), Kind: network.InterfaceWireless},
-	{Name: "wg0", Prefix: netip.MustParsePrefix("10.8.0.7/24"), Kind: network.InterfaceTunnel},
+var twoInterfaces = []model.Interface{
+	{Name: "wlan0", Prefix: netip.MustParsePrefix("192.168.1.7/24"), Kind: model.InterfaceWireless},
+	{Name: "wlan0", Prefix: netip.MustParsePrefix("192.168.1.8/24"), Kind: model.InterfaceWireless},
+	{Name: "wg0", Prefix: netip.MustParsePrefix("10.8.0.7/24"), Kind: model.InterfaceTunnel},
 }
 
 // Released builds read this encoding.

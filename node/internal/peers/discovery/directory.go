@@ -14,8 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A directory exchanges descriptions with members, and stores theirs. Each exchange informs both
@@ -165,17 +165,17 @@ type description struct {
 }
 
 type describedAddress struct {
-	_    struct{}              `cbor:",toarray"`
-	Host string                `json:"host"`
-	Kind network.InterfaceKind `json:"kind,omitempty"` // later builds may send other kinds
+	_    struct{}            `cbor:",toarray"`
+	Host string              `json:"host"`
+	Kind model.InterfaceKind `json:"kind,omitempty"` // later builds may send other kinds
 }
 
 // describe returns the description of a machine. It lists one address per interface and IP version,
 // because an interface may have many temporary IPv6 addresses.
-func describe(interfaces []network.Interface, further []string) *description {
+func describe(interfaces []model.Interface, further []string) *description {
 	d := &description{Addresses: []describedAddress{}, Further: append([]string{}, further...)}
 	for n, i := range interfaces {
-		same := func(o network.Interface) bool {
+		same := func(o model.Interface) bool {
 			return o.Name == i.Name && o.Prefix.Addr().Is4() == i.Prefix.Addr().Is4()
 		}
 		if !slices.ContainsFunc(interfaces[:n], same) && len(d.Addresses) < maxDescribedAddresses {
@@ -228,7 +228,7 @@ func (d *description) addresses(tunnels bool) (out []netip.Addr) {
 		return nil
 	}
 	for _, a := range d.Addresses {
-		if ip, err := netip.ParseAddr(a.Host); err == nil && (a.Kind == network.InterfaceTunnel) == tunnels {
+		if ip, err := netip.ParseAddr(a.Host); err == nil && (a.Kind == model.InterfaceTunnel) == tunnels {
 			out = append(out, ip)
 		}
 	}
@@ -236,14 +236,14 @@ func (d *description) addresses(tunnels bool) (out []netip.Addr) {
 }
 
 // physicalKind returns the kind of the physical interface that carries the traffic of host.
-func (d *description) physicalKind(host netip.Addr) network.InterfaceKind {
+func (d *description) physicalKind(host netip.Addr) model.InterfaceKind {
 	if d == nil {
 		return ""
 	}
 	text := host.String()
 	i := slices.IndexFunc(d.Addresses, func(a describedAddress) bool { return a.Host == text })
-	if i >= 0 && d.Addresses[i].Kind == network.InterfaceTunnel {
-		i = slices.IndexFunc(d.Addresses, func(a describedAddress) bool { return a.Kind != network.InterfaceTunnel })
+	if i >= 0 && d.Addresses[i].Kind == model.InterfaceTunnel {
+		i = slices.IndexFunc(d.Addresses, func(a describedAddress) bool { return a.Kind != model.InterfaceTunnel })
 	}
 	if i < 0 {
 		return ""

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/p2p"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -22,7 +22,7 @@ import (
 func (p *Paths) identify(ctx context.Context, addr string) (envelope.Key, error) {
 	key, err := p.cfg.RPC.Bulk.Identify(ctx, addr)
 	if err == nil && (key == p.cfg.Cluster.Key() || !p.cfg.Cluster.IsMember(key)) {
-		err = model.ErrStranger
+		err = nodeerr.ErrStranger
 	}
 	return key, err
 }
@@ -94,13 +94,13 @@ func (ds *Service) contactGiven(ctx context.Context, host string, at netip.AddrP
 	if i := slices.IndexFunc(all, func(a join.Address) bool { return a.Gossip == at.Port() }); i >= 0 {
 		port = all[i].Bulk
 	} else if at.Port() != gossipPort {
-		return model.ErrStranger
+		return nodeerr.ErrStranger
 	}
 	addr := netip.AddrPortFrom(at.Addr(), port).String()
 	key, err := ds.Paths.identify(ctx, addr)
 	if err == nil {
 		err = ds.Contact(ctx, key, addr)
-	} else if errors.Is(err, model.ErrStranger) && ds.Cluster.OperatorNode {
+	} else if errors.Is(err, nodeerr.ErrStranger) && ds.Cluster.OperatorNode {
 		err = ds.letJoin(ctx, key, addr)
 	}
 	if err == nil && !ds.Paths.machine.Load().isLocal(at.Addr()) {

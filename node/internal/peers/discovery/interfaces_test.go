@@ -6,12 +6,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
+	"github.com/starling-swarm/starling/node/osnet"
 )
 
-type fixedInterfaces struct{ network.OSNetwork }
+type fixedInterfaces struct{ osnet.OSNetwork }
 
-func (fixedInterfaces) Interfaces() ([]network.Interface, error) { return twoInterfaces, nil }
+func (fixedInterfaces) Interfaces() ([]model.Interface, error) { return twoInterfaces, nil }
 
 // A restriction to the tunnel also prevents shortcuts, in both directions.
 func TestOfferedInterfaces(t *testing.T) {

@@ -12,8 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A MeteredMonitor marks the link as metered while the route to the swarm uses one of the named
@@ -22,7 +21,7 @@ type MeteredMonitor struct {
 	Cluster   *cluster.State
 	Discovery *Service
 	History   *history.Log
-	Network   network.Network
+	Network   model.Network
 	// Names lists the metered interfaces. If it is empty, the MeteredMonitor does nothing.
 	Names []string
 	Log   *slog.Logger
@@ -39,7 +38,7 @@ func (m *MeteredMonitor) Run(ctx context.Context) error {
 	changed := make(chan struct{}, 1)
 	var watch sync.WaitGroup
 	defer watch.Wait()
-	if mobile, ok := m.Network.(network.MobileNetwork); ok {
+	if mobile, ok := m.Network.(model.MobileNetwork); ok {
 		watch.Go(func() { mobile.WatchAddresses(ctx, func() { async.Signal(changed) }) })
 	}
 	tick := time.NewTicker(m.Cluster.Timing.Report)
@@ -88,7 +87,7 @@ func (m *MeteredMonitor) set(metered bool, text string) {
 // routedInterfaces returns the interfaces through which this machine reaches the swarm. A tunnel is
 // assumed to follow the preferred default route, whose interface is listed in front of it.
 func (m *MeteredMonitor) routedInterfaces() (names []string) {
-	described, ok := m.Network.(network.InterfaceNetwork)
+	described, ok := m.Network.(model.InterfaceNetwork)
 	if !ok {
 		return nil
 	}
@@ -104,12 +103,12 @@ func (m *MeteredMonitor) routedInterfaces() (names []string) {
 		if err != nil {
 			continue // no route
 		}
-		i := slices.IndexFunc(own, func(a network.Interface) bool { return a.Prefix.Addr().String() == from })
+		i := slices.IndexFunc(own, func(a model.Interface) bool { return a.Prefix.Addr().String() == from })
 		if i < 0 {
 			continue
 		}
 		if m.isTunnel(own[i]) {
-			if under := slices.IndexFunc(own, func(a network.Interface) bool { return !m.isTunnel(a) }); under >= 0 {
+			if under := slices.IndexFunc(own, func(a model.Interface) bool { return !m.isTunnel(a) }); under >= 0 {
 				names = append(names, own[under].Name)
 			}
 		}
@@ -118,8 +117,8 @@ func (m *MeteredMonitor) routedInterfaces() (names []string) {
 	return names
 }
 
-func (m *MeteredMonitor) isTunnel(i network.Interface) bool {
-	return cmp.Or(m.Discovery.InterfaceKinds[i.Name], i.Kind) == network.InterfaceTunnel
+func (m *MeteredMonitor) isTunnel(i model.Interface) bool {
+	return cmp.Or(m.Discovery.InterfaceKinds[i.Name], i.Kind) == model.InterfaceTunnel
 }
 
 // destinations returns the addresses that represent the swarm: those of the voters, which every member

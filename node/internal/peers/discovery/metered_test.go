@@ -12,21 +12,21 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const wifi, lte, tunnel, voter = "10.0.0.7", "100.64.0.9", "10.9.0.7", "10.0.0.1"
 
 // machine has one route, which leads to the voter.
 type routedMachine struct {
-	network.Network
+	model.Network
 	source atomic.Value // the local address of the route, or ""
 	field  atomic.Bool  // Wi-Fi is down
 }
 
-func (m *routedMachine) Interfaces() ([]network.Interface, error) {
-	all := []network.Interface{
+func (m *routedMachine) Interfaces() ([]model.Interface, error) {
+	all := []model.Interface{
 		{Name: "wlan0", Prefix: netip.MustParsePrefix(wifi + "/24")},
 		{Name: "wwan0", Prefix: netip.MustParsePrefix(lte + "/30")},
 		{Name: "wg0", Prefix: netip.MustParsePrefix(tunnel + "/24")},
@@ -51,7 +51,7 @@ func TestTheLinkIsMeteredWhileTheRouteUsesAListedInterface(t *testing.T) {
 			Cluster: c, Discovery: &Service{Book: &AddressBook{}}, History: clustertest.History(t),
 			Network: net, Names: []string{"wwan0"}, Log: clustertest.Log,
 		}
-		m.Discovery.InterfaceKinds = map[string]network.InterfaceKind{"wg0": network.InterfaceTunnel}
+		m.Discovery.InterfaceKinds = map[string]model.InterfaceKind{"wg0": model.InterfaceTunnel}
 		m.Discovery.Book.Learn(join.Address{Member: 1, Host: voter, Bulk: 7947, Control: 7948}, false)
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error)

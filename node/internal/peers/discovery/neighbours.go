@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // neighbourSearchInterval is the number of rejoin rounds between searches of the local network for
@@ -19,8 +20,8 @@ const neighbourSearchInterval = 8
 
 // localNetwork returns the network if it supports local discovery, or nil. It also returns nil for
 // a node that is bound to loopback, whose queries would only disturb other machines.
-func (ds *Service) localNetwork() network.LocalNetwork {
-	l, ok := ds.Network.(network.LocalNetwork)
+func (ds *Service) localNetwork() model.LocalNetwork {
+	l, ok := ds.Network.(model.LocalNetwork)
 	if ip := net.ParseIP(ds.fixedHost()); !ok || (ip != nil && ip.IsLoopback()) {
 		return nil
 	}
@@ -29,7 +30,7 @@ func (ds *Service) localNetwork() network.LocalNetwork {
 
 // Neighbours returns a sample of the machines on the local network that advertise themselves as
 // members of swarm.
-func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neighbour {
+func (ds *Service) Neighbours(ctx context.Context, swarm string) []model.Neighbour {
 	l := ds.localNetwork()
 	if l == nil {
 		return nil
@@ -40,7 +41,7 @@ func (ds *Service) Neighbours(ctx context.Context, swarm string) []network.Neigh
 	}
 	ds.ownAddresses() // nothing else updates them before the node has joined
 	// This node responds to its own query on each of its interfaces.
-	return sampleNeighbours(slices.DeleteFunc(found, func(n network.Neighbour) bool { return ds.IsOwnAddress(network.BulkAddr(n)) }))
+	return sampleNeighbours(slices.DeleteFunc(found, func(n model.Neighbour) bool { return ds.IsOwnAddress(network.BulkAddr(n)) }))
 }
 
 // maxNeighbours limits how many neighbours are contacted at a time. If a thousand robots in a hall
@@ -49,10 +50,10 @@ const maxNeighbours = 8
 
 // sampleNeighbours returns at most maxNeighbours neighbours: the founder first, because it admits
 // robots, and then random others.
-func sampleNeighbours(near []network.Neighbour) []network.Neighbour {
+func sampleNeighbours(near []model.Neighbour) []model.Neighbour {
 	near = slices.Clone(near)
 	rand.Shuffle(len(near), func(i, j int) { near[i], near[j] = near[j], near[i] })
-	if i := slices.IndexFunc(near, func(a network.Neighbour) bool { return a.Member == cluster.Founder }); i > 0 {
+	if i := slices.IndexFunc(near, func(a model.Neighbour) bool { return a.Member == cluster.Founder }); i > 0 {
 		near[0], near[i] = near[i], near[0]
 	}
 	return near[:min(len(near), maxNeighbours)]
@@ -66,7 +67,7 @@ func (ds *Service) AdvertiseNearby(ctx context.Context) error {
 		showing, stop := context.WithCancel(ctx)
 		var show sync.WaitGroup
 		show.Go(func() {
-			l.Show(showing, string(v.ID)+"."+v.Swarm, network.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
+			l.Show(showing, string(v.ID)+"."+v.Swarm, model.Neighbour{Swarm: v.Swarm, Member: v.Self, Bulk: self.Bulk, Gossip: self.Gossip}, ds.Log)
 		})
 		for now := v; now.Self == v.Self && ctx.Err() == nil; now = ds.Cluster.View() { // a merge can change the index
 			now.Await(ctx, nil)
@@ -101,7 +102,7 @@ func (ds *Service) gossipSeeds(ctx context.Context) []string {
 			}
 		}
 	}
-	var near []network.Neighbour
+	var near []model.Neighbour
 	if ds.round++; ds.Cluster.MissesMembers(v, ds.round%neighbourSearchInterval == 0) {
 		near = ds.Neighbours(ctx, v.Swarm)
 		ds.Paths.foundNearby(near)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Paths knows the addresses that members have besides the advertised address, and which of them
@@ -210,7 +211,7 @@ func (p *Paths) memberChanged(key envelope.Key, was, is gossip.Member) {
 
 // foundNearby handles the results of a search of the local network. They lead to the members of this
 // site even if the tunnel has been down since this node joined.
-func (p *Paths) foundNearby(near []network.Neighbour) {
+func (p *Paths) foundNearby(near []model.Neighbour) {
 	for _, n := range near {
 		key := p.cfg.Cluster.View().KeyOf(n.Member)
 		_, known := p.shortcuts.of(key)

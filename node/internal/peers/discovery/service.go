@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Config holds the dependencies of a Service.
@@ -24,13 +25,13 @@ type Config struct {
 	Cluster *cluster.State
 	RPC     *rpc.Client
 	History *history.Log
-	Network network.Network
+	Network model.Network
 	// Advertise is the IP address at which others reach this machine. Empty detects it.
 	Advertise string
 	// Addresses are further DNS names or IP addresses of this machine, which are on no interface.
 	Addresses []string
 	// InterfaceKinds overrides the detected kinds of interfaces, by name.
-	InterfaceKinds map[string]network.InterfaceKind
+	InterfaceKinds map[string]model.InterfaceKind
 	// TransferInterfaces are the interfaces that images may use. Empty allows all.
 	TransferInterfaces []string
 	Log                *slog.Logger
@@ -107,7 +108,7 @@ func (ds *Service) StartGossip(ctx context.Context, meta func(*verified.View) go
 
 // HasNoNetwork reports whether no interface of this machine has a link and an address.
 func (ds *Service) HasNoNetwork() bool {
-	_, mobile := ds.Network.(network.MobileNetwork)
+	_, mobile := ds.Network.(model.MobileNetwork)
 	return mobile && ds.fixedHost() == "" && len(ds.ownAddresses()) == 0
 }
 

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A tunnelUse counts the members for and against advertising the address of a tunnel. Members count
@@ -40,14 +40,14 @@ func (p *Paths) survey(connected map[netip.Addr]int) (best tunnelUse) {
 		return best
 	}
 	m, members := p.machine.Load(), p.otherMembers()
-	peers, routes := make([]peer, len(members)), make([]network.Interface, len(members))
+	peers, routes := make([]peer, len(members)), make([]model.Interface, len(members))
 	used := false
 	for n, key := range members {
 		peers[n] = p.peer(key)
 		routes[n], _ = m.route(peers[n].gossip.Addr())
 		used = used || isTunnel(routes[n])
 	}
-	used = used || slices.ContainsFunc(m.all, func(i network.Interface) bool { return isTunnel(i) && connected[i.Prefix.Addr()] > 0 })
+	used = used || slices.ContainsFunc(m.all, func(i model.Interface) bool { return isTunnel(i) && connected[i.Prefix.Addr()] > 0 })
 	p.usesTunnel.Store(used)
 
 	sample := len(members)
@@ -78,7 +78,7 @@ func (p *Paths) survey(connected map[netip.Addr]int) (best tunnelUse) {
 }
 
 // count classifies the members for one tunnel. peers and routes have one entry per member.
-func (p *Paths) count(m *machine, tunnel network.Interface, members []envelope.Key, peers []peer, routes []network.Interface) tunnelUse {
+func (p *Paths) count(m *machine, tunnel model.Interface, members []envelope.Key, peers []peer, routes []model.Interface) tunnelUse {
 	t := tunnelUse{addr: tunnel.Prefix.Addr()}
 	routedInside := func(a netip.Addr) bool {
 		via, _ := m.route(a)

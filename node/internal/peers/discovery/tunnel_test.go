@@ -9,7 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/peers/network"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestTunnelIsAdvertisedIfItReachesMoreMembers(t *testing.T) {
@@ -48,7 +48,7 @@ func TestTunnelIsAdvertisedIfItReachesMoreMembers(t *testing.T) {
 			m := &machine{all: twoInterfaces, source: func(string) (string, error) { return "10.8.0.7", nil }}
 			var keys []envelope.Key
 			var peers []peer
-			var routes []network.Interface
+			var routes []model.Interface
 			for i, o := range c.members {
 				key, at := envelope.Key{byte(i)}, netip.MustParseAddrPort(o.host+":7946")
 				via, _ := m.route(at.Addr())

@@ -11,12 +11,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A ListenConfig describes the ports of a node.
 type ListenConfig struct {
-	Network Network
+	Network model.Network
 	// Gossip, Bulk and Control are "host:port" addresses. Empty selects the default port.
 	Gossip, Bulk, Control string
 	// AnyPort allows another port in place of one that is in use.
@@ -77,7 +78,7 @@ func (p *Ports) CloseGossip() error { return errors.Join(p.Streams.Close(), p.Pa
 func (p *Ports) listenAt(cfg ListenConfig, addr string, kept int, open func(string) error) error {
 	err := openPreferringSaved(addr, kept, open)
 	host, port, bad := net.SplitHostPort(addr)
-	if !errors.Is(err, model.ErrPortTaken) || !cfg.AnyPort || bad != nil || port == "0" {
+	if !errors.Is(err, nodeerr.ErrPortTaken) || !cfg.AnyPort || bad != nil || port == "0" {
 		return err
 	}
 	cfg.Log.Warn("listening on a different port", "err", err)
@@ -116,7 +117,7 @@ func PortOf(a net.Addr) int {
 }
 
 // listenPair opens the gossip sockets: a datagram socket and a stream listener on the same port.
-func listenPair(ctx context.Context, n Network, addr string) (net.PacketConn, net.Listener, error) {
+func listenPair(ctx context.Context, n model.Network, addr string) (net.PacketConn, net.Listener, error) {
 	host, port, err := net.SplitHostPort(addr)
 	if err != nil {
 		return nil, nil, fmt.Errorf("listen at %q: %w", addr, err)

@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 )
 
 const (
@@ -35,7 +35,7 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 	}
 	v, t := s.Cluster.View(), s.Cluster.Timing
 	r, me := s.verdict(), v.Me()
-	if me == nil || r != model.Reachable && !isAnchor(v, me) {
+	if me == nil || r != network.Reachable && !isAnchor(v, me) {
 		return []byte{inconclusive}, nil
 	}
 	m := v.Member(peer)
@@ -47,7 +47,7 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 		return nil, err
 	}
 	defer done()
-	if r == model.OutboundOnly {
+	if r == network.OutboundOnly {
 		if s.confirmsBase(ctx, m) {
 			return []byte{dialedBack}, nil
 		}
@@ -61,7 +61,7 @@ func (s *Service) handleDialBack(ctx context.Context, peer envelope.Key, request
 	} else {
 		err = errors.New("this node does not know that address for the member")
 	}
-	if err == nil || r != model.Reachable && s.confirmsBase(ctx, m) {
+	if err == nil || r != network.Reachable && s.confirmsBase(ctx, m) {
 		return []byte{dialedBack}, nil
 	}
 	s.Log.Debug("cannot dial back", "peer", s.Cluster.PeerName(peer), "addr", addr, "err", err)

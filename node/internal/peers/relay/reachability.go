@@ -14,7 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -50,7 +50,7 @@ func (s *Service) CheckReachability(ctx context.Context) error {
 		at := s.position()
 		conclusive := s.check(ctx)
 		pause := recheckPulls * t.Pull
-		if !conclusive || s.verdict() == model.OutboundOnly {
+		if !conclusive || s.verdict() == network.OutboundOnly {
 			pause, backoff = backoff, min(2*backoff, pause)
 		} else {
 			backoff = t.Retry
@@ -62,8 +62,8 @@ func (s *Service) CheckReachability(ctx context.Context) error {
 		if now != at {
 			backoff = t.Retry
 		}
-		if now.host != at.host && s.verdict() == model.Reachable {
-			s.setVerdict(model.ReachabilityUnknown)
+		if now.host != at.host && s.verdict() == network.Reachable {
+			s.setVerdict(network.ReachabilityUnknown)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func (s *Service) awaitCheck(ctx context.Context, at position, pause time.Durati
 		case <-tick.C:
 			before := received
 			received = s.Cluster.Gossip.Stats().ReceivedPackets
-			if received == before && s.verdict() == model.Reachable {
+			if received == before && s.verdict() == network.Reachable {
 				return true
 			}
 		}
@@ -115,7 +115,7 @@ func (s *Service) check(ctx context.Context) bool {
 		return false // it is relayed anyway
 	}
 	failures := robotFailures
-	if s.verdict() == model.OutboundOnly {
+	if s.verdict() == network.OutboundOnly {
 		failures = 1
 	} else if s.Cluster.OperatorNode {
 		failures = operatorFailures
@@ -139,11 +139,11 @@ func (s *Service) check(ctx context.Context) bool {
 			return false
 		}
 		if result[0] == dialedBack {
-			s.setVerdict(model.Reachable)
+			s.setVerdict(network.Reachable)
 			return true
 		}
 		if failures--; failures == 0 {
-			s.setVerdict(model.OutboundOnly)
+			s.setVerdict(network.OutboundOnly)
 			return true
 		}
 		select {

@@ -16,9 +16,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
+	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -46,14 +48,14 @@ type Service struct {
 	choice     choice
 
 	mu           sync.Mutex
-	reachability model.Reachability
+	reachability network.Reachability
 }
 
 // New returns a Service that has checked nothing yet.
 func New(cfg Config) *Service {
-	s := &Service{Config: cfg, reachability: model.ReachabilityUnknown}
+	s := &Service{Config: cfg, reachability: network.ReachabilityUnknown}
 	if cfg.OutboundOnly {
-		s.reachability = model.OutboundOnly
+		s.reachability = network.OutboundOnly
 	}
 	return s
 }
@@ -68,42 +70,42 @@ func (s *Service) Protocols() []rpc.Protocol {
 }
 
 // State describes this node's use of relays. It may be called at any time.
-func (s *Service) State() model.RelayState {
-	state := model.RelayState{Reachability: s.verdict()}
+func (s *Service) State() network.RelayState {
+	state := network.RelayState{Reachability: s.verdict()}
 	if v := s.Cluster.ReadyView(); v != nil {
 		state.Wanted, state.Relays = s.wanted(), s.Cluster.Gossip.Relays(v.Self)
 	}
 	if state.Wanted && len(state.Relays) == 0 {
-		state.Problem = cmp.Or(model.DescribeLostRelays(s.Discovery.LastRelays.Lost(s.Cluster.View().Self)), s.choice.problem())
+		state.Problem = cmp.Or(wording.DescribeLostRelays(s.Discovery.LastRelays.Lost(s.Cluster.View().Self)), s.choice.problem())
 	}
 	return state
 }
 
 // wanted reports whether this node should be relayed.
 func (s *Service) wanted() bool {
-	return s.verdict() == model.OutboundOnly || s.Cluster.Metered.Load() && !s.Cluster.View().IsVoter()
+	return s.verdict() == network.OutboundOnly || s.Cluster.Metered.Load() && !s.Cluster.View().IsVoter()
 }
 
-func (s *Service) verdict() model.Reachability {
+func (s *Service) verdict() network.Reachability {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.reachability
 }
 
-func (s *Service) setVerdict(r model.Reachability) {
+func (s *Service) setVerdict(r network.Reachability) {
 	s.mu.Lock()
 	before := s.reachability
 	s.reachability = r
 	s.mu.Unlock()
-	if r == model.Reachable {
+	if r == network.Reachable {
 		s.Discovery.LastRelays.ForgetOwn()
 	}
 	switch {
 	case r == before:
 		return
-	case r == model.OutboundOnly:
+	case r == network.OutboundOnly:
 		s.History.Record(model.Event{Kind: "address", Text: "other members cannot connect to this node (NAT or a firewall), so it uses relays"})
-	case before == model.OutboundOnly:
+	case before == network.OutboundOnly:
 		s.History.Record(model.Event{Kind: "address", Text: "other members can connect to this node again"})
 	}
 	s.History.NotifyChange()

@@ -26,10 +26,11 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const (
@@ -183,7 +184,7 @@ func releasesByHint(signed []trust.Listed) map[uint8][]running {
 func (t *Tracker) State(ctx context.Context) (*model.RobotState, error) {
 	v := t.cluster.ReadyView()
 	if v == nil || v.Me() == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	s := &model.RobotState{
 		Schema: model.RobotSchema, Name: v.ID, Swarm: v.Swarm, Labels: labelsOf(v.Me()), Releases: versions(v, t.own()),
@@ -220,7 +221,7 @@ func (t *Tracker) Complete(ctx context.Context, all *model.Nodes) *model.Nodes {
 	for i := range all.Nodes {
 		w := &all.Nodes[i]
 		for _, r := range announced[w.Index] {
-			w.Reports = append(w.Reports, model.ReportView{Component: r.Component, Running: model.ReleaseByDigest(v, r.Release), Program: member.ProgramUnknown, Announced: true})
+			w.Reports = append(w.Reports, model.ReportView{Component: r.Component, Running: v.ReleaseName(r.Release), Program: member.ProgramUnknown, Announced: true})
 		}
 	}
 	return all
@@ -237,7 +238,7 @@ func labelsOf(m *member.Member) map[string]string {
 func versions(v *verified.View, all []running) map[string]string {
 	out := map[string]string{}
 	for _, r := range all {
-		if name := model.ReleaseByDigest(v, r.Release); name != nil {
+		if name := v.ReleaseName(r.Release); name != nil {
 			out[r.Component] = cmp.Or(name.Version, r.Release.Short())
 		}
 	}

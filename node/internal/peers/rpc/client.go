@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Client is a node's endpoint for requests. Register all protocols, then call Open.
@@ -94,7 +95,7 @@ func (rc *Client) Reset(c *p2p.Stream) {
 
 // A HostConfig describes the two hosts.
 type HostConfig struct {
-	Network network.Network
+	Network model.Network
 	Ports   *network.Ports
 	// Resolve returns a member's addresses for the host of a traffic class.
 	Resolve func(envelope.Key, pace.Class) []string

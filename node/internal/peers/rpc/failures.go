@@ -14,7 +14,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 // maxErrorBytes limits the text of an error that may quote another member's response.
@@ -25,16 +26,16 @@ const maxErrorBytes = 1 << 10
 func (rc *Client) Member(id member.ID) (*member.Member, error) {
 	v := rc.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	if m := v.Roster.ByID(id); m != nil {
 		return m, nil
 	}
 	names := lists.Map(v.Roster.Members, func(m member.Member) string { return string(m.ID) })
 	if near := human.Nearest(string(id), names); near != "" && near != string(id) {
-		return nil, fmt.Errorf("%w: %q; did you mean %s?", model.ErrNoMember, id, near)
+		return nil, fmt.Errorf("%w: %q; did you mean %s?", nodeerr.ErrNoMember, id, near)
 	}
-	return nil, fmt.Errorf("%w: %q", model.ErrNoMember, id)
+	return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 }
 
 // MemberForOperator is like Member, for a request that only an operator's node may send to another
@@ -42,7 +43,7 @@ func (rc *Client) Member(id member.ID) (*member.Member, error) {
 func (rc *Client) MemberForOperator(id member.ID, rule string) (*member.Member, error) {
 	m, err := rc.Member(id)
 	if err == nil && m.Key != rc.Cluster.Key() && !rc.Cluster.IsOperator(rc.Cluster.Key()) {
-		return nil, cause.Errorf(cause.Cause{Code: cause.OperatorsOnly, Detail: rule}, "%w: %s", model.ErrNotOperator, rule)
+		return nil, cause.Errorf(cause.Cause{Code: cause.OperatorsOnly, Detail: rule}, "%w: %s", nodeerr.ErrNotOperator, rule)
 	}
 	return m, err
 }
@@ -50,7 +51,7 @@ func (rc *Client) MemberForOperator(id member.ID, rule string) (*member.Member, 
 // Refused returns the error for a member's refusal, whose reason must be safe to print. It wraps
 // model.ErrRequest.
 func Refused(by member.ID, reason string) error {
-	return cause.Errorf(cause.Cause{Code: cause.MemberRefused, Robots: []string{string(by)}, Detail: reason}, "%w: %s refused: %s", model.ErrRequest, by, reason)
+	return cause.Errorf(cause.Cause{Code: cause.MemberRefused, Robots: []string{string(by)}, Detail: reason}, "%w: %s refused: %s", nodeerr.ErrRequest, by, reason)
 }
 
 // InvalidResponse returns the error for a response that cannot be decoded.
@@ -66,12 +67,12 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.Is(err, p2p.ErrRefused):
-		return cause.Errorf(cause.Cause{Code: cause.OlderMember, Robots: []string{who}}, "%s %w", who, model.ErrNotSpoken)
+		return cause.Errorf(cause.Cause{Code: cause.OlderMember, Robots: []string{who}}, "%s %w", who, nodeerr.ErrNotSpoken)
 	case errors.Is(err, ErrRateLimited):
-		return cause.Errorf(unreachable, "%s %w: %w", who, model.ErrNoAnswer, ErrRateLimited)
+		return cause.Errorf(unreachable, "%s %w: %w", who, nodeerr.ErrNoAnswer, ErrRateLimited)
 	}
 	rc.Log.Debug("cannot send a request to a member", "member", who, "err", err)
-	return cause.Errorf(unreachable, "%s %w: %w", who, model.ErrNoAnswer, rc.WhyNoResponse(member.ID(who)))
+	return cause.Errorf(unreachable, "%s %w: %w", who, nodeerr.ErrNoAnswer, rc.WhyNoResponse(member.ID(who)))
 }
 
 // WhyNoResponse explains to users why a member does not respond. The error wraps model.ErrRelayLost if the
@@ -83,7 +84,7 @@ func (rc *Client) WhyNoResponse(id member.ID) error {
 		return errors.New(usual)
 	}
 	if lost := rc.LostRelays(m.Index); len(lost) > 0 {
-		return fmt.Errorf("it %w, and %s", model.ErrRelayLost, model.DescribeLostRelays(lost))
+		return fmt.Errorf("it %w, and %s", nodeerr.ErrRelayLost, wording.DescribeLostRelays(lost))
 	}
 	v := rc.Cluster.View()
 	for _, i := range []member.Index{m.Index, v.Self} { // gossip takes seconds to detect a relay's failure

@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/artifacts/pace"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -67,13 +67,13 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 	case !ready && joining:
 		return nil
 	case !ready:
-		return model.ErrStarting
+		return nodeerr.ErrStarting
 	case joining:
 		return errors.New("this node has already joined")
 	}
 	if protocol == join.Protocol {
 		if !rc.Cluster.OperatorNode {
-			return fmt.Errorf("%w: not an operator's node", model.ErrStranger)
+			return fmt.Errorf("%w: not an operator's node", nodeerr.ErrStranger)
 		}
 		return nil
 	}
@@ -83,10 +83,10 @@ func (rc *Client) Admit(peer envelope.Key, protocol string) error {
 		return nil
 	}
 	if m == nil {
-		return model.ErrStranger
+		return nodeerr.ErrStranger
 	}
 	if rc.protocol(protocol).VotersOnly && !rc.HasSeat(v, m) {
-		return fmt.Errorf("%w: %s is not a voter", model.ErrStranger, m.ID)
+		return fmt.Errorf("%w: %s is not a voter", nodeerr.ErrStranger, m.ID)
 	}
 	return nil
 }

@@ -10,24 +10,18 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
-
-// A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit
-// can also be stopped and started with systemctl.
-type ProgramRequest struct {
-	Component string `json:"component"` // may be empty if there is only one component
-	Action    string `json:"action"`    // "stop", "start" or "restart"
-}
 
 // SetProgram stops or starts a component's program. A stop returns when all of the program's
 // processes have exited. A start returns as soon as the program is starting. A stopped program
 // stays stopped until it is started or the machine reboots, even if this process restarts. A stop
 // also ends the program of a former component with that name. The action "restart" returns when the
 // program runs again and passes its probes. No action waits for the update lock.
-func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.ComponentView, error) {
+func (ps *Set) SetProgram(ctx context.Context, q model.ProgramRequest) (*model.ComponentView, error) {
 	if q.Action == "stop" {
 		if found, err := ps.stopFormer(ctx, q.Component); err != nil {
 			return nil, err
@@ -40,13 +34,13 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 		return nil, err
 	}
 	if r == ps.Config.Load() {
-		return nil, fmt.Errorf("%w: component %s holds settings and has no program", model.ErrRequest, r.Name())
+		return nil, fmt.Errorf("%w: component %s holds settings and has no program", nodeerr.ErrRequest, r.Name())
 	}
 	if r.IsSelf() {
-		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", model.ErrRequest, r.Name(), q.Action)
+		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", nodeerr.ErrRequest, r.Name(), q.Action)
 	}
 	if !async.IsClosed(r.Ready()) {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	switch q.Action {
 	case "stop":
@@ -56,7 +50,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 	case "restart":
 		err = restart(ctx, r)
 	default:
-		err = fmt.Errorf(`%w: unknown action %q: expected "stop", "start" or "restart"`, model.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "stop", "start" or "restart"`, nodeerr.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -66,7 +60,7 @@ func (ps *Set) SetProgram(ctx context.Context, q ProgramRequest) (*model.Compone
 
 func restart(ctx context.Context, r *component.Runner) error {
 	if s := r.Status(); s.Program == member.ProgramStopped { // another person may be working on the robot
-		return fmt.Errorf("%w: %s cannot be restarted, because it is %s", model.ErrRequest, r.Name(), s.ProgramCause)
+		return fmt.Errorf("%w: %s cannot be restarted, because it is %s", nodeerr.ErrRequest, r.Name(), s.ProgramCause)
 	}
 	if err := r.Restart(ctx); err != nil {
 		return err
@@ -86,24 +80,15 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 	return &g, nil
 }
 
-// A GateRequest is an application's request to change its update lock.
-type GateRequest struct {
-	Component string  `json:"component"`
-	Action    string  `json:"action"` // "permit", "hold" or "release"
-	Owner     string  `json:"owner"`
-	Seconds   float64 `json:"seconds"` // how long a permit or hold is valid
-	Reason    string  `json:"reason"`
-}
-
 // SetGate changes a component's update lock and returns its new state. Errors wrap
 // install.ErrGateMode, install.ErrLease or model.ErrRequest.
-func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
+func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {
 		return nil, err
 	}
 	if r == ps.Config.Load() {
-		return nil, fmt.Errorf("%w: component %s holds settings, and obeys the update locks of the programs", model.ErrRequest, r.Name())
+		return nil, fmt.Errorf("%w: component %s holds settings, and obeys the update locks of the programs", nodeerr.ErrRequest, r.Name())
 	}
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	switch q.Action {
@@ -114,7 +99,7 @@ func (ps *Set) SetGate(q GateRequest) (*model.GateView, error) {
 	case "release":
 		err = r.Gate().Release(q.Owner)
 	default:
-		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold" or "release"`, model.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold" or "release"`, nodeerr.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err
@@ -132,15 +117,15 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 		return nil, err
 	}
 	if !async.IsClosed(r.Ready()) {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	if !slices.Contains(ps.Visible(), r) {
-		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", model.ErrRequest)
+		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", nodeerr.ErrRequest)
 	}
 	reason = cmp.Or(reason, "requested on the robot")
 	s, v := r.Status(), ps.Cluster.ReadyView()
 	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && (v.Order.Quarantined(s.Before.Digest) || v.Withdrawn(s.Before.Digest)) {
-		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, model.ErrBlocked)
+		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, nodeerr.ErrBlocked)
 	}
 	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {
 		return nil, err
@@ -157,5 +142,5 @@ func (ps *Set) viewOf(r *component.Runner) (*model.ComponentView, error) {
 			return &c, nil
 		}
 	}
-	return nil, model.ErrNotReady
+	return nil, nodeerr.ErrNotReady
 }

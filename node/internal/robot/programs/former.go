@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node/install"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A Former is the driver of a component that the configuration has dropped, renamed or given

@@ -22,9 +22,10 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -77,9 +78,9 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 		names = append(names, r.Name())
 	}
 	if name == "" && len(names) > 0 {
-		return nil, fmt.Errorf("%w: specify a component: %s", model.ErrRequest, strings.Join(names, " or "))
+		return nil, fmt.Errorf("%w: specify a component: %s", nodeerr.ErrRequest, strings.Join(names, " or "))
 	}
-	return nil, cause.Errorf(cause.Cause{Code: cause.UnknownComponent}, legacy.UnknownComponentFormat, model.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
+	return nil, cause.Errorf(cause.Cause{Code: cause.UnknownComponent}, legacy.UnknownComponentFormat, nodeerr.ErrRequest, name, cmp.Or(strings.Join(names, ", "), "none"))
 }
 
 // Named returns the component with the given name, or nil. It also finds the component that updates
@@ -200,7 +201,7 @@ func (ps *Set) Views() []model.ComponentView {
 		out = append(out, model.ComponentView{
 			Name: r.Name(), Phase: s.Phase.String(), Release: model.ReleaseByRef(r.Name(), s.Release), Running: model.ReleaseByRef(r.Name(), s.Running),
 			Committed: model.ReleaseByRef(r.Name(), s.Committed), Slot: s.Slot.String(), Progress: s.Progress, Result: s.Result.String(),
-			Reason: legacy.ReportText(s.Cause), ReasonCause: model.OptionalCause(s.Cause), Stopped: legacy.ReportText(s.StopCause), StopCause: model.OptionalCause(s.StopCause),
+			Reason: legacy.ReportText(s.Cause), ReasonCause: nodeerr.OptionalCause(s.Cause), Stopped: legacy.ReportText(s.StopCause), StopCause: nodeerr.OptionalCause(s.StopCause),
 			HealthySeconds: s.Healthy, Crashes: s.Crashes, Failures: s.Failures, Attempts: s.Attempts, Rollout: s.Rollout,
 			Program: s.Program, ProgramCause: s.ProgramCause, Modified: s.Modified,
 			LastExit: exit.Words(), Log: cmp.Or(exit.Log, r.Output()), Gate: viewGate(r.Lock()),

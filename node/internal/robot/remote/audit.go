@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
@@ -41,7 +41,7 @@ func (au *Auditor) handle(_ context.Context, peer envelope.Key, receipt []byte) 
 	v := au.Cluster.View()
 	robot := v.Member(peer)
 	if robot == nil {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	r, err := control.OpenReceipt(receipt, v.Swarm, peer)
 	if err != nil {

@@ -16,9 +16,11 @@ import (
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // silentCalls is for how many request timeouts a robot may be unreachable during a command.
@@ -39,7 +41,7 @@ func (cl *Client) Ticket(ctx context.Context, id member.ID, name string) (*model
 		return nil, err
 	}
 	if name != "" && !manifest.ValidName(name) {
-		return nil, fmt.Errorf("%w: %q is not a valid component name", model.ErrRequest, name)
+		return nil, fmt.Errorf("%w: %q is not a valid component name", nodeerr.ErrRequest, name)
 	}
 	a, err := protocol.CallForUser(ctx, cl.RPC, m, request{Format: format, Step: stepTicket, Component: name})
 	switch {
@@ -87,7 +89,7 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 	}
 	for q := (request{Format: format, Step: stepCommand, Command: signed}); ; q = (request{Format: format, Step: stepResult, Ticket: c.Ticket}) {
 		switch a, err := method.CallForUser(ctx, cl.RPC, m, q); {
-		case errors.Is(err, model.ErrNotSpoken) && q.Step == stepCommand:
+		case errors.Is(err, nodeerr.ErrNotSpoken) && q.Step == stepCommand:
 			return nil, err
 		case err == nil && a.Refusal != "" && a.Cause == cause.MemberRefused:
 			return nil, rpc.Refused(m.ID, a.Refusal)
@@ -131,9 +133,9 @@ func (cl *Client) robot(id member.ID) (*member.Member, error) {
 	case err != nil:
 		return nil, err
 	case !cl.Cluster.IsOperator(cl.Cluster.Key()): // not even for its own program
-		return nil, fmt.Errorf("%w: %s", model.ErrNotOperator, operatorsOnly)
+		return nil, fmt.Errorf("%w: %s", nodeerr.ErrNotOperator, operatorsOnly)
 	case m.Role != member.Robot:
-		return nil, fmt.Errorf("%w: %s is a base station or a laptop, and runs no program", model.ErrRequest, id)
+		return nil, fmt.Errorf("%w: %s is a base station or a laptop, and runs no program", nodeerr.ErrRequest, id)
 	}
 	return m, nil
 }
@@ -152,7 +154,7 @@ var refusalCodes = map[component.Refusal]cause.Code{
 // deriveHint returns the next step after the receipt r for the command c, which came in the response a.
 // Operators copy hints into their shells, so the robot can only select one of this node's own texts.
 func deriveHint(c *control.Command, robot string, r *control.Receipt, a *response) string {
-	start := func(sole bool) string { return model.StartCommand(robot, c.Component, sole) }
+	start := func(sole bool) string { return wording.StartCommand(robot, c.Component, sole) }
 	code, sole := a.Cause, a.Sole
 	if a.Format < causeFormat {
 		code, sole = legacy.CommandRefusal(r.Next, robot, start)
@@ -164,15 +166,15 @@ func deriveHint(c *control.Command, robot string, r *control.Receipt, a *respons
 		return start(sole)
 	case r.Outcome == control.Done && c.Action == control.Permit && code != cause.CommandWithoutLock:
 		return "the permit lasts even if the program recovers and the robot moves; to end it early, run: " +
-			model.RobotCommand("lock release", robot, c.Component, sole)
+			wording.RobotCommand("lock release", robot, c.Component, sole)
 	case r.Outcome == control.Done && c.Action == control.Rollback:
-		return "to return to the active release, run: " + model.RobotCommand("node retry", robot, c.Component, sole)
+		return "to return to the active release, run: " + wording.RobotCommand("node retry", robot, c.Component, sole)
 	case r.Outcome == control.Done:
 		return ""
 	case code == cause.NoPreviousRelease:
 		return "ship a fixed release to this robot: starling ship PATH --version V --only " + robot
 	case code == cause.CommandNotPermitted:
-		return "try again when the robot permits updates; if its program hangs, " + model.PermitHint(robot, c.Component, sole) + "; then try again"
+		return "try again when the robot permits updates; if its program hangs, " + wording.PermitHint(robot, c.Component, sole) + "; then try again"
 	case code == cause.CommandLocked && c.Action == control.Permit:
 		return "no permit is needed: the robot updates as soon as each hold has been released or has expired"
 	}

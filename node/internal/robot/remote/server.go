@@ -22,11 +22,12 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // maxJobs bounds the commands whose receipts a Server keeps. The oldest finished command is dropped.
@@ -263,7 +264,7 @@ func (s *Server) execute(ctx context.Context, j *job) (control.Receipt, cause.Co
 		return executeRollback(ctx, j, robot, s.Cluster.View)
 	}
 	r := j.program
-	start := model.StartCommand(robot, j.Component, j.sole)
+	start := wording.StartCommand(robot, j.Component, j.sole)
 	err := r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
 	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
 		return receipt, code
@@ -298,7 +299,7 @@ func refusedReceipt(j *job, robot string, err error) (control.Receipt, cause.Cod
 	code := refusalCodes[refusal]
 	return control.Receipt{
 		Outcome: control.Refused, Text: fmt.Sprintf(legacy.CommandRefusedFormat, robot, j.Action.Verb(), j.Component, err),
-		Next: legacy.CommandHint(code, robot, model.StartCommand(robot, j.Component, j.sole)),
+		Next: legacy.CommandHint(code, robot, wording.StartCommand(robot, j.Component, j.sole)),
 	}, code, ok
 }
 

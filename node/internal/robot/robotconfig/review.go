@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -26,7 +25,7 @@ type Reviewer struct {
 	// Changed is called after each new result.
 	Changed func()
 
-	result atomic.Pointer[model.ConfigReview]
+	result atomic.Pointer[ConfigReview]
 
 	// The inputs of the result, owned by Run.
 	release manifest.Ref
@@ -35,7 +34,7 @@ type Reviewer struct {
 }
 
 // Result returns the latest review, or nil if the swarm has no active configuration.
-func (rv *Reviewer) Result() *model.ConfigReview { return rv.result.Load() }
+func (rv *Reviewer) Result() *ConfigReview { return rv.result.Load() }
 
 // Run keeps the result current until ctx ends.
 func (rv *Reviewer) Run(ctx context.Context) error {
@@ -75,20 +74,20 @@ func (rv *Reviewer) review(ctx context.Context, v *verified.View) bool {
 			rv.doc, err = fleetconfig.Decode(data)
 		}
 		if err != nil {
-			rv.result.Store(&model.ConfigReview{Version: active.Version, Err: err})
+			rv.result.Store(&ConfigReview{Version: active.Version, Err: err})
 			return false
 		}
 	}
 	robots := v.Roster.Robots()
 	rv.release, rv.roster = active, v.RosterRef.Digest
-	rv.result.Store(&model.ConfigReview{Version: active.Version, Stale: rv.doc.Review(v.Roster), Outdated: rv.doc.Outdated(robots), Namesakes: namesakes(rv.doc, v.Roster)})
+	rv.result.Store(&ConfigReview{Version: active.Version, Stale: rv.doc.Review(v.Roster), Outdated: rv.doc.Outdated(robots), Namesakes: namesakes(rv.doc, v.Roster)})
 	return true
 }
 
 // numberedName matches the names that robots get if their own is taken.
 var numberedName = regexp.MustCompile(`^(.+)-(?:[2-9]|[1-9][0-9])$`)
 
-func namesakes(doc *fleetconfig.Document, roster *member.Roster) (out []model.Namesake) {
+func namesakes(doc *fleetconfig.Document, roster *member.Roster) (out []Namesake) {
 	configured := map[member.ID]bool{}
 	for i := range doc.Entries {
 		configured[member.ID(doc.Entries[i].Robot)] = true
@@ -96,9 +95,25 @@ func namesakes(doc *fleetconfig.Document, roster *member.Roster) (out []model.Na
 	for _, m := range roster.Robots() {
 		if name := numberedName.FindStringSubmatch(string(m.ID)); name != nil && !configured[m.ID] {
 			if earlier := roster.ByID(member.ID(name[1])); earlier != nil && configured[earlier.ID] && earlier.JoinedAt < m.JoinedAt {
-				out = append(out, model.Namesake{Earlier: earlier, Later: m.ID})
+				out = append(out, Namesake{Earlier: earlier, Later: m.ID})
 			}
 		}
 	}
 	return out
+}
+
+// A ConfigReview compares the active fleet configuration with the swarm's current robots.
+type ConfigReview struct {
+	Version   string
+	Err       error // why the version cannot be read; the other fields are empty then
+	Stale     []fleetconfig.StaleSecret
+	Outdated  []string // see fleetconfig.Document.Outdated
+	Namesakes []Namesake
+}
+
+// A Namesake is a robot without settings of its own, whose name suggests that it has joined with the name of
+// a robot that has some. A reflashed r4 joins as r4-2.
+type Namesake struct {
+	Earlier *member.Member
+	Later   member.ID
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 func TestVariablesAreLayeredAndRedacted(t *testing.T) {

@@ -10,12 +10,14 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -144,7 +146,7 @@ func (d *Driver) newQuery(v *verified.View, name string) *query {
 		Releases: map[manifest.Digest]*manifest.Release{}, Plans: map[manifest.Digest]*rollout.Plan{}, Unavailable: map[manifest.Digest]error{},
 	}
 	if me := v.Me(); me != nil {
-		f.Labels = model.LabelsWithPlatform(me)
+		f.Labels = policy.LabelsWithPlatform(me)
 	}
 	return &query{Driver: d, v: v, name: name, base: f}
 }
@@ -183,7 +185,7 @@ func (q *query) resolve(ctx context.Context) (assign.Assignment, error) {
 	for {
 		switch a := q.decide(); a.Rule {
 		case assign.NoUpgradePath:
-			return a, fmt.Errorf("%w: %s", model.ErrNoWay, a.Reason)
+			return a, fmt.Errorf("%w: %s", nodeerr.ErrNoWay, a.Reason)
 		case assign.PairsUnwritable:
 			return a, q.storeErr
 		case assign.MissingDocument:

@@ -22,13 +22,14 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -174,7 +175,7 @@ func (p *swarmProbe) Probe(ctx context.Context) error {
 	}
 	v := p.host.Cluster.ReadyView()
 	if v == nil {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	err := errors.New("no other member is reachable")
 	if peers := p.host.Cluster.Reachable(v); len(peers) > 0 {

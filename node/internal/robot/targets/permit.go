@@ -19,7 +19,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
@@ -104,7 +104,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	case v.Alarm != "":
 		return errors.New(v.Alarm)
 	case v.Order == nil:
-		return model.ErrNoVoters
+		return nodeerr.ErrNoVoters
 	}
 	sealed := pm.armRequest(v, component, release, empty)
 	catchUp := !empty && !plans.InOpenBatch(v, release)
@@ -242,7 +242,7 @@ type (
 // A noAck is model.ErrNoAck with only the text of its cause, because health reports are short.
 type noAck struct{ error }
 
-func (e noAck) Unwrap() []error { return []error{model.ErrNoAck, e.error} }
+func (e noAck) Unwrap() []error { return []error{nodeerr.ErrNoAck, e.error} }
 
 // An unreachableVoter is p2p.ErrUnreachable with a text that is short enough for a health report.
 type unreachableVoter struct{ error }

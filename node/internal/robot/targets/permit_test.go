@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -46,7 +46,7 @@ func TestOnlyARollbackProceedsWithoutVoters(t *testing.T) {
 	n.Cluster.Keeper.SetView(*v)
 	n.Log = slog.New(slog.DiscardHandler)
 	offline := func(order.Voter) error { return p2p.ErrUnreachable }
-	require.ErrorIs(t, n.requestPlace(t.Context(), v, false, offline), model.ErrNoAck)
+	require.ErrorIs(t, n.requestPlace(t.Context(), v, false, offline), nodeerr.ErrNoAck)
 	require.NoError(t, n.requestPlace(t.Context(), v, true, offline))
 }
 
@@ -97,7 +97,7 @@ func TestVoterLockNeedsAQuorum(t *testing.T) {
 				if c.ok {
 					require.NoError(t, err)
 				} else {
-					require.ErrorIs(t, err, model.ErrNoAck)
+					require.ErrorIs(t, err, nodeerr.ErrNoAck)
 					require.NotErrorIs(t, err, errBehind)
 				}
 			})
@@ -114,7 +114,7 @@ func TestMissingQuorumNamesUnreachableVoters(t *testing.T) {
 		}
 		return fmt.Errorf("open stream: %w", p2p.ErrUnreachable)
 	})
-	require.ErrorIs(t, err, model.ErrNoAck)
+	require.ErrorIs(t, err, nodeerr.ErrNoAck)
 	require.EqualError(t, denial(err), fmt.Sprintf("waiting for quorum: 3 of 4 voters needed (%s, %s unreachable)", v.NameOf(2), v.NameOf(3)))
 }
 
@@ -152,7 +152,7 @@ func TestVoterLockRenewsStaleAcknowledgements(t *testing.T) {
 				return nil
 			})
 			require.Equal(t, []member.Index{1, 2, 3, 4, 1}, asked)
-			require.Equal(t, parted, errors.Is(err, model.ErrNoAck))
+			require.Equal(t, parted, errors.Is(err, nodeerr.ErrNoAck))
 		})
 	}
 }

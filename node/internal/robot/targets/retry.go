@@ -13,11 +13,13 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
+	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -79,7 +81,7 @@ func (rt *Retrier) request(ctx context.Context, id member.ID, name string, start
 		return nil, err
 	}
 	if name != "" && !manifest.ValidName(name) {
-		return nil, fmt.Errorf("%w: %q is not a valid component name", model.ErrRequest, name)
+		return nil, fmt.Errorf("%w: %q is not a valid component name", nodeerr.ErrRequest, name)
 	}
 	var a *retryResponse
 	switch self := m.Key == rt.Host.Cluster.Key(); {
@@ -255,7 +257,7 @@ func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
 	case o.Quarantined(failed.Digest):
 		next := "ship a corrected release: starling ship PATH --version V"
 		if q.s.Component == fleetconfig.Component {
-			next = model.FixHint(q.s.Component)
+			next = wording.FixHint(q.s.Component)
 		}
 		return refuse(failed, next, "the release was rolled back and is blocked"), true
 	case q.rollout != 0:

@@ -19,11 +19,12 @@ import (
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/freeze"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 const haltProtocol = "/starling/halt/1"
@@ -46,29 +47,17 @@ func (fz *Freezes) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{{Name: haltProtocol, Urgent: true, MaxRequest: envelope.MaxBytes(envelope.Halt), Handler: fz.handleToken}}
 }
 
-// A Halting is the result of distributing a freeze token.
-type Halting struct {
-	Schema  string   `json:"schema"`
-	Halted  bool     `json:"halted"`
-	Counter uint64   `json:"counter"`
-	Told    []string `json:"told"`    // members that have received the token
-	Unheard []string `json:"unheard"` // members that did not respond; other members forward it
-	// Apart lists the members in Told whose separate freeze service has responded. Only daemon.Halt
-	// contacts these services.
-	Apart []string `json:"apart,omitempty"`
-}
-
 // Halt stores a signed token that starts or ends a freeze, and sends the token to every reachable
 // member. The result lists the members that received the token. If this node or a recipient has a
 // newer token, the error wraps halt.ErrOld and states the counter that a new token must exceed.
 // Halt also returns the errors of halt.Open.
-func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
+func (fz *Freezes) Halt(ctx context.Context, token []byte) (*model.Halting, error) {
 	if !fz.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	v := fz.Cluster.View()
 	if v.Trust == nil {
-		return nil, fmt.Errorf("%w: no trust metadata yet", model.ErrNotReady)
+		return nil, fmt.Errorf("%w: no trust metadata yet", nodeerr.ErrNotReady)
 	}
 	t, err := halt.Open(token, v.Swarm, v.Trust.Roles())
 	if err != nil {
@@ -80,7 +69,7 @@ func (fz *Freezes) Halt(ctx context.Context, token []byte) (*Halting, error) {
 	if err := fz.Cluster.Keeper.OfferLocal(ctx, &join.MetaReply{Format: join.MetaFormat, Halt: token}); err != nil {
 		return nil, err
 	}
-	out := &Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: []string{string(v.ID)}, Unheard: []string{}}
+	out := &model.Halting{Schema: "starling.halt/v1", Halted: t.Halted, Counter: t.Counter, Told: []string{string(v.ID)}, Unheard: []string{}}
 	peers := fz.Cluster.Reachable(v)
 	var told []envelope.Key
 	for i, err := range fz.sendToken(ctx, peers, token) {

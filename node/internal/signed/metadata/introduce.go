@@ -8,7 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -60,7 +60,7 @@ func (sy *Syncer) introduce(ctx context.Context, to envelope.Key, addr string) b
 func (sy *Syncer) handleIntroduction(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	r, err := join.DecodeMetaReply(request)
 	if err != nil || !sy.Cluster.View().IsAdmittedBy(peer, r) {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	if err := sy.Cluster.Keeper.OfferDecided(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: r.Trust, Roster: r.Roster, Genesis: r.Genesis}); err != nil {
 		sy.Log.Debug("some documents of a new member were rejected", "peer", peer.Short(), "err", err)

@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -77,7 +77,7 @@ func (sy *Syncer) pullOnce(ctx context.Context, v *verified.View, from envelope.
 		return err
 	}
 	if v.Me() != nil && v.Member(from) == nil && !v.IsAdmittedBy(from, r) {
-		return model.ErrStranger
+		return nodeerr.ErrStranger
 	}
 	offer := sy.Cluster.Keeper.Offer
 	if m := v.Member(from); m != nil && m.Role != member.Operator { // only operators' nodes hold undecided trust metadata

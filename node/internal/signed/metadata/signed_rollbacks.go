@@ -14,9 +14,10 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // rollbackProtocol exchanges all rollbacks of two members. The request and the response are the
@@ -60,10 +61,10 @@ func (ws *SignedRollbacks) Exchange(ctx context.Context, to envelope.Key) error 
 // Withdraw stores a signed rollback, and sends it to every reachable member.
 func (ws *SignedRollbacks) Withdraw(ctx context.Context, sealed []byte) (*model.RollbackDelivery, error) {
 	if !ws.Cluster.IsReady() {
-		return nil, model.ErrNotReady
+		return nil, nodeerr.ErrNotReady
 	}
 	if err := ws.Cluster.Keeper.OfferRollback(ctx, sealed); err != nil {
-		return nil, fmt.Errorf("%w: %w", model.ErrRequest, err)
+		return nil, fmt.Errorf("%w: %w", nodeerr.ErrRequest, err)
 	}
 	v := ws.Cluster.View()
 	online := lists.Map(ws.Cluster.Reachable(v), func(key envelope.Key) member.Index { return v.Member(key).Index })

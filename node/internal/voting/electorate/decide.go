@@ -363,3 +363,10 @@ func (s *Snapshot) rank(m *member.Member) manifest.Digest {
 	body := canonical.Encode([]any{s.State.Swarm, s.State.Generation, s.State.Electorate.Version, m.Key})
 	return manifest.Sum(append([]byte("starling/seat/1\x00"), body...))
 }
+
+// A BootstrapWait describes why a swarm has not bootstrapped yet.
+type BootstrapWait struct {
+	Text string
+	// Enough reports that enough robots have joined. Relayed reports that too many of them are relayed.
+	Enough, Relayed bool
+}

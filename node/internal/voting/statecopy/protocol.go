@@ -11,7 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -51,7 +51,7 @@ func (c *Copy) Protocols() []rpc.Protocol {
 func (c *Copy) handle(_ context.Context, peer envelope.Key, q *request) (*response, error) {
 	m, s := c.Cluster.View().Member(peer), c.State()
 	if m == nil {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	if !isAt(s, q.At) {
 		var err error

@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -85,10 +85,10 @@ func TestAVoterAcknowledgesOnlyARobotsOwnRequest(t *testing.T) {
 		return err
 	}
 	own := clustertest.Key(103)
-	require.ErrorIs(t, request(3, own), model.ErrStranger, "this node is not a voter")
+	require.ErrorIs(t, request(3, own), nodeerr.ErrStranger, "this node is not a voter")
 	vt.Cluster.View().Electorate.Voters[0] = order.Voter{Member: 5, Key: vt.Cluster.Key()}
 	require.NoError(t, request(3, own))
-	require.ErrorIs(t, request(2, own), model.ErrStranger)
+	require.ErrorIs(t, request(2, own), nodeerr.ErrStranger)
 	require.ErrorIs(t, request(3, clustertest.Key(66)), envelope.ErrUnsigned)
 }
 

@@ -14,8 +14,9 @@ import (
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A voter that signs two different orders for one index (equivocation) is compromised, or two
@@ -121,7 +122,7 @@ func (ac *accusations) record(a *accusation) error {
 	}
 	m := v.Member(key)
 	if m == nil {
-		return model.ErrStranger
+		return nodeerr.ErrStranger
 	}
 	if !ac.add(key, canonical.Encode(a)) {
 		return nil

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -53,7 +53,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 	} {
 		require.ErrorIs(t, accuse(pair[0], pair[1]), errNoProof, name)
 	}
-	require.ErrorIs(t, accuse(word(a, 2), word(b, 2)), model.ErrStranger)
+	require.ErrorIs(t, accuse(word(a, 2), word(b, 2)), nodeerr.ErrStranger)
 	require.Empty(t, n.History.All())
 	require.Empty(t, n.proofs(&v))
 

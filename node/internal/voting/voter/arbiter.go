@@ -10,7 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -55,7 +55,7 @@ func (ab *arbiter) acknowledge(ctx context.Context, peer envelope.Key, request [
 	v := ab.Cluster.View()
 	m := v.Member(peer)
 	if m == nil || m.Index != a.Robot || !v.IsVoter() {
-		return nil, model.ErrStranger
+		return nil, nodeerr.ErrStranger
 	}
 	ack := &order.Ack{Format: order.ArmFormat, Voter: v.Self, Armed: e.Digest(), Generation: v.Order.Generation}
 	var response []byte
@@ -180,6 +180,6 @@ func (ab *arbiter) groupRefusal(v *verified.View, robot member.Index) string {
 	case others.Count() == 0:
 		return "the robot's group is about to update"
 	default:
-		return fmt.Sprintf("waiting for the rest of the group: %s", strings.Join(model.MemberNames(v, others), ", "))
+		return fmt.Sprintf("waiting for the rest of the group: %s", strings.Join(v.MemberNames(others), ", "))
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
@@ -26,7 +26,7 @@ var errEndorsing = errors.New("the voter is checking another change")
 func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) (*electorate.Snapshot, error) {
 	state := r.State()
 	if v.Trust == nil || v.Roster == nil || v.Generation() != state.Generation {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	roster, err := vt.loadRoster(v, state.Roster, v.Trust)
 	if err != nil {
@@ -59,7 +59,7 @@ func (vt *Voter) snapshot(r *consensus.Replica, v *verified.View, useLeft bool) 
 func (vt *Voter) endorse(ctx context.Context, peer envelope.Key, q *electorate.Request) (*envelope.Signature, error) {
 	r := vt.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	state := r.State()
 	if state.Generation != q.Generation || state.Electorate.Version != q.Version || state.Electorate.Seat(vt.Cluster.Key()) < 0 {

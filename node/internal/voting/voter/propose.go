@@ -17,7 +17,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -112,7 +112,7 @@ func (pr *Proposer) Submit(ctx context.Context, d *rollout.Decision) error {
 // the proposal is refused, or ctx ends. If an attempt fails and a later attempt returns
 // ErrRepeated, Retry returns nil: the earlier attempt succeeded, and only its response was lost.
 func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) error {
-	last, tried := model.ErrNoVoters, false
+	last, tried := nodeerr.ErrNoVoters, false
 	for {
 		v := pr.Cluster.View()
 		pause := time.After(pr.Cluster.Timing.Retry) // start now, so that a timed-out attempt is retried at once
@@ -121,7 +121,7 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 			if errors.Is(err, ErrRepeated) && tried {
 				return nil
 			}
-			if err == nil || errors.Is(err, model.ErrProposal) {
+			if err == nil || errors.Is(err, nodeerr.ErrProposal) {
 				return err
 			}
 			if !tried || ctx.Err() == nil { // a cancelled attempt has a less useful error than the previous one
@@ -130,7 +130,7 @@ func (pr *Proposer) Retry(ctx context.Context, once func(*verified.View) error) 
 			tried = true
 		}
 		if !v.Await(ctx, pause) { // a new view may have the awaited change, or other voters
-			return fmt.Errorf("%w: %w", model.ErrNoQuorum, last)
+			return fmt.Errorf("%w: %w", nodeerr.ErrNoQuorum, last)
 		}
 	}
 }
@@ -195,9 +195,9 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 		case a.Code == Applied, a.Code == Repeated && (lost || open > 0): // the previous leader had accepted it
 			return nil
 		case a.Code == Repeated:
-			return fmt.Errorf("%w: %w: %w", model.ErrProposal, ErrRepeated, a.reason())
+			return fmt.Errorf("%w: %w: %w", nodeerr.ErrProposal, ErrRepeated, a.reason())
 		case a.Code == Refused:
-			return fmt.Errorf("%w: %w", model.ErrProposal, a.reason())
+			return fmt.Errorf("%w: %w", nodeerr.ErrProposal, a.reason())
 		case a.Known && a.Leader == a.from: // the leader cannot verify the decision yet
 			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(a.from), a.Text))
 		case a.Known:
@@ -213,10 +213,10 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 // raised.
 func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 	if !pr.Cluster.OperatorNode {
-		return model.ErrNotOperator
+		return nodeerr.ErrNotOperator
 	}
 	if !pr.Cluster.IsReady() {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	return pr.Submit(ctx, &rollout.Decision{Format: rollout.DecisionFormat, Kind: rollout.KindLevel, Level: level})
 }
@@ -231,17 +231,17 @@ func (pr *Proposer) RaiseLevel(ctx context.Context, level uint) error {
 // request applied for its signing key, the refusal also wraps rollout.ErrSeen.
 func (pr *Proposer) Propose(ctx context.Context, d *rollout.Decision) error {
 	if !pr.Cluster.IsReady() {
-		return model.ErrNotReady
+		return nodeerr.ErrNotReady
 	}
 	if verifierFor(d.Kind) == nil {
-		return fmt.Errorf("%w: only the leader may propose a decision of kind %s", model.ErrRequest, d.Kind)
+		return fmt.Errorf("%w: only the leader may propose a decision of kind %s", nodeerr.ErrRequest, d.Kind)
 	}
 	if d.Start != nil { // store the documents so that other members can fetch them
 		if _, err := pr.Cluster.Docs.Put(join.ReleaseDocument, d.Start.Release); err != nil {
-			return fmt.Errorf("%w: cannot store the rollout's release: %w", model.ErrRequest, err)
+			return fmt.Errorf("%w: cannot store the rollout's release: %w", nodeerr.ErrRequest, err)
 		}
 		if _, err := pr.Cluster.Docs.Put(join.PlanDocument, d.Start.Plan); err != nil {
-			return fmt.Errorf("%w: cannot store the rollout's plan: %w", model.ErrRequest, err)
+			return fmt.Errorf("%w: cannot store the rollout's plan: %w", nodeerr.ErrRequest, err)
 		}
 	}
 	return pr.Submit(ctx, d)

@@ -12,9 +12,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 const (
@@ -144,11 +145,11 @@ func (vt *Voter) ConfirmNewest(ctx context.Context, v *verified.View, succession
 		}
 		v = now
 	}
-	next := model.ChooseVotersHint
+	next := wording.ChooseVotersHint
 	if succession {
 		next = "nothing was changed; run the command again in a minute"
 	}
-	return nil, fmt.Errorf("%w: too few voters confirmed that this node has the newest swarm state (%s); %s", model.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
+	return nil, fmt.Errorf("%w: too few voters confirmed that this node has the newest swarm state (%s); %s", nodeerr.ErrRequest, human.Clip(strings.Join(why, "; "), 300), next)
 }
 
 func (vt *Voter) requestRenewal(ctx context.Context, to envelope.Key, q renewRequest) (renewResponse, error) {

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -35,7 +35,7 @@ func (vt *Voter) RecordSignedRollbacks(ctx context.Context) error {
 				continue
 			}
 			err := proposer.ProposeOnce(ctx, v, recording(v.Order.Level, w))
-			decided[id] = err == nil || errors.Is(err, model.ErrProposal)
+			decided[id] = err == nil || errors.Is(err, nodeerr.ErrProposal)
 			if err != nil {
 				vt.Log.Debug("rollback not recorded", "release", w.Releases[0].Version, "err", err)
 			}

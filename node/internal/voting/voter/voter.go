@@ -29,7 +29,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/metadata"
@@ -333,7 +333,7 @@ func (vt *Voter) handleSignature(_ context.Context, peer envelope.Key, request [
 	}
 	r := vt.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	err = r.AddSignature(peer, s)
 	vt.accusations.collect(r)

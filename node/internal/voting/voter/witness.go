@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/rollout"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
@@ -37,11 +37,11 @@ type witnesses struct{ *Voter }
 func (ws witnesses) handle(_ context.Context, _ envelope.Key, m *witnessMessage) (*witnessMessage, error) {
 	r := ws.Replica()
 	if r == nil {
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	s := r.State()
 	if id, needed := s.NeedsWitnesses(); !needed || id != m.Witness.Rollout { // or a leader could collect lists in advance
-		return nil, model.ErrStarting
+		return nil, nodeerr.ErrStarting
 	}
 	own := presence{Config: &ws.Config, since: ws.Cluster.Started}
 	m.Witness = s.NewWitness(m.Witness.Rollout, own.offline(nil), ws.Cluster.PrivateKey)

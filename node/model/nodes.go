@@ -1,26 +1,17 @@
 package model
 
 import (
-	"maps"
-	"runtime"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
-	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/membership/policy"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
-
-// LevelComponent is the component name in the report of a machine that runs no component. Such a
-// report only announces the machine's feature level, while the swarm's level is lower.
-const LevelComponent = "starling.level"
 
 // Unheard is the State of a member with which this node has had no contact since it started. The
 // other states are the names of the gossip.State values.
@@ -71,23 +62,7 @@ type NodeView struct {
 }
 
 // DescribeLostRelays returns a clause such as "relay base is offline", or "" if LostRelays is empty.
-func (w *NodeView) DescribeLostRelays() string { return DescribeLostRelays(w.LostRelays) }
-
-// DescribeLostRelays is like the method of NodeView.
-func DescribeLostRelays(relays []member.ID) string {
-	switch len(relays) {
-	case 0:
-		return ""
-	case 1:
-		return "relay " + JoinRelays(relays) + " is offline"
-	}
-	return "relays " + JoinRelays(relays) + " are offline"
-}
-
-// JoinRelays lists the relays of one member, as in "base and r2".
-func JoinRelays(relays []member.ID) string {
-	return strings.Join(lists.Strings(relays), " and ")
-}
+func (w *NodeView) DescribeLostRelays() string { return wording.DescribeLostRelays(w.LostRelays) }
 
 // Online reports whether the member's gossip state is alive or suspect.
 func (w *NodeView) Online() bool {
@@ -99,31 +74,31 @@ type Presence string
 
 // The presences.
 const (
-	Online        Presence = "online"
-	NotResponding Presence = "not responding" // it missed a probe, and is soon online or offline
-	Offline       Presence = "offline"        // unreachable, without an announced shutdown
-	ShutDown      Presence = "shut down"
-	NotSeen       Presence = "not seen yet" // since the observing node started
-	Revoked       Presence = "revoked"
+	PresenceOnline        Presence = "online"
+	PresenceNotResponding Presence = "not responding" // it missed a probe, and is soon online or offline
+	PresenceOffline       Presence = "offline"        // unreachable, without an announced shutdown
+	PresenceShutDown      Presence = "shut down"
+	PresenceNotSeen       Presence = "not seen yet" // since the observing node started
+	PresenceRevoked       Presence = "revoked"
 )
 
 // Presence returns the member's connectivity. It fits after "NAME is".
 func (w *NodeView) Presence() Presence {
 	switch state := w.StateValue(); {
 	case w.Revoked:
-		return Revoked
+		return PresenceRevoked
 	case w.Self:
-		return Online
+		return PresenceOnline
 	case w.Goodbye || w.Leaving || state == gossip.Left:
-		return ShutDown
+		return PresenceShutDown
 	case state == gossip.Alive:
-		return Online
+		return PresenceOnline
 	case state == gossip.Suspect:
-		return NotResponding
+		return PresenceNotResponding
 	case state == gossip.Dead:
-		return Offline
+		return PresenceOffline
 	}
-	return NotSeen
+	return PresenceNotSeen
 }
 
 // A ReportView is a robot's latest health report for one component.
@@ -177,16 +152,8 @@ func causeOrLegacy(c *cause.Cause, text string) cause.Cause {
 	return legacy.ParseReport(text)
 }
 
-// OptionalCause returns c as the value of an optional JSON field.
-func OptionalCause(c cause.Cause) *cause.Cause {
-	if c.Code == "" {
-		return nil
-	}
-	return &c
-}
-
-// ReportOf returns a member's report for a component, or nil.
-func ReportOf(w *NodeView, component string) *ReportView {
+// ReportOf returns the member's report for a component, or nil.
+func (w *NodeView) ReportOf(component string) *ReportView {
 	return lists.FirstPointer(w.Reports, func(r ReportView) bool { return r.Component == component })
 }
 
@@ -208,59 +175,4 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 func (r *ReportView) LacksNeed() bool {
 	code := r.Cause().Code
 	return r.ResultValue() == member.Deferred && (code == cause.AwaitsComponent || code == cause.MissingComponent)
-}
-
-// MaxNamed is the maximum number of robots that one message lists by name.
-const MaxNamed = 8
-
-// MemberNames returns the names of the members in s.
-func MemberNames(v *verified.View, s member.Set) []string {
-	if v.Roster == nil || s.Count() == 0 {
-		return []string{}
-	}
-	return v.Roster.Names(s)
-}
-
-// Platform returns this machine's platform, such as "linux/arm64".
-func Platform() string { return runtime.GOOS + "/" + runtime.GOARCH }
-
-// LabelsWithPlatform returns a copy of m's labels. The platform label defaults to this machine's
-// platform.
-func LabelsWithPlatform(m *member.Member) map[string]string {
-	out := map[string]string{member.PlatformLabel: Platform()}
-	maps.Copy(out, policy.OrdinaryLabels(m.Labels))
-	return out
-}
-
-// RosterEntry returns the member with the given name, even if that member is revoked. It returns
-// nil if there is no such member.
-func RosterEntry(r *member.Roster, id member.ID) *member.Member {
-	return lists.FirstPointer(r.Members, func(m member.Member) bool { return m.ID == id })
-}
-
-// FormerName returns the new name for the roster entry of a computer that was replaced. The name is
-// id, shortened if necessary, followed by ".old". It is short enough that a number can be appended,
-// which is done if the same member is replaced more than once.
-func FormerName(id member.ID) string { return human.Clip(string(id), 23) + ".old" }
-
-// A Reachability states whether other members can connect to a node.
-type Reachability string
-
-// The values of Reachability.
-const (
-	ReachabilityUnknown Reachability = "unknown" // no member has checked the current address yet
-	Reachable           Reachability = "reachable"
-	OutboundOnly        Reachability = "outbound-only" // as checked by members, or as configured
-)
-
-// RelayState describes a node's use of relays.
-type RelayState struct {
-	Reachability Reachability
-	// Wanted is set if the node should be relayed: it is outbound-only, or it is metered and no voter.
-	Wanted bool
-	// Relays are the members with which it has a session.
-	Relays []member.Index
-	// Problem is why it has no relay although it has tried to find one, such as "r01 refuses the
-	// connection". It is empty otherwise.
-	Problem string
 }

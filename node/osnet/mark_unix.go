@@ -1,6 +1,6 @@
 //go:build unix
 
-package network
+package osnet
 
 import (
 	"golang.org/x/sys/unix"

@@ -1,4 +1,5 @@
-package network
+// Package osnet implements a node's Network with the sockets of the operating system.
+package osnet
 
 import (
 	"context"
@@ -15,9 +16,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/node/internal/machine/mss"
 	"github.com/starling-swarm/starling/node/internal/machine/netif"
-	"github.com/starling-swarm/starling/node/internal/model"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/dnssd"
+	"github.com/starling-swarm/starling/node/model"
 )
+
+// Interfaces lists the interfaces of the operating system.
+func (OSNetwork) Interfaces() ([]model.Interface, error) {
+	list, err := netif.Addresses()
+	out := make([]model.Interface, len(list))
+	for i, a := range list {
+		out[i] = model.Interface{Name: a.Interface, Prefix: netip.PrefixFrom(a.IP, a.Bits), Kind: model.InterfaceKind(a.Kind()), MTU: a.MTU}
+	}
+	return out, err
+}
 
 // OSNetwork is the operating system's network. It marks packets with the DSCP of their traffic
 // class, which Wi-Fi (WMM), switches and modems use for prioritisation. On systems that do not
@@ -127,7 +139,7 @@ func (OSNetwork) Addresses() ([]netip.Addr, error) {
 func (OSNetwork) WatchAddresses(ctx context.Context, changed func()) { netif.Watch(ctx, changed) }
 
 // Show advertises n on every interface with multicast DNS service discovery (RFC 6763).
-func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog.Logger) {
+func (o OSNetwork) Show(ctx context.Context, name string, n model.Neighbour, log *slog.Logger) {
 	if o.Hidden {
 		return
 	}
@@ -139,17 +151,18 @@ func (o OSNetwork) Show(ctx context.Context, name string, n Neighbour, log *slog
 }
 
 // Find sends a multicast DNS query on every interface.
-func (o OSNetwork) Find(ctx context.Context, swarm string) ([]Neighbour, error) {
+func (o OSNetwork) Find(ctx context.Context, swarm string) ([]model.Neighbour, error) {
 	if o.Hidden {
 		return nil, nil
 	}
 	found, err := dnssd.Find(ctx, swarm)
-	return lists.Map(found, func(n dnssd.Neighbour) Neighbour { return Neighbour(n) }), err
+	return lists.Map(found, func(n dnssd.Neighbour) model.Neighbour { return model.Neighbour(n) }), err
 }
 
 var (
-	_ MobileNetwork = OSNetwork{}
-	_ LocalNetwork  = OSNetwork{}
+	_ model.MobileNetwork    = OSNetwork{}
+	_ model.LocalNetwork     = OSNetwork{}
+	_ model.InterfaceNetwork = OSNetwork{}
 )
 
 // listenError adds the address to err, and maps EADDRINUSE to model.ErrPortTaken.
@@ -158,7 +171,7 @@ func listenError(addr string, err error) error {
 	case err == nil:
 		return nil
 	case errors.Is(err, syscall.EADDRINUSE):
-		return fmt.Errorf("%w (%s)", model.ErrPortTaken, addr)
+		return fmt.Errorf("%w (%s)", nodeerr.ErrPortTaken, addr)
 	default:
 		return fmt.Errorf("listen at %s: %w", addr, err)
 	}

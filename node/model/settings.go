@@ -2,17 +2,8 @@ package model
 
 import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
 )
-
-// FixHint returns the next step after a release of the component has turned out to be bad.
-func FixHint(component string) string {
-	if component == fleetconfig.Component {
-		return "correct the source file of the settings; if it then differs from the active version, run: starling config apply"
-	}
-	return "ship a fix: starling ship PATH --version V"
-}
 
 // Describe names a release of the component in a sentence. A version of the settings is a small
 // number, which needs a noun.
@@ -54,20 +45,4 @@ type ProgramVariables struct {
 	Variables []fleetconfig.Variable `cbor:"1,keyasint" json:"variables"` // sorted by name
 	// Notes explain why the list is incomplete, or why the program does not use these values yet.
 	Notes []string `cbor:"2,keyasint" json:"notes"`
-}
-
-// A ConfigReview compares the active fleet configuration with the swarm's current robots.
-type ConfigReview struct {
-	Version   string
-	Err       error // why the version cannot be read; the other fields are empty then
-	Stale     []fleetconfig.StaleSecret
-	Outdated  []string // see fleetconfig.Document.Outdated
-	Namesakes []Namesake
-}
-
-// A Namesake is a robot without settings of its own, whose name suggests that it has joined with the name of
-// a robot that has some. A reflashed r4 joins as r4-2.
-type Namesake struct {
-	Earlier *member.Member
-	Later   member.ID
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -16,42 +15,6 @@ type ReleaseName struct {
 	Version   string          `json:"version,omitempty"` // empty if the trust metadata does not list it
 	Counter   uint64          `json:"counter,omitempty"`
 	Digest    manifest.Digest `json:"digest"`
-}
-
-// ReleaseByDigest looks up a release in the trust metadata and the discarded decisions. For any other, the result has
-// only the digest. For a zero digest it returns nil.
-func ReleaseByDigest(v *verified.View, d manifest.Digest) *ReleaseName {
-	if d.IsZero() {
-		return nil
-	}
-	out := &ReleaseName{Digest: d}
-	for _, r := range []manifest.Ref{update.Adopted, update.Packaged} {
-		if d == r.Digest {
-			out.Version = r.Version
-		}
-	}
-	if v == nil || v.Trust == nil {
-		return out
-	}
-	if l, ok := v.Trust.ReleaseByDigest(d); ok {
-		return ReleaseByRef(l.Component, l.Ref)
-	}
-	for _, l := range v.Trust.WithdrawnReleases() {
-		if l.Ref.Digest == d {
-			return ReleaseByRef(l.Component, l.Ref)
-		}
-	}
-	for _, x := range v.Split.Discarded {
-		// A report has no proof, and a rollback may sign its counter.
-		if x.Release.Digest == d && x.Release.Counter <= v.Trust.Counter(x.Component) {
-			r := ReleaseByRef(x.Component, x.Release)
-			if _, taken := v.Trust.Release(x.Component, r.Version); taken { // by another build
-				r.Version = d.Short()
-			}
-			return r
-		}
-	}
-	return out
 }
 
 // ReleaseByRef converts r to a ReleaseName. It returns nil if r is zero.

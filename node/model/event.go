@@ -1,7 +1,6 @@
 package model
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -13,8 +12,6 @@ const OrderEvent = "order"
 const (
 	// SignedTwiceEvent is the Kind of the event about a voter that signed two different orders.
 	SignedTwiceEvent = "signed-twice"
-	// RecentEvents is how long an event is shown as a warning.
-	RecentEvents = time.Hour
 )
 
 // An Event is an entry in a node's history, for display and for the audit. Numbers increase by one,
@@ -43,12 +40,4 @@ type Event struct {
 	Cause *cause.Cause `json:"cause,omitempty"`
 	// Settings is the version of the fleet configuration that the rollout carries, if any.
 	Settings string `json:"settings,omitempty"`
-}
-
-// DescribeBootstrap describes the start of a generation for users.
-func DescribeBootstrap(generation uint32) string {
-	if generation == 1 {
-		return "the swarm was bootstrapped"
-	}
-	return fmt.Sprintf("the swarm was re-bootstrapped (generation %d)", generation)
 }

@@ -1,3 +1,8 @@
+// Package model defines the requests and results of the methods of node.Node, and the Network
+// interfaces. Most results are also the JSON documents of the local API (package node/api). Package node
+// has an alias for each type, so node.Status and model.Status are the same type.
+//
+// A program that runs on a robot usually needs only package node/robot.
 package model
 
 import (
@@ -324,21 +329,6 @@ func (x *Explanation) NextStep() string {
 		return ""
 	}
 	return x.Next
-}
-
-// A BootstrapWait describes why a swarm has not bootstrapped yet.
-type BootstrapWait struct {
-	Text string
-	// Enough reports that enough robots have joined. Relayed reports that too many of them are relayed.
-	Enough, Relayed bool
-}
-
-// RejoinHint returns the next step for a machine that was revoked.
-func RejoinHint(operator bool) string {
-	if operator {
-		return "ask another operator for a new invite (starling operator invite); if a restored laptop has replaced this laptop, use the restored laptop; if a stolen key was used, see: starling help key rotate"
-	}
-	return "to rejoin as a new member, get a new invite and run: sudo starling join INVITE --service --rejoin"
 }
 
 // The schema names of a node's JSON documents. The version increases when a key is removed or

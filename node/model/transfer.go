@@ -1,10 +1,6 @@
 package model
 
-import (
-	"time"
-
-	"github.com/starling-swarm/starling/artifacts/human"
-)
+import "time"
 
 // PeerFaults counts one peer's faults of one kind since the node started.
 type PeerFaults struct {
@@ -132,10 +128,29 @@ type MirroredImage struct {
 	DiskFull bool `json:"disk_full,omitempty"`
 }
 
-// DescribeImage names a variant of a release, as in "app 1.2 (variant mk1)". The variant may be empty.
-func DescribeImage(r *ReleaseName, variant string) string {
-	if variant == "" {
-		return r.Component + " " + r.String()
-	}
-	return r.Component + " " + r.String() + human.VariantSuffix(variant)
+// Conditions is the state of the conditions under which this robot downloads images.
+type Conditions struct {
+	Schema string `json:"schema"`
+	// Hold is true if images may be downloaded now. Otherwise Text explains what is missing.
+	Hold bool            `json:"hold"`
+	Text string          `json:"text"`
+	All  []ConditionView `json:"conditions"`
+}
+
+// A ConditionView is the state of one condition. Said is true if the application has reported a
+// value that has not expired. LeftSeconds is how long that value remains valid, or 0 if there is
+// none.
+type ConditionView struct {
+	Name        Condition `json:"name"`
+	Needed      bool      `json:"needed"`
+	Holds       bool      `json:"holds"`
+	Said        bool      `json:"said"`
+	LeftSeconds float64   `json:"left_seconds"`
+}
+
+// A ConditionsRequest is the application's report of this robot's state. Words maps each condition
+// to whether it holds.
+type ConditionsRequest struct {
+	Words   map[Condition]bool `json:"words"`
+	Seconds float64            `json:"seconds"` // how long the values are valid, at most a day
 }

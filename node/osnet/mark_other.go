@@ -1,6 +1,6 @@
 //go:build !unix
 
-package network
+package osnet
 
 // mark does nothing, because this system cannot set the DSCP of a socket.
 func mark(uintptr, int) {}

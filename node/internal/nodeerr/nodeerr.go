@@ -1,8 +1,5 @@
-// Package model defines the errors and data types that several services of a node share, above all
-// the JSON documents of the status API. Package node exports them under the same names.
-//
-// An exported method of such a type is part of the released Go API.
-package model
+// Package nodeerr defines the errors that several parts of a node share. Package node exports most of them.
+package nodeerr
 
 import (
 	"errors"
@@ -15,12 +12,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
-
-// StartOperatorHint is the next step for a machine that cannot join because the operator's node is offline.
-const StartOperatorHint = "switch on the operator's laptop, connect it to the network, and run there: starling agent; if it is running, run there: starling doctor"
-
-// ChooseVotersHint is the next step that restores a quorum without the offline voters.
-const ChooseVotersHint = "to continue without the offline voters, run on the operator's laptop: starling voters set laptop (or name members that are online)"
 
 // Errors of the API. node/errors.go documents them.
 var (
@@ -64,3 +55,11 @@ var (
 	ErrStarting = errors.New("node: the member has not joined the swarm yet")
 	ErrStranger = errors.New("node: not a member of this swarm")
 )
+
+// OptionalCause returns c as the value of an optional JSON field.
+func OptionalCause(c cause.Cause) *cause.Cause {
+	if c.Code == "" {
+		return nil
+	}
+	return &c
+}

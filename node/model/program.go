@@ -3,7 +3,6 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
@@ -11,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/control"
+	"github.com/starling-swarm/starling/node/internal/wording"
 )
 
 // ProgramState is the state of a component's program. Package member defines the values, because
@@ -67,7 +67,7 @@ func (r *ReportView) DescribeProblem() string {
 	if r.ResultValue() != member.Failed || r.Release == nil || r.Release.Digest == r.Running.Digest {
 		stop := cmp.Or(r.StopCause, new(legacy.ParseStop(r.ProgramCause))) // older agents send only the text
 		if stop.Command != "" && r.Program == member.ProgramStopped {
-			return r.Describe() + " " + DescribeStop(*stop)
+			return r.Describe() + " " + wording.DescribeStop(*stop)
 		}
 		return human.WithCause(r.Describe(), r.ProgramCause)
 	}
@@ -79,62 +79,6 @@ func (r *ReportView) DescribeProblem() string {
 		return human.WithCause(failed+", and "+r.Describe(), r.ProgramCause)
 	}
 	return human.WithCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
-}
-
-// unitCommand matches a command that only starts one systemd unit.
-var unitCommand = regexp.MustCompile(`^systemctl start \w[\w.@:-]*$`)
-
-const startProgram = "starling program start"
-
-// StartCommand returns the command with which an operator starts a program of a robot. The parameter
-// sole is true if the robot has no other program.
-func StartCommand(robot, component string, sole bool) string {
-	return RobotCommand("program start", robot, component, sole)
-}
-
-// RobotCommand returns a command that an operator runs for a component of the named robots. sole means
-// that they have no other component.
-func RobotCommand(command, robots, component string, sole bool) string {
-	if sole {
-		return "starling " + command + " " + robots
-	}
-	return "starling " + command + " " + robots + " --component " + component
-}
-
-// PermitHint returns the next step for robots whose program cannot permit updates; see RobotCommand.
-func PermitHint(robots, component string, sole bool) string {
-	return "make sure that an interruption is safe, and run on an operator's laptop: " + RobotCommand("lock permit", robots, component, sole) + " --reason TEXT"
-}
-
-// DeriveStopCommand replaces the command in a cause that a robot has reported. Operators copy that
-// command into their shells, so the robot's text only selects among commands that start the reported
-// component on that robot.
-func DeriveStopCommand(c cause.Cause, robot, component string) cause.Cause {
-	switch {
-	case c.Command == "":
-		return c
-	case component == fleetconfig.Component: // the report on the program has the command
-		c.Command = ""
-	case c.Code == cause.StoppedRemotely:
-		c.Command = StartCommand(robot, component, c.Command == StartCommand(robot, component, true))
-	case c.Shortened || c.Command != startProgram && !unitCommand.MatchString(c.Command): // only the robot knows its unit
-		c.Command = startProgram + " " + component
-	}
-	c.Shortened = false
-	return c
-}
-
-// DescribeStop returns the words after "stopped" for a manual stop, for a reader who is not at the
-// robot. A cause from another member must have passed DeriveStopCommand.
-func DescribeStop(c cause.Cause) string {
-	how, run := "remotely "+c.Detail, "run: "
-	if c.Code == cause.StoppedLocally {
-		how, run = human.WithCause("by hand", c.Detail), "run on the robot: sudo "
-	}
-	if c.Command == "" {
-		return how
-	}
-	return how + "; to start it, " + run + c.Command
 }
 
 // The schemas of ProgramTicket and ProgramResult.
@@ -192,4 +136,20 @@ type RetryComponent struct {
 	Phase     string     `cbor:"4,keyasint" json:"phase"`    // the phase of the robot's update
 	Reason    string     `cbor:"5,keyasint" json:"reason"`   // the cause of a failure, a wait or a refusal
 	Next      string     `cbor:"6,keyasint" json:"next"`     // suggested next step; may be empty
+}
+
+// A ProgramRequest stops, starts or restarts a component's program. A program that is a systemd unit
+// can also be stopped and started with systemctl.
+type ProgramRequest struct {
+	Component string `json:"component"` // may be empty if there is only one component
+	Action    string `json:"action"`    // "stop", "start" or "restart"
+}
+
+// A GateRequest is an application's request to change its update lock.
+type GateRequest struct {
+	Component string  `json:"component"`
+	Action    string  `json:"action"` // "permit", "hold" or "release"
+	Owner     string  `json:"owner"`
+	Seconds   float64 `json:"seconds"` // how long a permit or hold is valid
+	Reason    string  `json:"reason"`
 }
