@@ -8,7 +8,6 @@ import (
 	"github.com/starling-swarm/starling/node/audit"
 	"github.com/starling-swarm/starling/node/internal/inspect/diagnostics"
 	"github.com/starling-swarm/starling/node/internal/receipts"
-	"github.com/starling-swarm/starling/node/model"
 )
 
 // Audit returns one page of a member's audit records. An operator's node may query any member;
@@ -102,31 +101,6 @@ func (n *Node) Record(values map[string]float64) error { return n.metrics.Record
 func (n *Node) Room(ctx context.Context, rel *manifest.Release) (*Room, error) {
 	return n.inspector.Room(ctx, rel)
 }
-
-// The results of Node.Checkup and Node.Delivery, and their parts.
-type (
-	Checkup        = model.Checkup
-	CheckupMachine = model.CheckupMachine
-	CheckupMember  = model.CheckupMember
-	CheckupPath    = model.CheckupPath
-	CheckupPorts   = model.CheckupPorts
-	CheckupResult  = model.CheckupResult
-	Delivery       = model.Delivery
-)
-
-// The schemas of Checkup and Delivery, and the values of CheckupResult.
-const (
-	CheckupSchema  = model.CheckupSchema
-	DeliverySchema = model.DeliverySchema
-
-	CheckupOK          = model.CheckupOK
-	CheckupTimeout     = model.CheckupTimeout
-	CheckupRefused     = model.CheckupRefused
-	CheckupNoRoute     = model.CheckupNoRoute
-	CheckupWrongKey    = model.CheckupWrongKey
-	CheckupUnsupported = model.CheckupUnsupported
-	CheckupRateLimited = model.CheckupRateLimited
-)
 
 // Checkup measures this machine's clock, disk and container engine, and the ports, MTU, link and clock
 // offset between this node and a member. An empty id selects a sample of members. It takes up to a few

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/model"
 )
 
 // Gate returns the state of a component's update lock. The name may be empty if the robot has only
@@ -39,19 +38,6 @@ func (n *Node) SetProgram(ctx context.Context, q ProgramRequest) (*ComponentView
 	return n.programs.SetProgram(ctx, q)
 }
 
-type (
-	// ProgramTicket lets an operator send one command to a robot within the next few seconds.
-	ProgramTicket = model.ProgramTicket
-	// ProgramResult is the result of a remote restart, stop or start.
-	ProgramResult = model.ProgramResult
-)
-
-// The schemas of ProgramTicket and ProgramResult.
-const (
-	ProgramTicketSchema = model.ProgramTicketSchema
-	ProgramResultSchema = model.ProgramResultSchema
-)
-
 // ProgramTicket requests the ticket for a control.Command from a robot. An empty component selects
 // the robot's only component. It works only on an operator's node. Errors wrap ErrNotReady,
 // ErrNoMember, ErrNotOperator, ErrRequest, ErrNotSpoken or ErrNoAnswer.
@@ -65,27 +51,6 @@ func (n *Node) ControlProgram(ctx context.Context, id member.ID, signed []byte) 
 	return n.commander.Send(ctx, id, signed)
 }
 
-type (
-	// RetryStatus lists a robot's components, each with the state of a retry of its active release.
-	RetryStatus = model.RetryStatus
-	// RetryComponent is one entry of a RetryStatus.
-	RetryComponent = model.RetryComponent
-	// RetryState describes whether a component can be retried, or how its retry is going.
-	RetryState = model.RetryState
-)
-
-// RetrySchema is the schema of RetryStatus.
-const RetrySchema = model.RetrySchema
-
-// The states of a retry.
-const (
-	RetryFailed   = model.RetryFailed   // the release has failed on the robot, and can be retried
-	RetryUpdating = model.RetryUpdating // the robot is preparing the release, or runs it on trial
-	RetryWaiting  = model.RetryWaiting  // the update cannot proceed yet, and continues by itself
-	RetryCurrent  = model.RetryCurrent  // the robot has committed the active release
-	RetryRefused  = model.RetryRefused  // the robot may not switch to the release
-)
-
 // Retry makes a robot try the active release again after it has failed there. An empty component
 // selects all components that have failed. The retry is a normal update with a full trial, and Retry
 // returns once it has begun. An operator's node may name any robot; other nodes only themselves.
@@ -98,16 +63,6 @@ func (n *Node) Retry(ctx context.Context, id member.ID, component string) (*Retr
 func (n *Node) RetryStatus(ctx context.Context, id member.ID, component string) (*RetryStatus, error) {
 	return n.retrier.Status(ctx, id, component)
 }
-
-type (
-	// Variables lists the variables of a robot's programs and their sources.
-	Variables = model.Variables
-	// ProgramVariables is one entry of Variables.
-	ProgramVariables = model.ProgramVariables
-)
-
-// VariablesSchema is the schema of Variables.
-const VariablesSchema = model.VariablesSchema
 
 // Variables returns the variables of a robot's programs, and where each comes from. It never returns the
 // value of a secret. An empty id selects this machine, and only an operator's node may name another.

@@ -6,7 +6,6 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/status"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
-	"github.com/starling-swarm/starling/node/model"
 )
 
 // Status returns the state of the swarm as this node sees it. It may be called at any time.
@@ -41,9 +40,6 @@ func (n *Node) Nodes() *Nodes { return n.snapshot().Nodes() }
 
 // NodesWithReleases is like Nodes. On a robot, it adds the releases that peers without reports have announced.
 func (n *Node) NodesWithReleases(ctx context.Context) *Nodes { return n.peers.Complete(ctx, n.Nodes()) }
-
-// RobotState describes this robot and its peers. Programs read it through package node/robot.
-type RobotState = model.RobotState
 
 // RobotState returns the state of this robot and its peers, or ErrNotReady.
 func (n *Node) RobotState(ctx context.Context) (*RobotState, error) { return n.peers.State(ctx) }
@@ -97,46 +93,6 @@ func (n *Node) Seeds() []Seed {
 // Events returns this node's events whose numbers are greater than the parameter since, oldest
 // first. If that parameter is 0, it returns all events that are still in memory.
 func (n *Node) Events(since uint64) []Event { return n.history.Since(since) }
-
-// The result of Assess, and its parts.
-type (
-	Assessment    = model.Assessment
-	Health        = model.Health
-	HealthProblem = model.HealthProblem
-	MemberHealth  = model.MemberHealth
-	Presence      = model.Presence
-	Subject       = model.Subject
-	Verdict       = model.Verdict
-)
-
-// The classes of a robot's health.
-const (
-	HealthFailing  = model.HealthFailing
-	HealthOffline  = model.HealthOffline
-	HealthWarning  = model.HealthWarning
-	HealthUnknown  = model.HealthUnknown
-	HealthUpdating = model.HealthUpdating
-	HealthHealthy  = model.HealthHealthy
-)
-
-// The verdicts on a swarm.
-const (
-	VerdictHealthy  = model.VerdictHealthy
-	VerdictUpdating = model.VerdictUpdating
-	VerdictResting  = model.VerdictResting
-	VerdictCaveat   = model.VerdictCaveat
-	VerdictProblem  = model.VerdictProblem
-)
-
-// The presences of a member.
-const (
-	PresenceOnline        = model.PresenceOnline
-	PresenceNotResponding = model.PresenceNotResponding
-	PresenceOffline       = model.PresenceOffline
-	PresenceShutDown      = model.PresenceShutDown
-	PresenceNotSeen       = model.PresenceNotSeen
-	PresenceRevoked       = model.PresenceRevoked
-)
 
 // Assess assesses the health of a swarm from a node's status and its list of members. Both may come from
 // the API of an older agent.

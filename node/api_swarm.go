@@ -10,7 +10,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/join"
-	"github.com/starling-swarm/starling/node/model"
 )
 
 // Propose submits a signed decision (a rollout start, an operator's command, a publication or a
@@ -194,9 +193,6 @@ func (n *Node) Document(ctx context.Context, kind join.DocumentKind, digest stri
 	}
 	return n.documents.Get(ctx, kind, d)
 }
-
-// KnowledgeSchema is the schema of a Knowledge.
-const KnowledgeSchema = model.KnowledgeSchema
 
 // CatchUp fetches what this node has missed from the members that it can reach. An operator's node also
 // merges the changes of other operators. Reaching no member is not an error.

@@ -8,6 +8,7 @@
 //	err = n.Run(ctx) // blocks; returns nil when ctx ends
 //
 // A robot's own program should start with the smaller packages node/robot and node/robot/embedded.
+// Package node/model documents the fields of requests and results.
 //
 // The documentation uses these terms:
 //

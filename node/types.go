@@ -6,178 +6,214 @@ import (
 	"github.com/starling-swarm/starling/node/osnet"
 )
 
-// The types and constants of the API are defined in the internal packages that use them, which also
-// document their fields.
-
-// Network types; see Config.Network. Network is the interface, and OSNetwork its default
-// implementation. MobileNetwork and LocalNetwork are optional extensions, for address changes and
-// for the discovery of nearby members.
+// The requests and results of the methods of Node, and their parts. Package node/model documents their
+// fields and methods, as in "go doc github.com/starling-swarm/starling/node/model Status".
 type (
-	LocalNetwork  = model.LocalNetwork
-	MobileNetwork = model.MobileNetwork
-	Neighbour     = model.Neighbour
-	Network       = model.Network
-	OSNetwork     = osnet.OSNetwork
-)
-
-// The results of Node.Status, Node.Nodes, Node.Releases, Node.Rollouts, Node.Explain and
-// Node.Events, and their parts. The local API serves them as JSON.
-type (
+	Assessment        = model.Assessment
+	CheckedImage      = model.CheckedImage
+	Checkup           = model.Checkup
+	CheckupMachine    = model.CheckupMachine
+	CheckupMember     = model.CheckupMember
+	CheckupPath       = model.CheckupPath
+	CheckupPorts      = model.CheckupPorts
+	CheckupResult     = model.CheckupResult
+	Collected         = model.Collected
 	ComponentView     = model.ComponentView
 	Condition         = model.Condition
+	ConditionView     = model.ConditionView
+	Conditions        = model.Conditions
+	ConditionsRequest = model.ConditionsRequest
 	CongestionControl = model.CongestionControl
 	CongestionReason  = model.CongestionReason
+	Course            = model.Course
+	CourseMetric      = model.CourseMetric
+	CourseStage       = model.CourseStage
+	Delivery          = model.Delivery
 	Departure         = model.Departure
+	DiscardedDecision = model.DiscardedDecision
 	Event             = model.Event
+	EvidencePiece     = model.EvidencePiece
+	EvidenceRequest   = model.EvidenceRequest
 	Explanation       = model.Explanation
+	Facts             = model.Facts
+	GateRequest       = model.GateRequest
 	GateView          = model.GateView
+	Halting           = model.Halting
+	Handover          = model.Handover
+	Health            = model.Health
+	HealthProblem     = model.HealthProblem
+	Heir              = model.Heir
+	Import            = model.Import
+	InviteRequest     = model.InviteRequest
+	Knowledge         = model.Knowledge
 	LeaseView         = model.LeaseView
 	LevelView         = model.LevelView
 	LevelWait         = model.LevelWait
+	Link              = model.Link
 	LinkRate          = model.LinkRate
+	Links             = model.Links
+	LogLine           = model.LogLine
+	LogPage           = model.LogPage
+	Logs              = model.Logs
+	LogsRequest       = model.LogsRequest
+	Measure           = model.Measure
 	MemberCounts      = model.MemberCounts
+	MemberHealth      = model.MemberHealth
+	MemberPackages    = model.MemberPackages
+	MetricDay         = model.MetricDay
+	MetricTrouble     = model.MetricTrouble
+	MetricView        = model.MetricView
+	MetricsView       = model.MetricsView
 	MirroredImage     = model.MirroredImage
 	NodeView          = model.NodeView
 	Nodes             = model.Nodes
 	OrderView         = model.OrderView
+	OwnLink           = model.OwnLink
+	OwnProbe          = model.OwnProbe
+	OwnProgram        = model.OwnProgram
+	OwnView           = model.OwnView
+	PackView          = model.PackView
+	PackagesRequest   = model.PackagesRequest
+	PackagesResponse  = model.PackagesResponse
+	Packs             = model.Packs
 	PeerFaults        = model.PeerFaults
+	PendingRollback   = model.PendingRollback
+	PiecesView        = model.PiecesView
 	PlanTransfer      = model.PlanTransfer
+	Presence          = model.Presence
+	ProgramRequest    = model.ProgramRequest
+	ProgramResult     = model.ProgramResult
 	ProgramState      = model.ProgramState
+	ProgramTicket     = model.ProgramTicket
+	ProgramVariables  = model.ProgramVariables
+	Publication       = model.Publication
 	Quorum            = model.Quorum
+	Reached           = model.Reached
 	ReleaseName       = model.ReleaseName
+	ReleasePackages   = model.ReleasePackages
 	ReleaseView       = model.ReleaseView
 	Releases          = model.Releases
+	ReplaceRequest    = model.ReplaceRequest
+	Replacement       = model.Replacement
 	ReportView        = model.ReportView
+	RetryComponent    = model.RetryComponent
+	RetryState        = model.RetryState
+	RetryStatus       = model.RetryStatus
+	Revocation        = model.Revocation
+	RobotRoom         = model.RobotRoom
+	RobotState        = model.RobotState
+	RollbackDelivery  = model.RollbackDelivery
 	RolloutCounts     = model.RolloutCounts
 	RolloutDetail     = model.RolloutDetail
 	RolloutView       = model.RolloutView
 	Rollouts          = model.Rollouts
+	Room              = model.Room
 	RunsOn            = model.RunsOn
 	Seed              = model.Seed
 	SelectionView     = model.SelectionView
 	Self              = model.Self
 	SigningView       = model.SigningView
 	Status            = model.Status
+	StoreCheck        = model.StoreCheck
+	StoreView         = model.StoreView
+	StoredImage       = model.StoredImage
+	Subject           = model.Subject
+	Succession        = model.Succession
+	Successors        = model.Successors
 	SwarmComponent    = model.SwarmComponent
 	Transfer          = model.Transfer
 	TrustView         = model.TrustView
+	Variables         = model.Variables
+	Verdict           = model.Verdict
+	Visitor           = model.Visitor
 	Voter             = model.Voter
+	VotersChange      = model.VotersChange
+	VotersRequest     = model.VotersRequest
 	Wait              = model.Wait
 	Warning           = model.Warning
+	Watermark         = model.Watermark
+	Work              = model.Work
+	Works             = model.Works
 )
 
-// The requests of Node.SetGate and Node.SetProgram.
+// The types for Config.Network. Package node/model documents the interfaces, and package node/osnet
+// documents OSNetwork, the default implementation.
 type (
-	GateRequest    = model.GateRequest
-	ProgramRequest = model.ProgramRequest
+	Interface        = model.Interface
+	InterfaceKind    = model.InterfaceKind
+	InterfaceNetwork = model.InterfaceNetwork
+	LocalNetwork     = model.LocalNetwork
+	MobileNetwork    = model.MobileNetwork
+	Neighbour        = model.Neighbour
+	Network          = model.Network
+	OSNetwork        = osnet.OSNetwork
 )
 
-// The request and result types of Node.Conditions and Node.SetConditions.
-type (
-	ConditionView     = model.ConditionView
-	Conditions        = model.Conditions
-	ConditionsRequest = model.ConditionsRequest
-)
-
-// Halting is the result of Node.Halt: it lists the members that have received a freeze token.
-type (
-	Halting = model.Halting
-)
-
-// Reached is the result of Node.Reach.
-type (
-	Reached = model.Reached
-)
-
-// Types for administering a swarm: invites, publications, revoking and replacing members, restoring
-// an operator's node (Heir), and key rotation (Handover, Successors, Succession).
-type (
-	Handover       = model.Handover
-	Heir           = model.Heir
-	InviteRequest  = model.InviteRequest
-	Publication    = model.Publication
-	ReplaceRequest = model.ReplaceRequest
-	Replacement    = model.Replacement
-	Revocation     = model.Revocation
-	Succession     = model.Succession
-	Successors     = model.Successors
-	VotersChange   = model.VotersChange
-	VotersRequest  = model.VotersRequest
-)
-
-// Types for local images: importing, exporting, listing, verifying and removing them, delta packs,
-// and the progress of these operations (Work).
-type (
-	CheckedImage = model.CheckedImage
-	Collected    = model.Collected
-	Import       = model.Import
-	PackView     = model.PackView
-	Packs        = model.Packs
-	StoreCheck   = model.StoreCheck
-	StoreView    = model.StoreView
-	StoredImage  = model.StoredImage
-	Watermark    = model.Watermark
-	Work         = model.Work
-	Works        = model.Works
-)
-
-// Types for the system packages of robots.
-type (
-	MemberPackages   = model.MemberPackages
-	PackagesRequest  = model.PackagesRequest
-	PackagesResponse = model.PackagesResponse
-	ReleasePackages  = model.ReleasePackages
-)
-
-// Diagnostic types: rollout progress (Course), diagnostic bundles (Evidence), facts, links, logs,
-// metrics and their configuration (Measure), a member's local details (Own), and disk space checks
-// (Room).
-type (
-	Course          = model.Course
-	CourseMetric    = model.CourseMetric
-	CourseStage     = model.CourseStage
-	EvidencePiece   = model.EvidencePiece
-	EvidenceRequest = model.EvidenceRequest
-	Facts           = model.Facts
-	Link            = model.Link
-	Links           = model.Links
-	LogLine         = model.LogLine
-	LogPage         = model.LogPage
-	Logs            = model.Logs
-	LogsRequest     = model.LogsRequest
-	Measure         = model.Measure
-	MetricDay       = model.MetricDay
-	MetricTrouble   = model.MetricTrouble
-	MetricView      = model.MetricView
-	MetricsView     = model.MetricsView
-	OwnLink         = model.OwnLink
-	OwnProbe        = model.OwnProbe
-	OwnProgram      = model.OwnProgram
-	OwnView         = model.OwnView
-	PiecesView      = model.PiecesView
-	RobotRoom       = model.RobotRoom
-	Room            = model.Room
-)
-
-// Download conditions, the values of CongestionReason, the schema names of JSON documents, limits
-// and defaults. The package that defines a constant documents it.
+// The values of fields, the schema names of JSON documents, limits and defaults. Package node/model
+// documents them.
 const (
 	Charging              = model.Charging
+	CheckupNoRoute        = model.CheckupNoRoute
+	CheckupOK             = model.CheckupOK
+	CheckupRateLimited    = model.CheckupRateLimited
+	CheckupRefused        = model.CheckupRefused
+	CheckupSchema         = model.CheckupSchema
+	CheckupTimeout        = model.CheckupTimeout
+	CheckupUnsupported    = model.CheckupUnsupported
+	CheckupWrongKey       = model.CheckupWrongKey
 	CollectedSchema       = model.CollectedSchema
 	ConditionsSchema      = model.ConditionsSchema
 	CongestionDenied      = model.CongestionDenied
 	CongestionFailed      = model.CongestionFailed
 	CongestionMissing     = model.CongestionMissing
 	CongestionUnsupported = model.CongestionUnsupported
+	CourseSchema          = model.CourseSchema
+	DefaultInviteLife     = model.DefaultInviteLife
+	DeliverySchema        = model.DeliverySchema
 	DepartureSchema       = model.DepartureSchema
+	EvidenceSchema        = model.EvidenceSchema
 	ExplainSchema         = model.ExplainSchema
+	FactsSchema           = model.FactsSchema
 	GateSchema            = model.GateSchema
+	HealthFailing         = model.HealthFailing
+	HealthHealthy         = model.HealthHealthy
+	HealthOffline         = model.HealthOffline
+	HealthUnknown         = model.HealthUnknown
+	HealthUpdating        = model.HealthUpdating
+	HealthWarning         = model.HealthWarning
 	Idle                  = model.Idle
+	InterfaceCellular     = model.InterfaceCellular
+	InterfaceTunnel       = model.InterfaceTunnel
+	InterfaceWired        = model.InterfaceWired
+	InterfaceWireless     = model.InterfaceWireless
+	KnowledgeSchema       = model.KnowledgeSchema
 	LinksSchema           = model.LinksSchema
+	LogsSchema            = model.LogsSchema
+	MaxInviteLife         = model.MaxInviteLife
+	MaxOwnLinks           = model.MaxOwnLinks
+	MaxPieceParts         = model.MaxPieceParts
+	MaxPublicationBytes   = model.MaxPublicationBytes
+	MetricsSchema         = model.MetricsSchema
 	NodesSchema           = model.NodesSchema
+	OwnSchema             = model.OwnSchema
 	PacksSchema           = model.PacksSchema
+	PresenceNotResponding = model.PresenceNotResponding
+	PresenceNotSeen       = model.PresenceNotSeen
+	PresenceOffline       = model.PresenceOffline
+	PresenceOnline        = model.PresenceOnline
+	PresenceRevoked       = model.PresenceRevoked
+	PresenceShutDown      = model.PresenceShutDown
+	ProgramResultSchema   = model.ProgramResultSchema
+	ProgramTicketSchema   = model.ProgramTicketSchema
 	ReachSchema           = model.ReachSchema
 	ReleasesSchema        = model.ReleasesSchema
+	ReplacementSchema     = model.ReplacementSchema
+	RetryCurrent          = model.RetryCurrent
+	RetryFailed           = model.RetryFailed
+	RetryRefused          = model.RetryRefused
+	RetrySchema           = model.RetrySchema
+	RetryUpdating         = model.RetryUpdating
+	RetryWaiting          = model.RetryWaiting
 	RolloutDetailSchema   = model.RolloutDetailSchema
 	RolloutsSchema        = model.RolloutsSchema
 	RoomSchema            = model.RoomSchema
@@ -185,52 +221,22 @@ const (
 	Still                 = model.Still
 	StoreCheckSchema      = model.StoreCheckSchema
 	StoreSchema           = model.StoreSchema
+	VariablesSchema       = model.VariablesSchema
+	VerdictCaveat         = model.VerdictCaveat
+	VerdictHealthy        = model.VerdictHealthy
+	VerdictProblem        = model.VerdictProblem
+	VerdictResting        = model.VerdictResting
+	VerdictUpdating       = model.VerdictUpdating
+	VotersChangeSchema    = model.VotersChangeSchema
 	WorksSchema           = model.WorksSchema
+)
 
-	CourseSchema   = model.CourseSchema
-	EvidenceSchema = model.EvidenceSchema
-	FactsSchema    = model.FactsSchema
-	LogsSchema     = model.LogsSchema
-	MaxOwnLinks    = model.MaxOwnLinks
-	MaxPieceParts  = model.MaxPieceParts
-	MetricsSchema  = model.MetricsSchema
-	OwnSchema      = model.OwnSchema
-
-	DefaultInviteLife   = model.DefaultInviteLife
-	MaxInviteLife       = model.MaxInviteLife
-	MaxPublicationBytes = model.MaxPublicationBytes
-	ReplacementSchema   = model.ReplacementSchema
-	VotersChangeSchema  = model.VotersChangeSchema
-
+const (
+	// DefaultProfile is the network profile of a node whose configuration selects none.
 	DefaultProfile = cluster.DefaultProfile
-	SpareLabel     = cluster.SpareLabel
+	// SpareLabel marks a spare operator's node that is kept in a backup. The swarm never waits for its reports.
+	SpareLabel = cluster.SpareLabel
 )
 
 // AllConditions lists the known conditions.
 var AllConditions = model.AllConditions
-
-type (
-	// A RollbackDelivery lists the members that have received a rollback without a quorum.
-	RollbackDelivery = model.RollbackDelivery
-	// A DiscardedDecision was lost when split histories joined.
-	DiscardedDecision = model.DiscardedDecision
-	// Knowledge is the result of Node.CatchUp.
-	Knowledge = model.Knowledge
-	// A PendingRollback is a rollback that the voters have yet to record.
-	PendingRollback = model.PendingRollback
-)
-
-// InterfaceNetwork is an optional extension of Network that describes the machine's interfaces.
-type (
-	Interface        = model.Interface
-	InterfaceKind    = model.InterfaceKind
-	InterfaceNetwork = model.InterfaceNetwork
-)
-
-// The values of InterfaceKind.
-const (
-	InterfaceCellular = model.InterfaceCellular
-	InterfaceTunnel   = model.InterfaceTunnel
-	InterfaceWired    = model.InterfaceWired
-	InterfaceWireless = model.InterfaceWireless
-)

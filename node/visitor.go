@@ -5,15 +5,11 @@ import (
 
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/enrol"
-	"github.com/starling-swarm/starling/node/model"
 )
 
 // SpareCI is the value of SpareLabel on the operator's node of a CI job. Such a node runs only for
 // minutes. It never replaces a lost node, and does not hold back the feature level.
 const SpareCI = cluster.SpareCI
-
-// A Visitor is a member that keeps no state between its runs, such as a CI job.
-type Visitor = model.Visitor
 
 // FetchDocuments downloads and verifies the swarm's current metadata from the first member that
 // responds. Pass the result to Restore, as Heir.Documents.

@@ -57,7 +57,7 @@ type Knowledge struct {
 type Succession struct {
 	Format    uint   `cbor:"0,keyasint"`
 	Documents []byte `cbor:"1,keyasint"` // an encoded join.MetaReply
-	// Confirm makes an operator's node get the voters' confirmation first, as Renew does, so that
+	// Confirm makes an operator's node get the voters' confirmation first, as Node.Renew does, so that
 	// none of their decisions is lost.
 	Confirm bool `cbor:"2,keyasint"`
 	// Carry is the signed state for the new voters, and Plan is the plan of its last rollout, signed
@@ -109,7 +109,7 @@ type ReplaceRequest struct {
 	Addresses []string `json:"addresses"`
 }
 
-// A Replacement is the result of Replace.
+// A Replacement is the result of Node.Replace.
 type Replacement struct {
 	Schema string       `json:"schema"`
 	Invite *join.Invite `json:"invite"`
@@ -126,7 +126,7 @@ type Handover struct {
 	Profile string `cbor:"1,keyasint"`
 	// Documents is an encoded join.MetaReply with everything that a new member would receive.
 	Documents []byte `cbor:"2,keyasint"`
-	// State holds the replicated state and the unrecorded rollbacks, for NewSuccession. It requires format 2.
+	// State holds the replicated state and the unrecorded rollbacks, for node.NewSuccession. It requires format 2.
 	State []byte `cbor:"3,keyasint,omitempty"`
 }
 
@@ -143,7 +143,7 @@ type Heir struct {
 	Replaces member.ID
 }
 
-// A Revocation is the result of Revoke.
+// A Revocation is the result of Node.Revoke.
 type Revocation struct {
 	Schema   string       `json:"schema"`
 	Node     member.ID    `json:"node"`

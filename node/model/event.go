@@ -6,10 +6,9 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 )
 
-// OrderEvent is the Kind of events about the swarm's decisions.
-const OrderEvent = "order"
-
 const (
+	// OrderEvent is the Kind of events about the swarm's decisions.
+	OrderEvent = "order"
 	// SignedTwiceEvent is the Kind of the event about a voter that signed two different orders.
 	SignedTwiceEvent = "signed-twice"
 )

@@ -4,7 +4,8 @@
 //
 // It differs from golang.org/x/exp/cmd/apidiff in one respect. A type that an internal package defines
 // and a public package exports through an alias counts as a type of the public package. Such a type
-// may therefore move, and its fields and methods are compared.
+// may therefore move, and its fields and methods are compared. So does a type in a package that OLD_DIR
+// does not have.
 package main
 
 import (
@@ -34,11 +35,14 @@ func main() {
 }
 
 func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
-	before, err := load(oldDir)
+	before, err := load(oldDir, isInternal)
 	if err != nil {
 		return nil, err
 	}
-	after, err := load(newDir)
+	after, err := load(newDir, func(p *types.Package) bool {
+		return p != nil && strings.HasPrefix(p.Path(), before.Path+"/") &&
+			!slices.ContainsFunc(before.Packages, func(old *types.Package) bool { return old.Path() == p.Path() })
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -50,8 +54,8 @@ func incompatibleChanges(oldDir, newDir string) (changes []string, err error) {
 	return changes, nil
 }
 
-// load returns the public packages of the module in dir.
-func load(dir string) (*apidiff.Module, error) {
+// load returns the public packages of the module in dir. It treats the packages that satisfy hidden as internal.
+func load(dir string, hidden func(*types.Package) bool) (*apidiff.Module, error) {
 	all, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.LoadTypes | packages.NeedModule}, "./...")
 	if err != nil {
 		return nil, fmt.Errorf("load %s: %w", dir, err)
@@ -62,8 +66,8 @@ func load(dir string) (*apidiff.Module, error) {
 	slices.SortFunc(all, func(a, b *packages.Package) int { return strings.Compare(a.PkgPath, b.PkgPath) })
 	module := &apidiff.Module{Path: all[0].Module.Path}
 	for _, p := range all {
-		if !isInternal(p.Types) {
-			adoptAliases(p.Types)
+		if !hidden(p.Types) {
+			adoptAliases(p.Types, hidden)
 			module.Packages = append(module.Packages, p.Types)
 		}
 	}
@@ -76,7 +80,7 @@ func isInternal(p *types.Package) bool {
 
 // adoptAliases finds each internal type that package p exports through an alias. It renames each
 // such type, so that the type appears to be declared in p under the alias name.
-func adoptAliases(p *types.Package) {
+func adoptAliases(p *types.Package, hidden func(*types.Package) bool) {
 	for _, name := range p.Scope().Names() {
 		obj := p.Scope().Lookup(name)
 		alias, ok := obj.Type().(*types.Alias)
@@ -85,10 +89,10 @@ func adoptAliases(p *types.Package) {
 		}
 		// Follow internal aliases only. A type behind a public alias belongs to that alias's package.
 		target := alias.Rhs()
-		for next, ok := target.(*types.Alias); ok && isInternal(next.Obj().Pkg()); next, ok = target.(*types.Alias) {
+		for next, ok := target.(*types.Alias); ok && hidden(next.Obj().Pkg()); next, ok = target.(*types.Alias) {
 			target = next.Rhs()
 		}
-		if t, ok := target.(*types.Named); ok && isInternal(t.Obj().Pkg()) {
+		if t, ok := target.(*types.Named); ok && hidden(t.Obj().Pkg()) {
 			*t.Obj() = *types.NewTypeName(obj.Pos(), p, name, t)
 		}
 	}
