@@ -13,9 +13,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/internal/delay"
 	"github.com/starling-swarm/starling/artifacts/internal/noise"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 	"github.com/starling-swarm/starling/artifacts/wire"
 )
 
@@ -34,7 +34,7 @@ type pacedWriter struct {
 // awaitWindow blocks until the node's window has room for n more bytes of this stream; see package
 // delay. It returns at once if the stream does not measure its link.
 func (p *pacedWriter) awaitWindow(n int) error {
-	s, ok := p.s.(interface{ Link() tcp.Stats })
+	s, ok := p.s.(interface{ Link() tcpinfo.Stats })
 	if !ok || p.shape.health == nil {
 		return nil
 	}

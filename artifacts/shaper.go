@@ -9,9 +9,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/internal/delay"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/onlooker"
 	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // healthInterval is how often the shaper polls Config.Look.
@@ -82,7 +82,7 @@ func (p *shaper) step(n int) int {
 
 // observe records the round trip of a stream that is sending images. For local, see
 // delay.Limiter.Local.
-func (p *shaper) observe(peer string, link tcp.Stats, local bool) {
+func (p *shaper) observe(peer string, link tcpinfo.Stats, local bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if local {

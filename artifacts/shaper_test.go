@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // Documents that would miss their deadline or are canceled do not delay later documents.
@@ -47,7 +47,7 @@ func TestFailedProbesSlowImagesOnlyIfThereIsAQueue(t *testing.T) {
 			score := 0
 			p := newShaper(func() pace.Look { score++; return pace.Look{Strain: pace.Strain{Score: score}} }, Limits{})
 			for i := range 50 {
-				p.observe("peer", tcp.Stats{RTT: rtt + time.Duration(i), MinRTT: 10 * time.Millisecond}, false)
+				p.observe("peer", tcpinfo.Stats{RTT: rtt + time.Duration(i), MinRTT: 10 * time.Millisecond}, false)
 				require.NoError(t, p.wait(t.Context(), pace.Bulk, "peer", p.step(32<<10)))
 				time.Sleep(100 * time.Millisecond)
 			}
@@ -61,7 +61,7 @@ func TestQueueingDelayPacesImagesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		x := &Exchange{upShaper: newShaper(func() pace.Look { return pace.Look{} }, Limits{})}
 		for i := range 10 {
-			x.upShaper.observe("peer", tcp.Stats{RTT: time.Second + time.Duration(i), MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}, false)
+			x.upShaper.observe("peer", tcpinfo.Stats{RTT: time.Second + time.Duration(i), MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}, false)
 			time.Sleep(200 * time.Millisecond)
 		}
 		_, slowed, _ := x.Pace()
@@ -76,15 +76,15 @@ func TestQueueingDelayPacesImagesOnly(t *testing.T) {
 // A measuredStream records its writes, and reports the given state of its link.
 type measuredStream struct {
 	corkingStream
-	link tcp.Stats
+	link tcpinfo.Stats
 }
 
-func (s *measuredStream) Link() tcp.Stats { return s.link }
+func (s *measuredStream) Link() tcpinfo.Stats { return s.link }
 
 func TestFullWindowDelaysChunksButNotAnnouncements(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		shape := newShaper(func() pace.Look { return pace.Look{} }, Limits{})
-		s := &measuredStream{link: tcp.Stats{RTT: time.Second, MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}}
+		s := &measuredStream{link: tcpinfo.Stats{RTT: time.Second, MinRTT: 10 * time.Millisecond, Unacked: 1 << 20}}
 		for range 10 {
 			s.link.RTT++ // an unchanged value is no new measurement
 			shape.observe("peer", s.link, false)

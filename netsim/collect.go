@@ -12,7 +12,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/fabric"
 	"github.com/starling-swarm/starling/netsim/internal/format"
-	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/internal/format"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
-	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 

@@ -3,70 +3,41 @@ package netsim
 import (
 	"io"
 
-	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 )
 
-// The types of a report. Their fields and methods are documented in netsim/internal/report.
+// The types of a report. Package netsim/report documents their fields: go doc ./netsim/report Report.
 type (
-	// Report is the result of one run. Times are seconds of virtual time since the start of the run.
-	Report = report.Report
-	// Note is an entry in the event log of a run.
-	Note = report.Note
-	// NoteSubject holds the facts of a Note.
-	NoteSubject = report.Subject
-	// Moment is a Note in a Report.
-	Moment = report.Moment
-	// Breach is a violation of an invariant in a Report.
-	Breach = report.Breach
-	// Verdict is the result of checking one invariant.
-	Verdict = report.Verdict
-	// RolloutResult describes how one rollout went.
+	Report        = report.Report
+	Note          = report.Note
+	NoteSubject   = report.Subject
+	Moment        = report.Moment
+	Breach        = report.Breach
+	Verdict       = report.Verdict
 	RolloutResult = report.RolloutResult
-	// Step is the state of a rollout from a given time on.
-	Step = report.Step
-	// Switch is a change of the release that a robot runs.
-	Switch = report.Switch
-	// Left describes a robot that was left behind on another release.
-	Left = report.Left
-	// Completion gives the times at which a release reached the robots.
-	Completion = report.Completion
-	// CurvePoint is the number of robots that have committed a release at a given time.
-	CurvePoint = report.CurvePoint
-	// Seeding describes how long the operator had to stay to upload a release.
-	Seeding = report.Seeding
-	// Leadership names the leader from a given time on.
-	Leadership = report.Leadership
-	// Electorate lists the voters from a given time on.
-	Electorate = report.Electorate
-	// Machine is a simulated computer with its traffic counters.
-	Machine = report.Machine
-	// Cell is the airtime used in one radio cell.
-	Cell = report.Cell
-	// Uplink is the traffic between a site and the rest of the network.
-	Uplink = report.Uplink
-	// AirtimeUse is the total airtime of a run, and the part that the shipped images used.
-	AirtimeUse = report.AirtimeUse
-	// Freeze describes how fast a freeze of updates reached the robots.
-	Freeze = report.Freeze
-	// Warning is a warning that a node showed for a minute or longer.
-	Warning = report.Warning
-	// Stretch is the traffic of the machines in one role near the end of a run.
-	Stretch = report.Stretch
-	// Sample is a snapshot of the swarm.
-	Sample = report.Sample
-	// Trouble is an injected fault with its start and end.
-	Trouble = report.Trouble
-	// Outage is a period in which the node of a machine was not running.
-	Outage = report.Outage
-	// Series summarizes runs of one scenario with different seeds.
-	Series = report.Series
-	// Finish gives percentiles of the time that a release took to reach all robots.
-	Finish = report.Finish
-	// Alternative is a scenario with one change that an operator could make.
-	Alternative = report.Alternative
-	// Tried is the result of comparing an Alternative with the original run.
-	Tried = report.Tried
+	Step          = report.Step
+	Switch        = report.Switch
+	Left          = report.Left
+	Completion    = report.Completion
+	CurvePoint    = report.CurvePoint
+	Seeding       = report.Seeding
+	Leadership    = report.Leadership
+	Electorate    = report.Electorate
+	Machine       = report.Machine
+	Cell          = report.Cell
+	Uplink        = report.Uplink
+	AirtimeUse    = report.AirtimeUse
+	Freeze        = report.Freeze
+	Warning       = report.Warning
+	Stretch       = report.Stretch
+	Sample        = report.Sample
+	Trouble       = report.Trouble
+	Outage        = report.Outage
+	Series        = report.Series
+	Finish        = report.Finish
+	Alternative   = report.Alternative
+	Tried         = report.Tried
 )
 
 // The JSON schemas of a Report and a Series. The version increases when a key changes its meaning

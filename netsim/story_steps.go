@@ -11,7 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/netsim/internal/report"
+	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 	planning "github.com/starling-swarm/starling/node/operator"

@@ -4,11 +4,11 @@ import (
 	"sync"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // A Link holds TCP's measurements of the path to a peer.
-type Link = tcp.Stats
+type Link = tcpinfo.Stats
 
 const (
 	// maxLinks limits the number of peers whose measurements are kept. At the limit, all are

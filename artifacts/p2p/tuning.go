@@ -7,11 +7,12 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // A Socket gives access to the TCP state of a connection. Connections from Config.Dial and
 // Config.Listener that do not come from the operating system may implement it.
-type Socket = tcp.Socket
+type Socket = tcpinfo.Socket
 
 // The reasons why a congestion control algorithm is not in use.
 var (

@@ -19,8 +19,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 const (
@@ -97,11 +97,11 @@ type Limiter struct {
 }
 
 type stream struct {
-	name      string
-	tcp.Stats           // Unacked includes the writes since the report
-	reported  time.Time // when Stats was last replaced
-	active    time.Time // when it last wrote, or its connections sent or got an acknowledgement
-	sampled   time.Time // when RTT last changed; the round trip of an idle connection is stale
+	name          string
+	tcpinfo.Stats           // Unacked includes the writes since the report
+	reported      time.Time // when Stats was last replaced
+	active        time.Time // when it last wrote, or its connections sent or got an acknowledgement
+	sampled       time.Time // when RTT last changed; the round trip of an idle connection is stale
 }
 
 // An episode is a period during which the queueing delay stays above its target although the traffic
@@ -114,7 +114,7 @@ type episode struct {
 
 // Local corrects the statistics of a stream to a peer on the local network. A connection that was
 // opened on a busy channel has never measured the round trip without a queue, but an earlier one has.
-func (l *Limiter) Local(s tcp.Stats) tcp.Stats {
+func (l *Limiter) Local(s tcpinfo.Stats) tcpinfo.Stats {
 	if s.MinRTT > 0 && (l.nearest == 0 || s.MinRTT < l.nearest) {
 		l.nearest = s.MinRTT
 	}
@@ -123,7 +123,7 @@ func (l *Limiter) Local(s tcp.Stats) tcp.Stats {
 }
 
 // Observe records the statistics of a stream that has data to send.
-func (l *Limiter) Observe(now time.Time, name string, s tcp.Stats) {
+func (l *Limiter) Observe(now time.Time, name string, s tcpinfo.Stats) {
 	if s.RTT <= 0 || s.MinRTT <= 0 {
 		return
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 const ms = time.Millisecond
@@ -27,7 +27,7 @@ type sender struct {
 	Limiter
 	queue   float64 // bytes
 	flights []flight
-	stats   tcp.Stats
+	stats   tcpinfo.Stats
 	ready   time.Duration
 }
 
@@ -71,7 +71,7 @@ func (k link) run(strict bool) (used float64, p95 time.Duration) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for at := time.Duration(0); at < time.Minute; at += ms {
 		if len(senders) < k.senders && at%(100*ms) == 0 {
-			senders = append(senders, &sender{Limiter: Limiter{Strict: strict}, stats: tcp.Stats{RTT: k.rtt, MinRTT: k.rtt}})
+			senders = append(senders, &sender{Limiter: Limiter{Strict: strict}, stats: tcpinfo.Stats{RTT: k.rtt, MinRTT: k.rtt}})
 		}
 		if at == warmUp {
 			sent, possible, delays = 0, 0, nil
@@ -131,22 +131,22 @@ func TestLimiterKeepsTheQueueShortAndTheLinkFull(t *testing.T) {
 }
 
 // report observes a stream for 2 s, with a new round-trip sample and 100 kB in flight each time.
-func report(now time.Time, each func(now time.Time, s tcp.Stats)) time.Time {
+func report(now time.Time, each func(now time.Time, s tcpinfo.Stats)) time.Time {
 	for i := range 40 {
 		now = now.Add(Interval)
-		each(now, tcp.Stats{RTT: time.Duration(i), Unacked: 100_000})
+		each(now, tcpinfo.Stats{RTT: time.Duration(i), Unacked: 100_000})
 	}
 	return now
 }
 
-func with(s tcp.Stats, minRTT, queue time.Duration) tcp.Stats {
+func with(s tcpinfo.Stats, minRTT, queue time.Duration) tcpinfo.Stats {
 	s.MinRTT, s.RTT = minRTT, s.RTT+minRTT+queue
 	return s
 }
 
 func TestOneDelayedPeerLimitsNothing(t *testing.T) {
 	var l Limiter
-	now := report(time.Unix(1000, 0), func(now time.Time, s tcp.Stats) {
+	now := report(time.Unix(1000, 0), func(now time.Time, s tcpinfo.Stats) {
 		l.Observe(now, "congested", with(s, 10*ms, time.Second))
 		l.Observe(now, "near", with(s, 10*ms, 2*ms))
 		require.Zero(t, l.Admit(now, "near", 100_000))
@@ -156,7 +156,7 @@ func TestOneDelayedPeerLimitsNothing(t *testing.T) {
 
 func TestAStalledStreamDoesNotHoldTheWindow(t *testing.T) {
 	l, now := Limiter{Strict: true}, time.Unix(1000, 0)
-	idle, stalled := tcp.Stats{RTT: 10 * ms, MinRTT: 10 * ms}, tcp.Stats{RTT: 10 * ms, MinRTT: 10 * ms, Unacked: 100_000}
+	idle, stalled := tcpinfo.Stats{RTT: 10 * ms, MinRTT: 10 * ms}, tcpinfo.Stats{RTT: 10 * ms, MinRTT: 10 * ms, Unacked: 100_000}
 	l.Observe(now, "faded", idle)
 	require.Zero(t, l.Admit(now, "faded", 100_000))
 	l.Observe(now, "other", idle)
@@ -172,9 +172,9 @@ func TestAStalledStreamDoesNotHoldTheWindow(t *testing.T) {
 func TestTheDelayOfACrowdedChannelIsNoBaseline(t *testing.T) {
 	for _, shared := range []bool{false, true} {
 		l, now := Limiter{Strict: true, Shared: shared}, time.Unix(1000, 0)
-		l.Local(tcp.Stats{MinRTT: 5 * ms})
+		l.Local(tcpinfo.Stats{MinRTT: 5 * ms})
 		for range 4 {
-			now = report(now, func(now time.Time, s tcp.Stats) {
+			now = report(now, func(now time.Time, s tcpinfo.Stats) {
 				s.Unacked = minWindow
 				l.Observe(now, "peer", l.Local(with(s, 300*ms, 0))) // opened on the busy channel
 			})
@@ -185,7 +185,7 @@ func TestTheDelayOfACrowdedChannelIsNoBaseline(t *testing.T) {
 
 func TestLimitEndsWithTheTransfer(t *testing.T) {
 	var l Limiter
-	now := report(time.Unix(1000, 0), func(now time.Time, s tcp.Stats) { l.Observe(now, "peer", with(s, 10*ms, 300*ms)) })
+	now := report(time.Unix(1000, 0), func(now time.Time, s tcpinfo.Stats) { l.Observe(now, "peer", with(s, 10*ms, 300*ms)) })
 	require.Positive(t, l.Limit(now))
 	require.Positive(t, l.Admit(now, "peer", 1000))
 	require.Zero(t, l.Limit(now.Add(idleTime)))
@@ -199,7 +199,7 @@ func TestStrictLimiterYieldsSoonerOnShortPaths(t *testing.T) {
 		limited bool
 	}{{true, ms, true}, {false, ms, false}, {true, 60 * ms, false}} {
 		l := Limiter{Strict: c.strict}
-		now := report(time.Unix(1000, 0), func(now time.Time, s tcp.Stats) { l.Observe(now, "peer", with(s, c.minRTT, 45*ms)) })
+		now := report(time.Unix(1000, 0), func(now time.Time, s tcpinfo.Stats) { l.Observe(now, "peer", with(s, c.minRTT, 45*ms)) })
 		require.Equal(t, c.limited, l.Limit(now) > 0, "%+v", c)
 	}
 }

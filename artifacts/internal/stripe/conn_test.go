@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // A pipeLane carries 100 KB/s and reports the loss of its pair.
@@ -46,11 +46,11 @@ func (l *pipeLane) freeze() {
 	l.frozen = true
 }
 
-func (l *pipeLane) Link() tcp.Stats {
+func (l *pipeLane) Link() tcpinfo.Stats {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	const rtt = 10 * time.Millisecond
-	return tcp.Stats{RTT: rtt + l.pair.queue, MinRTT: rtt, Packets: l.packets, Retransmitted: int64(l.pair.loss * float64(l.packets))}
+	return tcpinfo.Stats{RTT: rtt + l.pair.queue, MinRTT: rtt, Packets: l.packets, Retransmitted: int64(l.pair.loss * float64(l.packets))}
 }
 
 func (l *pipeLane) Reset() error            { return l.Close() }

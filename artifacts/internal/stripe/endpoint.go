@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // A Lane is a dedicated connection to the peer; see p2p.Stream.
@@ -23,7 +23,7 @@ type Lane interface {
 	Uncork() error
 	Expect(bytes int)
 	AwaitSendable(bytes int) error
-	Link() tcp.Stats
+	Link() tcpinfo.Stats
 	CongestionControl() string
 }
 

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // maxLanes limits the lanes of one stream. It allows maxLossBasedLanes, plus replacements for
@@ -27,14 +27,14 @@ type lane struct {
 	kick     chan struct{} // depth 1: wakes the writer for an acknowledgement or a change of state
 	done     chan struct{} // closed by end
 
-	flights  []flight  // unacknowledged data frames, oldest first; at most maxFlights
-	acked    uint16    // data frames that the peer has acknowledged
-	received uint16    // data frames from the peer
-	progress time.Time // when a frame was last acknowledged, or sent on the idle lane
-	rate     meter     // of acknowledged bytes
-	stalled  bool      // takes no segments while another lane can
-	probe    bool      // an empty data frame is due
-	stats    tcp.Stats // as of the last tick
+	flights  []flight      // unacknowledged data frames, oldest first; at most maxFlights
+	acked    uint16        // data frames that the peer has acknowledged
+	received uint16        // data frames from the peer
+	progress time.Time     // when a frame was last acknowledged, or sent on the idle lane
+	rate     meter         // of acknowledged bytes
+	stalled  bool          // takes no segments while another lane can
+	probe    bool          // an empty data frame is due
+	stats    tcpinfo.Stats // as of the last tick
 }
 
 // A flight is a segment that was sent and is not acknowledged yet.

@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 const (
@@ -51,7 +51,7 @@ func (p *path) lossy() bool {
 func (p *path) losesSteadily() bool { return bits.OnesCount8(p.lossTicks) >= steadyTicks }
 
 // measure updates the path from new statistics of the lanes. c.mu is held.
-func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
+func (c *Conn) measure(lanes []*lane, stats []tcpinfo.Stats) {
 	p := &c.path
 	var most int64
 	p.lowestRTT = 0
@@ -82,7 +82,7 @@ func (c *Conn) measure(lanes []*lane, stats []tcp.Stats) {
 
 // Link returns the current statistics of the busiest lane. Unsent and Unacked cover all lanes, and
 // the stream's own backlog.
-func (c *Conn) Link() tcp.Stats {
+func (c *Conn) Link() tcpinfo.Stats {
 	c.mu.Lock()
 	busiest, lanes, backlog := c.path.busiest, c.lanes, c.out.written-c.out.sent
 	lowest, heavy := c.path.lowestRTT, c.path.losesHeavily()

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
-	"github.com/starling-swarm/starling/artifacts/internal/tcp"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 const (
@@ -48,7 +48,7 @@ func (c *Conn) tick() {
 
 // maintain updates the measurements, handles stalls and schedules acknowledgements. It returns
 // false if the stream must fail.
-func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcp.Stats) bool {
+func (c *Conn) maintain(now time.Time, lanes []*lane, stats []tcpinfo.Stats) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.timer = nil

@@ -7,18 +7,20 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
 // optionRTOMax is TCP_RTO_MAX_MS, which Linux has from 6.15 on.
 const optionRTOMax = 44
 
-func (s osSocket) Stats() (stats Stats, err error) {
+func (s osSocket) Stats() (stats tcpinfo.Stats, err error) {
 	err = s.control(func(fd int) error {
 		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
 		if err != nil {
 			return os.NewSyscallError("getsockopt", err)
 		}
-		stats = Stats{RTT: time.Duration(info.Rtt) * time.Microsecond, Packets: int64(info.Data_segs_out), Retransmitted: int64(info.Total_retrans)}
+		stats = tcpinfo.Stats{RTT: time.Duration(info.Rtt) * time.Microsecond, Packets: int64(info.Data_segs_out), Retransmitted: int64(info.Total_retrans)}
 		stats.Unsent = int64(info.Notsent_bytes)
 		stats.Unacked = stats.Unsent + int64(info.Unacked-info.Sacked)*int64(info.Snd_mss)
 		if info.Min_rtt != math.MaxUint32 { // no sample yet

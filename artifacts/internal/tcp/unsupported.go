@@ -2,8 +2,12 @@
 
 package tcp
 
-import "errors"
+import (
+	"errors"
 
-func (osSocket) Stats() (Stats, error) { return Stats{}, errors.ErrUnsupported }
+	"github.com/starling-swarm/starling/artifacts/tcpinfo"
+)
+
+func (osSocket) Stats() (tcpinfo.Stats, error) { return tcpinfo.Stats{}, errors.ErrUnsupported }
 
 func (osSocket) AwaitSendable(int) error { return nil }

@@ -5,8 +5,7 @@
 // simulator feeds a Timeline. After the run it fills in the observed fields of a Report and calls
 // Analyze.
 //
-// Package netsim re-exports the data types as aliases, so their exported fields and methods are
-// public API.
+// Package netsim has aliases of the data types. Programs that only read reports need none of the functions.
 package report
 
 import (
