@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
@@ -108,7 +109,7 @@ func (x *settingsVersion) entriesOf(s scenario.Setting, robots []member.Member) 
 		return []fleetconfig.Entry{{Name: s.Name, Value: s.Value, Scope: fleetconfig.Scope{Labels: s.Labels, Component: s.Component}}}
 	}
 	for _, m := range robots {
-		if name := string(m.ID); hasLabels(m.Labels, s.Labels) {
+		if name := string(m.ID); lists.HasAll(m.Labels, s.Labels) {
 			all = append(all, fleetconfig.Entry{Name: s.Name, Value: x.valueOn(name, s), Scope: fleetconfig.Scope{Robot: name, Component: s.Component}})
 		}
 	}
@@ -153,7 +154,7 @@ func (x *settingsVersion) appliedTo(p *payload) (applied map[string]scenario.Set
 	_, wasMember := x.numbers[p.r.name]
 	won, labels := map[string]scenario.Setting{}, x.labelsOf(p.r)
 	for _, s := range slices.SortedStableFunc(slices.Values(x.settings), func(a, b scenario.Setting) int { return precedence(a) - precedence(b) }) {
-		if hasLabels(labels, s.Labels) && (s.Component == "" || s.Component == p.component) && (wasMember || !isPerRobot(s)) {
+		if lists.HasAll(labels, s.Labels) && (s.Component == "" || s.Component == p.component) && (wasMember || !isPerRobot(s)) {
 			s.Value = x.valueOn(p.r.name, s)
 			won[s.Name] = s
 		}
@@ -190,13 +191,4 @@ func precedence(s scenario.Setting) (rank int) {
 		rank++
 	}
 	return rank
-}
-
-func hasLabels(have, want map[string]string) bool {
-	for key, value := range want {
-		if have[key] != value {
-			return false
-		}
-	}
-	return true
 }

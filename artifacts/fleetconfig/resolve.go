@@ -36,12 +36,7 @@ func (s *Scope) rank() (rank int) {
 }
 
 func (s *Scope) selects(labels map[string]string, component string) bool {
-	for key, value := range s.Labels {
-		if labels[key] != value {
-			return false
-		}
-	}
-	return s.Component == "" || s.Component == component
+	return lists.HasAll(labels, s.Labels) && (s.Component == "" || s.Component == component)
 }
 
 // Resolve returns the entry that wins for each variable of one program. An empty component stands

@@ -1,4 +1,4 @@
-// Package lists holds the operations on slices that the standard package slices lacks. Each
+// Package lists holds the operations on slices and maps that the standard library lacks. Each
 // function visits the elements in order, and only AppendNew may write to its argument.
 package lists
 
@@ -88,4 +88,15 @@ func SetOf[E any, K comparable](list []E, key func(E) K) map[K]bool {
 		set[key(e)] = true
 	}
 	return set
+}
+
+// HasAll reports whether have contains each entry of want, as when a robot's labels match a selector.
+// A missing key counts as the zero value.
+func HasAll[K, V comparable](have, want map[K]V) bool {
+	for key, value := range want {
+		if have[key] != value {
+			return false
+		}
+	}
+	return true
 }

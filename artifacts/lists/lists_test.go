@@ -40,3 +40,11 @@ func TestEmptyResults(t *testing.T) {
 	require.Nil(t, FirstPointer([]int{1}, isEven))
 	require.NotNil(t, Set[int](nil))
 }
+
+func TestHasAll(t *testing.T) {
+	have := map[string]string{"site": "north", "model": "mk1"}
+	require.True(t, HasAll(have, nil))
+	require.True(t, HasAll(have, map[string]string{"site": "north", "role": ""}))
+	require.False(t, HasAll(have, map[string]string{"site": "north", "model": "mk2"}))
+	require.False(t, HasAll(nil, have))
+}

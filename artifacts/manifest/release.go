@@ -261,20 +261,11 @@ func (v *Variant) overlaps(w Variant) bool {
 // if no variant matches.
 func (r *Release) For(labels map[string]string) *Variant {
 	for i := range r.Variants {
-		if r.Variants[i].matches(labels) {
+		if lists.HasAll(labels, r.Variants[i].Match) {
 			return &r.Variants[i]
 		}
 	}
 	return nil
-}
-
-func (v *Variant) matches(labels map[string]string) bool {
-	for k, want := range v.Match {
-		if labels[k] != want {
-			return false
-		}
-	}
-	return true
 }
 
 // MayReplace reports whether a robot that runs the release given as old may update directly to r.

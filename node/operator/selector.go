@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 )
@@ -77,12 +78,7 @@ func (s Selector) String() string {
 
 // matches reports whether s selects by labels, and labels contains all of them.
 func (s Selector) matches(labels map[string]string) bool {
-	for key, value := range s.Labels {
-		if labels[key] != value {
-			return false
-		}
-	}
-	return len(s.Labels) > 0
+	return len(s.Labels) > 0 && lists.HasAll(labels, s.Labels)
 }
 
 // Select returns the robots that sel selects, or an empty set if sel is the zero value. It returns

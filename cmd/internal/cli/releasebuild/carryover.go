@@ -74,7 +74,7 @@ func leftOut(next []bundle.VariantSpec, active *manifest.Release, robots []membe
 	names := lists.SetOf(next, func(v bundle.VariantSpec) string { return v.Name })
 	for _, m := range robots {
 		old := active.For(m.Labels)
-		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return matchesLabels(v.Robots(), m.Labels) }) {
+		if old == nil || slices.ContainsFunc(next, func(v bundle.VariantSpec) bool { return lists.HasAll(m.Labels, v.Robots()) }) {
 			continue
 		}
 		v := *old
@@ -111,14 +111,4 @@ func disjointMatch(match, robot map[string]string, next []bundle.VariantSpec) ma
 		}
 	}
 	return out
-}
-
-// matchesLabels reports whether a robot with these labels matches a variant.
-func matchesLabels(match, labels map[string]string) bool {
-	for k, want := range match {
-		if labels[k] != want {
-			return false
-		}
-	}
-	return true
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -201,7 +202,7 @@ func checkProcessor(v *bundle.VariantSpec, source, platform string, robots []mem
 	for _, robot := range robots {
 		has := robot.Labels[member.PlatformLabel]
 		// The label describes the node's build, which may be 32-bit on a 64-bit system.
-		if has == "" || !matchesLabels(v.Robots(), robot.Labels) || compose.CanRun(has, platform) || compose.CanRun(platform, has) {
+		if has == "" || !lists.HasAll(robot.Labels, v.Robots()) || compose.CanRun(has, platform) || compose.CanRun(platform, has) {
 			continue
 		}
 		return problem.New(api.Failed, "pull or build the images with --platform "+has+
