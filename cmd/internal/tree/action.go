@@ -9,6 +9,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -57,12 +58,7 @@ func (a *task) pending() bool { return a != nil && a.step != finished }
 // prompting returns the task whose prompt receives key presses, or nil. A prompt to freeze updates
 // has priority.
 func (m *model) prompting() *task {
-	for _, a := range []*task{m.freeze, m.control} {
-		if a != nil && (a.step == confirming || a.step == unlocking) {
-			return a
-		}
-	}
-	return nil
+	return lists.First([]*task{m.freeze, m.control}, func(a *task) bool { return a != nil && (a.step == confirming || a.step == unlocking) })
 }
 
 // requestFreeze asks the user to confirm freezing all updates. It works regardless of other tasks

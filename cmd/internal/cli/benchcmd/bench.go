@@ -218,7 +218,7 @@ func (b *benchRun) submit(ctx context.Context) error {
 	// enough for a failed result, which users read and which cannot recur within ReportLag.
 	at := map[bool]string{true: time.RFC3339Nano, false: time.RFC3339}[r.Passed]
 	r.Summary = human.Clip(strings.Join(said, "; "), maxSummary) + "; " + time.Now().UTC().Format(at)
-	if _, err := cosign.SignAndSubmitReport(ctx, b.c, b.v, b.key, r); err != nil || !b.result().Held {
+	if _, err := cosign.SignAndSubmitReport(ctx, b.v, b.key, r); err != nil || !b.result().Held {
 		return err
 	}
 	_, err := b.v.AwaitIntent(ctx, rollout.Intent{Verb: rollout.VerbPause, Rollout: b.r.ID})
@@ -305,7 +305,7 @@ func (b *benchRun) rollBack(ctx context.Context, why string) error {
 	if err := b.v.Submit(ctx, rollout.Intent{Verb: rollout.VerbRollback, Rollout: b.r.ID, Reason: human.Clip(reason, bench.MaxReason)}); err != nil {
 		return err
 	}
-	_, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.StatusValue() == order.RollingOff })
+	err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final || b.r.StatusValue() == order.RollingOff })
 	if err == nil && !bench.RolledBack(b.r) { // a user rolled it back first, so the block is intended
 		b.blocking = false
 		return b.checkStillWaiting(b.v.Status)
@@ -315,7 +315,7 @@ func (b *benchRun) rollBack(ctx context.Context, why string) error {
 
 // restart waits for the rollout to end, and then starts its plan again.
 func (b *benchRun) restart(ctx context.Context, second bool) error {
-	if _, err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final }); err != nil {
+	if err := b.await(ctx, time.Time{}, false, func([]node.NodeView) bool { return b.r.Final }); err != nil {
 		return err
 	}
 	p, err := b.nextPlan(ctx, second)

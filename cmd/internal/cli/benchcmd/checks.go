@@ -244,7 +244,7 @@ func (b *benchRun) restartReason(ctx context.Context) (why string, err error) {
 	if b.r.StatusValue() == order.Held && b.r.Code() != cause.RolloutBenchOver {
 		return "its bench test failed, and robots try a release only once per rollout", nil
 	}
-	_, err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {
+	err = b.await(ctx, b.installDeadline(), true, func(all []node.NodeView) bool {
 		if i := slices.IndexFunc(b.r.Open, func(id string) bool { return !slices.Contains(b.robots, id) }); i >= 0 {
 			why = "it is waiting for " + b.r.Open[i] + ", which is no longer a bench robot"
 			return true

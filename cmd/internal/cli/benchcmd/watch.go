@@ -1,6 +1,7 @@
 package benchcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -19,15 +20,14 @@ import (
 )
 
 // await polls the swarm until the given condition function returns true or the given deadline
-// passes. It reports whether the condition was met. Meanwhile it updates b.r and prints the robots'
-// progress. If the parameter open is true, await returns an error when another user ends, pauses or
-// advances the rollout.
-func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) (bool, error) {
+// passes. Meanwhile it updates b.r and prints the robots' progress. If the parameter open is true,
+// await returns an error when another user ends, pauses or advances the rollout.
+func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func([]node.NodeView) bool) error {
 	if b.watcher == nil {
 		b.watcher = follow.NewSideWatcher(b.c, b.v.Client)
 	}
 	var stop error
-	done, err := drill.Poll(ctx, b.v.Client, late, func(s *node.Status, all []node.NodeView) bool {
+	_, err := drill.Poll(ctx, b.v.Client, late, func(s *node.Status, all []node.NodeView) bool {
 		if b.v.Status = s; operator.LatestRollout(s, b.r.ID) != nil {
 			b.r = operator.LatestRollout(s, b.r.ID)
 		} else if d, err := b.v.Client.Rollout(ctx, b.r.ID); err != nil {
@@ -43,10 +43,7 @@ func (b *benchRun) await(ctx context.Context, late time.Time, open bool, so func
 		}
 		return stop != nil || so(all)
 	})
-	if err == nil {
-		err = stop
-	}
-	return done, err
+	return cmp.Or(err, stop)
 }
 
 func (b *benchRun) checkStillWaiting(s *node.Status) error {
@@ -95,7 +92,7 @@ func (b *benchRun) observeRollback(ctx context.Context) error {
 // await.
 func (b *benchRun) observeSwitch(ctx context.Context, to manifest.Ref, what string, late time.Time, grace time.Duration, open bool, over func([]node.NodeView) bool) error {
 	overAt, last, failures := time.Time{}, []node.NodeView(nil), lateFailures{}
-	_, err := b.await(ctx, late, open, func(all []node.NodeView) bool {
+	err := b.await(ctx, late, open, func(all []node.NodeView) bool {
 		for _, id := range b.robots {
 			failures.record(id, drill.ReportOf(all, id, b.component), to)
 		}

@@ -63,7 +63,7 @@ func checkAwaited(ctx context.Context, v *operator.Operator, rep *rollout.Report
 
 // SignAndSubmitReport signs a test result and submits it. If several people must sign, it writes a draft
 // instead.
-func SignAndSubmitReport(ctx context.Context, c *cli.Env, v *operator.Operator, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
+func SignAndSubmitReport(ctx context.Context, v *operator.Operator, key ed25519.PrivateKey, r rollout.Report) (*api.Outcome, error) {
 	r.Format = rollout.ReportFormat
 	e := r.Seal(envelope.TrustScope(v.Trust.Root())).Sign(key)
 	if err := CheckReport(v, e.Encode(), UnusedName("result")); err != nil {

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -39,10 +40,8 @@ func WatchDeparture(ctx context.Context, cl *api.Client) *DepartureWatch {
 			if w.latest.Store(d); err == nil && d.Safe || err != nil && api.ProblemOf(err).Code == api.Refused {
 				return
 			}
-			select {
-			case <-ctx.Done():
+			if !async.Sleep(ctx, departureInterval) {
 				return
-			case <-time.After(departureInterval):
 			}
 		}
 	}()

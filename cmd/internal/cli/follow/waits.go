@@ -6,34 +6,18 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
-
-// newWait returns the wait of a component, formatted, if it differs from the one in last. It updates
-// last.
-func newWait(s *node.Status, component string, last *string) (text string, changed bool) {
-	for _, w := range s.Waits {
-		if w.Component == component && w.String() != *last {
-			*last = w.String()
-			return cli.FormatWait(w, s.Time), true
-		}
-	}
-	return "", false
-}
 
 // shortWait is the duration below which a wait is part of normal progress, and needs no explanation.
 const shortWait = 15 * time.Second
 
 // waitOf returns the wait of a component, or the zero value if it has none.
 func waitOf(s *node.Status, component string) node.Wait {
-	for _, w := range s.Waits {
-		if w.Component == component {
-			return w
-		}
-	}
-	return node.Wait{}
+	return lists.First(s.Waits, func(w node.Wait) bool { return w.Component == component })
 }
 
 // showWait prints what the rollout is waiting for, once per wait. It omits short waits unless
@@ -78,8 +62,9 @@ func NoteWaits(ctx context.Context, c *cli.Env, cl *api.Client, component string
 			if err != nil {
 				return // the caller's own requests report the error
 			}
-			if text, changed := newWait(s, component, &last); changed {
-				c.Note("%s", text)
+			if w := waitOf(s, component); w.Reason != "" && w.String() != last {
+				last = w.String()
+				c.Note("%s", cli.FormatWait(w, s.Time))
 			}
 		}
 	})

@@ -93,8 +93,8 @@ func Begin(ctx context.Context, c *cli.Env, stolen bool) (a *Change, err error) 
 }
 
 // Edit begins a change, applies edit to the swarm's keys, and proposes the result.
-func Edit(ctx context.Context, c *cli.Env, stolen bool, edit func(*keystore.People) error) error {
-	a, err := Begin(ctx, c, stolen)
+func Edit(ctx context.Context, c *cli.Env, edit func(*keystore.People) error) error {
+	a, err := Begin(ctx, c, false)
 	if err != nil {
 		return err
 	}

@@ -35,7 +35,7 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 			return err
 		}
 	}
-	return Edit(ctx, c, false, func(p *keystore.People) error {
+	return Edit(ctx, c, func(p *keystore.People) error {
 		for _, place := range p.Delegated() {
 			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner && role != keystore.ReleaseRole {
 				key = has

@@ -118,7 +118,7 @@ func listKeys(ctx context.Context, c *cli.Env) error {
 	for _, role := range []string{trust.RoleOwner, trust.RoleOperator} {
 		for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
 			if !safefile.Missing(path) {
-				out.Here = append(out.Here, describeKeyFile(c, h, p, role, path))
+				out.Here = append(out.Here, describeKeyFile(h, p, role, path))
 			}
 		}
 	}
@@ -138,7 +138,7 @@ func ifLost(role string, keys *envelope.Keys) string {
 	return "the owners can grant the role to another person: starling key add " + role + " NAME"
 }
 
-func describeKeyFile(c *cli.Env, h swarmdir.Dir, p *keystore.People, role, path string) localKey {
+func describeKeyFile(h swarmdir.Dir, p *keystore.People, role, path string) localKey {
 	key, err := keystore.PublicKey(path)
 	k := localKey{File: path, Key: key, Counts: p.HasRole(key)}
 	next := path == h.NextKeyFile(role)

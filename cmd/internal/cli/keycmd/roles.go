@@ -201,7 +201,7 @@ func runThreshold(ctx context.Context, c *cli.Env, role, share string) error {
 	if _, err := fmt.Sscanf(share, "%d-of-%d", &k, &n); err != nil || share != fmt.Sprintf("%d-of-%d", k, n) || k < 1 || k > n {
 		return problem.Usage(fmt.Sprintf("invalid threshold %q: expected K-of-N, such as 2-of-3, with K between 1 and N", share))
 	}
-	return keychange.Edit(ctx, c, false, func(p *keystore.People) error {
+	return keychange.Edit(ctx, c, func(p *keystore.People) error {
 		keys := r.Keys(&p.Keyring)
 		switch has := uint(len(keys.Keys)); {
 		case has != n:

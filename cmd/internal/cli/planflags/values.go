@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -130,7 +131,8 @@ var floorEnd = regexp.MustCompile(`(:\s*\d+)\s*,`)
 // is the minimum number of robots with that label that must stay in service.
 func (r *reader) floors(text string) (out []rollout.Floor) {
 	for floor := range strings.SplitSeq(floorEnd.ReplaceAllString(human.Trim(text), "$1\n"), "\n") {
-		label, count, _ := cutLast(floor, ":")
+		colon := strings.LastIndex(floor, ":")
+		label, count := floor[:max(colon, 0)], floor[colon+1:] // without a colon, the label is missing
 		least, badCount := strconv.ParseUint(strings.TrimSpace(count), 10, 16)
 		labels, err := human.Labels(label)
 		if badCount != nil || err != nil || len(labels) != 1 || slices.Contains(slices.Collect(maps.Values(labels)), "") {
@@ -150,13 +152,6 @@ func choose[T any](r *reader, flag, text string, from map[string]T) T {
 		r.failValue(flag, text, "one of "+strings.Join(slices.Sorted(maps.Keys(from)), ", "))
 	}
 	return v
-}
-
-func cutLast(s, sep string) (before, after string, found bool) {
-	if i := strings.LastIndex(s, sep); i >= 0 {
-		return s[:i], s[i+len(sep):], true
-	}
-	return s, "", false
 }
 
 // checkWaves returns an error unless the waves increase strictly up to 100 % and their number is
@@ -274,12 +269,8 @@ func (r *reader) transfer(maxRate, onlyWhen string) (t rollout.Transfer) {
 		}
 	}
 	if onlyWhen != "" {
-		var names []string
-		for _, name := range strings.Split(onlyWhen, ",") {
-			names = append(names, human.Word(name))
-		}
 		var err error
-		if t.OnlyWhen, err = rollout.ConditionsOf(names); err != nil {
+		if t.OnlyWhen, err = rollout.ConditionsOf(lists.Map(strings.Split(onlyWhen, ","), human.Word)); err != nil {
 			r.failValue("--only-when", onlyWhen, whenWant)
 		}
 	}

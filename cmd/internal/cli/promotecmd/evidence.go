@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -50,9 +51,7 @@ func (s *source) evidence(ctx context.Context) (*evidence, error) {
 	if err != nil {
 		return nil, err
 	}
-	if i := slices.IndexFunc(rollouts.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == ref.Digest }); i >= 0 {
-		e.rollout = &rollouts.Rollouts[i]
-	}
+	e.rollout = lists.FirstPointer(rollouts.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == ref.Digest })
 	all, err := s.v.Client.Nodes(ctx)
 	if err != nil {
 		return nil, err
@@ -82,14 +81,8 @@ func (e *evidence) addRobots(all []node.NodeView) {
 	}
 }
 
-func (e *evidence) names(keep func(run) bool) (names []string) {
-	for _, x := range e.runs {
-		if keep(x) {
-			names = append(names, string(x.robot.ID))
-		}
-	}
-	return names
-}
+// passed returns the number of robots on which the release has passed its trial.
+func (e *evidence) passed() int { return lists.Count(e.runs, func(x run) bool { return x.passed }) }
 
 func (e *evidence) print(c *cli.Env) {
 	c.Print("Source:    %s %s in swarm %s, built by key %.8s", e.release.Component, e.release.Ref(), e.swarm, e.builder)
@@ -100,7 +93,7 @@ func (e *evidence) print(c *cli.Env) {
 		c.Print("           No robot reports this release now, so its healthy time is unknown.")
 		return
 	}
-	c.Print("           Installed on %d of %s. Healthy time counts from the last start or failed probe.", len(e.names(func(x run) bool { return x.passed })), human.Count(e.robots, "robot"))
+	c.Print("           Installed on %d of %s. Healthy time counts from the last start or failed probe.", e.passed(), human.Count(e.robots, "robot"))
 	rows := [][]string{{"  ROBOT", "PLATFORM", "HEALTHY FOR", "STATE"}}
 	for _, x := range e.runs[:min(len(e.runs), maxListed)] {
 		r, healthy, state := &x.report, "-", "on trial"
@@ -125,13 +118,13 @@ func (e *evidence) print(c *cli.Env) {
 // doubt returns why the release does not count as tested, or "".
 func (e *evidence) doubt() string {
 	subject := e.release.Component + " " + e.release.Version
-	failed := e.names(func(x run) bool { return x.failed })
+	failed := lists.Map(lists.Filter(e.runs, func(x run) bool { return x.failed }), func(x run) string { return string(x.robot.ID) })
 	switch superseded := !e.active && e.rollout != nil && e.rollout.StatusValue() == order.Finished; {
 	case e.blocked || e.rollout != nil && e.rollout.StatusValue() == order.RollingOff:
 		return fmt.Sprintf("%s was rolled back in swarm %s", subject, e.swarm)
 	case len(failed) > 0:
 		return fmt.Sprintf("%s has failed in swarm %s, on %s", subject, e.swarm, human.JoinFirst(failed, maxListed, ", "))
-	case !superseded && len(e.names(func(x run) bool { return x.passed })) == 0:
+	case !superseded && e.passed() == 0:
 		return fmt.Sprintf("no robot of swarm %s has reported that %s has passed its trial", e.swarm, subject)
 	}
 	return ""

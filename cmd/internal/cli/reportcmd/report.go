@@ -107,7 +107,7 @@ func runReport(ctx context.Context, c *cli.Env, name string, o *reportOptions) e
 	if err != nil {
 		return err
 	}
-	out, err := cosign.SignAndSubmitReport(ctx, c, v, key, rollout.Report{Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary})
+	out, err := cosign.SignAndSubmitReport(ctx, v, key, rollout.Report{Stage: stage, Release: l.Ref.Digest, Passed: o.failed == 0, By: o.by, Runs: o.runs, Failed: o.failed, Summary: o.summary})
 	if err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -100,9 +101,7 @@ func (t *tempNode) fetchDocuments(ctx context.Context) ([]byte, error) {
 		case !waiting:
 			t.c.Note("Waiting for another job that uses this credential")
 		}
-		select {
-		case <-time.After(turnInterval):
-		case <-ctx.Done():
+		if !async.Sleep(ctx, turnInterval) {
 			return nil, problem.Ended(ctx, "another job still uses the credential of %s; nothing was changed", t.cred.Name)
 		}
 	}
@@ -198,14 +197,8 @@ func (t *tempNode) catchUp(ctx context.Context, n *node.Node) error {
 func awaitReports(ctx context.Context, releases func() *node.Releases) {
 	ctx, cancel := context.WithTimeout(ctx, reportsTimeout)
 	defer cancel()
-	for {
-		all := releases()
-		if len(all.Releases) <= trust.RecentReleases || all.Signing != nil && all.Signing.Complete {
-			return
-		}
-		select {
-		case <-time.After(pollInterval):
-		case <-ctx.Done():
+	for range async.Every(ctx, pollInterval) {
+		if all := releases(); len(all.Releases) <= trust.RecentReleases || all.Signing != nil && all.Signing.Complete {
 			return
 		}
 	}
