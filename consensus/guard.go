@@ -176,10 +176,7 @@ func decodeConfiguration(b []byte) (c raft.Configuration, err error) {
 // intermediate configuration of a membership change to or from e. c may lack at most one voter of
 // e, and may contain at most two other servers.
 func isTransitional(c raft.Configuration, e *order.Electorate) bool {
-	seats := map[raft.ServerAddress]bool{}
-	for _, v := range e.Voters {
-		seats[address(v)] = true
-	}
+	seats := lists.SetOf(e.Voters, address)
 	have := lists.Count(c.Servers, func(s raft.Server) bool { return seats[s.Address] })
 	return have > 0 && have >= len(e.Voters)-1 && len(c.Servers)-have <= 2
 }

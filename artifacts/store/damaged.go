@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/internal/processors"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
@@ -146,11 +147,7 @@ func (i *Image) Altered(ctx context.Context) ([]string, error) {
 			altered = altered.With(slices.MaxFunc(in, func(a, b manifest.Extent) int { return modified[a.Entry].Compare(modified[b.Entry]) }).Entry)
 		}
 	}
-	var out []string
-	for _, e := range altered.All() {
-		out = append(out, i.m.Entries[e].Path)
-	}
-	return out, nil
+	return lists.Map(altered.All(), func(e int) string { return i.m.Entries[e].Path }), nil
 }
 
 // readEntry reads the chunks that overlap entry e, and reports whether all of them match the

@@ -123,13 +123,6 @@ func without(all []measured, lacks func(measured) bool) []measured {
 	return slices.DeleteFunc(slices.Clone(all), lacks)
 }
 
-func column(all []measured, of func(measured) int64) (out []int64) {
-	for _, m := range all {
-		out = append(out, of(m))
-	}
-	return out
-}
-
 func now(m measured) int64    { return int64(*m.Now) }
 func before(m measured) int64 { return int64(*m.Before) }
 func change(m measured) int64 { return now(m) - before(m) }
@@ -152,11 +145,8 @@ func evaluateMetric(w Watch, trial, control []measured, alpha stats.Chance) Find
 	return Finding{Verdict: Lacking, Robots: robotsOf(lacking)}
 }
 
-func robotsOf(all []measured) (out []member.Index) {
-	for _, m := range all {
-		out = append(out, m.robot)
-	}
-	return out
+func robotsOf(all []measured) []member.Index {
+	return lists.Map(all, func(m measured) member.Index { return m.robot })
 }
 
 // compareGroups compares a metric between the trial robots, which run the new release, and the
@@ -170,9 +160,9 @@ func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Findi
 	if len(control) == 0 && len(known) > 0 {
 		trial, paired = known, true
 	}
-	f := Finding{Verdict: NotWorse, Robots: robotsOf(trial), Now: Value(stats.Median(column(trial, now)))}
+	f := Finding{Verdict: NotWorse, Robots: robotsOf(trial), Now: Value(stats.Median(lists.Map(trial, now)))}
 	if len(known) == len(trial) {
-		f.Before = new(Value(stats.Median(column(trial, before))))
+		f.Before = new(Value(stats.Median(lists.Map(trial, before))))
 	}
 	limit, bad, of := int64(w.LimitPermille), int64(1), now
 	if limit < 0 {
@@ -183,18 +173,18 @@ func compareGroups(w Watch, trial, control []measured, alpha stats.Chance) Findi
 	case paired:
 		control, base, of = knownControl, int64(*f.Before), change
 	case len(control) > 0:
-		base = stats.Median(column(control, now))
+		base = stats.Median(lists.Map(control, now))
 	default:
 		f.Verdict = Alone
 		return f
 	}
 	badness := func(m measured) int64 { return bad * of(m) }
-	x, y := column(trial, badness), column(control, badness)
+	x, y := lists.Map(trial, badness), lists.Map(control, badness)
 	var worse bool
 	if len(y) == 0 {
 		worse = f.byHistory(x, base, limit, alpha)
 	} else {
-		f.Controls, f.Low, f.High = uint8(len(y)), Value(slices.Min(column(control, now))), Value(slices.Max(column(control, now)))
+		f.Controls, f.Low, f.High = uint8(len(y)), Value(slices.Min(lists.Map(control, now))), Value(slices.Max(lists.Map(control, now)))
 		worse = f.byControls(x, y, base, limit, alpha)
 	}
 	if worse {

@@ -25,10 +25,7 @@ func (s *State) observe(reports [][]byte) error {
 	if !s.live() {
 		return fmt.Errorf("%w: no rollout is in progress", ErrNoRollout)
 	}
-	total := 0
-	for _, data := range reports {
-		total += len(data)
-	}
+	total := lists.Sum(reports, func(data []byte) int { return len(data) })
 	if len(reports) > MaxObserved || total > MaxObservedBytes {
 		return fmt.Errorf("%w: %d reports with %d bytes exceed the limit of %d reports and %d bytes", ErrDecision, len(reports), total, MaxObserved, MaxObservedBytes)
 	}

@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -308,11 +309,8 @@ func (r *Rollout) inOrder() *order.Rollout {
 }
 
 // OpenRollouts returns all unfinished rollouts, newest first. An order contains at most one of them.
-func (s *State) OpenRollouts() (out []*order.Rollout) {
-	for _, r := range s.openRollouts() {
-		out = append(out, r.inOrder())
-	}
-	return out
+func (s *State) OpenRollouts() []*order.Rollout {
+	return lists.Map(s.openRollouts(), (*Rollout).inOrder)
 }
 
 // Statement returns the statement that a voter signs about s. It is meaningful only if Index ==

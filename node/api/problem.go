@@ -187,11 +187,10 @@ func ProblemOf(err error) *Problem {
 	if err == nil {
 		return nil
 	}
-	var p *Problem
-	if errors.As(err, &p) {
+	if p, ok := errors.AsType[*Problem](err); ok {
 		return p
 	}
-	p = &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), err: err}
+	p := &Problem{Schema: ProblemSchema, Code: Failed, Reason: err.Error(), err: err}
 	if c := cause.Of(err); c.Code != "" {
 		p.Cause = &c
 	}

@@ -182,8 +182,7 @@ func withdrawnError(component, version string) error {
 func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.Release, []byte, error) {
 	data, err := v.Client.Document(ctx, join.ReleaseDocument, r.Digest.String())
 	if err != nil {
-		var p *api.Problem
-		if errors.As(err, &p) && p.Code == api.Usage {
+		if p, ok := errors.AsType[*api.Problem](err); ok && p.Code == api.Usage {
 			err = problem(api.Usage, "starling release import FILE.star", "release %s is signed, but has not been imported on this node: %s", r.Version, p.Reason)
 		}
 		return nil, nil, err

@@ -105,10 +105,7 @@ func (p HTTPProbe) get(ctx context.Context, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	client := p.Client
-	if client == nil {
-		client = probeClient
-	}
+	client := cmp.Or(p.Client, probeClient)
 	resp, err := client.Do(req)
 	if err != nil {
 		return nil, err

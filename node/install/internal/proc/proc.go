@@ -119,12 +119,9 @@ func kill(ctx context.Context, list func() []Process) error {
 // processes. It waits for their exit, and returns those that still run after the timeout.
 func StopLaunchers(ctx context.Context, sig syscall.Signal, timeout time.Duration, among []Process) []Process {
 	all := slices.DeleteFunc(among, func(p Process) bool { return !launchers.IsROSProcess(p.cmdline()) })
-	var outermost []Process
-	for _, p := range all {
-		if !slices.ContainsFunc(all, func(q Process) bool { return q.PID != p.PID && p.inTreeOf(q) }) {
-			outermost = append(outermost, p)
-		}
-	}
+	outermost := lists.Filter(all, func(p Process) bool {
+		return !slices.ContainsFunc(all, func(q Process) bool { return q.PID != p.PID && p.inTreeOf(q) })
+	})
 	for _, p := range outermost {
 		p.requestStop(cmp.Or(sig, syscall.SIGINT))
 	}
