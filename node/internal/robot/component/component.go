@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/delta"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -168,12 +169,8 @@ func (r *Runner) Output() string {
 // the loop waits for the first status of a driver script. That call has its own timeout, which is longer
 // than the watchdog's: the script for RAUC waits for an installation that is in progress.
 func (r *Runner) Ping(ctx context.Context) error {
-	select {
-	case <-r.ready:
-	default:
-		if _, ok := r.cfg.Installer.(*install.Script); ok {
-			return nil
-		}
+	if _, script := r.cfg.Installer.(*install.Script); script && !async.IsClosed(r.ready) {
+		return nil
 	}
 	select {
 	case r.events <- update.Tick{}:

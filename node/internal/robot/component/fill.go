@@ -36,34 +36,39 @@ func (r *Runner) fill(ctx context.Context, release manifest.Digest, slot update.
 	}
 }
 
-// errPacked cancels a download because a new delta pack is smaller than the remaining chunks.
-var errPacked = errors.New("node: a delta pack was created")
+// interruptible runs fetch, and watch next to it. If watch returns true, fetch is cancelled. The first
+// result reports whether fetch has failed after that, and not because ctx has ended.
+func interruptible(ctx context.Context, fetch func(context.Context) error, watch func(context.Context) bool) (interrupted bool, err error) {
+	during, cancel := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		if watch(during) {
+			cancel()
+		}
+	})
+	err = fetch(during)
+	interrupted = err != nil && during.Err() != nil && ctx.Err() == nil
+	cancel()
+	watching.Wait()
+	return interrupted, err
+}
 
 // fillRemote downloads the parts of an image that are not available locally. If nothing is missing,
 // it does not wait for the download conditions. If a delta pack becomes available during the
 // download, it downloads the pack instead of the remaining chunks.
 func (r *Runner) fillRemote(ctx context.Context, release manifest.Digest, slot update.Slot, img *store.Image, progress func(permille int)) error {
 	fetch := func(ctx context.Context) error { return r.fetchFromPeers(ctx, img, progress) }
+	download := func(ctx context.Context) error { return r.underConditions(ctx, release, fetch) }
 	for first := true; ; first = false {
 		later := r.patch(ctx, release, slot, img, progress)
 		if img.Complete() {
 			r.node.Downloads.Announce(ctx, img, announceFanOut) // no download will advertise this image
 			return fetch(ctx)
 		}
-		during, cancel := context.WithCancelCause(ctx)
-		var watch sync.WaitGroup
-		if first && later {
-			watch.Go(func() {
-				if r.awaitPack(during, slot, img) {
-					cancel(errPacked)
-				}
-			})
+		if !first || !later {
+			return download(ctx)
 		}
-		err := r.underConditions(during, release, fetch)
-		packed := err != nil && errors.Is(context.Cause(during), errPacked) && ctx.Err() == nil
-		cancel(nil)
-		watch.Wait()
-		if !packed {
+		if packed, err := interruptible(ctx, download, func(ctx context.Context) bool { return r.awaitPack(ctx, slot, img) }); !packed {
 			return err
 		}
 	}
@@ -129,9 +134,6 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 // locks and conditions expire without a notification.
 const conditionPollInterval = time.Second
 
-// errConditions cancels a download whose conditions have stopped holding.
-var errConditions = errors.New("node: the download conditions are no longer met")
-
 // underConditions calls the function fetch, and lets it run only while the release's download
 // conditions are met. If a condition is no longer met, the download is cancelled. When all
 // conditions are met again, the download resumes and keeps its data. underConditions returns the
@@ -142,27 +144,20 @@ func (r *Runner) underConditions(ctx context.Context, release manifest.Digest, f
 		if err := r.awaitConditions(ctx, lacks); err != nil {
 			return err
 		}
-		during, cancel := context.WithCancelCause(ctx)
-		var watch sync.WaitGroup
-		watch.Go(func() { watchConditions(during, lacks, cancel) })
-		err := fetch(during)
-		lost := errors.Is(context.Cause(during), errConditions) && ctx.Err() == nil
-		cancel(nil)
-		watch.Wait()
-		if err == nil || !lost {
+		if lost, err := interruptible(ctx, fetch, func(ctx context.Context) bool { return awaitUnmet(ctx, lacks) }); !lost {
 			return err
 		}
 	}
 }
 
-// watchConditions cancels a download when one of its conditions stops holding.
-func watchConditions(ctx context.Context, lacks func() string, end context.CancelCauseFunc) {
+// awaitUnmet returns true when a download condition stops holding, and false when ctx ends.
+func awaitUnmet(ctx context.Context, lacks func() string) bool {
 	for range async.Ticks(ctx, conditionPollInterval) {
 		if lacks() != "" {
-			end(errConditions)
-			return
+			return true
 		}
 	}
+	return false
 }
 
 // awaitConditions blocks until the download conditions hold. It records events when it starts to
@@ -177,13 +172,13 @@ func (r *Runner) awaitConditions(ctx context.Context, lacks func() string) error
 	defer tick.Stop()
 	for said := ""; ; why = lacks() {
 		if why == "" {
-			r.node.History.RecordEvent(r.cfg.Name, "fetch-goes-on", r.cfg.Name+": download resumed: its conditions are met")
+			r.note("fetch-goes-on", r.cfg.Name+": download resumed: its conditions are met")
 			return nil
 		}
 		if why != said {
 			said = why
 			r.setWaitCause(cause.Cause{Code: cause.DownloadPaused, Detail: why})
-			r.node.History.RecordEvent(r.cfg.Name, "fetch-waits", r.cfg.Name+": download paused: "+why)
+			r.note("fetch-waits", r.cfg.Name+": download paused: "+why)
 		}
 		select {
 		case <-ctx.Done():

@@ -59,13 +59,13 @@ func (r *Runner) patch(ctx context.Context, release manifest.Digest, into update
 	})
 	if a.Chunks > 0 {
 		r.log.Info("applied a delta pack", "chunks", a.Chunks, "bytes", a.Bytes, "fetched", x.Bytes)
-		r.node.History.RecordEvent(r.cfg.Name, "patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
+		r.note("patched", fmt.Sprintf("%d bytes of the image were rebuilt from a delta pack of %d bytes", a.Bytes, x.Bytes))
 	}
 	switch {
 	case ctx.Err() != nil:
 	case errors.Is(err, delta.ErrBad) || errors.Is(err, delta.ErrNotPack):
 		r.log.Error("the delta pack is invalid; downloading chunks instead", "pack", x.Pack.Short(), "err", err)
-		r.node.History.RecordEvent(r.cfg.Name, "pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
+		r.note("pack-dropped", fmt.Sprintf("delta pack %s does not produce the expected image; downloading the chunks instead", x.Pack.Short()))
 		if err := r.images.DropBadPack(x.Pack); err != nil {
 			r.log.Warn("cannot remove a delta pack", "err", err)
 		}

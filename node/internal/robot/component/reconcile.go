@@ -26,10 +26,7 @@ func (r *Runner) reconcile(ctx context.Context) error {
 			r.log.Debug("cannot determine the target release yet", "err", err)
 			retry.Reset(r.env.RetryDelay)
 		} else if e != nil {
-			select {
-			case r.events <- r.markKnownGood(good, e):
-			case <-ctx.Done():
-			}
+			r.send(ctx, r.markKnownGood(good, e))
 		}
 		select {
 		case <-ctx.Done():

@@ -118,22 +118,25 @@ func (r *Runner) publish() {
 	s.history = r.program
 	r.saveReason(&rec)
 	old := r.current.Swap(s)
-	if old != nil && r.env.Pairs != nil && old.Phase == member.Trial && old.Release == s.Committed {
+	if old == nil {
+		return
+	}
+	if r.env.Pairs != nil && old.Phase == member.Trial && old.Release == s.Committed {
 		r.env.Pairs.OnPassed(r.cfg.Name)
 	}
-	if old != nil && old.Program != s.Program {
+	if old.Program != s.Program {
 		r.node.Reporter.SendReport()
 	}
-	if old != nil && r.env.Config != nil && (old.Program != s.Program || old.Phase != s.Phase || old.Held != s.Held) {
+	if r.env.Config != nil && (old.Program != s.Program || old.Phase != s.Phase || old.Held != s.Held) {
 		r.env.Config.OnChange()
 	}
-	if old != nil && old.Phase != s.Phase && s.Phase == member.Reverted {
+	if old.Phase != s.Phase && s.Phase == member.Reverted {
 		r.Reconcile() // the robot may be due for another release
 	}
-	if old != nil && old.Healthy < s.Healthy {
+	if old.Healthy < s.Healthy {
 		r.node.Reporter.Healthy(s.Committed, old.Healthy, s.Healthy)
 	}
-	if old != nil && old.Committed != s.Committed {
+	if old.Committed != s.Committed {
 		r.Reconcile()
 		r.node.Targets.OnCommit(r.cfg.Name)
 		async.Signal(r.committed)
