@@ -120,10 +120,7 @@ func (r *Result) Classify(k alertstate.Key) alertstate.Evaluation {
 
 // Warnings returns the warnings for those of the active alerts that Status does not show.
 func (r *Result) Warnings(active []alertstate.Alert) []model.Warning {
-	firing := map[alertstate.Key]bool{}
-	for i := range active {
-		firing[active[i].Key] = true
-	}
+	firing := lists.SetOf(active, func(a alertstate.Alert) alertstate.Key { return a.Key })
 	return merge(slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !firing[f.Key] }))
 }
 

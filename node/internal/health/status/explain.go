@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -129,12 +130,7 @@ func (sn *Snapshot) explainComponents(v *verified.View, w *model.NodeView, main 
 	}
 	all := make([]model.Explanation, len(names))
 	for i, name := range names {
-		of, one := v, &all[i]
-		for _, b := range sn.Concurrent {
-			if b.Order.Rollout.Component == name {
-				of = b
-			}
-		}
+		of, one := cmp.Or(sn.concurrentView(name), v), &all[i]
 		one.SeenBy = x.SeenBy
 		sn.explainUpdate(of, w, name, one)
 		one.Until = sn.robotWaitEnd(of, w, one)
@@ -382,13 +378,8 @@ func (sn *Snapshot) noVariant(w *model.NodeView, component string, t rollout.Tar
 	if t.Cause == rollout.Stay || rel == nil || rel.For(w.Labels) != nil {
 		return ""
 	}
-	var has, labels []string
-	for _, key := range slices.Sorted(maps.Keys(w.Labels)) {
-		labels = append(labels, key+"="+w.Labels[key])
-	}
-	for _, variant := range rel.Variants {
-		has = append(has, variant.Name)
-	}
+	has := lists.Map(rel.Variants, func(v manifest.Variant) string { return v.Name })
+	labels := lists.Map(slices.Sorted(maps.Keys(w.Labels)), func(key string) string { return key + "=" + w.Labels[key] })
 	return fmt.Sprintf("%s keeps its current release: no variant of %s %s (%s) matches its labels (%s)", w.ID, component, rel.Version, strings.Join(has, ", "), strings.Join(labels, ", "))
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -38,7 +39,7 @@ func (sn *Snapshot) rolloutDetails(v *verified.View) []string {
 		out = append(out, t.Text)
 	}
 	if sn.State == nil { // the details of a voter cover all rollouts
-		for _, b := range sn.concurrent(v) {
+		for _, b := range sn.concurrent() {
 			out = append(out, "concurrent: "+b.Text)
 		}
 	}
@@ -109,10 +110,7 @@ func (sn *Snapshot) soakProgress(v *verified.View, r *order.Rollout, p *rollout.
 		return ""
 	}
 	slices.SortStableFunc(short, func(a, b robot) int { return cmp.Compare(a.healthy, b.healthy) })
-	var names []string
-	for _, s := range short[:min(len(short), wording.MaxNamed)] {
-		names = append(names, fmt.Sprintf("%s: %s so far", s.name, seconds(int64(s.healthy))))
-	}
+	names := lists.Map(short[:min(len(short), wording.MaxNamed)], func(s robot) string { return s.name + ": " + seconds(int64(s.healthy)) + " so far" })
 	text := fmt.Sprintf("%s: %d of %s healthy for %s", soakName(r.Stage), len(run)-len(short), human.Count(len(run), "robot"), seconds(int64(g.SoakSeconds)))
 	if len(names) > 0 {
 		text += " (" + strings.Join(names, ", ") + ")"
@@ -144,8 +142,7 @@ func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollo
 		if !of.Has(int(w.Index)) || w.Revoked {
 			continue
 		}
-		var x model.Explanation
-		x.SeenBy = v.ID
+		x := model.Explanation{SeenBy: v.ID}
 		sn.explainNode(v, w, &x)
 		switch {
 		case x.Code == "stays" && !reportsProblem(w, r.Component):

@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/legacy"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
@@ -29,12 +30,6 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 		return out
 	}
 	out.SeenBy = v.ID
-	there := sn.Members
-	var leader member.Index
-	known := false
-	if v.Electorate != nil {
-		leader, known = sn.Leader, sn.LeaderKnown
-	}
 	var configs, agents []member.Report
 	var empty member.Set
 	byRobot := map[member.Index][]member.Report{}
@@ -58,8 +53,8 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	out.Nodes = make([]model.NodeView, 0, len(v.Roster.Members))
 	for i := range v.Roster.Members {
 		m := &v.Roster.Members[i]
-		w := sn.viewNode(v, m, there)
-		w.Leader = w.Voter && known && leader == m.Index
+		w := sn.viewNode(v, m)
+		w.Leader = w.Voter && sn.LeaderKnown && sn.Leader == m.Index
 		for _, r := range byRobot[m.Index] {
 			view := sn.viewReport(v, r)
 			sn.addCauses(&w, &r.Health, &view)
@@ -77,15 +72,13 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 
 // NodeByID returns the entry of Nodes for one member, or model.ErrNoMember.
 func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
-	for _, w := range sn.Nodes().Nodes {
-		if w.ID == id {
-			return &w, nil
-		}
+	if w, ok := lists.Find(sn.Nodes().Nodes, func(w model.NodeView) bool { return w.ID == id }); ok {
+		return &w, nil
 	}
 	return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, id)
 }
 
-func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[member.Index]gossip.Member) model.NodeView {
+func (sn *Snapshot) viewNode(v *verified.View, m *member.Member) model.NodeView {
 	w := model.NodeView{
 		ID: m.ID, Index: m.Index, Role: m.Role.String(), Labels: policy.OrdinaryLabels(m.Labels), Self: m.Index == v.Self, Revoked: m.Revoked, NoVote: m.NoVote,
 		Voter: v.Electorate != nil && v.Electorate.Has(m.Index), State: model.Unheard, Reports: []model.ReportView{},
@@ -93,7 +86,7 @@ func (sn *Snapshot) viewNode(v *verified.View, m *member.Member, there map[membe
 	if w.Labels == nil {
 		w.Labels = map[string]string{}
 	}
-	if g, ok := there[m.Index]; ok {
+	if g, ok := sn.Members[m.Index]; ok {
 		has := func(f uint8) bool { return g.Meta.Flags&f != 0 }
 		w.State, w.Host, w.Level = g.State.String(), g.Host, uint(g.Meta.Level)
 		w.SinceSeconds = max(0, int64(sn.Now.Sub(g.Since)/time.Second))

@@ -43,13 +43,9 @@ const maxPermitted = 32
 
 // hasOneProgram reports whether commands for a robot need no --component.
 func hasOneProgram(w *model.NodeView) bool {
-	n := 0
-	for i := range w.Reports {
-		if name := w.Reports[i].Component; name != fleetconfig.Component && name != manifest.AgentComponent {
-			n++
-		}
-	}
-	return n == 1
+	return lists.Count(w.Reports, func(r model.ReportView) bool {
+		return r.Component != fleetconfig.Component && r.Component != manifest.AgentComponent
+	}) == 1
 }
 
 // warnPermits warns once for each component that needs a permit on an online robot.

@@ -6,6 +6,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -36,7 +37,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	if v.Order != nil {
 		out.Started = v.Order.Rollouts
 		if r := sn.rolloutOf(v); r != nil {
-			out.Rollouts = append(append(out.Rollouts, *r), sn.concurrent(v)...)
+			out.Rollouts = append(append(out.Rollouts, *r), sn.concurrent()...)
 		}
 		for _, e := range sn.Selections {
 			if c := v.Order.Component(e.Component); c != nil && e.Release.Counter > c.Active.Counter && !v.Order.Quarantined(e.Release.Digest) {
@@ -48,9 +49,8 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 		discarded := v.Order != nil && id > out.Started
 		return discarded || slices.ContainsFunc(out.Rollouts, func(r model.RolloutView) bool { return r.ID == id })
 	}
-	events := sn.Events
-	for i := len(events) - 1; i >= 0; i-- {
-		if e := events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && !skip(e.Rollout) {
+	for _, e := range slices.Backward(sn.Events) {
+		if e.Kind == model.OrderEvent && e.Rollout != 0 && !skip(e.Rollout) {
 			r := pastRollout(e)
 			if e.Settings != "" && v.Trust != nil {
 				l, _ := v.Trust.Release(fleetconfig.Component, e.Settings)
@@ -90,12 +90,17 @@ func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 // concurrent returns the rollouts in progress other than the rollout in v's order, sorted by ID.
 // Several components can roll out at once, but an order shows only one rollout. The node knows the
 // other rollouts from earlier orders.
-func (sn *Snapshot) concurrent(v *verified.View) []model.RolloutView {
+func (sn *Snapshot) concurrent() []model.RolloutView {
 	out := []model.RolloutView{}
 	for _, w := range sn.Concurrent {
 		out = append(out, *sn.rolloutOf(w))
 	}
 	return out
+}
+
+// concurrentView returns the view that shows a component's concurrent rollout, or nil.
+func (sn *Snapshot) concurrentView(component string) *verified.View {
+	return lists.First(sn.Concurrent, func(b *verified.View) bool { return b.Order.Rollout.Component == component })
 }
 
 // inferOutcome updates e, a rollout from the history, with the outcome that the newest order

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -68,7 +69,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 		}
 		s.Discarded, s.OutdatedSince = sn.discarded(v), m.OutdatedSince
 		if s.Rollout = sn.rolloutOf(v); s.Rollout != nil {
-			s.Beside = sn.concurrent(v)
+			s.Beside = sn.concurrent()
 		}
 	}
 	s.Waits = sn.waits(v)
@@ -92,13 +93,10 @@ func (sn *Snapshot) viewOrder(v *verified.View, rosterPending bool) *model.Order
 
 // adopted counts the reports whose running program was installed outside Starling and has not been
 // replaced by a release yet.
-func adopted(all []member.Report) (n int) {
-	for _, r := range all {
-		if r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent && r.Component != fleetconfig.Component {
-			n++
-		}
-	}
-	return n
+func adopted(all []member.Report) int {
+	return lists.Count(all, func(r member.Report) bool {
+		return r.Running == update.Adopted.Digest || r.Running == update.Packaged.Digest && r.Component != manifest.AgentComponent && r.Component != fleetconfig.Component
+	})
 }
 
 // CountMembers counts the unrevoked members of the roster by their gossip state.
@@ -136,11 +134,7 @@ func CountMembers(v *verified.View, there map[member.Index]gossip.Member) model.
 
 // summary returns the status in one line, such as "orchard-3: 11 of 12 members online; …".
 func summary(v *verified.View, s *model.Status) string {
-	noun := "members"
-	if s.Members.Total == 1 {
-		noun = "member"
-	}
-	line := fmt.Sprintf("%s: %d of %d %s online; %s", v.Swarm, s.Members.Alive, s.Members.Total, noun, s.Quorum.Text)
+	line := fmt.Sprintf("%s: %d of %s online; %s", v.Swarm, s.Members.Alive, human.Count(s.Members.Total, "member"), s.Quorum.Text)
 	if s.Rollout != nil {
 		line += "; " + s.Rollout.Text
 	}
@@ -219,22 +213,16 @@ func (sn *Snapshot) Quorum() model.Quorum {
 		q.Text = sn.Bootstrap.Text
 		return q
 	}
-	leader, known := sn.Leader, sn.LeaderKnown
-	var off []string
 	for _, seat := range v.Electorate.Voters {
 		g, heard := there[seat.Member]
-		w := model.Voter{ID: member.ID(v.NameOf(seat.Member)), Index: seat.Member, Self: seat.Member == v.Self, Leader: known && seat.Member == leader, State: model.Unheard}
-		if heard {
-			w.State = g.State.String()
-		}
+		w := model.Voter{ID: member.ID(v.NameOf(seat.Member)), Index: seat.Member, Self: seat.Member == v.Self, Leader: sn.LeaderKnown && seat.Member == sn.Leader, State: model.Unheard}
 		if w.Self {
 			w.State = gossip.Alive.String()
+		} else if heard {
+			w.State = g.State.String()
 		}
-		w.Alive = w.Self || (heard && g.State <= gossip.Suspect)
-		if w.Alive {
+		if w.Alive = sn.isOnline(v, seat.Member); w.Alive {
 			q.Alive++
-		} else {
-			off = append(off, string(w.ID))
 		}
 		if w.Leader {
 			q.Leader = w.ID
@@ -244,21 +232,27 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	q.Need = order.Quorum(len(q.Voters))
 	q.OK = q.Alive >= q.Need
 	q.Term, q.Fixed = sn.Term, policy.Of(v.Roster).FixedVoters
-	voters := "voters"
-	if len(q.Voters) == 1 {
-		voters = "voter"
-	}
+	voters := human.Count(len(q.Voters), "voter")
 	switch {
 	case sn.stillDiscovering(&q):
 		q.Text = fmt.Sprintf("%d of %d voters seen so far; this node has just started", q.Alive, len(q.Voters))
 	case !q.OK:
-		q.Text = fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed (%s unreachable)", q.Alive, len(q.Voters), q.Need, strings.Join(off, ", "))
+		q.Text = fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed (%s unreachable)", q.Alive, len(q.Voters), q.Need, strings.Join(offlineVoters(&q), ", "))
 	case q.Leader == "":
-		q.Text = fmt.Sprintf("%d of %d %s online, no leader yet", q.Alive, len(q.Voters), voters)
+		q.Text = fmt.Sprintf("%d of %s online, no leader yet", q.Alive, voters)
 	default:
-		q.Text = fmt.Sprintf("%d of %d %s online, leader %s", q.Alive, len(q.Voters), voters, q.Leader)
+		q.Text = fmt.Sprintf("%d of %s online, leader %s", q.Alive, voters, q.Leader)
 	}
 	return q
+}
+
+// voterNames returns the names of the voters that satisfy the predicate.
+func voterNames(q *model.Quorum, such func(model.Voter) bool) []string {
+	return lists.Map(lists.Filter(q.Voters, such), func(w model.Voter) string { return string(w.ID) })
+}
+
+func offlineVoters(q *model.Quorum) []string {
+	return voterNames(q, func(w model.Voter) bool { return !w.Alive })
 }
 
 // stillDiscovering reports whether the quorum may be missing only because this node has just

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
@@ -39,11 +41,7 @@ func (sn *Snapshot) waits(v *verified.View) (out []model.Wait) {
 
 // waitOf returns what the update of a component is waiting for. Reason is empty if nothing waits.
 func (sn *Snapshot) waitOf(v *verified.View, component string) model.Wait {
-	for _, b := range sn.Concurrent {
-		if b.Order.Rollout.Component == component {
-			v = b
-		}
-	}
+	v = cmp.Or(sn.concurrentView(component), v)
 	var w model.Wait
 	if r := v.Order.Rollout; r != nil && r.Component == component && !r.Status.Final() && r.Status != order.RollingOff {
 		w = sn.rolloutWait(v, r)
@@ -205,14 +203,8 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 
 // busyWait describes robots that are updating or rolling back.
 func busyWait(robots []string, rollingBack map[string]bool) model.Wait {
-	var forward, back []string
-	for _, name := range robots {
-		if rollingBack[name] {
-			back = append(back, name)
-		} else {
-			forward = append(forward, name)
-		}
-	}
+	back := lists.Filter(robots, func(name string) bool { return rollingBack[name] })
+	forward := lists.Filter(robots, func(name string) bool { return !rollingBack[name] })
 	switch {
 	case len(back) == 0:
 		return model.Wait{Reason: "still updating: " + nameList(forward), Until: untilTurnEnds}

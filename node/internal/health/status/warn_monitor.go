@@ -123,19 +123,9 @@ func trackPending(c *check) {
 	}
 }
 
-// offlineVoters returns the names of the unreachable voters.
-func (c *check) offlineVoters() (off []string) {
-	for _, w := range c.Status.Quorum.Voters {
-		if !w.Alive {
-			off = append(off, string(w.ID))
-		}
-	}
-	return off
-}
-
 func trackLostQuorum(c *check, after time.Duration) {
 	switch {
-	case c.isolated() && len(c.offlineVoters()) > 0: // either all robots are off, or the rule "silent" reports it
+	case c.isolated() && len(offlineVoters(&c.Status.Quorum)) > 0: // either all robots are off, or the rule "silent" reports it
 		c.markUnknown("", anyName)
 	case c.fromWarning("", quorumLost, after, "the quorum is restored"):
 		c.markUnknown("", quorumAtRisk)
@@ -148,7 +138,7 @@ func trackQuorumAtRisk(c *check) {
 	if c.Status.IntermittentPower {
 		return
 	}
-	if q, off := &c.Status.Quorum, c.offlineVoters(); c.Classify(c.key("", quorumAtRisk)) == alertstate.Healthy && len(off) > 0 && q.Alive <= q.Need {
+	if q, off := &c.Status.Quorum, offlineVoters(&c.Status.Quorum); c.Classify(c.key("", quorumAtRisk)) == alertstate.Healthy && len(off) > 0 && q.Alive <= q.Need {
 		c.holds("", quorumAtRisk, alertstate.Description{
 			Text: fmt.Sprintf("the quorum is at risk: %d of %d voters are online, and one more failure would stop all rollouts (offline: %s)", q.Alive, len(q.Voters), strings.Join(off, ", ")),
 			Next: voterHint, Over: "the quorum is no longer at risk",

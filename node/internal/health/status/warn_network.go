@@ -49,14 +49,8 @@ func warnLeaderless(m *Machine, s *model.Status, warn warnFunc) {
 	if m.Leaderless < leaderlessWarnAfter {
 		return
 	}
-	var on []string
-	for _, w := range s.Quorum.Voters {
-		if w.Alive {
-			on = append(on, string(w.ID))
-		}
-	}
-	self := m.Address
-	warn(true, "no_leader", "turn off client isolation on the Wi-Fi access point, and open TCP port "+strconv.Itoa(int(self.Control))+" in the voters' firewalls",
+	on := voterNames(&s.Quorum, func(w model.Voter) bool { return w.Alive })
+	warn(true, "no_leader", "turn off client isolation on the Wi-Fi access point, and open TCP port "+strconv.Itoa(int(m.Address.Control))+" in the voters' firewalls",
 		"no rollout can start or advance: the voters %s are online but have elected no leader, so they probably cannot connect to each other", strings.Join(on, ", "))
 }
 
@@ -82,17 +76,11 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {
 		return
 	}
-	self := m.Address
-	tried := map[string]int{}
-	all := m.Unreachable
-	for _, why := range all {
-		tried[why]++
-	}
-	text := ""
-	for _, why := range all { // in the order of the addresses, each reason once
-		if tried[why] > 0 {
-			text += fmt.Sprintf("; at %d of %d known addresses, the machine %s", tried[why], len(all), why)
-			tried[why] = 0
+	self, all, text := m.Address, m.Unreachable, ""
+	for i, why := range all {
+		if slices.Index(all, why) == i { // in the order of the addresses, each reason once
+			tried := lists.Count(all, func(other string) bool { return other == why })
+			text += fmt.Sprintf("; at %d of %d known addresses, the machine %s", tried, len(all), why)
 		}
 	}
 	warn(true, "alone", fmt.Sprintf("check that other members are switched on and on the same network, and that ports %d (UDP and TCP), %d and %d (TCP) are open (starling doctor tests them); then, with the address of any member, run: starling node reach ADDRESS", self.Gossip, self.Bulk, self.Control),
@@ -161,12 +149,9 @@ func (sn *Snapshot) warnRevoked(v *verified.View, m *Machine, warn warnFunc) {
 
 // warnRelayedVoters warns about voters that are online only through relays.
 func warnRelayedVoters(c *localCheck) {
-	var names []string
-	for _, w := range c.status.Quorum.Voters {
-		if g := c.Members[w.Index]; g.Relayed && g.State <= gossip.Suspect {
-			names = append(names, string(w.ID))
-		}
-	}
+	names := voterNames(&c.status.Quorum, func(w model.Voter) bool {
+		return c.Members[w.Index].Relayed && c.Members[w.Index].State <= gossip.Suspect
+	})
 	c.warn(len(names) > 0, "voter_relayed",
 		"a robot or base station that accepts connections replaces such a voter within 5 to 10 minutes; if there is none, add one, or return the voter to the network of the other voters",
 		"these voters are online only through relays, so decisions depend on those relays: %s", robotList(names))

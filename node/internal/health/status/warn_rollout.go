@@ -174,14 +174,9 @@ func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, 
 // the last event's time, because either can be too late. An order can be signed again without a
 // change, and a node that was offline records the event late.
 func (sn *Snapshot) lastProgress(o *order.Order, p *rollout.Plan) time.Time {
-	at, all := time.Unix(o.Time, 0), sn.Events
-	for i := len(all) - 1; i >= 0; i-- {
-		if e := &all[i]; e.Kind == model.OrderEvent && e.Rollout == o.Rollout.ID {
-			if e.Time.Before(at) && e.Time.Unix() >= p.Created { // otherwise the clock was wrong
-				at = e.Time
-			}
-			break
-		}
+	at, e := time.Unix(o.Time, 0), lastRolloutEvent(sn.Events, func(e *model.Event) bool { return e.Rollout == o.Rollout.ID })
+	if e != nil && e.Time.Before(at) && e.Time.Unix() >= p.Created { // otherwise the clock was wrong
+		return e.Time
 	}
 	return at
 }

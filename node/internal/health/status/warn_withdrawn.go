@@ -21,9 +21,9 @@ import (
 const rollbackShownFor = 24 * time.Hour
 
 // lastRolloutEvent returns the newest event about a rollout that satisfies the predicate, or nil.
-func (c *check) lastRolloutEvent(such func(*model.Event) bool) *model.Event {
-	for i := len(c.Events) - 1; i >= 0; i-- {
-		if e := &c.Events[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && such(e) {
+func lastRolloutEvent(all []model.Event, such func(*model.Event) bool) *model.Event {
+	for i := len(all) - 1; i >= 0; i-- {
+		if e := &all[i]; e.Kind == model.OrderEvent && e.Rollout != 0 && such(e) {
 			return e
 		}
 	}
@@ -33,7 +33,7 @@ func (c *check) lastRolloutEvent(such func(*model.Event) bool) *model.Event {
 // lastRollout returns a component's newest rollout and the time of its last change, or nil. An order
 // names only one rollout, so the rollouts of other components come from the history.
 func (c *check) lastRollout(component string) (*model.RolloutView, time.Time) {
-	e := c.lastRolloutEvent(func(e *model.Event) bool { return e.Component == component })
+	e := lastRolloutEvent(c.Events, func(e *model.Event) bool { return e.Component == component })
 	if r := c.Status.Rollout; r != nil && r.Component == component {
 		if e != nil && e.Rollout == r.ID && e.Status == r.Status {
 			return r, e.Time
@@ -195,7 +195,7 @@ func (c *check) endedRolloutOf(release *model.ReleaseName) *model.RolloutView {
 		return r
 	}
 	digest := release.Digest.String()
-	e := c.lastRolloutEvent(func(e *model.Event) bool { return e.Digest == digest })
+	e := lastRolloutEvent(c.Events, func(e *model.Event) bool { return e.Digest == digest })
 	if e == nil {
 		return nil
 	}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -95,11 +94,7 @@ func (sn *Snapshot) warnDates(v *verified.View, warn warnFunc) {
 
 // wholeDays formats a duration as a number of days, rounded down.
 func wholeDays(d time.Duration) string {
-	days := int(d / (24 * time.Hour))
-	if days == 1 {
-		return "1 day"
-	}
-	return strconv.Itoa(days) + " days"
+	return human.Count(int(d/(24*time.Hour)), "day")
 }
 
 func levelOf(v *verified.View) uint {
