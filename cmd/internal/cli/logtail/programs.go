@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -87,12 +88,18 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 			if !n.Online() || rep.ResultValue() != member.Failed || rep.Release == nil || rep.Release.Digest != r.Release.Digest {
 				continue
 			}
-			reader := New(c, cl, node.LogsRequest{Node: string(n.ID), Component: r.Component, Lines: failureSearch})
+			q := node.LogsRequest{Node: string(n.ID), Component: r.Component, Lines: failureSearch}
+			if r.Component == fleetconfig.Component { // settings have no log of their own
+				q.Component, q.Program = "", true
+			}
+			reader := New(c, cl, q)
 			page, err := reader.tail(ctx, false)
-			if err != nil || len(page.Logs) == 0 || len(page.Logs[0].Lines) == 0 {
+			if err != nil || !slices.ContainsFunc(page.Logs, func(l node.LogPage) bool { return len(l.Lines) > 0 }) {
 				return err
 			}
-			page.Logs[0].Lines, reader.prefix = linesBefore(page.Logs[0].Lines, rep.Cause().Detail), "  "
+			for i, l := range page.Logs {
+				page.Logs[i].Lines, reader.prefix = linesBefore(l.Lines, rep.Cause().Detail), "  "
+			}
 			c.Print("Last output on %s (more: %s %[1]s):", n.ID, cli.WithSwarm(c, "starling logs"))
 			reader.print(page)
 			return nil
