@@ -185,7 +185,7 @@ func (g *Gate) Override(ttl time.Duration, reason string) error {
 
 func (g *Gate) grant(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GatePermit {
-		return fmt.Errorf("%w: a permit requires gate.mode \"permit\", but the mode is %q", ErrGateMode, g.mode)
+		return fmt.Errorf("%w: a permit requires \"gate: {mode: permit}\" for the component in robot.yaml, but the mode is %q", ErrGateMode, g.mode)
 	}
 	return g.put(owner, ttl, reason)
 }
@@ -194,7 +194,7 @@ func (g *Gate) grant(owner string, ttl time.Duration, reason string) error {
 // GateHold. Hold returns once the lease is on disk.
 func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
 	if g.mode != GateHold {
-		return fmt.Errorf("%w: a hold requires gate.mode \"hold\", but the mode is %q", ErrGateMode, g.mode)
+		return fmt.Errorf("%w: a hold requires \"gate: {mode: hold}\" for the component in robot.yaml, but the mode is %q", ErrGateMode, g.mode)
 	}
 	if err := g.put(owner, ttl, reason); err != nil {
 		return err
