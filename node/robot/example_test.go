@@ -134,3 +134,10 @@ func ExampleRobot_ReportMetrics() {
 	}
 	// Output: node: metrics map[path_error_m:0.12]
 }
+
+func ExampleRobot_Close() {
+	r := robot.Connect("")
+	_, err := r.State(context.Background())
+	fmt.Println(err, r.Close())
+	// Output: <nil> <nil>
+}

@@ -14,6 +14,7 @@ import (
 	"os/signal"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
@@ -58,14 +59,23 @@ func Start(o Options) (*Node, error) {
 	}
 	// The program's context ends first, and the node stops in Close. It keeps the update lock meanwhile.
 	program, end := context.WithCancelCause(context.Background())
-	self, err := node.Supervise(c.Dir, manifest.DefaultComponent, func() { end(daemon.ErrRestart) }, log)
+	running, stop := context.WithCancelCause(context.Background())
+	self, err := node.Supervise(c.Dir, manifest.DefaultComponent, func() {
+		end(daemon.ErrRestart)
+		time.AfterFunc(c.Components[manifest.DefaultComponent].Grace, func() {
+			if running.Err() == nil {
+				log.Error("exiting, because the program has not called Close within its grace period")
+				os.Exit(1)
+			}
+		})
+	}, log)
 	if err != nil {
 		end(err)
+		stop(err)
 		return nil, err
 	}
 	program, stopSignals := signal.NotifyContext(program, syscall.SIGTERM, os.Interrupt)
 	context.AfterFunc(program, stopSignals) // a second signal ends the process
-	running, stop := context.WithCancelCause(context.Background())
 	started, ended := make(chan struct{}), make(chan error, 1)
 	go func() {
 		ended <- daemon.Run(running, c, log, daemon.Options{Application: self, Env: os.Environ(), Started: func(*node.Node) { close(started) }})
@@ -108,8 +118,11 @@ func load(o Options) (*config.Config, error) {
 	return c, nil
 }
 
-// Context returns a context that ends when the program must exit: for a new release or new settings, after
-// SIGTERM or SIGINT, or because the node has failed. Finish your work, call Close, and return from main.
+// Context returns a context that ends when the program must exit: for a new release, new settings or a remote
+// restart, after SIGTERM or SIGINT, or because the node has failed.
+//
+// Finish your work, call Close, and return from main. The process is ended if it has not called Close
+// within 10 s, or within "grace" of robot.yaml.
 func (n *Node) Context() context.Context { return n.ctx }
 
 // Close stops the node, and returns its error if it has failed. After SIGTERM or SIGINT, the swarm learns

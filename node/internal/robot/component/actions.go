@@ -80,7 +80,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 				return e
 			}
 			p := r.payload(a.Slot, a.Content)
-			return r.activated(a.Op, r.configured(p, r.cfg.Installer.Start(ctx, p)))
+			return r.activated(ctx, a.Op, r.configured(p, r.cfg.Installer.Start(ctx, p)))
 		})
 	case update.Stop:
 		r.stopProbes()
@@ -338,7 +338,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 		e = r.switchStopped(ctx, a)
 	} else if e = r.prepareStart(ctx, a.Op, a.To, a.Content); e == nil {
 		p := r.payload(a.To, a.Content)
-		e = r.activated(a.Op, r.configured(p, r.cfg.Installer.Activate(ctx, p, a.Back)))
+		e = r.activated(ctx, a.Op, r.configured(p, r.cfg.Installer.Activate(ctx, p, a.Back)))
 	}
 	if a.Back {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
@@ -377,9 +377,9 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 }
 
 // activated converts the result of a switch or start into an event.
-func (r *Runner) activated(op uint32, err error) update.Event {
+func (r *Runner) activated(ctx context.Context, op uint32, err error) update.Event {
 	if err = r.env.Secrets.Error(err); err != nil {
-		if r.startErr != err.Error() { // the start is retried, so log each error only once
+		if r.startErr != err.Error() && ctx.Err() == nil { // the start is retried, so log each error only once
 			r.log.Warn("cannot start the program", "err", err)
 		}
 		r.startErr = err.Error()

@@ -149,6 +149,12 @@ func (r *Runner) IsSelf() bool {
 	return self
 }
 
+// Application returns the driver if the component's program embeds this node, and otherwise nil.
+func (r *Runner) Application() *selfupdate.Application {
+	app, _ := r.cfg.Installer.(*selfupdate.Application)
+	return app
+}
+
 // LastExit returns the program's last unexpected exit.
 func (r *Runner) LastExit() install.Exit {
 	if x := r.exit.Load(); x != nil {

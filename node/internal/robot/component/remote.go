@@ -96,7 +96,7 @@ func (r *Runner) control(ctx context.Context, a control.Action, stop cause.Cause
 	}
 	stopped := false
 	defer func() {
-		if !stopped { // otherwise endRemoteStop runs the hooks
+		if !stopped && ctx.Err() == nil { // otherwise endRemoteStop or the next process runs the hooks
 			r.EndRestart(ctx)
 		}
 	}()
@@ -107,7 +107,12 @@ func (r *Runner) control(ctx context.Context, a control.Action, stop cause.Cause
 		return err
 	}
 	if a == control.Restart {
-		return r.dispatchRemote(ctx, a, func() update.Event { return update.RestartAsked{} })
+		return r.dispatchRemote(ctx, a, func() update.Event {
+			if app := r.Application(); app != nil {
+				app.RequestRestart()
+			}
+			return update.RestartAsked{}
+		})
 	}
 	var unsaved error
 	err := r.dispatchRemote(ctx, a, func() update.Event {
@@ -124,10 +129,11 @@ func (r *Runner) control(ctx context.Context, a control.Action, stop cause.Cause
 
 // RollBack is like Control, for a rollback from the running release to the previous one. It has the effect of
 // a manual rollback on the robot. allowed may refuse the target with ErrNoPrevious.
-func (r *Runner) RollBack(ctx context.Context, reason string, allowed func(manifest.Ref) error) (from, to manifest.Ref, err error) {
+func (r *Runner) RollBack(ctx context.Context, reason string, allowed func(manifest.Ref) error) (from manifest.Ref, err error) {
 	check := func() error {
 		s := r.Status()
-		switch from, to = s.Running, s.Before; {
+		to := s.Before
+		switch from = s.Running; {
 		case s.Phase == member.Trial:
 			to = s.Committed
 		case s.Phase >= member.Fetching && s.Phase < member.Trial: // update.Back would only cancel that update
@@ -166,7 +172,7 @@ func (r *Runner) RollBack(ctx context.Context, reason string, allowed func(manif
 		}
 		return refusal
 	})
-	return from, to, err
+	return from, err
 }
 
 // Controlled reports whether a remote command, or the hooks that end it, may still be running.

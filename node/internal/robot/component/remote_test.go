@@ -265,7 +265,7 @@ func (c *controlled) withPrevious() manifest.Ref {
 
 func (c *controlled) rollBack(verdict error) error {
 	defer synctest.Wait()
-	_, _, err := c.runner.RollBack(c.t.Context(), "drifts", func(manifest.Ref) error { return verdict })
+	_, err := c.runner.RollBack(c.t.Context(), "drifts", func(manifest.Ref) error { return verdict })
 	return err
 }
 

@@ -37,7 +37,7 @@ func (ps *Set) SetProgram(ctx context.Context, q model.ProgramRequest) (*model.C
 		return nil, fmt.Errorf("%w: component %s holds settings and has no program", nodeerr.ErrRequest, r.Name())
 	}
 	if r.IsSelf() {
-		return nil, fmt.Errorf("%w: component %s is Starling itself; %s its service with systemctl", nodeerr.ErrRequest, r.Name(), q.Action)
+		return nil, fmt.Errorf("%w: component %s contains the node itself; %s its service, for example with systemctl", nodeerr.ErrRequest, r.Name(), q.Action)
 	}
 	if !async.IsClosed(r.Ready()) {
 		return nil, nodeerr.ErrNotReady
@@ -81,7 +81,7 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 }
 
 // SetGate changes a component's update lock and returns its new state. Errors wrap
-// install.ErrGateMode, install.ErrLease or model.ErrRequest.
+// install.ErrGateMode, install.ErrLease or nodeerr.ErrRequest.
 func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -48,6 +49,8 @@ type Server struct {
 	ServerConfig
 	tickets rpc.Tickets
 	queue   chan *job // capacity maxJobs, so a job that is in jobs always fits
+	resumed sync.Once
+	onSelf  atomic.Bool // executeOnSelf is running
 
 	mu   sync.Mutex // guards jobs and their mutable fields
 	jobs []*job     // oldest first
@@ -59,7 +62,9 @@ type job struct {
 	signed   []byte
 	operator string
 	program  *component.Runner
-	sole     bool // the robot has no other component
+	sole     bool         // the robot has no other component
+	from     manifest.Ref // the release that ran when the command arrived
+	resumed  bool         // an earlier process has carried out the command, and only its result is missing
 
 	receipt  []byte     // the newest signed receipt
 	refusal  cause.Code // why the program was left alone
@@ -79,6 +84,7 @@ func (s *Server) Protocols() []rpc.Protocol {
 // Run carries out commands until ctx ends.
 func (s *Server) Run(ctx context.Context) error {
 	var g errgroup.Group
+	s.resumed.Do(s.resume)
 	for {
 		select {
 		case <-ctx.Done():
@@ -86,7 +92,13 @@ func (s *Server) Run(ctx context.Context) error {
 		case j := <-s.queue:
 			s.Publish(ctx, &g, j.Action, j.receipt)
 			g.Go(func() error {
-				result, refusal := s.execute(ctx, j)
+				var result control.Receipt
+				var refusal cause.Code
+				if finished := false; !j.program.IsSelf() || j.Action.OnLock() || j.resumed {
+					result, refusal = s.execute(ctx, j)
+				} else if result, refusal, finished = s.executeOnSelf(ctx, j); !finished {
+					return nil
+				}
 				receipt := s.sign(j, result)
 				s.Publish(ctx, &g, j.Action, receipt)
 				s.mu.Lock()
@@ -117,6 +129,7 @@ func (s *Server) handle(_ context.Context, peer envelope.Key, q *request) (*resp
 			s.record("", fmt.Sprintf("a command from %s was ignored: %v", s.Cluster.PeerName(peer), err))
 		}
 	case q.Step == stepResult:
+		s.resumed.Do(s.resume) // the request may arrive before Run starts
 		a.Receipt, a.Cause, err = s.receiptOf(q.Ticket)
 	default:
 		err = fmt.Errorf("unknown step %d", q.Step)
@@ -156,8 +169,8 @@ func (s *Server) accept(peer envelope.Key, signed []byte) ([]byte, error) {
 	if j.program, err = find(s.Programs, c.Component); err != nil {
 		return nil, err
 	}
-	if !c.Action.OnLock() {
-		if err := checkRestartable(j.program); err != nil {
+	if j.from = j.program.Status().Running; !c.Action.OnLock() {
+		if err := checkRestartable(j.program, c.Action); err != nil {
 			return nil, err
 		}
 	}
@@ -224,7 +237,7 @@ func find(ps *programs.Set, name string) (*component.Runner, error) {
 		if names = append(names, r.Name()); name != r.Name() && (name != "" || len(ps.Components) > 1) {
 			continue
 		}
-		if r.IsSelf() {
+		if r.IsSelf() && r.Application() == nil {
 			return nil, fmt.Errorf("component %s contains the node itself, and cannot be controlled remotely", r.Name())
 		}
 		return r, nil
@@ -243,8 +256,11 @@ func find(ps *programs.Set, name string) (*component.Runner, error) {
 }
 
 // checkRestartable refuses a component that has no program of its own. It still gets tickets, because it
-// may have an update lock.
-func checkRestartable(r *component.Runner) error {
+// may have an update lock. It also refuses to stop the node.
+func checkRestartable(r *component.Runner, a control.Action) error {
+	if a == control.Stop && r.IsSelf() {
+		return cause.Errorf(cause.Cause{Code: cause.MemberRefused}, "the program of component %s embeds the node, so it could not be started again remotely", r.Name())
+	}
 	if script, ok := r.Driver().(*install.Script); ok && script.Capabilities().Reboot {
 		return cause.Errorf(cause.Cause{Code: cause.MemberRefused}, "the driver of component %s reboots the robot, so it cannot be controlled remotely", r.Name())
 	}
@@ -265,7 +281,12 @@ func (s *Server) execute(ctx context.Context, j *job) (control.Receipt, cause.Co
 	}
 	r := j.program
 	start := wording.StartCommand(robot, j.Component, j.sole)
-	err := r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
+	var err error
+	if j.resumed {
+		r.EndRestart(ctx)
+	} else {
+		err = r.Control(ctx, j.Action, cause.Cause{Code: cause.StoppedRemotely, Detail: "by " + string(j.operator), Command: start})
+	}
 	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
 		return receipt, code
 	}
@@ -347,10 +368,13 @@ func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
 
 // executeRollback is like execute, for a rollback.
 func executeRollback(ctx context.Context, j *job, robot string, view func() *verified.View) (control.Receipt, cause.Code) {
-	r := j.program
-	from, to, err := r.RollBack(ctx, human.WithCause("requested by "+j.operator, j.Reason), func(to manifest.Ref) error {
-		return checkTarget(view(), j.Component, to)
-	})
+	r, from := j.program, j.from
+	var err error
+	if !j.resumed {
+		from, err = r.RollBack(ctx, human.WithCause("requested by "+j.operator, j.Reason), func(to manifest.Ref) error {
+			return checkTarget(view(), j.Component, to)
+		})
+	}
 	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
 		return receipt, code
 	}
@@ -358,13 +382,14 @@ func executeRollback(ctx context.Context, j *job, robot string, view func() *ver
 	if err == nil && !r.Status().StopCause.Code.ManualStop() {
 		state, err = "is running", r.AwaitRunning(ctx)
 	}
-	if s := r.Status(); err == nil && s.Running != to {
+	s := r.Status()
+	if err == nil && s.Running == from {
 		err = fmt.Errorf("%s is still installed: %s", s.Running.Version, cause.DescribeRobot(s.Cause))
 	}
 	if err != nil {
-		return control.Receipt{Outcome: control.Failed, Text: fmt.Sprintf("the rollback of %s to %s on %s failed: %v", j.Component, to.Version, robot, err)}, ""
+		return control.Receipt{Outcome: control.Failed, Text: fmt.Sprintf("the rollback of %s from %s on %s failed: %v", j.Component, from.Version, robot, err)}, ""
 	}
-	return control.Receipt{Outcome: control.Done, Text: fmt.Sprintf("%s has rolled back %s from %s to %s, and it %s", robot, j.Component, from.Version, to.Version, state)}, ""
+	return control.Receipt{Outcome: control.Done, Text: fmt.Sprintf("%s has rolled back %s from %s to %s, and it %s", robot, j.Component, from.Version, s.Running.Version, state)}, ""
 }
 
 // checkTarget refuses a release that an operator could not roll the swarm back to either. Unlike a person at

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -45,9 +46,10 @@ const (
 // gives the program its settings.
 type Application struct {
 	*Driver
-	slot    update.Slot // whose environment this process has
-	started environment // as it was at the start of this process
-	editing sync.Mutex  // serializes changes of the environment files
+	slot             update.Slot // whose environment this process has
+	started          environment // as it was at the start of this process
+	editing          sync.Mutex  // serializes changes of the environment files
+	restartRequested atomic.Bool
 }
 
 // Supervise enables self-update for an application that embeds a node. It calls Home.Boot, which may
@@ -136,11 +138,28 @@ func (a *Application) edit(s update.Slot, change func(*environment)) error {
 	return err
 }
 
-// Capabilities adds a release's settings to the capabilities of the slots.
-func (a *Application) Capabilities() install.Capabilities {
-	can := a.Driver.Capabilities()
-	can.Agent, can.Settings = false, true
-	return can
+var applicationCapabilities = install.Capabilities{Atomic: true, AB: true, Revert: true, Settings: true, SpaceFactor: 1}
+
+// Capabilities returns those of A/B directories, and a release's settings.
+func (a *Application) Capabilities() install.Capabilities { return applicationCapabilities }
+
+// Unsupported names the requirements and settings of a release that an application cannot apply to itself.
+// The first result makes it defer the release. It ignores the second.
+func Unsupported(requires []string, s manifest.Settings) (deferred, ignored []string) {
+	if missing := applicationCapabilities.Missing(requires); missing != "" {
+		deferred = append(deferred, missing)
+	}
+	add := func(to *[]string, key string, set bool) {
+		if set && !slices.Contains(deferred, key) {
+			*to = append(*to, key)
+		}
+	}
+	add(&deferred, "user", s.User != "")
+	add(&deferred, "groups", s.Groups != nil)
+	add(&deferred, "devices", s.Devices != nil)
+	add(&ignored, "limits", s.Limits != manifest.Limits{})
+	add(&ignored, "stop_signal", s.StopSignal != "")
+	return deferred, ignored
 }
 
 // Install defers a release with settings that only the service manager could apply to this process.
@@ -148,8 +167,9 @@ func (a *Application) Install(ctx context.Context, p install.Payload) error {
 	data, err := os.ReadFile(filepath.Join(a.SlotDir(p.Slot), manifest.SettingsFile))
 	if err == nil && !p.Rollback {
 		var s manifest.Settings
-		if s, err = manifest.ParseSettings(data); err == nil && (s.User != "" || s.Groups != nil || s.Devices != nil) {
-			return deferredError("the program embeds its node: set user, groups and devices in its service")
+		s, err = manifest.ParseSettings(data)
+		if keys, _ := Unsupported(nil, s); len(keys) > 0 {
+			return deferredError("the program embeds its node: set " + strings.Join(keys, ", ") + " in its service")
 		}
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -178,13 +198,21 @@ func (a *Application) Activate(ctx context.Context, p install.Payload, back bool
 	return a.Driver.Activate(ctx, p, back)
 }
 
-// Start restarts this process if p has other variables than the stored ones.
+// RequestRestart makes the next Start restart this process.
+func (a *Application) RequestRestart() { a.restartRequested.Store(true) }
+
+// Start restarts this process if that was requested, or if p has other variables than the stored ones.
 func (a *Application) Start(ctx context.Context, p install.Payload) error {
 	if err := a.Driver.Start(ctx, p); err != nil {
 		return err
 	}
 	variables, err := a.Environment(p)
-	if err != nil || slices.Equal(variables, a.started.Variables) {
+	if requested := a.restartRequested.Swap(false); err != nil || slices.Equal(variables, a.started.Variables) {
+		if err == nil && requested {
+			if err = a.Shutdown(); err == nil {
+				a.restart(ctx, p)
+			}
+		}
 		return err
 	}
 	previous := a.started.effective()
@@ -242,22 +270,47 @@ func (a *Application) editOwnTrial(change func(*environment)) error {
 	})
 }
 
-// Output returns the command that shows the application's output, or "" if that is unknown.
+// Output returns the command or file that shows the application's output, or "" if that is unknown.
 func (a *Application) Output() string {
-	if logs := a.Logs(); len(logs) > 0 {
-		return "journalctl -u " + logs[0].Unit
+	logs := a.Logs()
+	switch {
+	case len(logs) == 0:
+		return ""
+	case logs[0].File != "":
+		return logs[0].File
 	}
-	return ""
+	return "journalctl -u " + logs[0].Unit
 }
 
-// Logs returns the journal of the application's system service, if it runs as one.
+// Logs returns the file that receives the application's standard error, or else the journal of its system
+// service. The output is not copied within the process, because that would lose the last lines of a crash.
 func (a *Application) Logs() []install.Log {
+	if file, err := os.Readlink("/proc/self/fd/2"); err == nil {
+		if info, err := os.Stat(file); err == nil && info.Mode().IsRegular() {
+			return []install.Log{{File: file}}
+		}
+	}
 	groups, err := os.ReadFile("/proc/self/cgroup")
 	group := strings.TrimSpace(string(groups))
 	if unit, ok := strings.CutSuffix(path.Base(group), ".service"); ok && err == nil && strings.Contains(group, ":/system.slice/") {
 		return []install.Log{{Unit: unit, Program: "journalctl"}}
 	}
 	return nil
+}
+
+// The facts of a machine whose program embeds the node. A plan uses them for its warnings.
+const (
+	FactEmbedded = "embedded"      // the application's component
+	FactNoLogs   = "embedded-logs" // present if its output cannot be read
+)
+
+// Facts returns the facts that describe the application.
+func (a *Application) Facts() map[string]string {
+	facts := map[string]string{FactEmbedded: a.cfg.Application}
+	if len(a.Logs()) == 0 {
+		facts[FactNoLogs] = "unavailable"
+	}
+	return facts
 }
 
 // checkSupervised rejects a new application binary that does not call Supervise. Such a binary
