@@ -74,7 +74,7 @@ func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, sta
 		}
 		g.Go(func() (err error) {
 			if star != "" {
-				q.Record, err = recordIn(star, variant.Manifest)
+				q.Record, err = readImage(star, variant.Manifest, bundle.Packages)
 			}
 			if err == nil && len(q.Robots) > 0 && (star == "" || !q.Record.IsEmpty()) {
 				responses[i], err = v.Client.QueryPackages(ctx, q)
@@ -92,7 +92,8 @@ func surveyPackages(ctx context.Context, v *Operator, rel *manifest.Release, sta
 	return s
 }
 
-func recordIn(star string, image manifest.Digest) (*syspkg.Record, error) {
+// readImage applies read to an image of a .star file.
+func readImage[T any](star string, image manifest.Digest, read func(bundle.Held) (T, error)) (*T, error) {
 	b, err := bundle.Open(star)
 	if err != nil {
 		return nil, err
@@ -102,7 +103,7 @@ func recordIn(star string, image manifest.Digest) (*syspkg.Record, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := bundle.Packages(img)
+	r, err := read(img)
 	return &r, err
 }
 

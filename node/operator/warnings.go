@@ -39,6 +39,7 @@ func (p *Draft) Warnings(v *Operator) []string {
 		out = append(out, fmt.Sprintf("no canary has the same model and role labels as %s; consider adding one of these robots to --canary", human.JoinFirst(unlike, 8, " ")))
 	}
 	out = append(out, p.factWarnings(v)...)
+	out = append(out, p.embeddedWarnings(v.Roster)...)
 	if pins := v.Roster.Names(v.Swarm().Pinned(p.Plan.Component).Minus(p.ignoresPins)); len(pins) > 0 {
 		out = append(out, fmt.Sprintf("pinned robots will be skipped: %s; to unpin a robot, run: starling pin ROBOT --clear", human.JoinFirst(pins, 8, " ")))
 	}

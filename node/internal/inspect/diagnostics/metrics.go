@@ -101,6 +101,11 @@ func (mt *Metrics) openCollector() {
 }
 
 func (mt *Metrics) Run(ctx context.Context) error {
+	for _, r := range mt.Programs.Components {
+		if app := r.Application(); app != nil {
+			mt.Board.OwnFacts = app.Facts()
+		}
+	}
 	return mt.Board.Run(ctx, lists.Map(mt.Programs.Components, (*component.Runner).Name))
 }
 

@@ -50,7 +50,9 @@ type Config struct {
 // A Collector collects metrics and tracks thresholds and failing sources. The zero value reports no
 // problems; all other use requires Open. It is safe for concurrent use.
 type Collector struct {
-	cfg Config
+	// OwnFacts are reported in addition to the system's. Set them before Run.
+	OwnFacts map[string]string
+	cfg      Config
 
 	mu           sync.Mutex // guards the fields below; never held across I/O or Config.OnThreshold
 	facts        map[string]string

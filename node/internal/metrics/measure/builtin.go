@@ -54,6 +54,7 @@ func (b *Collector) collectBuiltin(ctx context.Context, components []string) err
 	return repeat(ctx, b.cfg.Machine.Every, func(now time.Time) {
 		if now.Sub(read) >= factsEvery {
 			facts := machine.facts()
+			maps.Copy(facts, b.OwnFacts)
 			b.mu.Lock()
 			b.facts, read = facts, now
 			b.mu.Unlock()
