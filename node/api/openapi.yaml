@@ -2762,7 +2762,7 @@ components:
       properties:
         name:
           type: string
-          description: the component's name, or Daemon
+          description: the component's name, or "Starling" for the daemon
         where:
           type: string
           description: the log's path, or the command that shows it on that machine
@@ -3814,7 +3814,7 @@ components:
             type: string
     Replacement:
       type: object
-      description: A Replacement is the result of Replace.
+      description: A Replacement is the result of replacing a member.
       required: [schema, invite, withdrawn]
       properties:
         schema:
@@ -3940,7 +3940,7 @@ components:
             $ref: '#/components/schemas/RetryComponent'
     Revocation:
       type: object
-      description: A Revocation is the result of Revoke.
+      description: A Revocation is the result of revoking a member.
       required: [schema, node, epoch, was_voter, held, text]
       properties:
         schema:

@@ -31,7 +31,7 @@ type configStore struct {
 
 func openConfigStore(component, dir string, robot map[string]string, by Launcher, log *slog.Logger) *configStore {
 	s := &configStore{Store: robotenv.Open(dir, spareDir(component, dir, by), log), robot: robot, log: log}
-	if command.UsesSystemd(by) {
+	if command.UsesSystemd(by.impl) {
 		s.systemd = systemd.Version
 	}
 	return s
@@ -40,7 +40,7 @@ func openConfigStore(component, dir string, robot map[string]string, by Launcher
 // spareDir returns a directory that stays writable if the disk is full or read-only, or "" if there is
 // none.
 func spareDir(component, dir string, by Launcher) string {
-	if !command.UsesSystemd(by) {
+	if !command.UsesSystemd(by.impl) {
 		return ""
 	}
 	return filepath.Join(systemd.RunDir, "starling-"+command.InstanceName(component, dir)+".config")

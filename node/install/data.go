@@ -105,7 +105,7 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 		return err
 	}
 	c := command.Script{
-		Name: "reload " + filepath.Base(d.cfg.Reload[0]), Argv: d.cfg.Reload, Dir: d.dir, Launcher: d.cfg.Launcher,
+		Name: "reload " + filepath.Base(d.cfg.Reload[0]), Argv: d.cfg.Reload, Dir: d.dir, Launcher: d.cfg.Launcher.impl,
 		Env: variables(s, config, facts),
 	}
 	_, err = c.Run(ctx)

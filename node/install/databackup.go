@@ -21,7 +21,7 @@ import (
 // With RestoreData, $STARLING_DATA is backed up before a newer release can modify it, while no payload runs.
 
 func (d *DirSlot) backups() databackup.Backups {
-	return databackup.Backups{Data: d.cfg.Data, Launcher: d.cfg.Launcher}
+	return databackup.Backups{Data: d.cfg.Data, Launcher: d.cfg.Launcher.impl}
 }
 
 // restoreData restores the data backup of slot s, if there is one. Call it only while no payload is running.

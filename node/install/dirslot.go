@@ -115,10 +115,10 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	}
 	d.config = openConfigStore(s.component, s.dir, cfg.Settings.Env, cfg.Launcher, d.log)
 	name := "starling-" + command.InstanceName(s.component, s.dir)
-	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher)}
+	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher.impl)}
 	d.containers = &container.Runtime{
 		Dir: s.dir, Name: name, Engine: cfg.Engine, Options: cfg.ContainerOptions, Mounts: []string{cfg.Data, cfg.Cache},
-		Grace: cfg.Grace, Launcher: cfg.Launcher, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
+		Grace: cfg.Grace, Launcher: cfg.Launcher.impl, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
 		Describe: d.slotSpec, CurrentSlot: func() update.Slot { return d.links(d.log).Link }, Stopping: d.Stopping,
 	}
 	folders := []string{cfg.Cache, cfg.Data}
@@ -319,7 +319,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) {
 			d.log.Error("the program's child processes are still running", "err", err)
 		}
 	}
-	e.Why = cmp.Or(e.Why, outcome.Diagnose(e, p.program))
+	e.Why = cmp.Or(e.Why, outcome.Diagnose(e.Code, e.Left, p.program))
 	var err error
 	if e.Said, err = outcome.SummarizeLog(d.cfg.Log, p.logAt, d.SlotDir(p.Slot), d.config.Redactor(d.config.running())); err != nil {
 		d.log.Warn("cannot read the program's log", "err", err)

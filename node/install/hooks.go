@@ -92,7 +92,7 @@ func (h Hooks) Run(ctx context.Context, in HookInput) error {
 	for _, e := range entries {
 		c := command.Script{
 			Name: string(in.Point) + "/" + e.Name(), Argv: []string{filepath.Join(dir, e.Name())},
-			Dir: h.Dir, Input: in, Timeout: h.Timeout, Launcher: h.Launcher, Quiet: in.Point == Healthy,
+			Dir: h.Dir, Input: in, Timeout: h.Timeout, Launcher: h.Launcher.impl, Quiet: in.Point == Healthy,
 			Env: []string{
 				"STARLING_POINT=" + string(in.Point), "STARLING_COMPONENT=" + in.Component,
 				"STARLING_VERSION=" + in.Version, "STARLING_SLOT=" + in.SlotDir,

@@ -184,14 +184,6 @@ type Driver interface {
 	Run(ctx context.Context) error
 }
 
-// An Exit describes a payload that exited although no stop was requested. Its fields hold the slot,
-// the exit code (-1 if unknown), a readable reason, a diagnosis and the last significant log line.
-type Exit = outcome.Exit
-
-// A Turn reports that an operator or the system started (On) or stopped a payload, bypassing the
-// driver.
-type Turn = outcome.Turn
-
 const (
 	// ByHand is the prefix of the reason for every manual stop, so that remote readers of a report can
 	// recognize it.

@@ -21,7 +21,7 @@ import (
 func TestLauncherRunsCommands(t *testing.T) { calls(t, Launcher{}) }
 
 func shell(t *testing.T, by Launcher, script string, args ...string) (string, error) {
-	c := command.Script{Name: "s", Argv: append([]string{"sh", "-c", script, "sh"}, args...), Dir: "/usr", Env: []string{"ODD=a \"$b\"\n%i"}, Input: 7, Launcher: by, Quiet: true}
+	c := command.Script{Name: "s", Argv: append([]string{"sh", "-c", script, "sh"}, args...), Dir: "/usr", Env: []string{"ODD=a \"$b\"\n%i"}, Input: 7, Launcher: by.impl, Quiet: true}
 	out, err := c.Run(bounded(t))
 	return strings.TrimSpace(string(out)), err
 }
@@ -59,7 +59,7 @@ func calls(t *testing.T, by Launcher) {
 	defer cancel()
 	done := make(chan error, 1)
 	go func() {
-		_, err := (&command.Script{Argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, Launcher: by}).Run(ctx)
+		_, err := (&command.Script{Argv: []string{"sh", "-c", `sleep 600 & echo $! >"$0.new"; mv "$0.new" "$0"; wait`, file}, Launcher: by.impl}).Run(ctx)
 		done <- err
 	}()
 	require.Eventually(t, func() bool { return !fsutil.Missing(file) }, testTimeout, 10*time.Millisecond)
@@ -101,7 +101,7 @@ func TestSystemdLauncherRunsAndSweepsCommands(t *testing.T) {
 func BenchmarkCall(b *testing.B) {
 	for name, by := range map[string]Launcher{"child": {}, "service": SystemdLauncher("app", b.TempDir())} {
 		b.Run(name, func(b *testing.B) {
-			if command.UsesSystemd(by) {
+			if command.UsesSystemd(by.impl) {
 				needSystemd(b)
 			}
 			for b.Loop() {

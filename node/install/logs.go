@@ -36,7 +36,7 @@ type Log struct {
 
 // Run runs the log's Program until it exits or ctx is cancelled.
 func (l Log) Run(ctx context.Context, stdout, stderr io.Writer, args ...string) error {
-	return command.Run(ctx, l.Launcher, command.Job{Argv: append([]string{l.Program}, args...), Quiet: true, Stdout: stdout, Stderr: stderr})
+	return command.Run(ctx, l.Launcher.impl, command.Job{Argv: append([]string{l.Program}, args...), Quiet: true, Stdout: stdout, Stderr: stderr})
 }
 
 // Logs returns the sources of the payload's output: the running container, if any, and the log

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/container"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
@@ -14,24 +15,19 @@ import (
 
 // The defaults of a Watch.
 const (
-	DefaultProbeEvery   = probe.DefaultProbeEvery   // interval between checks
-	DefaultProbeTimeout = probe.DefaultProbeTimeout // timeout of one check
-	DefaultFailAfter    = probe.DefaultFailAfter    // consecutive failures that fail the payload
+	DefaultProbeEvery   = installtypes.DefaultProbeEvery   // interval between checks
+	DefaultProbeTimeout = installtypes.DefaultProbeTimeout // timeout of one check
+	DefaultFailAfter    = installtypes.DefaultFailAfter    // consecutive failures that fail the payload
 )
 
+// Package installtypes documents the fields and methods of these types.
 type (
-	// A Prober runs one health check. Its Probe method returns nil if the payload is healthy.
-	Prober = probe.Prober
-	// An ExecProbe runs the command Argv. Exit code 0 means healthy.
-	ExecProbe = probe.ExecProbe
-	// An HTTPProbe sends a GET request to URL. A 2xx response means healthy.
-	HTTPProbe = probe.HTTPProbe
-	// A FileProbe checks the age and contents of the file at Path, which the payload writes.
-	FileProbe = probe.FileProbe
-	// A Watch is a named Prober with its interval, timeout, failure threshold and start period.
-	Watch = probe.Watch
-	// A ProbeAnswer is a probe's latest success, or its latest failure that reached Watch.FailAfter.
-	ProbeAnswer = probe.ProbeAnswer
+	Exit        = installtypes.Exit
+	ProbeAnswer = installtypes.ProbeAnswer
+	Prober      = installtypes.Prober
+	ScriptError = installtypes.ScriptError
+	Turn        = installtypes.Turn
+	Watch       = installtypes.Watch
 )
 
 // Probes runs all watches (scheduled health probes) of one payload and combines their results. The
@@ -77,7 +73,7 @@ func (p *Probes) RunWith(ctx context.Context, further []Watch) error {
 	if p.configured != nil {
 		ctx = p.configured.configs().redacting(ctx, Payload{})
 	}
-	return p.monitor.Run(ctx, further, startOf(ctx, p.starter))
+	return p.monitor.Run(ctx, further, func(all []Watch) { guardProbes(ctx, all, p.starter) })
 }
 
 // Results returns the channel on which Run sends the combined results.
@@ -167,7 +163,10 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 	}
 	all := ProbePlace{d.component, l.dir, d.cfg.Data, d.cfg.Cache, d.cfg.Launcher}.watches(s, config)
 	if p.container != "" {
-		return d.containers.Watches(p.Slot, p.container, all)
+		return d.containers.Watches(p.Slot, p.container, all, func(p Prober) []string {
+			check, _ := p.(ExecProbe)
+			return check.Argv
+		})
 	}
 	for i := range all {
 		if check, is := all[i].Prober.(ExecProbe); is {
@@ -175,7 +174,8 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 			if cache := d.pythonCache(p.Slot); cache != "" {
 				check.Env = append(check.Env, "PYTHONPYCACHEPREFIX="+cache)
 			}
-			all[i].Prober = probe.WithAccount(check, l.as)
+			check.as = l.as
+			all[i].Prober = check
 		}
 	}
 	return all

@@ -21,7 +21,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
-	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/update"
@@ -247,15 +246,7 @@ func (d *DirSlot) terminate(ctx context.Context, p *process, grace time.Duration
 // A starter is a driver that starts programs. Its probes must not be satisfied by the files and
 // processes of an earlier run.
 type starter interface {
-	lastStart(ctx context.Context) probe.Start
-}
-
-// startOf returns the argument of probe.Guard for d, which may be nil.
-func startOf(ctx context.Context, d starter) func() probe.Start {
-	if d == nil {
-		return nil
-	}
-	return func() probe.Start { return d.lastStart(ctx) }
+	lastStart(ctx context.Context) payloadStart
 }
 
 // A startTime records when this process last started the payload.
@@ -276,7 +267,7 @@ func (t *startTime) get() time.Time {
 //
 // If a payload on trial was adopted, the time of the switch to its slot applies. An adopted payload
 // that is committed has no start, because the clock may have been stepped since it wrote its files.
-func (s *slots) describeStart(at time.Time, unit string, root int) probe.Start {
+func (s *slots) describeStart(at time.Time, unit string, root int) payloadStart {
 	current, _ := s.read(linkCurrent)
 	if committed, ok := s.read(linkCommitted); at.IsZero() && ok && committed != current {
 		if link, err := os.Lstat(filepath.Join(s.dir, linkCurrent)); err == nil && filetime.Modified(link).Before(time.Now()) {
@@ -284,10 +275,10 @@ func (s *slots) describeStart(at time.Time, unit string, root int) probe.Start {
 		}
 	}
 	if at.IsZero() {
-		return probe.Start{}
+		return payloadStart{}
 	}
 	dirs := slices.Collect(maps.Keys(s.slotDirs()))
-	return probe.Start{At: at, Slots: dirs, Leftovers: proc.Leftovers(at, dirs, unit, root)}
+	return payloadStart{At: at, Slots: dirs, Leftovers: proc.Leftovers(at, dirs, unit, root)}
 }
 
 // slotDirs maps each slot's directory, as it appears in a payload's environment, to the slot.
@@ -301,7 +292,7 @@ func (s *slots) slotDirs() map[string]update.Slot {
 	return out
 }
 
-func (d *DirSlot) lastStart(ctx context.Context) probe.Start {
+func (d *DirSlot) lastStart(ctx context.Context) payloadStart {
 	previous := 0 // the container that keeps running during a blue-green switch
 	if p := d.payload(); p != nil && p.container != "" {
 		previous = max(d.containers.PID(ctx, p.Slot.Other()), 0)
@@ -309,16 +300,16 @@ func (d *DirSlot) lastStart(ctx context.Context) probe.Start {
 	return d.describeStart(d.began.get(), "", previous)
 }
 
-func (d *Unit) lastStart(context.Context) probe.Start {
+func (d *Unit) lastStart(context.Context) payloadStart {
 	return d.describeStart(d.began.get(), strings.TrimSuffix(d.cfg.Unit, ".service")+".service", 0)
 }
 
-func (d *Data) lastStart(context.Context) probe.Start {
-	return probe.Start{At: d.cfg.Started, Slots: slices.Collect(maps.Keys(d.slotDirs()))}
+func (d *Data) lastStart(context.Context) payloadStart {
+	return payloadStart{At: d.cfg.Started, Slots: slices.Collect(maps.Keys(d.slotDirs()))}
 }
 
-func (d *Script) lastStart(context.Context) probe.Start {
-	start := probe.Start{At: d.began.get()}
+func (d *Script) lastStart(context.Context) payloadStart {
+	start := payloadStart{At: d.began.get()}
 	for _, slot := range []update.Slot{update.A, update.B} {
 		if dir, err := filepath.EvalSymlinks(d.SlotDir(slot)); err == nil {
 			start.Slots = append(start.Slots, dir)

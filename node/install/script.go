@@ -348,7 +348,7 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 	}
 	c := command.Script{
 		Name: filepath.Base(d.cfg.Path) + " " + string(v), Argv: []string{d.cfg.Path, string(v)},
-		Dir: d.cfg.Root, Input: in, Timeout: d.cfg.Timeout, Launcher: d.cfg.Launcher, Quiet: v == VerbStatus, Env: env,
+		Dir: d.cfg.Root, Input: in, Timeout: d.cfg.Timeout, Launcher: d.cfg.Launcher.impl, Quiet: v == VerbStatus, Env: env,
 	}
 	return c.Run(ctx)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
@@ -113,17 +114,26 @@ func CheckSystemd(ctx context.Context) error {
 
 // A Launcher starts all processes of a component: its payload, probes, hooks, scripts and container
 // engine commands. The zero value starts them as child processes, each in its own process group.
-type Launcher = command.Launcher
+type Launcher struct{ impl command.Launcher }
+
+// Sweep kills commands left behind by daemons that have died, so that a script never runs
+// concurrently with its retry.
+func (l Launcher) Sweep(ctx context.Context) error { return l.impl.Sweep(ctx) }
+
+// Tell runs a command in dir in the same way as a hook. The command receives input as JSON on
+// stdin. Its environment is this process's environment plus env. The error is a *ScriptError, which
+// wraps ErrLater if the command requests a retry.
+func (l Launcher) Tell(ctx context.Context, argv []string, dir string, env []string, input any, timeout time.Duration) error {
+	c := command.Script{Name: argv[0], Argv: argv, Dir: dir, Env: env, Input: input, Timeout: timeout, Launcher: l.impl}
+	_, err := c.Run(ctx)
+	return err
+}
 
 // SystemdLauncher returns a Launcher that starts each process as a transient systemd service, which
 // does not inherit this process's cgroup, limits or sandbox. dir is the component's directory.
 func SystemdLauncher(component, dir string) Launcher {
-	return command.NewSystemdLauncher(component, dir)
+	return Launcher{command.NewSystemdLauncher(component, dir)}
 }
-
-// A ScriptError describes a failed script: its Name, the Reason and the end of its Stderr. It may
-// wrap ErrLater, ErrUnsafe or the context's error.
-type ScriptError = command.ScriptError
 
 const (
 	// MaxStderr is how many bytes at the end of a script's standard error are kept.

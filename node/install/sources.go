@@ -10,7 +10,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
-	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
 )
 
@@ -65,10 +64,10 @@ func asProbes(m manifest.Measure, env map[string]string) manifest.Settings {
 // i, all[i] must hold the probe that asProbes returned for that source. d and secrets may be
 // nil.
 func measuresOf(m manifest.Measure, all []Watch, d starter, secrets *redact.Redactor) (Measures, error) {
-	probe.Guard(all, startOf(context.Background(), d)) // an engine query has its own timeout
+	guardProbes(context.Background(), all, d) // an engine query has its own timeout
 	out := Measures{Every: m.Every, Thresholds: m.Thresholds}
 	for i, s := range m.Sources {
-		read := probe.Reader(all[i].Prober)
+		read := readerOf(all[i].Prober)
 		if read == nil {
 			return Measures{}, all[i].Prober.Probe(context.Background()) // a probe.Failing watch, which only returns its error
 		}
@@ -82,7 +81,7 @@ func measuresOf(m manifest.Measure, all []Watch, d starter, secrets *redact.Reda
 // measureIn reads the measure file of the release in dir. It returns the zero value if there is
 // none.
 func measureIn(dir string) (manifest.Measure, error) {
-	data, _, err := probe.Reader(FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)})(context.Background()) // reading a file ignores the context
+	data, _, err := readerOf(FileProbe{Path: filepath.Join(dir, manifest.MeasureFile)})(context.Background()) // reading a file ignores the context
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest.Measure{}, nil
 	}

@@ -34,9 +34,6 @@ type InviteRequest struct {
 	Addresses []string `json:"addresses"`
 }
 
-// KnowledgeSchema is the schema of a Knowledge.
-const KnowledgeSchema = "starling.knowledge/v1"
-
 // Knowledge describes how current a node's view of the swarm is.
 type Knowledge struct {
 	Schema string `json:"schema"`
@@ -99,9 +96,6 @@ type Publication struct {
 	Word   []byte `cbor:"3,keyasint"` // a signed rollout.Publish; empty before the first generation
 }
 
-// ReplacementSchema identifies the JSON format of a Replacement.
-const ReplacementSchema = "starling.replacement/v1"
-
 // A ReplaceRequest holds the settings of the new computer's invite. Its fields have the same
 // meaning as in InviteRequest.
 type ReplaceRequest struct {
@@ -109,7 +103,7 @@ type ReplaceRequest struct {
 	Addresses []string `json:"addresses"`
 }
 
-// A Replacement is the result of Node.Replace.
+// A Replacement is the result of replacing a member.
 type Replacement struct {
 	Schema string       `json:"schema"`
 	Invite *join.Invite `json:"invite"`
@@ -143,7 +137,7 @@ type Heir struct {
 	Replaces member.ID
 }
 
-// A Revocation is the result of Node.Revoke.
+// A Revocation is the result of revoking a member.
 type Revocation struct {
 	Schema   string       `json:"schema"`
 	Node     member.ID    `json:"node"`
@@ -152,9 +146,6 @@ type Revocation struct {
 	Held     []ReportView `json:"held"` // the releases it was known to hold, to assess the exposure
 	Text     string       `json:"text"`
 }
-
-// VotersChangeSchema is the schema of a VotersChange.
-const VotersChangeSchema = "starling.voters-change/v1"
 
 // A VotersRequest chooses the swarm's voters.
 type VotersRequest struct {

@@ -57,7 +57,7 @@ func (a *Assessment) DescribeHealth() string {
 	return strings.Join(parts, ", ")
 }
 
-// Absences lists the presences of members that are not online.
+// Absences lists the presences of members that are not online, in the order of display.
 var Absences = []Presence{PresenceOffline, PresenceNotSeen, PresenceNotResponding, PresenceShutDown}
 
 // DescribePresence counts the robots that are online and names the others, as in "2 of 3 online;

@@ -2,9 +2,6 @@ package model
 
 import "github.com/starling-swarm/starling/gossip/member"
 
-// DeliverySchema is the schema of a Delivery.
-const DeliverySchema = "starling.delivery/v1"
-
 // A Delivery is the result of checking whether members can download images from this node.
 type Delivery struct {
 	Schema string `json:"schema"`
@@ -19,9 +16,6 @@ func (m *CheckupMachine) SetEngine(name string, err error) {
 		m.EngineError = err.Error()
 	}
 }
-
-// CheckupSchema is the schema of a Checkup.
-const CheckupSchema = "starling.checkup/v1"
 
 // A Checkup holds the measurements of one node.
 type Checkup struct {
@@ -115,10 +109,10 @@ type CheckupMachine struct {
 	EngineNeeded bool `json:"engine_needed" cbor:"7,keyasint"`
 }
 
-// A CheckupResult is the outcome of a probe or a request. The empty Result means that it was not checked.
+// A CheckupResult is the outcome of a probe or a request. It is empty if nothing was checked.
 type CheckupResult string
 
-// The results. Unsupported and RateLimited apply only to requests.
+// The results. CheckupUnsupported and CheckupRateLimited apply only to requests.
 const (
 	CheckupOK          CheckupResult = "ok"
 	CheckupTimeout     CheckupResult = "timeout"

@@ -8,16 +8,10 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 )
 
-// EvidenceSchema is the schema of EvidencePiece.
-const EvidenceSchema = "starling.evidence/v1"
-
-// LogsSchema is the schema of Logs.
-const LogsSchema = "starling.logs/v1"
-
 const (
 	// DaemonLog is the name of the daemon's own log. It is not a valid component name.
 	DaemonLog = "Starling"
-	// MaxLogLines is the largest value of Request.Lines.
+	// MaxLogLines is the largest value of LogsRequest.Lines.
 	MaxLogLines = 10_000
 )
 
@@ -73,7 +67,7 @@ type Logs struct {
 
 // A LogPage is one page of a program's output.
 type LogPage struct {
-	Name  string    `cbor:"0,keyasint" json:"name"`            // the component's name, or Daemon
+	Name  string    `cbor:"0,keyasint" json:"name"`            // the component's name, or "Starling" for the daemon
 	Where string    `cbor:"1,keyasint" json:"where,omitempty"` // the log's path, or the command that shows it on that machine
 	Lines []LogLine `cbor:"2,keyasint" json:"lines"`
 	// Cursor is the start of the next page. More is true if that page already has lines.

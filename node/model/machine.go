@@ -9,12 +9,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
 )
 
-const (
-	// OwnSchema is the schema of OwnView.
-	OwnSchema = "starling.own/v1"
-	// MaxOwnLinks limits the length of OwnView.Links, and MaxPieceParts that of PiecesView.Parts.
-	MaxOwnLinks, MaxPieceParts = selfreport.MaxLinks, selfreport.MaxParts
-)
+// MaxOwnLinks limits the length of OwnView.Links, and MaxPieceParts that of PiecesView.Parts.
+const MaxOwnLinks, MaxPieceParts = selfreport.MaxLinks, selfreport.MaxParts
 
 // An OwnView holds the details that only a member itself knows: its links, the pieces that it has,
 // and its probe results.
@@ -94,9 +90,6 @@ type RobotRoom struct {
 	LackBytes    int64 `json:"lack_bytes"`
 	ReserveBytes int64 `json:"reserve_bytes"`
 }
-
-// FactsSchema is the schema of Facts.
-const FactsSchema = "starling.facts/v1"
 
 // Facts holds the system information that each robot reports. See MetricsView.
 type Facts struct {

@@ -18,9 +18,6 @@ type Measure struct {
 	install.Measures
 }
 
-// MetricsSchema is the schema of MetricsView.
-const MetricsSchema = "starling.metrics/v1"
-
 // MetricsView holds the metrics that a machine reports about itself. Times use the requester's
 // clock.
 //

@@ -2,9 +2,6 @@ package model
 
 import "github.com/starling-swarm/starling/gossip/member"
 
-// RobotSchema is the schema of RobotState.
-const RobotSchema = "starling.robot/v1"
-
 // A RobotState holds what a robot's program needs to know about its robot and its peers.
 type RobotState struct {
 	Schema string `json:"schema"`

@@ -81,12 +81,6 @@ func (r *ReportView) DescribeProblem() string {
 	return human.WithCause(fmt.Sprintf("%s, and %s is also %s", failed, r.Running, r.Program), r.ProgramCause)
 }
 
-// The schemas of ProgramTicket and ProgramResult.
-const (
-	ProgramTicketSchema = "starling.program-ticket/v1"
-	ProgramResultSchema = "starling.program-result/v1"
-)
-
 // A ProgramTicket lets an operator send one command to a robot within the next few seconds.
 type ProgramTicket struct {
 	Schema    string `json:"schema"`
@@ -104,9 +98,6 @@ type ProgramResult struct {
 	Text      string          `json:"text"`
 	Next      string          `json:"next"` // suggested next step; may be empty
 }
-
-// RetrySchema is the schema of RetryStatus.
-const RetrySchema = "starling.retry/v1"
 
 // A RetryState describes whether a component can be retried, or how its retry is going.
 type RetryState string

@@ -157,9 +157,6 @@ type RollbackDelivery struct {
 	TooOld   []string `json:"too_old"` // these roll back only after the voters have recorded it
 }
 
-// CourseSchema is the schema of Course.
-const CourseSchema = "starling.course/v1"
-
 // A Course describes all stages of a rollout, as reported by the voter in ToldBy.
 type Course struct {
 	Schema  string    `json:"schema"`

@@ -26,9 +26,6 @@ func describeSettings(applied *ReleaseName, stale bool) string {
 	return "has " + what
 }
 
-// VariablesSchema is the schema of Variables.
-const VariablesSchema = "starling.variables/v1"
-
 // Variables lists the variables of a robot's programs and their sources, as the robot reports them.
 type Variables struct {
 	Schema string `json:"schema"`

@@ -100,9 +100,6 @@ type PlanTransfer struct {
 	Text     string      `json:"text"` // the limits as one sentence
 }
 
-// DepartureSchema is the schema of Departure.
-const DepartureSchema = "starling.departure/v1"
-
 // A Departure reports whether the swarm can continue without this node.
 type Departure struct {
 	Schema string `json:"schema"`

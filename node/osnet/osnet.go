@@ -165,7 +165,7 @@ var (
 	_ model.InterfaceNetwork = OSNetwork{}
 )
 
-// listenError adds the address to err, and maps EADDRINUSE to model.ErrPortTaken.
+// listenError adds the address to err, and maps EADDRINUSE to nodeerr.ErrPortTaken.
 func listenError(addr string, err error) error {
 	switch {
 	case err == nil:

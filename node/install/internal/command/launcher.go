@@ -28,8 +28,6 @@ import (
 
 // A Launcher selects how commands are started. The zero value starts them as child processes, each
 // in its own process group.
-//
-// Package install exports this type, so internal operations on it are functions and not methods.
 type Launcher struct {
 	name string // part of the service names; empty without systemd
 }
@@ -54,8 +52,7 @@ func UsesSystemd(l Launcher) bool { return l.name != "" }
 // is followed by the PID of the process that waits for the job.
 func (l Launcher) calls() string { return "starling-call-" + l.name + "-" }
 
-// Sweep kills commands left behind by daemons that have died, so that a script never runs
-// concurrently with its retry.
+// Sweep implements install.Launcher.Sweep.
 func (l Launcher) Sweep(ctx context.Context) error {
 	if !UsesSystemd(l) {
 		return nil

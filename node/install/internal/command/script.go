@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
@@ -25,26 +26,6 @@ const (
 	// waitDelay is how long the pipes of a killed process group may stay open.
 	waitDelay = time.Second
 )
-
-// A ScriptError describes a failed script.
-type ScriptError struct {
-	Name   string // the script, with its verb or hook point
-	Reason string // "exit status 1", "timed out after 5m0s"
-	Stderr string // the end of its standard error, at most MaxStderr bytes
-	cause  error
-}
-
-// Error returns text such as "quiesce/10-land: exit status 1: <last line of stderr>".
-func (e *ScriptError) Error() string {
-	text := e.Name + ": " + e.Reason
-	if last := outcome.LastLine(e.Stderr); last != "" {
-		text += ": " + last
-	}
-	return text
-}
-
-// Unwrap returns ErrLater, ErrUnsafe, the context's error, or nil.
-func (e *ScriptError) Unwrap() error { return e.cause }
 
 // A Script is one invocation of a user's script, with JSON input and a timeout.
 type Script struct {
@@ -83,29 +64,20 @@ func (c *Script) Run(ctx context.Context) ([]byte, error) {
 
 // explain converts a script's failure to a ScriptError that wraps its cause.
 func (c *Script) explain(ctx, timed context.Context, err error, stderr string) error {
-	e := &ScriptError{Name: c.Name, Reason: err.Error(), Stderr: stderr}
+	e := &installtypes.ScriptError{Name: c.Name, Reason: err.Error(), Stderr: stderr}
 	switch {
 	case ctx.Err() != nil:
-		e.Reason, e.cause = "interrupted", ctx.Err()
+		e.Reason, e.Err = "interrupted", ctx.Err()
 	case timed.Err() != nil:
 		e.Reason = fmt.Sprintf("timed out after %v", c.Timeout)
 	case errors.Is(err, systemd.ErrManager): // not the script's fault
-		e.cause = errors.Join(outcome.ErrLater, outcome.ErrNotYet)
+		e.Err = errors.Join(outcome.ErrLater, outcome.ErrNotYet)
 	case exitCode(err) == exitLater:
-		e.Reason, e.cause = "retry later", outcome.ErrLater
+		e.Reason, e.Err = "retry later", outcome.ErrLater
 	case exitCode(err) == exitUnsafe:
-		e.Reason, e.cause = "unsafe now", outcome.ErrUnsafe
+		e.Reason, e.Err = "unsafe now", outcome.ErrUnsafe
 	}
 	return e
-}
-
-// Tell runs a command in dir in the same way as a hook. The command receives input as JSON on
-// stdin. Its environment is this process's environment plus env. The error is a *ScriptError, which
-// wraps ErrLater if the command requests a retry.
-func (l Launcher) Tell(ctx context.Context, argv []string, dir string, env []string, input any, timeout time.Duration) error {
-	c := Script{Name: argv[0], Argv: argv, Dir: dir, Env: env, Input: input, Timeout: timeout, Launcher: l}
-	_, err := c.Run(ctx)
-	return err
 }
 
 // A Tail is a writer that keeps the last Max bytes.

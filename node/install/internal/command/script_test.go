@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 )
@@ -27,7 +28,7 @@ func TestScriptExitCodes(t *testing.T) {
 	require.EqualError(t, run("echo one >&2; echo two >&2; exit 7", 0), "s: exit status 7: two")
 	require.EqualError(t, run("sleep 60", 50*time.Millisecond), "s: timed out after 50ms")
 
-	var e *ScriptError
+	var e *installtypes.ScriptError
 	require.ErrorAs(t, run("yes | head -c 100000 >&2; exit 1", 0), &e)
 	require.Len(t, e.Stderr, MaxStderr)
 	ctx, cancel := context.WithCancel(t.Context())

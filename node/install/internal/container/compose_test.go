@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 )
@@ -56,10 +57,10 @@ func TestComposeWatchEvaluatesServiceStates(t *testing.T) {
 	require.ErrorIs(t, w.evaluate(output(runs), now), outcome.ErrNotYet)
 	require.EqualError(t, w.evaluate(output(runs), now.Add(time.Hour)), "nav has no container; see the log")
 	require.EqualError(t, watch().evaluate(output(`"Status":"created"`, runs+`,"Healthcheck":{"Status":"unhealthy"}`), now), "nav is unhealthy", "who waits for it does not hide it")
-	for i := range probe.DefaultFailAfter {
+	for i := range installtypes.DefaultFailAfter {
 		require.NoError(t, w.evaluate(output(runs, runs), now))
 		err := w.evaluate(output(runs, crashed), now)
 		require.EqualError(t, err, "nav exited with status 4")
-		require.Equal(t, i == probe.DefaultFailAfter-1, errors.Is(err, probe.ErrFailNow))
+		require.Equal(t, i == installtypes.DefaultFailAfter-1, errors.Is(err, probe.ErrFailNow))
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
@@ -28,7 +29,7 @@ const (
 )
 
 // ComposeWatches returns the probe for the services in a slot, or nil if it has no compose release.
-func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
+func (r *Runtime) ComposeWatches(s update.Slot) []installtypes.Watch {
 	if ComposeFile(r.slotDir(s)) == "" {
 		return nil
 	}
@@ -43,7 +44,7 @@ func (r *Runtime) ComposeWatches(s update.Slot) []probe.Watch {
 	if err != nil {
 		return probe.Failing(err)
 	}
-	return []probe.Watch{{Name: "services", Prober: w, Every: composeInterval, Timeout: time.Minute}}
+	return []installtypes.Watch{{Name: "services", Prober: w, Every: composeInterval, Timeout: time.Minute}}
 }
 
 // A composeWatch checks that every service has a container that is either running and healthy, or
@@ -190,7 +191,7 @@ func (w *composeWatch) evaluate(all []serviceContainer, now time.Time) error {
 	}
 	// A service that waits for a dependency may exit once or twice. Exits are counted in total,
 	// because a service that runs for a while between crashes never fails consecutive checks.
-	if w.exits++; w.exits >= probe.DefaultFailAfter {
+	if w.exits++; w.exits >= installtypes.DefaultFailAfter {
 		return outcome.Refuse(ended.Error(), probe.ErrFailNow)
 	}
 	return ended

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/composefile"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
@@ -24,13 +25,13 @@ const healthcheckDefault = 30 * time.Second
 
 // Watches returns the probes for a single-container release. The result starts with the given
 // probes, whose commands are changed to run inside the named container. A probe for the image's
-// HEALTHCHECK follows them.
-func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []probe.Watch {
+// HEALTHCHECK follows them. commandOf returns the command of a probe, or nil.
+func (r *Runtime) Watches(slot update.Slot, name string, all []installtypes.Watch, commandOf func(installtypes.Prober) []string) []installtypes.Watch {
 	e, err := r.engine()
 	if err != nil {
 		return probe.Failing(err)
 	}
-	inContainer := func(argv []string) probe.Prober {
+	inContainer := func(argv []string) installtypes.Prober {
 		words := []string{e.path, "exec"}
 		for _, variable := range probe.NoProxy { // the engines pass the host's proxy to containers
 			words = append(words, "--env", variable)
@@ -38,8 +39,8 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 		return probe.ContainerProbe{Launcher: e.launcher, Argv: append(append(words, name), argv...)}
 	}
 	for i := range all {
-		if check, is := all[i].Prober.(probe.ExecProbe); is {
-			all[i].Prober = inContainer(check.Argv)
+		if argv := commandOf(all[i].Prober); argv != nil {
+			all[i].Prober = inContainer(argv)
 		}
 	}
 	h := configIn(r.slotDir(slot)).Healthcheck
@@ -52,7 +53,7 @@ func (r *Runtime) Watches(slot update.Slot, name string, all []probe.Watch) []pr
 	default:
 		test = h.Test[1:]
 	}
-	return append(all, probe.Watch{
+	return append(all, installtypes.Watch{
 		Name: "healthcheck", Prober: inContainer(test),
 		Every: cmp.Or(max(h.Interval, 0), healthcheckDefault), Timeout: cmp.Or(max(h.Timeout, 0), healthcheckDefault),
 		FailAfter: max(h.Retries, 0), StartAfter: max(h.StartPeriod, 0),

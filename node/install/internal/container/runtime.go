@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
@@ -209,8 +210,8 @@ func (r *Runtime) saveOutput(ctx context.Context, e *Engine, name string) error 
 }
 
 // Exit describes how the named container exited.
-func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outcome.Exit {
-	exit := outcome.Exit{Slot: slot, Code: -1, Reason: outcome.UnknownStatus}
+func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) installtypes.Exit {
+	exit := installtypes.Exit{Slot: slot, Code: -1, Reason: outcome.UnknownStatus}
 	e, err := r.engine()
 	if err != nil {
 		return exit
@@ -228,7 +229,7 @@ func (r *Runtime) Exit(ctx context.Context, slot update.Slot, name string) outco
 			exit.Why = "killed, possibly out of memory"
 		}
 	}
-	exit.Why = cmp.Or(exit.Why, outcome.Diagnose(exit, ""))
+	exit.Why = cmp.Or(exit.Why, outcome.Diagnose(exit.Code, exit.Left, ""))
 	if output, err := e.output(ctx, name); err == nil {
 		exit.Said = outcome.Summarize(output)
 	}

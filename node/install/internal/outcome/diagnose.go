@@ -29,14 +29,14 @@ const cannotRun, notFound = 126, 127
 const OutOfMemory = "out of memory"
 
 // Diagnose returns a likely cause of an exit, short enough for a health report, or "" if it finds
-// none. program is the payload's executable, if known.
-func Diagnose(e Exit, program string) string {
+// none. code and left are the fields of an install.Exit, and program is the payload's executable, if known.
+func Diagnose(code int, left, program string) string {
 	switch {
-	case e.Code == 0 && e.Left != "":
+	case code == 0 && left != "":
 		return "the program daemonized; it must stay in the foreground"
-	case e.Code == 0:
+	case code == 0:
 		return "the program exited, but must keep running"
-	case (e.Code == cannotRun || e.Code == notFound) && program != "":
+	case (code == cannotRun || code == notFound) && program != "":
 		return diagnoseExec(program)
 	}
 	return ""
@@ -68,9 +68,6 @@ const (
 	MaxSaid = 160
 	// MaxLine is the maximum length of a line that is quoted as a cause, in bytes.
 	MaxLine = 1000
-	// exitTextBytes is the share of a health report that Exit.Text may use. The caller adds its own
-	// text.
-	exitTextBytes = 64
 )
 
 // SummarizeLog returns the most significant line at the end of a log, or "". The parameter from is

@@ -48,15 +48,3 @@ func TestSummarizeLog(t *testing.T) {
 	_, err = SummarizeLog(t.TempDir(), 0, "/s/a", nil)
 	require.Error(t, err)
 }
-
-func TestExitText(t *testing.T) {
-	x := Exit{Reason: "exit status 3", Said: "no camera", Log: "/var/log/nav"}
-	require.Equal(t, "exit status 3: no camera (/var/log/nav)", x.Text())
-	x.Log = "/var/lib/starling/slots/navigation/log"
-	require.Equal(t, "exit status 3: no camera", x.Text(), "the words matter more than the place")
-	require.Equal(t, UnknownStatus, Exit{Reason: UnknownStatus}.Text())
-	x = Exit{Reason: "exit status 127", Said: "run: not found", Why: "run needs /usr/bin/python3.13, which is not here"}
-	require.Equal(t, "exit status 127: run needs /usr/bin/python3.13, which is not here: run: not found", x.Words())
-	x.Why += " on this robot"
-	require.Equal(t, x.Why, x.Text(), "where there is no room for all, the reason counts")
-}

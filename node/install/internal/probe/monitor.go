@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -22,20 +23,20 @@ import (
 // failed FailAfter times in a row. If neither is the case it reports nothing, and callers must not
 // treat that as success.
 type Monitor struct {
-	watches []Watch
+	watches []installtypes.Watch
 	// results is unbuffered and never closed.
 	results chan update.Probe
 	last    atomic.Pointer[latestResults] // nil outside Run
 }
 
 // NewMonitor validates the watches and fills in their defaults.
-func NewMonitor(watches []Watch) (*Monitor, error) {
-	p := &Monitor{watches: append([]Watch(nil), watches...), results: make(chan update.Probe)}
+func NewMonitor(watches []installtypes.Watch) (*Monitor, error) {
+	p := &Monitor{watches: append([]installtypes.Watch(nil), watches...), results: make(chan update.Probe)}
 	var errs []error
 	seen := map[string]bool{}
 	for i := range p.watches {
 		w := &p.watches[i]
-		errs = append(errs, w.setDefaults())
+		errs = append(errs, setDefaults(w))
 		if seen[w.Name] {
 			errs = append(errs, fmt.Errorf("install: duplicate probe name %q", w.Name))
 		}
@@ -56,12 +57,14 @@ type result struct {
 
 // Run runs the configured watches, and the additional watches that are passed to it, until ctx is
 // cancelled. Each watch's start period (Watch.StartAfter) begins when Run is called. The
-// parameter start is passed to Guard.
-func (p *Monitor) Run(ctx context.Context, further []Watch, start func() Start) error {
+// function guard, which may be nil, may replace their probers first.
+func (p *Monitor) Run(ctx context.Context, further []installtypes.Watch, guard func([]installtypes.Watch)) error {
 	watches := slices.Concat(p.watches, further)
-	Guard(watches, start)
+	if guard != nil {
+		guard(watches)
+	}
 	for i := range watches {
-		if err := watches[i].setDefaults(); err != nil {
+		if err := setDefaults(&watches[i]); err != nil {
 			return err
 		}
 	}
@@ -82,7 +85,7 @@ func (p *Monitor) Run(ctx context.Context, further []Watch, start func() Start) 
 
 // alwaysHealthy reports success periodically, for a payload without probes.
 func (p *Monitor) alwaysHealthy(ctx context.Context) error {
-	for range async.Every(ctx, DefaultProbeEvery) {
+	for range async.Every(ctx, installtypes.DefaultProbeEvery) {
 		if !p.send(ctx, update.Probe{OK: true}) {
 			break
 		}
@@ -93,13 +96,13 @@ func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 // poll runs one watch repeatedly and counts its consecutive failures. While the payload is starting,
 // it checks at least every DefaultProbeEvery, so that a long interval does not delay the first
 // success. Failures of these extra checks do not count.
-func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
+func poll(ctx context.Context, i int, w *installtypes.Watch, out chan<- result) error {
 	begin := time.Now()
 	tick := time.NewTicker(w.Every)
 	defer tick.Stop()
 	failures, up, extra := 0, false, false
 	for {
-		err := w.check(ctx)
+		err := check(ctx, w)
 		if ctx.Err() != nil {
 			return nil
 		}
@@ -120,8 +123,8 @@ func poll(ctx context.Context, i int, w *Watch, out chan<- result) error {
 			return nil
 		}
 		var soon <-chan time.Time
-		if !up && w.Every > DefaultProbeEvery && time.Since(begin) < max(w.StartAfter, w.Every) {
-			soon = time.After(DefaultProbeEvery)
+		if !up && w.Every > installtypes.DefaultProbeEvery && time.Since(begin) < max(w.StartAfter, w.Every) {
+			soon = time.After(installtypes.DefaultProbeEvery)
 		}
 		select {
 		case <-tick.C:
@@ -166,23 +169,16 @@ func (p *Monitor) send(ctx context.Context, r update.Probe) bool {
 	}
 }
 
-// A ProbeAnswer is a probe's latest success, or its latest failure that reached Watch.FailAfter.
-type ProbeAnswer struct {
-	Name    string
-	At      time.Time // zero if there is no result yet
-	Failure string    // empty after a success
-}
-
 // latestResults holds the latest result of each watch during one Run.
 type latestResults struct {
 	mu sync.Mutex // guards the elements of of
-	of []ProbeAnswer
+	of []installtypes.ProbeAnswer
 }
 
-func newLatestResults(watches []Watch) *latestResults {
+func newLatestResults(watches []installtypes.Watch) *latestResults {
 	l := &latestResults{}
 	for _, w := range watches {
-		l.of = append(l.of, ProbeAnswer{Name: w.Name})
+		l.of = append(l.of, installtypes.ProbeAnswer{Name: w.Name})
 	}
 	return l
 }
@@ -199,7 +195,7 @@ func (l *latestResults) record(a result) {
 
 // Last returns the latest result of each probe in the current Run. Outside Run, it returns the
 // configured probes without results.
-func (p *Monitor) Last() []ProbeAnswer {
+func (p *Monitor) Last() []installtypes.ProbeAnswer {
 	l := p.last.Load()
 	if l == nil {
 		l = newLatestResults(p.watches)

@@ -9,12 +9,14 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/install/installtypes"
 )
 
 // scripted is a prober whose result depends on the elapsed time.
 type scripted func(since time.Duration) error
 
-func (s scripted) at(begin time.Time) Prober { return asked{s, begin} }
+func (s scripted) at(begin time.Time) installtypes.Prober { return asked{s, begin} }
 
 type asked struct {
 	f     scripted
@@ -39,7 +41,7 @@ func TestProbes(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				begin := time.Now()
-				p, err := NewMonitor([]Watch{{Name: "web", Prober: c.f.at(begin), StartAfter: c.start}})
+				p, err := NewMonitor([]installtypes.Watch{{Name: "web", Prober: c.f.at(begin), StartAfter: c.start}})
 				require.NoError(t, err)
 				ctx, cancel := context.WithCancel(t.Context())
 				done := make(chan error, 1)
@@ -70,7 +72,7 @@ func TestBriefProbeFailureIsInconclusive(t *testing.T) {
 			}
 			return nil
 		})
-		p, err := NewMonitor([]Watch{
+		p, err := NewMonitor([]installtypes.Watch{
 			{Name: "ok", Prober: scripted(func(time.Duration) error { return nil }).at(begin)},
 			{Name: "limps", Prober: limps.at(begin)},
 		})
@@ -84,7 +86,7 @@ func TestBriefProbeFailureIsInconclusive(t *testing.T) {
 		cancel()
 		require.NoError(t, <-done)
 	})
-	_, err := NewMonitor([]Watch{{Name: "x", Prober: FileProbe{}}, {Name: "x", Prober: FileProbe{}}, {Name: "y"}})
+	_, err := NewMonitor([]installtypes.Watch{{Name: "x", Prober: Func(nil)}, {Name: "x", Prober: Func(nil)}, {Name: "y"}})
 	require.ErrorContains(t, err, `duplicate probe name "x"`)
 	require.ErrorContains(t, err, `probe "y"`)
 	synctest.Test(t, func(t *testing.T) {
@@ -107,7 +109,7 @@ func TestLongIntervalDoesNotDelayFirstSuccess(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			begin := time.Now()
 			starts := scripted(func(d time.Duration) error { return map[bool]error{true: errors.New("refused")}[d < upAfter] })
-			p, err := NewMonitor([]Watch{{Name: "web", Prober: starts.at(begin), Every: 31 * time.Second}})
+			p, err := NewMonitor([]installtypes.Watch{{Name: "web", Prober: starts.at(begin), Every: 31 * time.Second}})
 			require.NoError(t, err)
 			ctx, cancel := context.WithCancel(t.Context())
 			done := make(chan error, 1)
@@ -120,4 +122,9 @@ func TestLongIntervalDoesNotDelayFirstSuccess(t *testing.T) {
 			require.NoError(t, <-done)
 		})
 	}
+}
+
+func TestProbeTimesOut(t *testing.T) {
+	killed := Func(func(ctx context.Context) error { <-ctx.Done(); return errors.New("signal: killed") })
+	require.EqualError(t, check(t.Context(), &installtypes.Watch{Prober: killed, Timeout: 50 * time.Millisecond}), "timed out after 50ms")
 }

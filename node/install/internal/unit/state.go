@@ -11,6 +11,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 )
@@ -143,8 +144,8 @@ func (s State) LoadError() string {
 }
 
 // Exit describes how the unit exited.
-func (s State) Exit() outcome.Exit {
-	e := outcome.Exit{Code: -1, Reason: "unit is " + s["ActiveState"]}
+func (s State) Exit() installtypes.Exit {
+	e := installtypes.Exit{Code: -1, Reason: "unit is " + s["ActiveState"]}
 	status := int(s.Number("ExecMainStatus"))
 	switch s["ExecMainCode"] { // si_code of waitid(2)
 	case "1":

@@ -18,6 +18,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -46,11 +47,11 @@ type Config struct {
 // stops from manual stops and from crashes, also across restarts of this process.
 type Supervisor struct {
 	Config
-	exited       chan outcome.Exit // sent by Run, unbuffered
-	turns        chan outcome.Turn // also unbuffered
-	epochChanged chan struct{}     // signalled by expect; capacity 1
-	signalled    chan struct{}     // signalled by listen; capacity 1; nil with a custom Systemctl
-	subscribed   atomic.Bool       // D-Bus signals are being received
+	exited       chan installtypes.Exit // sent by Run, unbuffered
+	turns        chan installtypes.Turn // also unbuffered
+	epochChanged chan struct{}          // signalled by expect; capacity 1
+	signalled    chan struct{}          // signalled by listen; capacity 1; nil with a custom Systemctl
+	subscribed   atomic.Bool            // D-Bus signals are being received
 
 	mu    sync.Mutex // guards the fields below
 	epoch uint64     // incremented by expect, at each start and stop
@@ -59,7 +60,7 @@ type Supervisor struct {
 
 // NewSupervisor returns a Supervisor. It does not contact systemd.
 func NewSupervisor(cfg Config) *Supervisor {
-	u := &Supervisor{Config: cfg, exited: make(chan outcome.Exit), turns: make(chan outcome.Turn), epochChanged: make(chan struct{}, 1)}
+	u := &Supervisor{Config: cfg, exited: make(chan installtypes.Exit), turns: make(chan installtypes.Turn), epochChanged: make(chan struct{}, 1)}
 	if u.Every <= 0 {
 		u.Every = pollInterval
 	}

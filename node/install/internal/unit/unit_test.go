@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/node/install/internal/outcome"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 )
 
 // TestSystemctlErrorKeepsTheRelevantPart checks that only the relevant part of systemctl's message is
@@ -27,5 +27,5 @@ func TestUnitRestartIsNotAnExit(t *testing.T) {
 	now, change := was.next(State{"ActiveState": "failed", "InvocationID": "1", "Job": "77"})
 	require.Zero(t, change)
 	_, change = now.next(State{"ActiveState": "active", "InvocationID": "2"})
-	require.Equal(t, &outcome.Turn{On: true}, change.turn)
+	require.Equal(t, &installtypes.Turn{On: true}, change.turn)
 }

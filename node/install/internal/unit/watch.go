@@ -9,8 +9,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/node/install/installtypes"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
-	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 	"github.com/starling-swarm/starling/node/update"
@@ -30,8 +30,8 @@ type observation struct {
 
 // A transition is the event to report between two observations. The zero value means none.
 type transition struct {
-	exit *outcome.Exit
-	turn *outcome.Turn
+	exit *installtypes.Exit
+	turn *installtypes.Turn
 }
 
 // next compares the previous observation with the unit's current state s. It returns the new
@@ -50,11 +50,11 @@ func (was observation) next(s State) (now observation, change transition) {
 			e.Again = true
 			change.exit = &e
 		case !was.up, was.invocation != "" && now.invocation != "" && was.invocation != now.invocation:
-			change.turn = &outcome.Turn{On: true}
+			change.turn = &installtypes.Turn{On: true}
 		}
 	case s.manuallyStopped():
 		if now.stopped = true; !was.stopped {
-			change.turn = &outcome.Turn{}
+			change.turn = &installtypes.Turn{}
 		}
 	case s.active() == deactivating, s.Number("Job") != 0: // report once the unit has stopped or restarted
 		now = was
@@ -95,10 +95,10 @@ func (u *Supervisor) saveObservation(epoch uint64, s observation) {
 }
 
 // Exited reports each time the unit exits on its own.
-func (u *Supervisor) Exited() <-chan outcome.Exit { return u.exited }
+func (u *Supervisor) Exited() <-chan installtypes.Exit { return u.exited }
 
 // Turns reports manual starts and stops of the unit.
-func (u *Supervisor) Turns() <-chan outcome.Turn { return u.turns }
+func (u *Supervisor) Turns() <-chan installtypes.Turn { return u.turns }
 
 // Stopping reports whether a manual stop of the unit is in progress or in effect.
 func (u *Supervisor) Stopping(ctx context.Context) bool {
@@ -212,10 +212,10 @@ func (u *Supervisor) report(ctx context.Context, epoch uint64, change transition
 	if !ok {
 		slot = update.A
 	}
-	var exits chan outcome.Exit
-	var turns chan outcome.Turn
-	var exit outcome.Exit
-	var turn outcome.Turn
+	var exits chan installtypes.Exit
+	var turns chan installtypes.Turn
+	var exit installtypes.Exit
+	var turn installtypes.Turn
 	switch {
 	case change.exit != nil:
 		exits, exit = u.exited, *change.exit

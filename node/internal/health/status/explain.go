@@ -25,7 +25,7 @@ import (
 )
 
 // Explain explains why the named node is or is not updating. If the name is empty, it explains the
-// state of the last rollout. If the name is unknown, it returns model.ErrNoMember. The field
+// state of the last rollout. If the name is unknown, it returns nodeerr.ErrNoMember. The field
 // sn.View must not be nil.
 func (sn *Snapshot) Explain(node string) (*model.Explanation, error) {
 	v := sn.View

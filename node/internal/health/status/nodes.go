@@ -70,7 +70,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 	return out
 }
 
-// NodeByID returns the entry of Nodes for one member, or model.ErrNoMember.
+// NodeByID returns the entry of Nodes for one member, or nodeerr.ErrNoMember.
 func (sn *Snapshot) NodeByID(id member.ID) (*model.NodeView, error) {
 	if w, ok := lists.Find(sn.Nodes().Nodes, func(w model.NodeView) bool { return w.ID == id }); ok {
 		return &w, nil

@@ -65,7 +65,7 @@ func (sn *Snapshot) Rollouts() *model.Rollouts {
 	return out
 }
 
-// Rollout returns one entry of Rollouts together with its events, or model.ErrNoRollout.
+// Rollout returns one entry of Rollouts together with its events, or nodeerr.ErrNoRollout.
 func (sn *Snapshot) Rollout(id uint64) (*model.RolloutDetail, error) {
 	all := sn.Rollouts()
 	i := slices.IndexFunc(all.Rollouts, func(r model.RolloutView) bool { return r.ID == id })

@@ -144,7 +144,7 @@ func (im *Images) isSuperseded(err error, release []byte) bool {
 // that lead to the release. Starling versions that do not support packs reject a bundle that
 // contains them. The Closer releases the images.
 //
-// Errors wrap model.ErrNoRelease, model.ErrNoImage or verified.ErrNoDocument. model.ErrNoImage
+// Errors wrap nodeerr.ErrNoRelease, nodeerr.ErrNoImage or verified.ErrNoDocument. nodeerr.ErrNoImage
 // means that a variant's image is missing; a robot has only the image of its own variant. If the
 // trust metadata does not list the release, the error wraps the error from that check.
 func (im *Images) Export(ctx context.Context, component, version string, packs bool) (*bundle.Export, io.Closer, error) {

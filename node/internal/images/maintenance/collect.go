@@ -39,7 +39,7 @@ func (im *Images) Collect(ctx context.Context, dryRun bool) (*model.Collected, e
 }
 
 // RemoveRelease removes the images of a release from the cache. The release stays signed and can be
-// imported again. RemoveRelease returns model.ErrNeeded for a release that the swarm runs, is
+// imported again. RemoveRelease returns nodeerr.ErrNeeded for a release that the swarm runs, is
 // updating to or may roll back to.
 func (im *Images) RemoveRelease(ctx context.Context, component, version string) (*model.Collected, error) {
 	if !im.Cluster.IsReady() {

@@ -48,7 +48,7 @@ func NewPacker(im *Images, key func() ed25519.PrivateKey) *Packer {
 // Pack builds, signs and serves the delta packs from one release to another. This node must serve
 // both releases. Existing packs are not rebuilt. A build takes one or two seconds per 20 MB of
 // changes. It uses half of the processors and about 300 MiB of memory. Errors wrap
-// model.ErrNotOperator, model.ErrRequest for a missing release, model.ErrNoImage, or a disk error.
+// nodeerr.ErrNotOperator, nodeerr.ErrRequest for a missing release, nodeerr.ErrNoImage, or a disk error.
 func (pk *Packer) Pack(ctx context.Context, from, to manifest.Digest) (*model.Packs, error) {
 	j, err := pk.packJob(from, to)
 	if err != nil {

@@ -30,7 +30,7 @@ type reportedValue struct {
 	until time.Time
 }
 
-// CheckConditions returns an error that wraps model.ErrConfig if a condition is unknown.
+// CheckConditions returns an error that wraps nodeerr.ErrConfig if a condition is unknown.
 func CheckConditions(need []model.Condition) error {
 	for _, c := range need {
 		if !slices.Contains(model.AllConditions, c) {
@@ -136,7 +136,7 @@ func (ts *Service) Conditions() *model.Conditions {
 	return out
 }
 
-// SetConditions stores the values that the application reports. Errors wrap model.ErrRequest.
+// SetConditions stores the values that the application reports. Errors wrap nodeerr.ErrRequest.
 func (ts *Service) SetConditions(q model.ConditionsRequest) (*model.Conditions, error) {
 	ttl := time.Duration(q.Seconds * float64(time.Second))
 	if ttl <= 0 || ttl > install.MaxLease || len(q.Words) == 0 {

@@ -38,7 +38,7 @@ type Checker struct {
 }
 
 // Check measures this machine, and the path to the member id. If id is empty or names this node, it
-// measures the paths to a sample of members. Errors wrap model.ErrNotReady or model.ErrNoMember.
+// measures the paths to a sample of members. Errors wrap nodeerr.ErrNotReady or nodeerr.ErrNoMember.
 func (ck *Checker) Check(ctx context.Context, id member.ID) (*model.Checkup, error) {
 	v := ck.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {

@@ -31,7 +31,7 @@ const (
 var errCanDownload = errors.New("checkup: a member can download from this node")
 
 // Delivery checks a few online robots and base stations concurrently. It returns as soon as one of
-// them can download from this node, which takes three round trips. Errors wrap model.ErrNotReady.
+// them can download from this node, which takes three round trips. Errors wrap nodeerr.ErrNotReady.
 func (ck *Checker) Delivery(ctx context.Context) (*model.Delivery, error) {
 	v := ck.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {

@@ -22,7 +22,7 @@ import (
 // machine. Such a local query works before the node is ready, uses no network and has no side
 // effects. The reason for a failed probe may contain secrets, so other members send that reason
 // only to an operator's node. Disk usage is included only if the machine sets Measure.Root. Errors
-// wrap model.ErrNotReady, model.ErrNoMember, model.ErrNotSpoken or model.ErrNoAnswer.
+// wrap nodeerr.ErrNotReady, nodeerr.ErrNoMember, nodeerr.ErrNotSpoken or nodeerr.ErrNoAnswer.
 func (ip *Inspector) Own(ctx context.Context, id member.ID) (*model.OwnView, error) {
 	v := ip.Cluster.ReadyView()
 	if id == "" || id == ip.Cluster.ID() {

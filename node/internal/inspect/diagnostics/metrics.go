@@ -111,7 +111,7 @@ func (mt *Metrics) Run(ctx context.Context) error {
 
 // Record stores current values of this machine's metrics, keyed by metric name. Rollouts compare
 // these values, and users can view them. Record may be called at any time after OpenMetrics. If
-// some values are invalid, the valid values are still stored, and the error wraps model.ErrRequest
+// some values are invalid, the valid values are still stored, and the error wraps nodeerr.ErrRequest
 // and names the invalid values.
 func (mt *Metrics) Record(values map[string]float64) error {
 	var errs []error
@@ -150,8 +150,8 @@ var (
 
 // View returns a member's metrics. An empty id selects this machine, which can be queried at any
 // time after OpenMetrics. If the parameter day is set, the result also covers the last 24 hours.
-// Otherwise the response is only a few hundred bytes. Errors wrap model.ErrNotReady,
-// model.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
+// Otherwise the response is only a few hundred bytes. Errors wrap nodeerr.ErrNotReady,
+// nodeerr.ErrNoMember, ErrNoMetrics or ErrMetricsUnheard.
 func (mt *Metrics) View(ctx context.Context, id member.ID, day bool) (*model.MetricsView, error) {
 	detail := measure.Now
 	if day {

@@ -68,8 +68,8 @@ type courseMessage struct {
 
 // Course returns the stages of a rollout. A voter reads the stages from its own state, and other
 // nodes request them from a voter. Voters keep the stages of all unfinished rollouts, and of the
-// newest rollout even after it has ended. Errors wrap model.ErrNotReady, model.ErrNoRollout,
-// model.ErrNotSpoken or model.ErrNoAnswer.
+// newest rollout even after it has ended. Errors wrap nodeerr.ErrNotReady, nodeerr.ErrNoRollout,
+// nodeerr.ErrNotSpoken or nodeerr.ErrNoAnswer.
 func (ro *Rollouts) Course(ctx context.Context, id uint64) (*model.Course, error) {
 	v := ro.Cluster.ReadyView()
 	if v == nil {

@@ -1,7 +1,7 @@
 // Package logs reads the output of a machine's programs and its daemon in pages of bounded size.
 //
-//	a := logs.Read(ctx, &logs.Request{Lines: 50}, streams) // the last lines, or their first page
-//	a = logs.Read(ctx, &logs.Request{Cursors: a.Cursors()}, streams) // the lines added since
+//	a := logs.Read(ctx, &model.LogsRequest{Lines: 50}, streams) // the last lines, or their first page
+//	a = logs.Read(ctx, &model.LogsRequest{Cursors: a.Cursors()}, streams) // the lines added since
 //
 // The client keeps the cursors and the server is stateless, so a link may break or a robot may
 // restart between two pages. A gap line marks lost lines. All returned text is safe to print in a
@@ -23,7 +23,7 @@ import (
 )
 
 const (
-	// Format is the wire format version of Request and Answer.
+	// Format is the wire format version of model.LogsRequest and model.Logs.
 	Format = 1
 	// MinPageBytes and MaxPageBytes bound the text in a response. Each log may exceed its share by
 	// one line.

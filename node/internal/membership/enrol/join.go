@@ -279,7 +279,7 @@ func (jn *Joiner) MeetFounder(ctx context.Context) error {
 	return nil
 }
 
-// refusalError returns the error for a final refusal. It wraps model.ErrRefused.
+// refusalError returns the error for a final refusal. It wraps nodeerr.ErrRefused.
 func refusalError(r join.Refusal) error {
 	code := cause.JoinRefused
 	if r == join.KeyInUse {

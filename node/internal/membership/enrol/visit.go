@@ -47,8 +47,8 @@ func (jn *Joiner) Protocols() []rpc.Protocol {
 // FetchDocuments downloads and verifies the swarm's current metadata from the first member that
 // responds. The result is an encoded join.MetaReply.
 //
-// The error wraps model.ErrLocked if the visitor's key is in use on another machine, model.ErrRefused
-// if a node rejects the key, and otherwise model.ErrNobodyThere.
+// The error wraps nodeerr.ErrLocked if the visitor's key is in use on another machine, nodeerr.ErrRefused
+// if a node rejects the key, and otherwise nodeerr.ErrNobodyThere.
 func FetchDocuments(ctx context.Context, vi model.Visitor) ([]byte, error) {
 	t, err := cluster.TimingOf(vi.Profile)
 	if err != nil {

@@ -23,8 +23,8 @@ import (
 const gossipPort = 7946
 
 // Reach joins the gossip through the member at the given address. The address is a host, optionally
-// with its gossip port. One member is enough to find all others. Errors wrap model.ErrNotReady,
-// model.ErrRequest or model.ErrNobodyThere.
+// with its gossip port. One member is enough to find all others. Errors wrap nodeerr.ErrNotReady,
+// nodeerr.ErrRequest or nodeerr.ErrNobodyThere.
 func (ds *Service) Reach(ctx context.Context, address string) (*model.Reached, error) {
 	if !ds.Cluster.IsReady() {
 		return nil, nodeerr.ErrNotReady
@@ -123,7 +123,7 @@ const joinCalls = 2
 var errNotJoined = errors.New("is waiting to join, but has not been admitted; run starling status on that machine to see why")
 
 // letJoin connects to a non-member at a bulk address, and waits until it has joined and responds as a
-// member. It returns model.ErrStranger unless the machine has an invite from this node.
+// member. It returns nodeerr.ErrStranger unless the machine has an invite from this node.
 func (ds *Service) letJoin(ctx context.Context, key envelope.Key, addr string) error {
 	t := ds.Cluster.Timing
 	ctx, cancel := context.WithTimeout(ctx, joinCalls*t.Call)

@@ -180,7 +180,7 @@ func releasesByHint(signed []trust.Listed) map[uint8][]running {
 	return all
 }
 
-// State returns the state of this robot and its peers. The error is model.ErrNotReady.
+// State returns the state of this robot and its peers. The error is nodeerr.ErrNotReady.
 func (t *Tracker) State(ctx context.Context) (*model.RobotState, error) {
 	v := t.cluster.ReadyView()
 	if v == nil || v.Me() == nil {

@@ -21,8 +21,8 @@ import (
 // maxErrorBytes limits the text of an error that may quote another member's response.
 const maxErrorBytes = 1 << 10
 
-// Member returns the member to which a user's request is addressed. Errors wrap model.ErrNotReady or
-// model.ErrNoMember.
+// Member returns the member to which a user's request is addressed. Errors wrap nodeerr.ErrNotReady or
+// nodeerr.ErrNoMember.
 func (rc *Client) Member(id member.ID) (*member.Member, error) {
 	v := rc.Cluster.ReadyView()
 	if v == nil || v.Roster == nil {
@@ -39,7 +39,7 @@ func (rc *Client) Member(id member.ID) (*member.Member, error) {
 }
 
 // MemberForOperator is like Member, for a request that only an operator's node may send to another
-// member. On any other node, the error wraps model.ErrNotOperator and states the rule.
+// member. On any other node, the error wraps nodeerr.ErrNotOperator and states the rule.
 func (rc *Client) MemberForOperator(id member.ID, rule string) (*member.Member, error) {
 	m, err := rc.Member(id)
 	if err == nil && m.Key != rc.Cluster.Key() && !rc.Cluster.IsOperator(rc.Cluster.Key()) {
@@ -49,7 +49,7 @@ func (rc *Client) MemberForOperator(id member.ID, rule string) (*member.Member, 
 }
 
 // Refused returns the error for a member's refusal, whose reason must be safe to print. It wraps
-// model.ErrRequest.
+// nodeerr.ErrRequest.
 func Refused(by member.ID, reason string) error {
 	return cause.Errorf(cause.Cause{Code: cause.MemberRefused, Robots: []string{string(by)}, Detail: reason}, "%w: %s refused: %s", nodeerr.ErrRequest, by, reason)
 }
@@ -75,7 +75,7 @@ func (rc *Client) DescribeFailure(ctx context.Context, who string, err error) er
 	return cause.Errorf(unreachable, "%s %w: %w", who, nodeerr.ErrNoAnswer, rc.WhyNoResponse(member.ID(who)))
 }
 
-// WhyNoResponse explains to users why a member does not respond. The error wraps model.ErrRelayLost if the
+// WhyNoResponse explains to users why a member does not respond. The error wraps nodeerr.ErrRelayLost if the
 // failure of relays is the reason.
 func (rc *Client) WhyNoResponse(id member.ID) error {
 	const usual = "it is offline or unreachable, or its link is too slow"

@@ -110,7 +110,7 @@ func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 // Rollback manually rolls a component of this robot back to its previous release. It needs no key,
 // no other member and no network. Once the state machine has accepted the request, Rollback returns
 // the component's status. If the robot belongs to no swarm, nothing is installed, and the error is
-// model.ErrNotReady.
+// nodeerr.ErrNotReady.
 func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
 	r, err := ps.Find(component)
 	if err != nil {

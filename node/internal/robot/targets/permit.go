@@ -239,7 +239,7 @@ type (
 	quorumWait struct{ error } // too few voters are reachable
 )
 
-// A noAck is model.ErrNoAck with only the text of its cause, because health reports are short.
+// A noAck is nodeerr.ErrNoAck with only the text of its cause, because health reports are short.
 type noAck struct{ error }
 
 func (e noAck) Unwrap() []error { return []error{nodeerr.ErrNoAck, e.error} }

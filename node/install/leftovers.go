@@ -1,4 +1,4 @@
-package probe
+package install
 
 import (
 	"context"
@@ -17,9 +17,9 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 )
 
-// A Start describes one start of a payload, so that its probes can ignore what an earlier run left
+// A payloadStart describes one start of a payload, so that its probes can ignore what an earlier run left
 // behind. With the zero value they ignore nothing.
-type Start struct {
+type payloadStart struct {
 	// At is a time after the previous payload stopped and before this payload started.
 	At time.Time
 	// Slots lists the directories that hold releases, with symlinks resolved.
@@ -28,13 +28,13 @@ type Start struct {
 	Leftovers []proc.Process
 }
 
-// Guard changes the file and HTTP probes in watches, so that files and servers from before the
-// payload's start do not satisfy them. It calls start, which may be nil, only if there are any.
-func Guard(watches []Watch, start func() Start) {
-	if start == nil {
+// guardProbes changes the file and HTTP probes in watches, so that files and servers from before the
+// payload's start do not satisfy them. It queries d, which may be nil, only if there are any.
+func guardProbes(ctx context.Context, watches []Watch, d starter) {
+	if d == nil {
 		return
 	}
-	start = sync.OnceValue(start)
+	start := sync.OnceValue(func() payloadStart { return d.lastStart(ctx) })
 	for i, w := range watches {
 		switch p := w.Prober.(type) {
 		case FileProbe:
@@ -57,7 +57,7 @@ var systemDirs = []string{"/proc", "/sys", "/etc", "/usr", "/boot"}
 
 // guarded compares times only once, and afterwards waits for any change of the file. A later step
 // of the clock therefore has no effect.
-func (p FileProbe) guarded(s Start) Prober {
+func (p FileProbe) guarded(s payloadStart) Prober {
 	target, err := filepath.EvalSymlinks(p.Path)
 	if s.At.IsZero() || err != nil {
 		return p

@@ -1,4 +1,4 @@
-package probe
+package install
 
 import (
 	"net/http"

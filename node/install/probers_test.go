@@ -1,4 +1,4 @@
-package probe
+package install
 
 import (
 	"fmt"
@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/node/install/installtypes"
 )
 
 func TestProbers(t *testing.T) {
@@ -35,7 +37,7 @@ func TestProbers(t *testing.T) {
 	require.NoError(t, os.WriteFile(ahead, nil, 0o644))
 	require.NoError(t, os.Chtimes(ahead, time.Time{}, time.Now().Add(time.Hour)))
 	for name, c := range map[string]struct {
-		p    Prober
+		p    installtypes.Prober
 		want string // part of the error; empty means healthy
 	}{
 		"exec":         {ExecProbe{Argv: []string{"true"}}, ""},
@@ -57,9 +59,6 @@ func TestProbers(t *testing.T) {
 			require.ErrorContains(t, err, c.want, name)
 		}
 	}
-	w := Watch{Name: "slow", Prober: ExecProbe{Argv: []string{"sleep", "60"}}, Timeout: 50 * time.Millisecond}
-	require.NoError(t, w.setDefaults())
-	require.EqualError(t, w.check(t.Context()), "timed out after 50ms")
 }
 
 // The seconds of a file's time overflow a signed 32-bit number in January 2038. Only a 32-bit build
