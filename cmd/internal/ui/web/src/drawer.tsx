@@ -6,7 +6,7 @@ import { labelsOf, programsOf } from "./health";
 import { Next, Sign, Trouble } from "./parts";
 import { useAnswer } from "./server";
 import { Sheet } from "./sheet";
-import { type Answer as Logs, type Explanation, type Member, type MetricsView, type MetricView, type OwnView, settingsComponent } from "./types";
+import { type Explanation, type Logs, type Member, type MetricsView, type MetricView, type OwnView, settingsComponent } from "./types";
 import { ago, bytes, clock, count, millis, number, span } from "./words";
 
 /** Shows a member. In the live view it also requests details that frames do not contain. */

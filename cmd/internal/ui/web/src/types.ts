@@ -98,10 +98,10 @@ export interface MetricsView {
   failing: MetricTrouble[];
 }
 
-export interface Answer {
+export interface Logs {
   schema: string;
   node: string;
-  logs: Log[];
+  logs: LogPage[];
   pause_ms: number;
 }
 
@@ -196,10 +196,10 @@ export interface MetricTrouble {
   since: string;
 }
 
-export interface Log {
+export interface LogPage {
   name: string;
   where?: string;
-  lines: Line[];
+  lines: LogLine[];
   cursor?: string;
   more?: boolean;
   unread?: string;
@@ -304,7 +304,7 @@ export interface MetricDay {
   hours: (number | null)[];
 }
 
-export interface Line {
+export interface LogLine {
   text: string;
   unix_ms?: number;
   gap?: boolean;
