@@ -73,7 +73,7 @@ func earlierPlacements(dir string, current []placement, log *slog.Logger) (earli
 	}
 	for _, p := range all {
 		// A script that manages the same directory manages the same program, even if it was renamed.
-		same := func(q placement) bool { return q.slots() == p.slots() && (q.Script == "") == (p.Script == "") }
+		same := func(q placement) bool { return sameDir(q.slots(), p.slots()) && (q.Script == "") == (p.Script == "") }
 		if manifest.ValidName(p.Name) && !slices.ContainsFunc(current, same) && !slices.ContainsFunc(earlier, same) {
 			earlier = append(earlier, p)
 		}
@@ -86,6 +86,13 @@ func earlierPlacements(dir string, current []placement, log *slog.Logger) (earli
 		log.Warn("components are not recorded; after a change of the configuration, check that no former program runs", "err", err)
 	}
 	return earlier
+}
+
+// sameDir reports whether two paths name one directory. One of them may be relative, or use a link.
+func sameDir(a, b string) bool {
+	x, errA := os.Stat(a)
+	y, errB := os.Stat(b)
+	return a == b || errA == nil && errB == nil && os.SameFile(x, y)
 }
 
 // formerDriver returns the driver that controls the program of an earlier placement. It returns nil

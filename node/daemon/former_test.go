@@ -139,6 +139,16 @@ func TestAMovedComponentStopsItsFormerProgramBeforeItStarts(t *testing.T) {
 	require.Empty(t, warningText(n, "former_component"))
 }
 
+func TestRelativeStateDirectoryIsNoFormerPlacement(t *testing.T) {
+	t.Chdir(t.TempDir())
+	require.NoError(t, os.MkdirAll("state/slots/app", 0o700))
+	require.NoError(t, os.WriteFile("state/slots/app/pid", nil, 0o600))
+	slots, err := filepath.Abs("state/slots/app")
+	require.NoError(t, err)
+	require.Empty(t, earlierPlacements("state", []placement{{Name: "app", Dir: slots}}, slog.Default()))
+	require.Len(t, earlierPlacements("state", nil, slog.Default()), 1)
+}
+
 func TestProbeFileExpandsStarlingVariables(t *testing.T) {
 	dir := shortTempDir(t)
 	operator(t, dir)
