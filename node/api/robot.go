@@ -9,8 +9,16 @@ import (
 // only with the next call.
 const maxRobotWait = 30 * time.Second
 
+// startWait spares a program the error that its node is not ready, if both have just started.
+const startWait = 3 * time.Second
+
 // getRobot returns the robot's state once its tag differs from the parameter after, or the wait has ended.
 func (s *Server) getRobot(r *http.Request) (any, error) {
+	select {
+	case <-s.n.Ready():
+	case <-time.After(startWait):
+	case <-r.Context().Done():
+	}
 	for timeout := time.After(maxRobotWait); ; {
 		changed := s.n.Changed()
 		state, err := s.n.RobotState(r.Context())

@@ -23,7 +23,7 @@ import (
 // ErrRestart is the cancellation cause that stops a node so that another agent version can replace
 // it. In this case the node does not announce that it is leaving the swarm. Otherwise the rollout
 // would continue without waiting for this robot.
-var ErrRestart = errors.New("daemon: restarting as another version of starlingd")
+var ErrRestart = errors.New("restarting for a new release, new settings or a remote command")
 
 // KeepAgent is like Keep, but also lets the daemon update itself. Under systemd, starlingd is
 // updated as the component "agent", unless the configuration defines a component of that name.

@@ -18,6 +18,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"strings"
 )
 
 // A Robot is a connection to the node on this robot.
@@ -102,7 +103,7 @@ type Error struct {
 
 // Error returns the reason and the hint.
 func (e *Error) Error() string {
-	if e.Hint == "" {
+	if strings.Contains(e.Reason, e.Hint) { // any wording: the hint is not shown twice
 		return "starling: " + e.Reason
 	}
 	return "starling: " + e.Reason + " (" + e.Hint + ")"

@@ -15,7 +15,7 @@ type State struct {
 	Swarm  string            // the swarm's name
 	Labels map[string]string // the robot's labels
 	// Release is the version of this program's component that the robot runs. It is empty if the robot
-	// runs none.
+	// runs none, and "installed" for a program with an embedded node that has not been updated yet.
 	Release string
 	// Frozen is true while an operator has frozen updates, for FreezeReason. A freeze stops updates, and is
 	// not a safety function.
@@ -34,7 +34,7 @@ type Peer struct {
 	Name   string
 	Labels map[string]string
 	// Release is the version of this program's component that the peer runs. It is empty if that is not
-	// known yet, or if the peer runs none.
+	// known yet. Otherwise it is like State.Release.
 	Release string
 	// Responding is false while the peer misses the probes of gossip. Its Release may then be outdated.
 	Responding bool

@@ -32,7 +32,7 @@ const (
 )
 
 // errSkipped is reported to the state machine for a slot that Boot has skipped.
-var errSkipped = errors.New("exits or hangs at every start; see the journal")
+var errSkipped = errors.New("exits or hangs at every start; see its log")
 
 // Config configures a Driver.
 type Config struct {
