@@ -108,6 +108,9 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 	return nil
 }
 
+// panicLines is enough for the message of a Go panic and the top of its stack.
+const panicLines = 8
+
 // linesBefore returns the lines that lead to a failure. The robot has since started the previous release,
 // which writes to the same log. The detail of a crash ends with the last line that the program wrote.
 func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
@@ -116,6 +119,8 @@ func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
 		// external text: the output of the program
 		if text := strings.TrimSpace(l.Text); text != "" && len(text) >= longest && strings.HasSuffix(detail, text) {
 			end, longest = i+1, len(text)
+		} else if longest == 0 && strings.HasPrefix(text, "panic: ") { // a program that embeds the node cannot report its last line
+			end = min(i+panicLines, len(lines))
 		}
 	}
 	return lines[max(0, end-failureLines):end]
