@@ -76,7 +76,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 		"story laptop: ship 1.1": 1, "story halt (lunch)": 1, "freeze frozen lunch": 1, "fault power cut cart-3": 1, "fault restarts": 4,
 		"gap instead of laptop": 1, "gap no data from this time on": 1, "gap receiving after": 1,
 	} {
-		found, total := h.Search(query, end, 10)
+		found, total := h.Search(query, "", end, 10)
 		require.Equal(t, want, total, "%s: %v", query, found)
 	}
 
@@ -88,7 +88,7 @@ func TestARecordingIsOpenedAndSearched(t *testing.T) {
 	require.Equal(t, []any{"done", 4, 4}, []any{r.Status, r.Robots, r.Run})
 	require.NotEmpty(t, r.StagesBy, "a voter has told the course")
 	require.NotEmpty(t, r.Next)
-	shipped, _ := h.Search("story ship", end, 1)
+	shipped, _ := h.Search("story ship", "", end, 1)
 	require.WithinDuration(t, shipped[0].Time, r.Started, 5*time.Second)
 	require.Subset(t, f.Member("cart-4").Own.Metrics, []node.MetricView{{Name: "position_x_m", Value: 90}, {Name: "position_y_m", Value: 30}})
 	require.Contains(t, f.Member("cart-1").Own.Metrics, node.MetricView{Name: "position_x_m"}, "the corner is a place too")

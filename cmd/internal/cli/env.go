@@ -55,6 +55,9 @@ type Env struct {
 
 	Signer string // see SignerFlag
 
+	// Ask, if not nil, replaces the terminal for confirmations. The user then has no terminal, so hints are omitted.
+	Ask func(question string) bool
+
 	FlagWarnings []string // warnings about repeated flags
 
 	client      *api.Client      // the connection to the agent; nil if there is none
@@ -70,6 +73,11 @@ type Env struct {
 
 // Execute runs the command that Args names, prints its error if it fails, and returns the exit code.
 func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
+	return c.finish(c.Run(ctx, root))
+}
+
+// Run runs the command that Args names.
+func (c *Env) Run(ctx context.Context, root *cobra.Command) error {
 	args := c.Args
 	c.CommandLine = quoteCommandLine(args)
 	defer func() { c.time.stop() }()
@@ -90,7 +98,7 @@ func (c *Env) Execute(ctx context.Context, root *cobra.Command) int {
 	if err == nil {
 		c.printExpiryWarnings(ctx)
 	}
-	return c.finish(c.ExplainRevoked(ctx, err))
+	return c.ExplainRevoked(ctx, err)
 }
 
 // quoteCommandLine returns the command line, quoted for a shell.

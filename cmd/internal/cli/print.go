@@ -71,7 +71,7 @@ func (c *Env) Print(format string, args ...any) { plain.Fprintf(c.Out, format+"\
 
 // Hint prints the suggested next step, unless --quiet or --json is set.
 func (c *Env) Hint(format string, args ...any) {
-	if !c.Quiet && !c.JSON {
+	if !c.Quiet && !c.JSON && c.Ask == nil {
 		plain.Fprintf(c.Out, "hint: %s\n", WithSwarm(c, plain.Sprintf(format, args...)))
 	}
 }

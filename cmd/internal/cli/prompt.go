@@ -117,6 +117,13 @@ func (c *Env) Confirm(question string) error {
 		return nil
 	}
 	question += swarmSuffix(c)
+	if c.Ask != nil {
+		defer c.time.pause()()
+		if !c.Ask(question) {
+			return problem.Declined()
+		}
+		return nil
+	}
 	f, ok := c.Terminal()
 	if !ok {
 		return problem.New(api.Usage, "to confirm, add --yes", "cannot prompt for confirmation without a terminal: %s", question)

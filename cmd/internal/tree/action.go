@@ -89,8 +89,8 @@ func (m *model) start(a *task, passphrase []byte) tea.Cmd {
 	a.step = running
 	return func() tea.Msg {
 		defer clear(passphrase)
-		result, err := m.view.Act(m.ctx, passphrase, a.request)
-		return taskResult{a, result.Text, err}
+		output, err := m.view.Act(m.ctx, passphrase, a.request)
+		return taskResult{a, output, err}
 	}
 }
 

@@ -40,14 +40,14 @@ type call struct {
 func newRig(t *testing.T, style Style, width, height int) *rig {
 	r := &rig{terminaltest.New(t, width, height), t, make(chan Scene), make(chan struct{}), make(chan call, 4), make(chan Result, 1)}
 	v := &View{In: r.TTY, Out: r.TTY, Env: []string{"TERM=xterm-256color"}, Style: style, Scenes: r.scenes, Done: r.over}
-	v.Act = func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
+	v.Act = func(ctx context.Context, passphrase []byte, q action.Request) (string, error) {
 		c := call{strings.TrimPrefix(q.String(), "starling "), string(passphrase), make(chan error)}
 		r.calls <- c
 		select {
 		case err := <-c.answer:
-			return action.Result{Text: "confirmed by all members"}, err
+			return "confirmed by all members", err
 		case <-ctx.Done():
-			return action.Result{}, ctx.Err()
+			return "", ctx.Err()
 		}
 	}
 	v.Explain = func(_ context.Context, robot string) (*node.Explanation, error) {

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"net/http"
-	"slices"
 	"sync"
 	"time"
 
@@ -14,27 +13,25 @@ import (
 )
 
 const (
-	// actionTimeout limits the duration of an action.
-	actionTimeout = 2 * time.Minute
 	// maxWrong is the number of consecutive wrong passphrases that makes a remote listener
 	// read-only.
 	maxWrong = 5
+	// maxRequestBytes is enough for the names of all robots.
+	maxRequestBytes = 128 << 10
+	// keepResult is how long the result of an action can be requested.
+	keepResult = 10 * time.Minute
 )
 
-// ActionHandler performs the actions that a user requests on the page.
+// ActionHandler performs the actions that a user requests on the page. They run concurrently, as commands
+// in several terminals would, so a freeze never waits for another action.
 type ActionHandler struct {
-	// Run performs an action. It returns ErrPassphrase if the passphrase is neither empty nor correct.
-	Run action.Func
+	// Open returns ErrPassphrase if the passphrase is neither empty nor correct.
+	Open action.Open
 	// Unlocked reports whether the operator's key can be used without a passphrase.
 	Unlocked func() bool
 
-	// Each mutex serialises one class of actions. They are separate so that a freeze never waits
-	// for another action, and a slow restart does not block a rollback.
-	freezeMu, restartMu, rolloutMu sync.Mutex
-	// plan is the last signed plan that was shown, and planID identifies it to the page. Both are
-	// guarded by rolloutMu.
-	plan   []byte
-	planID string
+	guessing sync.Mutex // held while a remote listener's passphrase is checked, so that maxWrong is exact
+	jobs     sync.Map   // each *job by its ID, until keepResult after its end
 }
 
 // ErrPassphrase is the error of an action whose passphrase is wrong.
@@ -43,22 +40,7 @@ var ErrPassphrase = problem(api.Refused, "enter the passphrase again", "wrong pa
 // A Wish is the request body of an action.
 type Wish struct {
 	Passphrase string `json:"passphrase"`
-	Reason     string `json:"reason,omitempty"`
-	Rollout    uint64 `json:"rollout,omitempty"`
-	// Release (COMPONENT/VERSION) and Preset ("bench", "careful" or empty) are the inputs of the
-	// plan action. Plan is the plan ID from its response, for the start action.
-	Release string `json:"release,omitempty"`
-	Preset  string `json:"preset,omitempty"`
-	Plan    string `json:"plan,omitempty"`
-	// Robot and Component are the target of an action on one robot.
-	Robot     string `json:"robot,omitempty"`
-	Component string `json:"component,omitempty"`
-}
-
-// Done is the response body of an action.
-type Done struct {
-	Text string `json:"text"`
-	Plan string `json:"plan,omitempty"` // the ID with which to start the plan that Text shows
+	action.Request
 }
 
 // readOnly returns why actions are unavailable on the listener d, or "" if they are available.
@@ -74,80 +56,54 @@ func (p *Page) readOnly(d *Listener) string {
 	return ""
 }
 
-func (p *Page) act(life context.Context, d *Listener, r *http.Request) (*Done, error) {
-	if why := p.readOnly(d); why != "" {
-		return nil, problem(api.Refused, "", "%s", why)
-	}
-	var w Wish
-	body := json.NewDecoder(http.MaxBytesReader(nil, r.Body, 8<<10))
+// act starts an action, which runs until it ends or life does.
+func (p *Page) act(life context.Context, d *Listener, r *http.Request) (any, error) {
+	w := Wish{Request: action.Request{Kind: action.Kind(r.PathValue("name"))}}
+	body := json.NewDecoder(http.MaxBytesReader(nil, r.Body, maxRequestBytes))
 	body.DisallowUnknownFields()
 	if err := body.Decode(&w); err != nil {
 		return nil, problem(api.Usage, "reload the page", "invalid request: %v", err)
 	}
-	kind, h := action.Kind(r.PathValue("name")), p.Actions
-	if w.Passphrase == "" && (kind != action.Freeze || d.remote || !h.Unlocked()) {
+	if w.Passphrase == "" && (w.Kind != action.Freeze || d.remote || !p.Actions.Unlocked()) {
 		return nil, problem(api.Usage, "enter the passphrase", "this action requires the passphrase of the operator key")
 	}
-	mu := &h.rolloutMu
-	if kind == action.Restart {
-		mu = &h.restartMu
+	run, err := p.open(d, w.Passphrase)
+	if err != nil {
+		return nil, err
 	}
-	if kind == action.Freeze {
-		h.freezeMu.Lock()
-		defer h.freezeMu.Unlock()
-	} else if mu.TryLock() {
-		defer mu.Unlock()
-	} else {
-		return nil, problem(api.Locked, "try again when that action has finished; you can freeze updates at any time", "another action is in progress")
+	j := newJob(rand.Text())
+	p.Actions.jobs.Store(j.state.ID, j)
+	go func() {
+		j.run(life, run, w.Request)
+		time.AfterFunc(keepResult, func() { p.Actions.jobs.Delete(j.state.ID) })
+	}()
+	return j.poll(r.Context(), ""), nil
+}
+
+// open checks a passphrase, and counts the wrong ones.
+func (p *Page) open(d *Listener, passphrase string) (action.Run, error) {
+	if d.remote {
+		p.Actions.guessing.Lock()
+		defer p.Actions.guessing.Unlock()
 	}
 	if why := p.readOnly(d); why != "" { // may have changed while waiting for the lock
 		return nil, problem(api.Refused, "", "%s", why)
 	}
-	ctx, cancel := context.WithTimeout(life, actionTimeout)
-	defer cancel()
-	done, err := h.do(ctx, kind, &w)
+	run, err := p.Actions.Open([]byte(passphrase))
 	if err == ErrPassphrase {
 		d.wrong.Add(1)
 	} else if err == nil {
 		d.wrong.Store(0)
 	}
-	return done, err
+	return run, err
 }
 
-func (h *ActionHandler) do(ctx context.Context, kind action.Kind, w *Wish) (*Done, error) {
-	q := action.Request{Kind: kind}
-	switch q.Kind {
-	case action.Unfreeze:
-	case action.Freeze:
-		q.Reason = w.Reason
-	case action.Pause, action.Resume, action.Rollback:
-		q.Rollout, q.Reason = w.Rollout, w.Reason
-	case action.Restart, action.Retry, action.Pin, action.Unpin:
-		// The node's API would read an empty name as this machine.
-		if w.Robot == "" || w.Component == "" && kind != action.Retry {
-			return nil, problem(api.Usage, "reload the page", "invalid request: the robot or its component is missing")
-		}
-		if q.Robot, q.Component = w.Robot, w.Component; kind == action.Pin {
-			q.Reason = w.Reason
-		}
-	case action.Plan:
-		if !slices.Contains([]string{"", "bench", "careful"}, w.Preset) {
-			return nil, problem(api.Usage, "", `invalid preset %q: expected "bench", "careful" or ""`, w.Preset)
-		}
-		q.Release, q.Preset = w.Release, w.Preset
-	case action.Start:
-		if h.plan == nil || w.Plan != h.planID {
-			return nil, problem(api.Refused, "show the plan again, then start it", "this plan is out of date: another plan was shown after it")
-		}
-		q.Plan = h.plan
-	default:
-		return nil, problem(api.Usage, "reload the page", "unknown action %q", kind)
+// continueJob answers a job's question if the request has an answer, and returns the job's state. Only the
+// user who has given the passphrase knows the job's ID.
+func (p *Page) continueJob(r *http.Request) (any, error) {
+	j, ok := p.Actions.jobs.Load(r.PathValue("id"))
+	if !ok {
+		return nil, problem(api.Missing, "check the result in the timeline", "the result of this action is no longer available")
 	}
-	result, err := h.Run(ctx, []byte(w.Passphrase), q)
-	done := &Done{Text: result.Text}
-	if err == nil && q.Kind == action.Plan {
-		h.plan, h.planID = result.Plan, rand.Text()
-		done.Plan = h.planID
-	}
-	return done, err
+	return j.(*job).poll(r.Context(), r.FormValue("answer")), nil
 }

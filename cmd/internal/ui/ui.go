@@ -20,19 +20,14 @@ import (
 
 	"github.com/starling-swarm/starling/cmd/internal/viewmodel"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
 //go:embed dist
 var dist embed.FS
 
-const (
-	// listedEvents and logLines limit the size of a response.
-	listedEvents, logLines = 200, 50
-	// memberTimeout limits a request to a member.
-	memberTimeout = 15 * time.Second
-)
+// listedEvents limits the size of a response.
+const listedEvents = 200
 
 // A Page holds the content of the web page. It can be served on several listeners.
 type Page struct {
@@ -86,16 +81,21 @@ func (p *Page) handler(life context.Context, d *Listener) http.Handler {
 		p.Watcher.QueryMember(ctx, string(id)) // refresh the member that is being viewed
 		return cl.Metrics(ctx, id, true)
 	}))
-	logs := p.ofMember(func(ctx context.Context, cl *api.Client, id member.ID) (any, error) {
-		return cl.Logs(ctx, &node.LogsRequest{Node: string(id), Lines: logLines})
-	})
-	handle("GET /api/members/{name}/logs", func(r *http.Request) (any, error) {
-		if d.unencrypted {
-			return nil, problem(api.Refused, "on the laptop, run: starling logs "+r.PathValue("name"), "logs are hidden because they may contain secrets and this connection is not encrypted")
-		}
-		return logs(r)
-	})
-	handle("POST /api/actions/{name}", func(r *http.Request) (any, error) { return p.act(life, d, r) })
+	handle("GET /api/members/{name}/logs", func(r *http.Request) (any, error) { return p.logs(d, r) })
+	handle("GET /api/selector", parseSelector)
+	for pattern, f := range map[string]func(*http.Request) (any, error){
+		"GET /api/members/{name}/settings": p.settings,
+		"GET /api/members/{name}/audit":    p.audit,
+		"POST /api/actions/{name}":         func(r *http.Request) (any, error) { return p.act(life, d, r) },
+		"POST /api/jobs/{id}":              p.continueJob,
+	} {
+		handle(pattern, func(r *http.Request) (any, error) {
+			if why := p.readOnly(d); why != "" {
+				return nil, problem(api.Refused, "", "%s", why)
+			}
+			return f(r)
+		})
+	}
 	handle("/api/", func(r *http.Request) (any, error) {
 		return nil, problem(api.Usage, "reload the page", "unknown route %s %s", r.Method, r.URL.Path)
 	})
@@ -123,7 +123,7 @@ func (p *Page) events(r *http.Request) (any, error) {
 		}
 	}
 	var f Found
-	f.Events, f.Total = p.History.Search(r.FormValue("q"), until, listedEvents)
+	f.Events, f.Total = p.History.Search(r.FormValue("q"), r.FormValue("member"), until, listedEvents)
 	return &f, nil
 }
 
@@ -133,22 +133,6 @@ func (p *Page) curves(r *http.Request) (any, error) {
 		return c, nil
 	}
 	return nil, problem(api.Usage, "starling rollout ls", "no data was recorded for rollout %q", r.PathValue("id"))
-}
-
-// ofMember returns a handler that runs a query about a member of the live swarm.
-func (p *Page) ofMember(ask func(context.Context, *api.Client, member.ID) (any, error)) func(*http.Request) (any, error) {
-	return func(r *http.Request) (any, error) {
-		if p.Watcher == nil {
-			return nil, problem(api.Usage, "to see the live swarm, run: starling ui", "cannot query members in a recording")
-		}
-		cl := p.Watcher.Client()
-		if cl == nil {
-			return nil, problem(api.Unreachable, "starling status", "the node on this machine does not respond")
-		}
-		ctx, cancel := context.WithTimeout(r.Context(), memberTimeout)
-		defer cancel()
-		return ask(ctx, cl, member.ID(r.PathValue("name")))
-	}
 }
 
 // parseMillis parses a time in Unix milliseconds.

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -27,7 +28,7 @@ import (
 var (
 	noon     = time.Date(2026, 6, 3, 12, 0, 0, 0, time.UTC)
 	loopback = netip.MustParseAddr("127.0.0.1")
-	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "plan", "start"}
+	actions  = []string{"freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "ship", "set", "invite", "revoke"}
 )
 
 // A visit is a page on a listener, with an action handler that only records its calls.
@@ -42,12 +43,21 @@ func visitAt(t *testing.T, d *Listener, err error) *visit {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = d.Close() }) // Serve may have closed it
 	v := &visit{door: d, page: &Page{History: viewmodel.NewHistory(1 << 20)}}
-	v.page.Actions = &ActionHandler{Unlocked: func() bool { return v.unlocked }, Run: func(_ context.Context, passphrase []byte, q action.Request) (action.Result, error) {
-		if len(passphrase) > 0 && string(passphrase) != "right" {
-			return action.Result{}, ErrPassphrase
+	run := func(_ context.Context, q action.Request, d action.Dialog) error {
+		if q.Kind == action.Revoke {
+			if fmt.Fprint(d.Err, "before"); !d.Confirm("sure?") {
+				return errors.New("declined")
+			}
 		}
 		v.ran = append(v.ran, q)
-		return action.Result{Text: "done", Plan: []byte(q.Release)}, nil
+		_, err := fmt.Fprintln(d.Out, "output")
+		return err
+	}
+	v.page.Actions = &ActionHandler{Unlocked: func() bool { return v.unlocked }, Open: func(passphrase []byte) (action.Run, error) {
+		if len(passphrase) > 0 && string(passphrase) != "right" {
+			return nil, ErrPassphrase
+		}
+		return run, nil
 	}}
 	return v
 }
@@ -78,7 +88,7 @@ type deadlineRecorder struct{ *httptest.ResponseRecorder }
 
 func (deadlineRecorder) SetWriteDeadline(time.Time) error { return nil }
 
-const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help", "robot": "r7", "component": "maps"}`
+const signed = `{"passphrase": "right", "rollout": 3, "reason": "--clear", "release": "--help", "robots": ["r7"], "component": "maps"}`
 
 func TestCrossOriginRequestsAreRefused(t *testing.T) {
 	for _, v := range []*visit{local(t), phone(t, true, time.Hour)} {
@@ -99,7 +109,7 @@ func TestCrossOriginRequestsAreRefused(t *testing.T) {
 			for _, action := range actions {
 				require.Equal(t, c.status, v.ask("/api/actions/"+action, signed, c.headers...).Code, "%s: %s", name, action)
 			}
-			for _, path := range []string{"hello", "stream", "events", "rollouts/1/curves", "members/a", "members/a/metrics", "members/a/logs"} {
+			for _, path := range []string{"hello", "stream", "events", "rollouts/1/curves", "members/a", "members/a/metrics", "members/a/logs", "members/a/settings", "members/a/audit", "selector", "jobs/1"} {
 				require.Equal(t, c.status, v.ask("/api/"+path, "", c.headers...).Code, "%s: %s", name, path)
 			}
 		}
@@ -111,36 +121,43 @@ func TestCrossOriginRequestsAreRefused(t *testing.T) {
 	require.NotContains(t, policy, "unsafe")
 }
 
-func TestActionsMapToRequests(t *testing.T) {
+// job sends a request, and decodes the job in its response.
+func (v *visit) job(t *testing.T, path, body string) (j Job) {
+	w := v.ask(path, body)
+	require.Equal(t, 200, w.Code, w.Body.String())
+	require.NoError(t, json.Unmarshal(w.Body.Bytes(), &j))
+	return j
+}
+
+func TestAJobWaitsForItsAnswer(t *testing.T) {
 	v := local(t)
-	var shown [2]Done
-	for _, action := range actions[:len(actions)-2] {
-		require.Equal(t, 200, v.ask("/api/actions/"+action, signed).Code)
-	}
-	require.NoError(t, json.Unmarshal(v.ask("/api/actions/plan", signed).Body.Bytes(), &shown[0]))
-	require.NoError(t, json.Unmarshal(v.ask("/api/actions/plan", `{"passphrase": "right", "release": "app/2", "preset": "bench"}`).Body.Bytes(), &shown[1]))
-	require.Contains(t, v.ask("/api/actions/start", `{"passphrase": "right", "plan": "`+shown[0].Plan+`"}`).Body.String(), "another plan was shown")
-	require.Equal(t, 200, v.ask("/api/actions/start", `{"passphrase": "right", "plan": "`+shown[1].Plan+`"}`).Code)
-	for path, body := range map[string]string{"init": signed, "plan": `{"passphrase": "right", "preset": "dir=/"}`, "pause": `{"passphrase": "right", "flags": 1}`} {
-		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
-	}
-	for path, body := range map[string]string{"retry": `{"passphrase": "right"}`, "pin": `{"passphrase": "right", "robot": "r7"}`} {
-		require.Equal(t, 400, v.ask("/api/actions/"+path, body).Code, path)
-	}
-	require.Equal(t, []action.Request{
-		{Kind: action.Freeze, Reason: "--clear"},
-		{Kind: action.Unfreeze},
-		{Kind: action.Pause, Reason: "--clear", Rollout: 3},
-		{Kind: action.Resume, Reason: "--clear", Rollout: 3},
-		{Kind: action.Rollback, Reason: "--clear", Rollout: 3},
-		{Kind: action.Restart, Robot: "r7", Component: "maps"},
-		{Kind: action.Retry, Robot: "r7", Component: "maps"},
-		{Kind: action.Pin, Robot: "r7", Component: "maps", Reason: "--clear"},
-		{Kind: action.Unpin, Robot: "r7", Component: "maps"},
-		{Kind: action.Plan, Release: "--help"},
-		{Kind: action.Plan, Release: "app/2", Preset: "bench"},
-		{Kind: action.Start, Plan: []byte("app/2")},
-	}, v.ran)
+	synctest.Test(t, func(t *testing.T) {
+		j := v.job(t, "/api/actions/revoke", signed)
+		require.Equal(t, Job{ID: j.ID, Text: "before", Question: "sure?"}, j)
+		for range 2 * abandonAfter / pollWait {
+			require.Equal(t, j, v.job(t, "/api/jobs/"+j.ID, "{}"))
+		}
+		require.True(t, v.job(t, "/api/actions/freeze", signed).Ended, "a freeze waits for no other action")
+		require.Len(t, v.ran, 1)
+		for range 2 { // a repeated answer has no effect
+			require.Equal(t, Job{ID: j.ID, Text: "output\n", Ended: true}, v.job(t, "/api/jobs/"+j.ID+"?answer=yes", "{}"))
+		}
+
+		declined, abandoned := v.job(t, "/api/actions/revoke", signed), v.job(t, "/api/actions/revoke", signed)
+		require.NotNil(t, v.job(t, "/api/jobs/"+declined.ID+"?answer=no", "{}").Problem)
+		time.Sleep(abandonAfter + time.Second)
+		require.NotNil(t, v.job(t, "/api/jobs/"+abandoned.ID+"?answer=yes", "{}").Problem)
+		require.Len(t, v.ran, 2)
+
+		time.Sleep(keepResult)
+		require.Contains(t, v.ask("/api/jobs/"+j.ID, "{}").Body.String(), "no longer available")
+	})
+}
+
+func TestAnInviteIsSeparateFromTheOutput(t *testing.T) {
+	j := local(t).job(t, "/api/actions/invite", signed)
+	require.Equal(t, Job{ID: j.ID, Ended: true, Invite: "output", QRPath: j.QRPath, QRSize: 21}, j)
+	require.True(t, strings.HasPrefix(j.QRPath, "M0 0h1v1h-1zM1 0h1v1h-1z"), "a QR code starts with a finder pattern")
 }
 
 func TestOnlyALocalFreezeNeedsNoPassphrase(t *testing.T) {
@@ -149,26 +166,12 @@ func TestOnlyALocalFreezeNeedsNoPassphrase(t *testing.T) {
 		for _, v := range []*visit{here, there} {
 			v.unlocked = unlocked
 			for _, action := range actions {
-				v.ask("/api/actions/"+action, `{"robot": "r7", "component": "maps"}`)
+				v.ask("/api/actions/"+action, `{}`)
 			}
 		}
 	}
 	require.Equal(t, []action.Request{{Kind: action.Freeze}}, here.ran)
 	require.Empty(t, there.ran)
-}
-
-func TestAFreezeWaitsForNoOtherAction(t *testing.T) {
-	v := local(t)
-	v.page.Actions.rolloutMu.Lock()
-	require.Contains(t, v.ask("/api/actions/pause", signed).Body.String(), "another action")
-	require.Equal(t, 200, v.ask("/api/actions/freeze", signed).Code)
-}
-
-func TestARestartDoesNotBlockARollback(t *testing.T) {
-	v := local(t)
-	v.page.Actions.restartMu.Lock()
-	require.Contains(t, v.ask("/api/actions/restart", signed).Body.String(), "another action")
-	require.Equal(t, 200, v.ask("/api/actions/rollback", signed).Code)
 }
 
 func TestPhoneAccessIsRestrictedAndExpires(t *testing.T) {
@@ -177,6 +180,10 @@ func TestPhoneAccessIsRestrictedAndExpires(t *testing.T) {
 		require.Contains(t, looks.ask("/api/actions/"+action, signed).Body.String(), "is read-only")
 	}
 	require.Contains(t, looks.ask("/api/members/a/logs", "").Body.String(), "not encrypted")
+	for _, path := range []string{"settings", "audit"} {
+		require.Contains(t, looks.ask("/api/members/a/"+path, "").Body.String(), "is read-only")
+	}
+	require.Contains(t, looks.ask("/api/jobs/1?answer=yes", "{}").Body.String(), "is read-only")
 	require.Empty(t, looks.ran)
 
 	acts, here := phone(t, true, time.Hour), local(t)

@@ -214,14 +214,17 @@ func (b block) unpack() (all []*Change, err error) {
 
 // Search finds the events that contain all words of query and are not later than the given time. It
 // returns the matches, newest first, and their total number. The number of returned events does not
-// exceed limit.
-func (h *History) Search(query string, until time.Time, limit int) (found []Event, total int) {
+// exceed limit. If member is not empty, only the events of that member are searched.
+func (h *History) Search(query, member string, until time.Time, limit int) (found []Event, total int) {
 	words := strings.Fields(strings.ToLower(query))
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	found = []Event{}
 	end := sort.Search(len(h.events), func(i int) bool { return h.events[i].Time.After(until) })
 	for _, e := range slices.Backward(h.events[:end]) {
+		if member != "" && e.Member != member {
+			continue
+		}
 		if len(words) > 0 {
 			text := strings.ToLower(e.Text + " " + e.Member + " " + e.Kind + " " + string(e.Mark))
 			// search by a user: the page's search box

@@ -55,7 +55,7 @@ func TestHistoryReturnsTheFrameAtAnyTime(t *testing.T) {
 		require.Equal(t, seconds, next, "from %d", second)
 	}
 
-	found, total := h.Search("STEP a", noon.Add(1000*time.Second), 3)
+	found, total := h.Search("STEP a", "", noon.Add(1000*time.Second), 3)
 	require.Equal(t, 10, total)
 	require.Len(t, found, 3)
 	require.Equal(t, "a is downloading 1.1: step 10", found[0].Text)

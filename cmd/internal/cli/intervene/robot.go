@@ -119,26 +119,6 @@ func Retry(ctx context.Context, c *cli.Env, cl *api.Client, robots []string, com
 	return cli.Verdict(c, RetryResults{Schema: "starling.retry-results/v1", Results: results}, code == api.Done, code, func() { printRetries(c, results) })
 }
 
-// StartRetry requests a retry from one robot and does not wait for the trial. If the robot refuses
-// the retry of any component, StartRetry returns the first refusal.
-func StartRetry(ctx context.Context, c *cli.Env, robot, component string) error {
-	cl, err := c.Client()
-	if err != nil {
-		return err
-	}
-	results := startRetry(ctx, cl, robot, component)
-	if len(results) == 0 {
-		return problem.New(api.Refused, "starling node show "+robot, "nothing to retry: %s has reported no component", robot)
-	}
-	for _, r := range results {
-		if r.Code != api.Done && r.State != node.RetryWaiting {
-			return problem.New(r.Code, r.Next, "%s", r.Text)
-		}
-	}
-	printRetries(c, results)
-	return nil
-}
-
 // concurrently calls f for each index below n, at most maxRetryRequests at a time.
 func concurrently(n int, f func(int)) {
 	var g errgroup.Group

@@ -337,15 +337,6 @@ func NotePreset(c *cli.Env, k *Flags) {
 	}
 }
 
-// Preset returns the default flags with a preset: "quick" (or its former name "bench"), "careful", or
-// empty for none.
-func Preset(preset string) *Flags {
-	k := &Flags{}
-	k.Define(&cobra.Command{})
-	k.quick, k.careful = preset == "quick" || preset == "bench", preset == "careful"
-	return k
-}
-
 // selectionFlags are the flags that select the robots of a plan.
 type selectionFlags struct {
 	operator.Selection // complete after parse

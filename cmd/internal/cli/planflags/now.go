@@ -28,7 +28,9 @@ func (k *Flags) Immediate(c *cli.Env) bool {
 }
 
 // Unattended reports whether the rollout starts without showing its plan or asking for confirmation.
-func (k *Flags) Unattended(c *cli.Env) bool { return k.Immediate(c) && inDevelopment(c) }
+func (k *Flags) Unattended(c *cli.Env) bool {
+	return k.Immediate(c) && inDevelopment(c) && c.Ask == nil
+}
 
 func inDevelopment(c *cli.Env) bool {
 	h, err := c.Home()

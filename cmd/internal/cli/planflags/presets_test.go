@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -17,7 +18,8 @@ import (
 
 func TestSettingsTakeWellUnderAnHour(t *testing.T) {
 	plan := func(args ...string) *rollout.Plan {
-		k := Preset("")
+		k := &Flags{}
+		k.Define(&cobra.Command{})
 		k.ForSettings()
 		require.NoError(t, k.Cmd.ParseFlags(args))
 		p, err := k.Plan(time.Now())
@@ -46,7 +48,8 @@ func TestSettingsTakeWellUnderAnHour(t *testing.T) {
 
 func TestDefaultsSuitIntermittentPower(t *testing.T) {
 	plan := func(level uint, intermittent bool, args ...string) *rollout.Plan {
-		k := Preset("")
+		k := &Flags{}
+		k.Define(&cobra.Command{})
 		require.NoError(t, k.Cmd.ParseFlags(args))
 		k.swarm = &node.Status{IntermittentPower: intermittent, Order: &node.OrderView{Level: level}}
 		p, err := k.Plan(time.Now())

@@ -105,7 +105,7 @@ func Draft(ctx context.Context, k *planflags.Flags, v *operator.Operator, q oper
 
 // Open verifies the signed plan in data, and prepares its rollout without starting it. path
 // names the plan in errors.
-func Open(ctx context.Context, c *cli.Env, v *operator.Operator, path string, data []byte, k *planflags.Flags) (*Plan, error) {
+func Open(ctx context.Context, v *operator.Operator, path string, data []byte, k *planflags.Flags) (*Plan, error) {
 	if err := k.CheckSigned(); err != nil {
 		return nil, err
 	}

@@ -60,7 +60,7 @@ not run it, like "starling node retry --detach".`,
 				if err != nil {
 					return nil, fmt.Errorf("read the plan: %w", err)
 				}
-				return planning.Open(ctx, c, v, file, data, k)
+				return planning.Open(ctx, v, file, data, k)
 			})
 		},
 	}

@@ -57,7 +57,7 @@ Getting started:
 		RunE: cli.HelpOrUnknown,
 	}
 	c.AddGlobalFlags(root)
-	act := uicmd.Actions(c)
+	act := (&uicmd.Runner{Env: c, Root: New}).Open
 	root.AddCommand(
 		swarmcmd.NewInit(c), swarmcmd.NewBootstrap(c), voterscmd.New(c), swarmcmd.NewSwarm(c),
 		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
@@ -69,7 +69,7 @@ Getting started:
 		inspectcmd.NewAudit(c), inspectcmd.NewPreserve(c), doctorcmd.NewDoctor(c),
 		robotcmd.NewProgram(c), robotcmd.NewLock(c), robotcmd.NewCondition(c), robotcmd.NewStore(c), robotcmd.NewDriver(c),
 		keycmd.NewKey(c), operatorcmd.NewOperator(c), recovercmd.NewRestore(c), recovercmd.NewRecover(c),
-		uicmd.NewUI(c), uicmd.NewRecord(c),
+		uicmd.NewUI(c, act), uicmd.NewRecord(c),
 		democmd.NewDemo(c), democmd.NewTry(), drillcmd.NewDrill(c, drillcmd.Commands{Renew: keycmd.NewRenew, Ship: shipcmd.NewShip}),
 		versionCommand(c), exitCodesCommand(), systemFilesCommand(),
 	)

@@ -1,102 +1,98 @@
 package uicmd
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"strings"
+	"io"
+	"os"
+	"sync"
+	"time"
 
+	"github.com/spf13/cobra"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/intervene"
-	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/planning"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/ui"
-	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/control"
-	"github.com/starling-swarm/starling/node/operator"
+	"github.com/starling-swarm/starling/node/api"
 )
 
-// act performs an action requested from the web page or from the tree view in the terminal; see
-// action.Func. A wrong passphrase yields ui.ErrPassphrase, and any other error is an *api.Problem.
-func act(ctx context.Context, c *cli.Env, passphrase []byte, q action.Request) (action.Result, error) {
-	var out bytes.Buffer
-	sub := &cli.Env{
-		In: strings.NewReader(""), Out: &out, Err: &out, Signal: ctx, Machine: c.Machine, CommandLine: q.String(),
-		Dir: c.Dir, Swarm: c.Swarm, Addr: c.Addr, Yes: true, NoColor: true,
-	}
-	defer cli.Disconnect(sub)
-	if len(passphrase) > 0 {
-		sub.Keys().Passphrase = passphrase
-		h, err := sub.Home()
-		if err == nil { // it must be correct even while the key is cached
-			_, err = sub.Keys().Unseal(h, trust.RoleOperator)
-		}
-		if errors.Is(err, trust.ErrPassphrase) {
-			return action.Result{}, ui.ErrPassphrase
-		} else if err != nil {
-			return action.Result{}, problem.Of(err)
-		}
-	} else {
-		sub.PassphraseFile = c.PassphraseFile
-	}
-	plan, err := perform(ctx, sub, q)
-	result := action.Result{Text: strings.TrimSpace(out.String()), Plan: plan}
-	if err != nil {
-		return result, sub.ExplainUnreachable(problem.Of(sub.ExplainRevoked(ctx, err)))
-	}
-	return result, nil
+// pageSettingsFile is the source file for changes of settings on the page. Each change starts from the
+// swarm's values, so it neither ships the operator's unapplied edits nor leaves a canceled edit behind.
+const pageSettingsFile = "fleet-config.page.yaml"
+
+// editWait is enough for a change of settings to end after the user has canceled it.
+const editWait = 3 * time.Second
+
+// A Runner runs the commands of the actions that the web page and the terminal's tree view request.
+type Runner struct {
+	Env  *cli.Env
+	Root func(*cli.Env) *cobra.Command // returns all commands
+
+	editing sync.Mutex // held while an action uses pageSettingsFile
 }
 
-// Actions returns the function that performs actions requested from the web page or from the tree
-// view in the terminal.
-func Actions(c *cli.Env) action.Func {
-	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
-		return act(ctx, c, passphrase, q)
+// Open implements action.Open. A wrong passphrase yields ui.ErrPassphrase.
+func (r *Runner) Open(passphrase []byte) (action.Run, error) {
+	c := &cli.Env{Err: io.Discard, Machine: r.Env.Machine, Dir: r.Env.Dir, Swarm: r.Env.Swarm}
+	h, err := c.Home()
+	if len(passphrase) == 0 {
+		c.PassphraseFile = r.Env.PassphraseFile
+	} else if c.Keys().Passphrase = passphrase; err == nil { // it must be correct even while the key is cached
+		_, err = c.Keys().Unseal(h, trust.RoleOperator)
 	}
+	if errors.Is(err, trust.ErrPassphrase) {
+		return nil, ui.ErrPassphrase
+	} else if err != nil && len(passphrase) > 0 {
+		return nil, problem.Of(err)
+	}
+	c.Keys() // before a command's flags reset PassphraseFile
+	return func(ctx context.Context, q action.Request, d action.Dialog) error {
+		file := h.Path(pageSettingsFile)
+		lines, err := q.Commands(file)
+		if err != nil {
+			return problem.Usage("invalid request: " + err.Error())
+		}
+		if q.Kind.EditsSettings() {
+			wait, cancel := context.WithTimeout(ctx, editWait)
+			defer cancel()
+			if async.Poll(wait, editWait/30, r.editing.TryLock) != nil {
+				return problem.New(api.Locked, "try again when that change is confirmed or canceled", "another change of settings is in progress on this page")
+			}
+			defer r.editing.Unlock()
+			if err := os.RemoveAll(file); err != nil {
+				return problem.Of(err)
+			}
+		}
+		c.Signal, c.Err, c.Ask, c.Keys().CommandLine = ctx, d.Err, d.Confirm, q.String()
+		return r.run(ctx, c, lines, d.Out, q.Kind.EditsSettings())
+	}, nil
 }
 
-// perform runs the operation that q requests. For action.Plan, it returns the signed plan.
-func perform(ctx context.Context, c *cli.Env, q action.Request) (plan []byte, err error) {
-	if q.Rollout == 0 && (q.Kind == action.Pause || q.Kind == action.Resume || q.Kind == action.Rollback) {
-		return nil, problem.Usage(`invalid rollout 0: expected an ID from "starling rollout ls"`)
+// run runs command lines. If they are steps, it stops at an error, and shows only the last one's result.
+// Otherwise each is for one robot, and it prints the errors of all.
+func (r *Runner) run(ctx context.Context, c *cli.Env, lines [][]string, out io.Writer, steps bool) (first error) {
+	for i, line := range lines {
+		root := r.Root(c)
+		c.Args, c.Dir, c.Swarm, c.Addr, c.Yes, c.Out = line, r.Env.Dir, r.Env.Swarm, r.Env.Addr, c.Ask == nil, out
+		if steps && i < len(lines)-1 {
+			c.Out, c.Quiet = io.Discard, true
+		}
+		err := c.Run(ctx, root)
+		if o, printed := errors.AsType[problem.Outcome](err); printed && o.Code != api.Done {
+			return problem.New(o.Code, "", "the command has not succeeded; see its output")
+		} else if err == nil || printed {
+			continue
+		}
+		p := problem.Display(c.ExplainUnreachable(problem.Of(err)))
+		if steps || len(lines) == 1 {
+			return p
+		}
+		c.Print("error: %s", p.Reason)
+		first = cmp.Or(first, problem.New(p.Code, p.Next, "the command has not succeeded on every robot; see its output"))
 	}
-	if q.Kind != action.Rollback && q.Kind != action.Restart { // these wait for robots, so only the caller limits them
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, cli.CallTimeout)
-		defer cancel()
-	}
-	c.Quiet = q.Kind == action.Plan || q.Kind == action.Start
-	switch q.Kind {
-	case action.Freeze:
-		return nil, intervene.Freeze(ctx, c, q.Reason)
-	case action.Unfreeze:
-		return nil, intervene.Unfreeze(ctx, c, "")
-	case action.Pause:
-		return nil, intervene.Pause(ctx, c, q.Rollout, q.Reason)
-	case action.Resume:
-		return nil, intervene.Resume(ctx, c, q.Rollout, operator.ResumeOptions{Reason: q.Reason})
-	case action.Rollback:
-		return nil, intervene.Rollback(ctx, c, operator.RollbackRequest{ID: q.Rollout, Reason: q.Reason}, true)
-	case action.Restart:
-		return nil, intervene.ControlProgram(ctx, c, operator.ProgramRequest{Robot: member.ID(q.Robot), Component: q.Component, Action: control.Restart})
-	case action.Retry:
-		return nil, intervene.StartRetry(ctx, c, q.Robot, q.Component)
-	case action.Pin, action.Unpin:
-		return nil, intervene.Pin(ctx, c, member.ID(q.Robot), q.Component, member.Pin{Reason: q.Reason}, q.Kind == action.Unpin)
-	case action.Plan:
-		err := planning.Show(ctx, c, q.Release, planflags.Preset(q.Preset), func(signed []byte) error {
-			plan = signed
-			return nil
-		})
-		return plan, err
-	case action.Start:
-		return nil, planning.ConfirmAndStart(ctx, c, func(ctx context.Context, v *operator.Operator) (*planning.Plan, error) {
-			return planning.Open(ctx, c, v, "the plan", q.Plan, planflags.Preset(""))
-		})
-	}
-	return nil, problem.Usage(fmt.Sprintf("unknown action %q", q.Kind))
+	return first
 }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
@@ -49,7 +50,7 @@ type PageResult struct {
 }
 
 // NewUI returns "starling ui".
-func NewUI(c *cli.Env) *cobra.Command {
+func NewUI(c *cli.Env, open action.Open) *cobra.Command {
 	var o uiOptions
 	cmd := &cobra.Command{
 		Use:   "ui [FILE]",
@@ -58,9 +59,9 @@ func NewUI(c *cli.Env) *cobra.Command {
 each robot, the releases, and the progress of rollouts. It needs no internet
 connection and no account. Press Ctrl-C to stop.
 
-If the operator key is on this machine, you can also start, pause and roll back
-rollouts, freeze updates, and restart, retry or pin one robot. Each action
-requires the passphrase, except a freeze while the key is cached.
+If the operator key is on this machine, you can also control rollouts, freeze
+updates, change settings and labels, and add, restart or roll back robots. Each
+action requires the passphrase, except a freeze while the key is cached.
 
 With FILE, the page plays a recording from "starling record" or
 "netsim run --record".
@@ -83,7 +84,7 @@ valid for one hour. Its page is read-only unless you add --act.`,
 			if len(args) == 1 {
 				page, err = recordedPage(cmd.Context(), c, args[0], o.forecast)
 			} else {
-				page, status, err = livePage(cmd.Context(), c, o)
+				page, status, err = livePage(cmd.Context(), c, o, open)
 			}
 			if err != nil {
 				return err
@@ -139,7 +140,7 @@ func readForecast(path string) (*viewmodel.Forecast, error) {
 	return f, err
 }
 
-func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Status, error) {
+func livePage(ctx context.Context, c *cli.Env, o uiOptions, open action.Open) (*ui.Page, *node.Status, error) {
 	w, status, err := newWatcher(ctx, c, o.forecast)
 	if err != nil {
 		return nil, nil, err
@@ -151,7 +152,7 @@ func livePage(ctx context.Context, c *cli.Env, o uiOptions) (*ui.Page, *node.Sta
 	case err != nil || safefile.Missing(h.KeyFile(trust.RoleOperator)):
 		page.ReadOnly = "The operator key is not on this machine. To freeze all updates with a prepared freeze file, run: sudo starling freeze --from FILE"
 	default:
-		page.Actions = &ui.ActionHandler{Run: Actions(c), Unlocked: func() bool {
+		page.Actions = &ui.ActionHandler{Open: open, Unlocked: func() bool {
 			_, unlocked := keystore.UnlockedUntil(h, trust.RoleOperator)
 			return unlocked
 		}}

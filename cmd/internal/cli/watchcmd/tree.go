@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -39,7 +40,7 @@ const (
 )
 
 // treeView returns a tree view on the command's terminal, or nil if there is no suitable terminal.
-func treeView(c *cli.Env, act action.Func) *tree.View {
+func treeView(c *cli.Env, open action.Open) *tree.View {
 	in, typed := c.Terminal()
 	out, ok := c.Out.(*os.File)
 	if kind := os.Getenv("TERM"); !typed || !ok || c.JSON || kind == "dumb" || kind == "" {
@@ -52,23 +53,27 @@ func treeView(c *cli.Env, act action.Func) *tree.View {
 		return nil // a background process would be stopped for reading the keyboard
 	}
 	style := tree.Style{ASCII: tree.NeedsASCII(os.Getenv), Colour: !c.NoColor && os.Getenv("NO_COLOR") == ""}
-	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(act)}
+	return &tree.View{In: in, Out: out, Env: os.Environ(), Style: style, Act: withTreeErrors(open)}
 }
 
-// withTreeErrors wraps the function act so that a wrong passphrase yields tree.ErrPassphrase and a
-// missing passphrase yields tree.ErrLocked. These errors make the tree view prompt for the
+// withTreeErrors returns the function for the tree's actions. A wrong passphrase yields tree.ErrPassphrase
+// and a missing passphrase yields tree.ErrLocked. These errors make the tree view prompt for the
 // passphrase.
-func withTreeErrors(act action.Func) action.Func {
-	return func(ctx context.Context, passphrase []byte, q action.Request) (action.Result, error) {
-		result, err := act(ctx, passphrase, q)
+func withTreeErrors(open action.Open) action.Func {
+	return func(ctx context.Context, passphrase []byte, q action.Request) (string, error) {
+		var out strings.Builder
+		run, err := open(passphrase)
+		if err == nil {
+			err = run(ctx, q, action.Dialog{Out: &out, Err: &out})
+		}
 		switch {
 		case err == nil:
 		case errors.Is(err, ui.ErrPassphrase), errors.Is(err, trust.ErrPassphrase): // a wrong passphrase, typed or supplied in advance
-			return action.Result{}, tree.ErrPassphrase
+			return "", tree.ErrPassphrase
 		case errors.Is(err, cli.ErrNoTerminal):
-			return action.Result{}, tree.ErrLocked
+			return "", tree.ErrLocked
 		}
-		return result, err
+		return strings.TrimSpace(out.String()), err
 	}
 }
 

@@ -1,7 +1,6 @@
 package watchcmd
 
 import (
-	"context"
 	"fmt"
 	"testing"
 
@@ -15,8 +14,8 @@ import (
 
 // An action returns a wrong passphrase from --passphrase-file as a problem, like any other error.
 func TestWrongPassphraseFromAFileCausesAPrompt(t *testing.T) {
-	act := withTreeErrors(func(context.Context, []byte, action.Request) (action.Result, error) {
-		return action.Result{}, problem.Of(fmt.Errorf("open the operator key: %w", trust.ErrPassphrase))
+	act := withTreeErrors(func([]byte) (action.Run, error) {
+		return nil, problem.Of(fmt.Errorf("open the operator key: %w", trust.ErrPassphrase))
 	})
 	_, err := act(t.Context(), nil, action.Request{})
 	require.ErrorIs(t, err, tree.ErrPassphrase)

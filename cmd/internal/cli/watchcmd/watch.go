@@ -19,7 +19,7 @@ import (
 
 // NewWatch returns "starling watch". The function act performs the actions that the user requests
 // in the tree view.
-func NewWatch(c *cli.Env, act action.Func) *cobra.Command {
+func NewWatch(c *cli.Env, act action.Open) *cobra.Command {
 	var lines bool
 	cmd := &cobra.Command{
 		Use:   "watch [ID]",

@@ -1,31 +1,36 @@
 // The first view: the health of the fleet, its rollouts in progress, and its members.
-import type { ComponentChildren } from "preact";
-import { useState } from "preact/hooks";
+import type { Act } from "./actions";
+import { type Address, Link, visit } from "./address";
 import type { Frame } from "./frames";
-import { contactOf, type Fleet, groupNames, groups, statusOf } from "./health";
-import { type Choose, Next, Panel, type Shape, Sign } from "./parts";
-import { RobotsPanel } from "./robots";
+import { contactOf, type Fleet, groupNames, groups, healthOf, needsAttention, statusOf } from "./health";
+import { Next, Panel, type Shape, Sign } from "./parts";
+import { RobotsPanel, type Select } from "./robots";
 import { running } from "./rollout";
-import type { Health, Rollout, Verdict } from "./types";
+import type { Rollout, Verdict } from "./types";
+import { Warnings } from "./warnings";
 import { ago, count } from "./words";
+
+// The number of robots that a phone's first screen lists.
+const firstScreen = 4;
 
 interface Props {
   frame: Frame;
   fleet: Fleet;
   stale: boolean;
-  warnings: ComponentChildren;
-  choose: Choose;
+  address: Address;
+  selected: ReadonlySet<string>;
+  select: Select;
+  act?: Act;
   showRollout: (id: number) => void;
 }
 
 export function FleetView(p: Props) {
   const { frame, fleet } = p;
-  const [group, setGroup] = useState<Health | undefined>(undefined);
   const open = frame.head.rollouts.filter((r) => !r.final);
   const rollouts = open.length ? open : frame.head.rollouts.slice(0, 1);
   return (
     <div class="panels fleet">
-      <Summary frame={frame} fleet={fleet} stale={p.stale} group={group} setGroup={setGroup} />
+      <Summary {...p} />
       <Panel name="current" title={open.length ? "Rollout in progress" : "Latest rollout"}>
         {rollouts.map((r) => (
           <Current key={r.id} rollout={r} frozen={frame.head.frozen} fleet={fleet} show={() => p.showRollout(r.id)} />
@@ -33,24 +38,25 @@ export function FleetView(p: Props) {
         {rollouts.length === 0 && (
           <>
             <p class="empty">No rollout is in progress.</p>
-            <Next text="starling ship PATH --version V" />
+            <Next text="starling ship PATH --version V" folded={!!p.act} />
           </>
         )}
       </Panel>
-      {p.warnings}
-      <RobotsPanel frame={frame} fleet={fleet} group={group} setGroup={setGroup} choose={p.choose} />
-      <Stations frame={frame} choose={p.choose} />
+      <Warnings head={frame.head} act={p.act} />
+      <RobotsPanel {...p} />
+      <Stations frame={frame} />
     </div>
   );
 }
 
 const verdictMarks: Record<Verdict, Shape> = { healthy: "done", updating: "busy", resting: "idle", caveat: "warning", problem: "failed" };
 
-function Summary(p: { frame: Frame; fleet: Fleet; stale: boolean; group?: Health; setGroup: (group?: Health) => void }) {
+function Summary(p: Props) {
   const { robots, counts } = p.fleet;
   const { headline, verdict } = p.frame.head;
   const [mark, text]: [Shape, string] = p.stale ? ["away", "The current health is unknown"] : [verdictMarks[verdict] ?? "idle", headline];
   const order = [...groupNames].reverse();
+  const troubled = groupNames.flatMap((g) => robots.filter((m) => healthOf(m) === g && needsAttention(m, !!p.frame.head.intermittent_power)));
   return (
     <Panel name="summary" title="Fleet health">
       <p class="headline">
@@ -62,12 +68,26 @@ function Summary(p: { frame: Frame; fleet: Fleet; stale: boolean; group?: Health
           {robots.length - counts.offline} of {count(robots.length, "robot")} online{p.frame.head.quorum && `; ${p.frame.head.quorum}`}
         </span>
       </p>
+      {troubled.length > 0 && (
+        <ul class="attention narrow" aria-label="Robots that need attention">
+          {troubled.slice(0, firstScreen).map((m) => (
+            <li key={m.name}>
+              <Link to={{ robot: m.name }}>
+                <Sign mark={groups[healthOf(m)].mark} />
+                <strong>{m.name}</strong>
+                <span>{m.state}</span>
+              </Link>
+            </li>
+          ))}
+          {troubled.length > firstScreen && <li class="faint">and {troubled.length - firstScreen} more, at the top of the table below</li>}
+        </ul>
+      )}
       <div class="shares" aria-hidden="true">
         {order.map((g) => counts[g] > 0 && <i key={g} class={groups[g].mark} style={{ flexGrow: counts[g] }} />)}
       </div>
       <div class="tiles" role="group" aria-label="Filter the robots by health">
         {order.map((g) => (
-          <button key={g} class={counts[g] ? groups[g].mark : "none"} aria-pressed={p.group === g} onClick={() => p.setGroup(p.group === g ? undefined : g)}>
+          <button key={g} class={counts[g] ? groups[g].mark : "none"} aria-pressed={p.address.health === g} onClick={() => visit({ ...p.address, health: p.address.health === g ? "" : g, rows: "" })}>
             <strong>{counts[g]}</strong>{" "}
             <span>
               <Sign mark={groups[g].mark} /> {groups[g].title}
@@ -106,7 +126,7 @@ function Current({ rollout: r, frozen, fleet, show }: { rollout: Rollout; frozen
 }
 
 /** Lists the members that run no program. A laptop that is off is not a problem of the fleet. */
-function Stations({ frame, choose }: { frame: Frame; choose: Choose }) {
+function Stations({ frame }: { frame: Frame }) {
   const all = frame.members.filter((m) => !m.robot);
   if (all.length === 0) return null;
   return (
@@ -116,9 +136,9 @@ function Stations({ frame, choose }: { frame: Frame; choose: Choose }) {
           const contact = contactOf(m);
           return (
             <li key={m.name}>
-              <button class="name" onClick={() => choose(m.name)}>
+              <Link class="name" to={{ robot: m.name }}>
                 {m.name}
-              </button>
+              </Link>
               <span>
                 {m.mark === "away" && <Sign mark="away" />} {m.presence}
               </span>

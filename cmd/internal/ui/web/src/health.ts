@@ -35,7 +35,7 @@ export function fleetOf(members: Member[], intermittent: boolean): Fleet {
   const robots = members.filter((m) => m.robot);
   const counts = { failing: 0, offline: 0, warning: 0, unknown: 0, updating: 0, healthy: 0 };
   for (const r of robots) counts[healthOf(r)]++;
-  return { robots, counts, troubled: counts.failing + (intermittent ? 0 : counts.offline) + counts.warning };
+  return { robots, counts, troubled: robots.filter((m) => needsAttention(m, intermittent)).length };
 }
 
 /** Returns the mark and the status text of a current rollout. */
@@ -68,8 +68,9 @@ export function contactOf(m: Member): number | undefined {
   return times.length ? Math.max(...times) : undefined;
 }
 
-/** Returns a member's labels as key=value, except for pins, which are shown with their programs. */
-export const labelsOf = (m: Member): string[] =>
-  Object.entries(m.labels ?? {})
-    .filter(([key]) => !m.programs.some((p) => p.pin && key === "pin." + p.component))
-    .map(([key, value]) => `${key}=${value}`);
+/** Returns a member's labels, except for pins, which are shown with their programs. */
+export const labelEntries = (m: Member): [key: string, value: string][] => Object.entries(m.labels ?? {}).filter(([key]) => !m.programs.some((p) => p.pin && key === "pin." + p.component));
+
+export const labelsOf = (m: Member): string[] => labelEntries(m).map(([key, value]) => `${key}=${value}`);
+
+export const needsAttention = (m: Member, intermittent: boolean): boolean => ["failing", "warning", intermittent || "offline"].includes(healthOf(m));

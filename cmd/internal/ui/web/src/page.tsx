@@ -1,14 +1,16 @@
 // The page: its header, its panels and its overlays.
 import { render } from "preact";
-import { useEffect, useErrorBoundary, useMemo, useState } from "preact/hooks";
+import { useEffect, useErrorBoundary, useMemo, useRef, useState } from "preact/hooks";
 import "uplot/dist/uPlot.min.css";
-import { type Act, type Action, ActionSheet, type Target } from "./actions";
+import { type Act, type Action, ActionSheet } from "./actions";
+import { type Address, amend, Link, open, useAddress, viewOf, views } from "./address";
 import { CurvePanels } from "./curves";
-import { Drawer } from "./drawer";
+import type { Target } from "./fields";
 import { FleetView } from "./fleet";
 import { type Frame, type Position, useFrame } from "./frames";
 import { type Fleet, fleetOf, statusOf } from "./health";
 import { MapPanel } from "./map";
+import { MemberView } from "./member";
 import "./page.css";
 import { type Choose, Next, Panel, Shapes, Sign, Trouble } from "./parts";
 import { PiecesPanel } from "./pieces";
@@ -17,8 +19,8 @@ import { RolloutPanel } from "./rollout";
 import { useAnswer } from "./server";
 import { ThemeNow, useTheme } from "./theme";
 import { Slider, TimelinePanel } from "./timeline";
-import type { Head, Hello, Problem } from "./types";
-import { useView, type View, views } from "./views";
+import type { Hello, Problem } from "./types";
+import { Warnings } from "./warnings";
 import { ago, clock } from "./words";
 
 const newest: Position = { speed: 0 };
@@ -28,15 +30,14 @@ function Page() {
   const { value: hello, problem: refused } = useAnswer<Hello>("hello", 3000);
   const [position, go] = useState(newest);
   const { frame, broken } = useFrame(position, () => go(newest));
-  const [chosen, choose] = useState<string | undefined>(undefined);
-  const [view, show] = useView();
+  const address = useAddress();
   const intermittent = frame?.head.intermittent_power ?? false;
   const fleet = useMemo(() => fleetOf(frame?.members ?? [], intermittent), [frame?.members, intermittent]);
   const [wish, setWish] = useState<{ action: Action; target: Target; turn: number }>();
   const act: Act = (action, target = {}) => setWish((before) => ({ action, target, turn: (before?.turn ?? 0) + 1 }));
   useEffect(() => {
     const halt = (e: KeyboardEvent) => {
-      if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range]), select")) return;
+      if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range], [type=checkbox]), select")) return;
       e.preventDefault();
       act("freeze");
     };
@@ -44,11 +45,10 @@ function Page() {
     return () => removeEventListener("keydown", halt);
   }, []);
   const head = frame?.head;
-  const title = `${head?.frozen ? "FROZEN · " : ""}${head?.swarm || "swarm"} · Starling`;
+  const title = [head?.frozen && "FROZEN", address.robot, head?.swarm || "swarm", "Starling"].filter(Boolean).join(" · ");
   useEffect(() => void (document.title = title), [title]);
   const present = !!hello && !hello.recording && position.at === undefined;
   const hands = present && !hello.read_only ? act : undefined;
-  const member = frame?.members.find((m) => m.name === chosen);
   const stale = Boolean(broken || head?.lost);
   document.body.classList.toggle("troubled", fleet.troubled > 0);
   return (
@@ -60,24 +60,24 @@ function Page() {
         <button class="wide" onClick={switchTheme}>
           {theme === "dark" ? "Light" : "Dark"}
         </button>
-        {hands && <button onClick={() => act("plan")}>Ship</button>}
+        {hands && <button onClick={() => act("ship")}>Ship</button>}
         <button class="halt" onClick={() => act("freeze")} aria-label="Freeze updates" aria-keyshortcuts="Shift+H">
           Freeze<span class="wide"> updates</span>
         </button>
       </header>
-      {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} head={head} close={() => setWish(undefined)} />}
+      {wish && hello && <ActionSheet key={wish.turn} {...wish} hello={hello} frame={frame} act={act} close={() => setWish(undefined)} />}
       <main class={stale ? "stale" : undefined}>
         {frame && hello ? (
           <>
             <nav aria-label="Views">
-              {views.map((v) => (
-                <button key={v} aria-current={v === view ? "page" : undefined} onClick={() => show(v)}>
-                  {v}
-                </button>
+              {Object.entries(views).map(([view, name]) => (
+                <Link key={view} to={view === "fleet" ? {} : { view }} current={!address.robot && view === viewOf(address)}>
+                  {name}
+                </Link>
               ))}
             </nav>
             <Notices frame={frame} broken={broken} past={!hello.recording && !present ? () => go(newest) : undefined} act={hands} />
-            <Panels view={view} show={show} frame={frame} fleet={fleet} stale={stale} hello={hello} position={position} go={go} chosen={chosen} choose={choose} act={hands} />
+            <Panels address={address} present={present} frame={frame} fleet={fleet} stale={stale} hello={hello} position={position} go={go} act={hands} />
           </>
         ) : (
           <div class="notice">{(refused ?? broken) ? <Trouble problem={(refused ?? broken)!} /> : "Loading…"}</div>
@@ -90,7 +90,6 @@ function Page() {
           <a href="licences.txt">Licences</a>
         </p>
       </main>
-      {frame && member && <Drawer key={member.name} frame={frame} member={member} present={present} act={hands} close={() => choose(undefined)} />}
       {frame && hello && <Slider frame={frame} hello={hello} position={position} go={go} />}
     </ThemeNow.Provider>
   );
@@ -147,44 +146,32 @@ function Notices(p: { frame: Frame; broken?: Problem; past?: () => void; act?: A
   );
 }
 
-function Warnings({ head }: { head: Head }) {
-  return (
-    <div class="notices">
-      {head.warnings
-        .filter((w) => w.code !== "halted")
-        .map((w) => (
-          <div class="notice waiting">
-            <strong class="sign">!</strong>
-            <div>
-              <p>{w.text}</p>
-              <Next text={w.next} />
-              {w.consequences?.map((c) => <p class="faint">related: {c.text}</p>)}
-            </div>
-          </div>
-        ))}
-    </div>
-  );
-}
-
 interface PanelsProps {
-  view: View;
-  show: (view: View) => void;
+  address: Address;
+  present: boolean;
   frame: Frame;
   fleet: Fleet;
   stale: boolean;
   hello: Hello;
   position: Position;
   go: (to: Position) => void;
-  chosen?: string;
-  choose: Choose;
   act?: Act;
 }
 
+const choose: Choose = (robot) => open({ robot });
+const showRollout = (id: number) => open({ view: "rollout", rollout: String(id) });
+
 function Panels(p: PanelsProps) {
-  const { frame, fleet, choose } = p;
+  const { frame, fleet, address } = p;
   // If a frame fails to render, the header with the freeze button stays usable.
   const [fault, tryAgain] = useErrorBoundary();
-  const [picked, pick] = useState(0);
+  const [selected, select] = useState<ReadonlySet<string>>(new Set());
+  // Back from a robot's page, its link gets the focus again, and the map highlights it.
+  const visited = useRef<string | undefined>(undefined);
+  useEffect(() => {
+    if (address.robot) visited.current = address.robot;
+    else [...document.querySelectorAll<HTMLElement>("tbody [data-robot]")].find((a) => a.dataset.robot === visited.current)?.focus({ preventScroll: true });
+  }, [address.robot]);
   if (fault) {
     return (
       <div class="notice failed" role="alert">
@@ -193,20 +180,26 @@ function Panels(p: PanelsProps) {
       </div>
     );
   }
-  const showRollout = (id: number) => {
-    pick(id);
-    p.show("Rollout");
-  };
   const living = !p.hello.recording;
-  const warnings = <Warnings head={frame.head} />;
-  const map = <MapPanel frame={frame} chosen={p.chosen} choose={choose} />;
+  const warnings = <Warnings head={frame.head} act={p.act} />;
+  const map = <MapPanel frame={frame} chosen={visited.current} choose={choose} />;
   const timeline = <TimelinePanel frame={frame} position={p.position} living={living} go={p.go} />;
-  switch (p.view) {
-    case "Fleet":
-      return <FleetView frame={frame} fleet={fleet} stale={p.stale} warnings={warnings} choose={choose} showRollout={showRollout} />;
-    case "Releases":
+  if (address.robot) {
+    const member = frame.members.find((m) => m.name === address.robot);
+    if (member) return <MemberView key={member.name} frame={frame} member={member} present={p.present} act={p.act} />;
+    return (
+      <div class="notice away">
+        <p>The swarm has no member named {address.robot}. It may have been revoked, or its replacement has not joined yet.</p>
+        <Link to={{}}>Show all robots</Link>
+      </div>
+    );
+  }
+  switch (viewOf(address)) {
+    case "fleet":
+      return <FleetView frame={frame} fleet={fleet} stale={p.stale} address={address} selected={selected} select={select} act={p.act} showRollout={showRollout} />;
+    case "releases":
       return <ReleasesView frame={frame} fleet={fleet} showRollout={showRollout} />;
-    case "Map and timeline":
+    case "map":
       return (
         <div class="panels">
           {map}
@@ -215,7 +208,7 @@ function Panels(p: PanelsProps) {
       );
   }
   const all = frame.head.rollouts;
-  const rollout = all.find((r) => r.id === picked) ?? all.find((r) => !r.final) ?? all[0];
+  const rollout = all.find((r) => r.id === Number(address.rollout)) ?? all.find((r) => !r.final) ?? all[0];
   return (
     <>
       {warnings}
@@ -224,7 +217,7 @@ function Panels(p: PanelsProps) {
           {all.map((r) => {
             const { mark, text } = statusOf(r, frame.head.frozen, fleet);
             return (
-              <button key={r.id} aria-pressed={r === rollout} onClick={() => pick(r.id)}>
+              <button key={r.id} aria-pressed={r === rollout} onClick={() => amend({ ...address, rollout: String(r.id) })}>
                 <Sign mark={mark} label={text} /> {r.component} {r.to}
               </button>
             );
@@ -237,7 +230,7 @@ function Panels(p: PanelsProps) {
         ) : (
           <Panel name="rollout" title="Rollout">
             <p class="empty">{frame.head.anew ? "No rollout since the swarm was re-bootstrapped, which ends any rollout in progress. The Releases view lists earlier rollouts." : "No rollout has been started yet."}</p>
-            <Next text="starling ship PATH --version V" />
+            <Next text="starling ship PATH --version V" folded={!!p.act} />
           </Panel>
         )}
         {map}

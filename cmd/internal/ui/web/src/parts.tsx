@@ -66,12 +66,20 @@ export function Panel(p: { name: string; title: string; source?: ComponentChildr
   );
 }
 
-export const Next = ({ text }: { text?: string }) =>
-  text && text !== "nothing" && text !== "starling watch" ? (
+/** A hint. It is folded if the page has buttons for the commands that it names. */
+export function Next({ text, folded }: { text?: string; folded?: boolean }) {
+  if (!text || text === "nothing" || text === "starling watch") return null;
+  return folded ? (
+    <details class="next">
+      <summary>Hint for a terminal</summary>
+      <code>{text}</code>
+    </details>
+  ) : (
     <p class="next">
       hint: <code>{text}</code>
     </p>
-  ) : null;
+  );
+}
 
 export const Trouble = ({ problem }: { problem: Problem }) => (
   <div class="trouble" role="alert">
@@ -80,7 +88,7 @@ export const Trouble = ({ problem }: { problem: Problem }) => (
   </div>
 );
 
-/** Opens a member's drawer. */
+/** Opens a member's page. */
 export type Choose = (name: string) => void;
 
 export const Chip = (p: { name: string; mark: Mark; choose: Choose }) => (

@@ -58,7 +58,7 @@ export function RolloutPanel(p: { frame: Frame; fleet: Fleet; rollout: Rollout; 
           </ul>
         )}
       </div>
-      <Next text={r.next} />
+      <Next text={r.next} folded={!!act} />
     </Panel>
   );
 }

@@ -2,16 +2,16 @@
 import { useEffect, useState } from "preact/hooks";
 import type { Change, Problem } from "./types";
 
-// The token moves from the address bar to session storage. It then survives a reload, and does not
-// appear in screenshots.
+// The token moves from the address bar to the browser's storage. It then survives a reload, lets bookmarks
+// and new tabs work, and does not appear in screenshots. It is valid only for this run of the command.
 const token = (() => {
   const given = location.hash.slice(1);
   try {
-    if (given) sessionStorage.setItem("token", given);
-    history.replaceState(history.state, "", location.pathname);
-    return sessionStorage.getItem("token") ?? "";
+    if (given) localStorage.setItem("token", given);
+    history.replaceState(null, "", location.pathname + location.search);
+    return localStorage.getItem("token") ?? "";
   } catch {
-    return given; // without session storage, the token stays in the address bar
+    return given; // without storage, the token stays in the address bar
   }
 })();
 addEventListener("hashchange", () => location.reload());
@@ -31,6 +31,8 @@ async function open(path: string, init: RequestInit): Promise<Response> {
   if (!answer.ok) throw await answer.json();
   return answer;
 }
+
+export const get = async <T>(path: string, signal?: AbortSignal): Promise<T> => (await open(path, { signal })).json();
 
 export const post = async <T>(path: string, body: object): Promise<T> =>
   (await open(path, { method: "POST", body: JSON.stringify(body) })).json();

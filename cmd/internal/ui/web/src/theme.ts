@@ -8,7 +8,7 @@ export const ThemeNow = createContext<Theme>("light");
 const system = matchMedia("(prefers-color-scheme: dark)");
 
 export function useTheme(): [Theme, () => void] {
-  const [dark, set] = useState(system.matches);
+  const [dark, set] = useState(() => system.matches); // a read during each render could swallow the change event
   useEffect(() => {
     const follow = () => set(system.matches);
     system.addEventListener("change", follow);

@@ -53,18 +53,40 @@ export interface Found {
 
 export interface Wish {
   passphrase: string;
-  reason?: string;
   rollout?: number;
+  reason?: string;
   release?: string;
   preset?: string;
-  plan?: string;
-  robot?: string;
+  only?: string;
+  robots?: string[];
   component?: string;
+  name?: string;
+  value?: string;
+  labels?: string;
+  uses?: string;
 }
 
-export interface Done {
+export interface Job {
+  id: string;
   text: string;
-  plan?: string;
+  question?: string;
+  ended: boolean;
+  problem?: Problem;
+  invite?: string;
+  qr_path?: string;
+  qr_size?: number;
+}
+
+export interface Settings {
+  unavailable?: string;
+  version: string;
+  active: string;
+  programs: ProgramVariables[];
+}
+
+export interface Selector {
+  names?: string[];
+  labels?: Record<string, string> | null;
 }
 
 export interface Problem {
@@ -168,6 +190,12 @@ export interface Point {
   fetched: number;
   run: number;
   metrics?: Record<string, Groups> | null;
+}
+
+export interface ProgramVariables {
+  component: string;
+  variables: Variable[];
+  notes: string[];
 }
 
 export interface Cause {
@@ -296,6 +324,12 @@ export interface Groups {
   others?: Spread;
 }
 
+export interface Variable {
+  name: string;
+  origins: Origin[];
+  unsealed: boolean;
+}
+
 export interface MetricDay {
   count: number;
   min: number;
@@ -370,6 +404,12 @@ export interface Spread {
   low: number;
   median: number;
   high: number;
+}
+
+export interface Origin {
+  source: string;
+  value: string;
+  secret: boolean;
 }
 
 export interface OwnProbe {

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { test } from "node:test";
 import { completed, crashing, offline, program, record, robot, twoHundred } from "./fleets.js";
-import { accessible, button, narrow, open, panel, pictures, sees, serve, show, wide } from "./harness.js";
+import { accessible, button, link, narrow, open, panel, photograph, pictures, sees, serve, show, wide } from "./harness.js";
 
 const play = async (...recording) => open((await serve(["ui", record(...recording)])).url);
 const row = (page, name) => panel(page, "Robots").getByRole("row", { name: new RegExp(`^${name}, `) });
@@ -29,16 +29,6 @@ const green = (page) =>
     return [...document.querySelectorAll("body *")].filter((e) => ["color", "background-color", "border-top-color", "--mark"].some((name) => isGreen(getComputedStyle(e).getPropertyValue(name)))).length;
   });
 
-async function photograph(page, name) {
-  for (const [size, viewport] of Object.entries({ narrow, wide })) {
-    await page.setViewportSize(viewport);
-    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it is wider than the screen");
-    await accessible(page);
-    await page.setViewportSize({ ...viewport, height: size === "narrow" ? 2 * narrow.height : wide.height }); // two screens of a phone
-    await page.screenshot({ path: join(pictures, `${name}-${size}.png`) });
-  }
-}
-
 const builtIn = [program("fleet-config", "12", { state: "none" }), program("agent", "0.9.1")];
 const four = (third) => [
   robot("r1", { battery: 82, trip: 4, labels: { model: "mk2", site: "north" }, voter: true, others: builtIn }),
@@ -56,9 +46,9 @@ test("a healthy fleet is green, and its laptops and base stations are set apart"
   assert.deepEqual(await cells(page, "r4"), ["healthy", "1.5.0 pinned", "12", "model=mk1", "unknown", "unknown", "10 s ago"]);
   for (const name of ["low battery", "fair"]) await row(page, "r2").getByRole("img", { name }).waitFor();
   assert.equal(await panel(page, "Robots").getByRole("rowheader").count(), 4);
-  assert.deepEqual(await panel(page, "Laptops and base stations").getByRole("button").allInnerTexts(), ["base", "laptop", "spare-laptop"]);
-  await row(page, "r1").getByRole("button").click();
-  await sees(page.getByRole("dialog", { name: "r1" }), "version 12");
+  assert.deepEqual(await panel(page, "Laptops and base stations").getByRole("link").allInnerTexts(), ["base", "laptop", "spare-laptop"]);
+  await row(page, "r1").getByRole("link").click();
+  await sees(panel(page, "r1"), "version 12");
   assert.deepEqual(page.faults, []);
   await page.close();
 });
@@ -69,7 +59,7 @@ test("nothing is green while a robot is offline, failing or stopped", async () =
     const page = await play(name + ".rec", four(third));
     await sees(panel(page, "Fleet health"), name === "stopped" ? "program stopped on r3" : "needs attention: 1 problem");
     await startsWith(page, ["r3", "r1"]);
-    await button(page, `r3, ${name}`).waitFor();
+    await link(page, `r3, ${name}`).waitFor();
     await sees(panel(page, "Latest rollout"), "completed, but 1 robot is not healthy");
     assert.equal(await green(page), 0, name);
     if (third === offline) {
@@ -132,7 +122,7 @@ test("200 robots are summarised, filtered and sorted", async () => {
     await button(robots, "Battery").press("Enter");
     await sees(page.locator(`[aria-sort=${order}]`), "Battery");
     await startsWith(page, [first]);
-    assert.equal(await page.locator("[data-name=Battery]").last().innerText(), "unknown");
+    assert.equal(await page.locator("[data-name=Battery]").last().textContent(), "unknown");
   }
   assert.deepEqual(page.faults, []);
   await page.close();

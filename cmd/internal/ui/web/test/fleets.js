@@ -37,8 +37,8 @@ export const completed = (robots) => ({
   text: "Rollout 7 (app 1.5.0): completed", details: [], robots, fetched: robots, run: robots, stages: [], metrics: [],
 });
 
-/** Writes a recording with a single frame, and returns its path. */
-export function record(file, robots, head) {
+/** Writes a recording, and returns its path. Each item of later holds the members that change after half a second. */
+export function record(file, robots, head, later = []) {
   const release = (version, standing, notes) => ({ component: "app", version, standing, notes });
   const change = {
     time: ago(0), whole: true, members: [...stations, ...robots].map((m, index) => ({ ...m, index })),
@@ -49,7 +49,8 @@ export function record(file, robots, head) {
       ...head,
     },
   };
-  writeFileSync(join(scratch, file), [{ schema: "starling.recording/v1" }, change].map((line) => JSON.stringify(line) + "\n").join(""));
+  const changes = later.map((members, i) => ({ time: ago(-(i + 1) / 2), members: members.map((m) => ({ ...m, index: stations.length + robots.findIndex((r) => r.name === m.name) })) }));
+  writeFileSync(join(scratch, file), [{ schema: "starling.recording/v1" }, change, ...changes].map((line) => JSON.stringify(line) + "\n").join(""));
   return join(scratch, file);
 }
 

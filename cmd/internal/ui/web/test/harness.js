@@ -11,7 +11,7 @@ import { gunzipSync } from "node:zlib";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
 
-const starling = process.env.STARLING ?? "starling";
+export const starling = process.env.STARLING ?? "starling";
 
 export const scratch = mkdtempSync(join(tmpdir(), "starling-page-"));
 
@@ -34,23 +34,23 @@ after(async () => {
 /** Runs a command to completion, and returns its standard output. */
 export const run = async (args, env) => (await promisify(execFile)(starling, args, { env: { ...process.env, ...env } })).stdout;
 
-/** Starts a command that prints a page's URL. ended resolves to its exit code and its output. */
-export async function serve(args, env) {
+/** Starts a command that prints n URLs of a page. ended resolves to its exit code and its output. */
+export async function serve(args, env, n = 1) {
   const child = spawn(starling, args, { env: { ...process.env, ...env }, stdio: ["ignore", "pipe", "pipe"] });
   let said = "";
   const ended = once(child, "close").then(([code]) => ({ code, said }));
   const stop = () => (child.kill("SIGINT"), ended);
   atEnd.push(stop);
-  const url = await new Promise((found, failed) => {
+  const urls = await new Promise((found, failed) => {
     for (const out of [child.stdout, child.stderr]) {
       out.on("data", (text) => {
-        const address = (said += text).match(/(http:\S+#\w+)\W/);
-        if (address) found(address[1]);
+        const addresses = (said += text).match(/http:\S+#\w+(?=\W)/g);
+        if (addresses?.length >= n) found(addresses);
       });
     }
     ended.then(() => failed(new Error("no address was printed: " + said)));
   });
-  return { url, ended, stop, signal: (name) => child.kill(name) };
+  return { url: urls[0], urls, ended, stop, signal: (name) => child.kill(name) };
 }
 
 export const wide = { width: 1440, height: 900 };
@@ -73,7 +73,8 @@ export async function open(url, options) {
 
 export const panel = (page, name) => page.getByRole("region", { name });
 export const button = (within, name) => within.getByRole("button", { name, exact: typeof name === "string" });
-export const show = (page, view) => button(page.getByRole("navigation"), view).click();
+export const link = (within, name) => within.getByRole("link", { name, exact: typeof name === "string" });
+export const show = (page, view) => link(page.getByRole("navigation"), view).click();
 export const sees = (within, text) => within.getByText(text).first().waitFor();
 
 /** Fails on every finding of axe, by WCAG 2.2 AA and its own best practices. */
@@ -81,6 +82,20 @@ export async function accessible(page) {
   if (!(await page.evaluate(() => "axe" in window))) await page.evaluate(axe.source);
   const { violations } = await page.evaluate(() => axe.run({ preload: false, resultTypes: ["violations"], rules: { "target-size": { enabled: true } } }));
   assert.deepEqual(violations.map((v) => `${v.impact} ${v.id}: ${v.nodes[0].html} ${v.nodes[0].failureSummary}`), []);
+}
+
+/** Checks and photographs the page in both themes, on a phone and on a wide screen. It ends wide and light. */
+export async function photograph(page, name) {
+  for (const [size, viewport] of Object.entries({ narrow, wide })) {
+    await page.setViewportSize(viewport);
+    assert.ok(await page.evaluate(() => document.documentElement.scrollWidth <= innerWidth), "it is wider than the screen");
+    for (const colorScheme of ["dark", "light"]) {
+      await page.emulateMedia({ colorScheme });
+      await page.locator(`[data-theme=${colorScheme}]`).waitFor();
+      if ((size === "narrow") === (colorScheme === "dark")) await accessible(page);
+      await page.screenshot({ path: join(pictures, `${name}-${size}-${colorScheme}.png`) });
+    }
+  }
 }
 
 /**

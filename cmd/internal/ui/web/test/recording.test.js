@@ -18,10 +18,10 @@ test("a simulated day is opened, searched and played", { skip: !day && "STARLING
   await goTo(page, "rollout held");
   await sees(panel(page, /vs\. other releases/), "worse by");
   await panel(page, /^Rollout \d/).getByRole("button", { name: /, updated$/ }).first().click();
-  await sees(page.getByRole("dialog"), "Logs are not recorded");
+  await sees(panel(page, "Logs"), "Logs are not recorded");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "day.png") });
-  await page.keyboard.press("Escape");
+  await page.goBack();
 
   await goTo(page, "updates frozen");
   await sees(page.locator(".notices"), "Updates are frozen");

@@ -6,7 +6,7 @@ import { createServer } from "node:http";
 import { join } from "node:path";
 import { test } from "node:test";
 import { gunzipSync } from "node:zlib";
-import { accessible, atEnd, browser, button, findMoment, goToMoment, narrow, open, panel, pictures, run, scratch, sees, serve, show, wide } from "./harness.js";
+import { accessible, atEnd, browser, button, findMoment, goToMoment, link, narrow, open, panel, pictures, run, scratch, sees, serve, show, wide } from "./harness.js";
 
 const recording = join(scratch, "demo.rec");
 const passphrase = "demo-only";
@@ -119,7 +119,7 @@ test("another site's page can do nothing, even with the token and the passphrase
   for (const host of ["127.0.0.1", "localhost"]) {
     await page.goto(`http://${host}:${site.address().port}/`);
     answers.length = 0;
-    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "plan", "start"]) {
+    for (const action of ["freeze", "unfreeze", "pause", "resume", "rollback", "restart", "retry", "pin", "unpin", "ship", "set", "invite", "revoke"]) {
       const outcomes = await page.evaluate(
         async ([to, token, body]) => {
           const tried = (init) => fetch(to, { method: "POST", body, ...init }).then((r) => r.type, () => "refused");
@@ -128,7 +128,7 @@ test("another site's page can do nothing, even with the token and the passphrase
           await new Promise((loaded) => ((frame.onload = loaded), form.submit()));
           return [await tried({ headers: { Authorization: "Bearer " + token } }), await tried({ mode: "no-cors" })];
         },
-        [`${address}api/actions/${action}`, token, JSON.stringify({ passphrase, release: "app/1.1", robot: "r01", component: "app" })],
+        [`${address}api/actions/${action}`, token, JSON.stringify({ passphrase, release: "app/1.1", robots: ["r01"], component: "app" })],
       );
       assert.deepEqual(outcomes, ["refused", "refused"], action);
     }
@@ -155,9 +155,9 @@ test("a person lists past rollouts, and manages one robot", async () => {
   const { nodes } = JSON.parse(await run(["node", "ls", "--json"], env));
   const robot = nodes.find((n) => n.state === "alive" && n.reports?.some((r) => r.phase === "committed" && r.release?.version === "1.1")).id;
   const row = panel(page, "Robots").getByRole("row", { name: new RegExp(`^${robot}, `) });
-  await row.getByRole("button").click();
+  await row.getByRole("link").click();
   const sign = async (what, title, phrase, result) => {
-    await button(page.getByRole("dialog", { name: robot, exact: true }), what).click();
+    await button(panel(page, robot), what).click();
     const sheet = page.getByRole("dialog", { name: title });
     await sheet.getByLabel("Passphrase").fill(phrase);
     await button(sheet, /now$/).click();
@@ -168,12 +168,12 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await sign("Pin app", `Pin app on ${robot}`, "not the one", "wrong passphrase");
   assert.equal((await labels())["pin.app"], undefined);
   await sign("Pin app", `Pin app on ${robot}`, passphrase, `${robot} is pinned to 1.1`);
-  await sees(row, "pinned");
+  await sees(panel(page, robot), "pinned to 1.1");
   assert.equal((await labels())["pin.app"], "1.1 -");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "robot.png") });
   await sign("Unpin app", `Unpin app on ${robot}`, passphrase, `${robot} is no longer pinned`);
-  await row.getByText("pinned").waitFor({ state: "detached" });
+  await button(page, "Pin app").waitFor();
   assert.equal((await labels())["pin.app"], undefined);
   await sign("Restart app", `Restart app on ${robot}`, passphrase, `${robot} has restarted app 1.1`);
   await sign("Retry update", `Retry the update on ${robot}`, passphrase, `nothing to retry: ${robot} already has the active release app 1.1`);
@@ -201,7 +201,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
 
   await button(page, "Ship").click();
   await sheet.getByLabel("Release").selectOption("app/1.3");
-  await sheet.getByLabel("Preset").selectOption("bench");
+  await sheet.getByLabel("Preset").selectOption("quick");
   await sign("not the one", "Show the plan");
   await sees(sheet, "wrong passphrase");
   await sign(passphrase, "Show the plan");
@@ -209,7 +209,7 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   await accessible(page);
   await page.screenshot({ path: join(pictures, "ship.png") });
   assert.equal((await status()).rollout.id, 3, "it has started before anybody said so");
-  await button(sheet, "Start this plan").click();
+  await button(sheet, "Confirm").click();
   await sees(sheet, "Rollout 4 (app 1.3): started");
   await button(sheet, "Close").click();
 
@@ -223,14 +223,16 @@ test("a person ships, watches, pauses and halts by clicking", async () => {
   assert.equal((await status()).rollout.status, "held");
   await button(sheet, "Close").click();
 
-  await rollout.getByRole("button", { name: /, updated$/ }).first().click();
-  for (const text of ["Probe health", "free of", "Update lock of app", "Round trip", markup]) await sees(sheet, text);
   await sees(rollout, markup);
   assert.equal(await page.locator("img, b").count(), 0, "text has become markup");
+  await rollout.getByRole("button", { name: /, updated$/ }).first().click();
+  for (const text of ["Probe health", "free of", "Update lock of app", "Round trip"]) await sees(panel(page, "Details"), text);
+  await sees(panel(page, "Logs"), markup);
+  assert.equal(await page.locator("img, b").count(), 0, "text has become markup");
   await accessible(page);
-  await page.screenshot({ path: join(pictures, "drawer.png") });
+  await page.goBack();
 
-  // Half of the voters lose power while the drawer is open. After SIGTERM they would hand over their seats.
+  // Half of the voters lose power. After SIGTERM they would hand over their seats.
   const pids = JSON.parse(readFileSync(join(dir, "pids"))).pids;
   const { quorum, rollout: held } = await status();
   const spare = quorum.voters.filter((v) => !held.opened.includes(v.id)); // a later test needs a robot on 1.3
@@ -257,7 +259,7 @@ test("and by the keyboard alone", async () => {
   const focused = () => page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.name ?? "");
   const tabTo = async (name) => {
     for (let tabs = 0; !name.test(await page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.closest("button")?.textContent ?? "")); tabs++) {
-      assert.ok(tabs < 100, `Tab does not reach ${name}`);
+      assert.ok(tabs < 150, `Tab does not reach ${name}`);
       await page.keyboard.press("Tab");
     }
   };
@@ -273,10 +275,9 @@ test("and by the keyboard alone", async () => {
   await tabTo(/^r\d\d, /);
   const robot = await focused();
   await page.keyboard.press("Enter");
-  await page.getByRole("dialog", { name: robot.slice(0, 3) }).waitFor();
-  await page.keyboard.press("Escape");
-  await page.getByRole("dialog").waitFor({ state: "detached" });
-  assert.equal((await focused()).slice(0, 3), robot.slice(0, 3)); // its status may have changed
+  await page.locator("h2:focus", { hasText: robot.slice(0, 3) }).waitFor();
+  await page.goBack();
+  await page.locator(`[data-robot=${robot.slice(0, 3)}]:focus`).waitFor();
   await page.reload();
   await button(page, "Clear the freeze").waitFor();
   await tabTo(/^Clear the freeze$/);
@@ -294,10 +295,9 @@ test("a robot's daemon gives the same page, to look at", async () => {
   const page = await open((await serve(["ui", "--dir", join(dir, there)])).url);
   await sees(page.getByRole("banner"), `as seen by ${there} just now`);
   await sees(panel(page, "Robots").getByRole("table"), /^1\.3$/); // another robot's own view has no program state
-  await panel(page, "Robots").getByRole("button", { name: new RegExp(`^${there}, `) }).click();
-  await page.getByRole("dialog", { name: there }).waitFor();
+  await link(panel(page, "Robots"), new RegExp(`^${there}, `)).click();
+  await panel(page, there).waitFor();
   assert.equal(await button(page, /^(Restart|Pin|Retry)/).count(), 0);
-  await page.keyboard.press("Escape");
   await button(page, "Freeze updates").click();
   await sees(page.getByRole("dialog"), "sudo starling freeze --from FILE");
   await page.close();

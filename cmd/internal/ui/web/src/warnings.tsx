@@ -1,0 +1,82 @@
+// The swarm's warnings, with links to their robots and buttons for their remedies.
+import { type Act, type Action, titleOf } from "./actions";
+import { Link } from "./address";
+import { Next } from "./parts";
+import type { Head, HealthProblem } from "./types";
+
+// The number of robots that a warning links to by name.
+const named = 6;
+
+/** The actions that may end a warning about robots, by its code. */
+const robotRemedies: Record<string, Action[]> = {
+  program_down: ["restart", "previous"],
+  keeps_ending: ["restart", "previous"],
+  ill: ["restart", "previous"],
+  both_fail: ["retry"],
+  failed_active: ["retry"],
+  robot_rolled_back: ["retry"],
+  needs_permit: ["permit"],
+};
+
+/** Likewise, for actions on the whole swarm. */
+const swarmRemedies: Record<string, Action> = {
+  secrets_unsealed: "apply",
+  settings_outdated: "apply",
+  trust_expires: "renew",
+  trust_expired: "renew",
+  not_let_in: "invite",
+};
+
+/** The warnings that the Rollout view explains. */
+const aboutRollouts = ["rollout_held", "rollout_stands", "rollout_waits", "watch_waits", "rollout_missing", "rollout_rolled_back"];
+
+export const robotsOf = (w: HealthProblem): string[] => [...new Set([w, ...(w.consequences ?? [])].flatMap((x) => x.about?.robots ?? []))];
+
+/** Shows all warnings, or only those about one robot. Their remedies then apply to that robot alone. */
+export function Warnings({ head, robot, act }: { head: Head; robot?: string; act?: Act }) {
+  const shown = head.warnings.filter((w) => w.code !== "halted" && (!robot || robotsOf(w).includes(robot)));
+  return (
+    <div class="notices">
+      {shown.map((w) => {
+        const robots = robot ? [] : robotsOf(w);
+        const buttons = act ? [w, ...(w.consequences ?? [])].flatMap((x) => remedies(x, head, act, robot)) : [];
+        return (
+          <div class="notice waiting">
+            <strong class="sign">!</strong>
+            <div>
+              <p>{w.text}</p>
+              {w.consequences?.map((c) => <p class="faint">related: {c.text}</p>)}
+              <p class="buttons">
+                {robots.slice(0, named).map((name) => (
+                  <Link key={name} class="name" to={{ robot: name }}>
+                    {name}
+                  </Link>
+                ))}
+                {robots.length > 1 && <Link class="name" to={{ warning: w.code }}>{`List all ${robots.length}`}</Link>}
+                {aboutRollouts.includes(w.code) && <Link class="name" to={{ view: "rollout" }}>Open the rollout</Link>}
+                {[...new Map(buttons)].map(([text, run]) => (
+                  <button key={text} onClick={run}>
+                    {text}
+                  </button>
+                ))}
+              </p>
+              <Next text={w.next} folded={buttons.length > 0} />
+            </div>
+          </div>
+        );
+      })}
+    </div>
+  );
+}
+
+type Button = [text: string, run: () => void];
+
+function remedies(w: HealthProblem, head: Head, act: Act, robot?: string): Button[] {
+  const robots = (w.about?.robots ?? []).filter((name) => !robot || name === robot);
+  const general = swarmRemedies[w.code];
+  if (general) return [[titleOf(general), () => act(general)]];
+  if (w.code === "rollout_held") {
+    return head.rollouts.filter((r) => r.status === "held").flatMap((rollout) => (["resume", "rollback"] as const).map((a): Button => [`${titleOf(a)} rollout ${rollout.id}`, () => act(a, { rollout })]));
+  }
+  return robots.length ? (robotRemedies[w.code] ?? []).map((a) => [titleOf(a), () => act(a, { robots, component: w.about?.component })]) : [];
+}
