@@ -119,7 +119,7 @@ func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
 		// external text: the output of the program
 		if text := strings.TrimSpace(l.Text); text != "" && len(text) >= longest && strings.HasSuffix(detail, text) {
 			end, longest = i+1, len(text)
-		} else if longest == 0 && strings.HasPrefix(text, "panic: ") { // a program that embeds the node cannot report its last line
+		} else if longest == 0 && strings.HasPrefix(text, "panic: ") { // external text: Go; an embedded node cannot report the last line
 			end = min(i+panicLines, len(lines))
 		}
 	}
