@@ -112,6 +112,7 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await submit({ Value: "wrong" });
   await button(sheet, "Cancel").click();
   await button(page, "Edit LIDAR_PORT").click();
+  await sheet.getByLabel("Preset").selectOption("quick");
   await submit({ Value: "ttyUSB1" });
   await sees(sheet, /LIDAR_PORT.*ttyUSB1/);
   await button(sheet, "Confirm").waitFor();
@@ -120,8 +121,8 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await confirm(/Sign fleet-config 2 and roll it out/, "Follow the rollout");
   await close();
   await sees(panel(page, "r2").locator(".status"), "healthy");
-  await sees(panel(page, "History"), /^r2 .*settings version 2/);
-  assert.equal(await panel(page, "History").getByText(/^r1 /).count(), 0);
+  await sees(panel(page, "History"), /^r2, fleet-config: /);
+  assert.equal(await panel(page, "History").getByText(/^r1\b/).count(), 0);
   await sees(panel(page, "Settings"), "from robot r2; overrides release: ttyUSB0");
   assert.equal(await valueOf("r1", "LIDAR_PORT"), "ttyUSB0");
 });
@@ -177,6 +178,7 @@ task("selected robots are shipped to, rolled back, retried, pinned and restarted
   const bar = page.getByRole("group", { name: "Selected robots" });
   await photograph(page, "selection");
   await button(bar, "Ship").click();
+  await sheet.getByLabel("Preset").selectOption("quick");
   await submit();
   await sees(sheet, /app 1\.0 → 1\.1 .* on 2 robots/);
   await confirm("Start the rollout of app 1.1", /Rollout \d+ \(app 1\.1\): started/);
@@ -189,15 +191,14 @@ task("selected robots are shipped to, rolled back, retried, pinned and restarted
     await (question ? confirm(question, result) : sees(sheet, result));
     await close();
   };
-  await act("Roll back", /r2 has rolled back app from 1\.2 to[^]*succeeded on 2 of 2/, "Roll back 2 robots (r1, r2)");
-  await act("Retry update", /r1 is \w+ .*app 1\.2[^]*r2 is /);
-  await until(async () => (await Promise.all(["r1", "r2"].map(nodeOf))).every((n) => n.reports.some((r) => r.running?.version === "1.2" && r.phase === "committed")));
   await act("Pin", /r1 is pinned to 1\.2\s+r2 is pinned/);
   await act("Unpin", "r2 is no longer pinned");
   await command("program", "stop", "--addr", "unix:" + join(devices, "../r1/api.sock"));
   await act("Restart", /a person at the robot has stopped[^]*succeeded on 1 of 2 robots; refused: r1[^]*/);
   await command("program", "start", "--addr", "unix:" + join(devices, "../r1/api.sock"));
   assert.match(await command("audit", "r2"), /requests a restart of app; done/);
+  await act("Roll back", /r2 has rolled back app from 1\.2 to[^]*succeeded on 2 of 2/, "Roll back 2 robots (r1, r2)");
+  await act("Retry update", /r1 is \w+ .*app 1\.2[^]*r2 is /);
 });
 
 task("a robot is added, replaced and revoked", async () => {
@@ -242,6 +243,7 @@ task("a read-only page and a phone change nothing, and show no more than before"
 });
 
 task("without a quorum, a change of settings is refused, and a restart works", async () => {
+  await until(async () => (await Promise.all(["r1", "r2"].map(nodeOf))).every((n) => n.reports.some((r) => r.running?.version === "1.2" && r.phase === "committed"))); // the retries
   for (const name of ["r3", "r4"]) robots[name].kill("SIGKILL");
   await visit("");
   await sees(panel(page, "Fleet health"), "no quorum");
