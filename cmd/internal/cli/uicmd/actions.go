@@ -88,7 +88,7 @@ func (r *Runner) run(ctx context.Context, c *cli.Env, lines [][]string, out io.W
 			continue
 		}
 		p := problem.Display(c.ExplainUnreachable(problem.Of(err)))
-		if steps || len(lines) == 1 {
+		if steps || len(lines) == 1 || p.Code == api.Interrupted {
 			return p
 		}
 		c.Print("error: %s", p.Reason)
