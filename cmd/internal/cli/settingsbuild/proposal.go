@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
+	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -295,7 +296,7 @@ func (p *proposal) print(c *cli.Env) {
 		c.Print("No program restarts")
 	}
 	for _, w := range p.Warnings {
-		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), w)
+		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), plain.Lines(w))
 	}
 }
 
