@@ -52,6 +52,7 @@ type Request struct {
 	Reason    string   `json:"reason,omitempty"`
 	Release   string   `json:"release,omitempty"` // COMPONENT/VERSION
 	Preset    string   `json:"preset,omitempty"`  // "quick", "careful" or empty
+	Replace   bool     `json:"replace,omitempty"` // the new rollout replaces the component's open one
 	Only      string   `json:"only,omitempty"`    // the robots of a rollout or a setting, as in --only
 	Robots    []string `json:"robots,omitempty"`
 	Component string   `json:"component,omitempty"`
@@ -82,9 +83,15 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 	args := func(all ...string) []string { return append([]string{"--"}, all...) }
 	reason, component, only, source := flag("reason", r.Reason), flag("component", r.Component), flag("only", r.Only), flag("file", file)
 	rollout, robots := args(strconv.FormatUint(r.Rollout, 10)), flag("only", strings.Join(r.Robots, ","))
-	preset, known := map[string][]string{"": nil, "quick": {"--quick"}, "careful": {"--careful"}}[r.Preset]
+	plan, known := map[string][]string{"": nil, "quick": {"--quick"}, "careful": {"--careful"}}[r.Preset]
 	if !known {
 		return nil, fmt.Errorf("unknown preset %q", r.Preset)
+	}
+	if r.Replace {
+		plan = append(plan, "--replace")
+	}
+	if slices.Equal(r.Robots, []string{r.Only}) { // a correction for one robot must not wait behind other changes
+		plan = append(plan, flag("canary", r.Only)...)
 	}
 	switch r.Kind {
 	case Freeze:
@@ -96,7 +103,7 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 	case Rollback:
 		add("rollback --detach", reason, rollout)
 	case Ship:
-		add("rollout start", preset, only, args(r.Release))
+		add("rollout start", plan, only, args(r.Release))
 	case Invite:
 		add("invite --text", flag("uses", r.Uses), flag("label", r.Labels))
 	case Renew:
@@ -109,7 +116,7 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 		add("config pull", source)
 	}
 	if r.Kind.EditsSettings() {
-		add("config apply --detach", source, preset)
+		add("config apply --detach", source, plan)
 	}
 	if lines != nil {
 		return lines, nil

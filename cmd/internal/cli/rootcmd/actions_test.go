@@ -17,15 +17,15 @@ func TestActionsAreValidCommands(t *testing.T) {
 	const text = "--dir=/ --yes"
 	for kind, want := range map[action.Kind]string{
 		action.Freeze: "freeze reason", action.Unfreeze: "freeze clear yes", action.Pause: "pause reason", action.Resume: "resume reason",
-		action.Rollback: "rollback detach reason", action.Ship: "start only quick", action.Invite: "invite label text uses", action.Renew: "renew",
-		action.Set:   "set component file only; apply detach file quick",
-		action.Unset: "unset component file only; apply detach file quick",
-		action.Apply: "pull file; apply detach file quick", action.Restart: "restart component only", action.Start: "start component only",
+		action.Rollback: "rollback detach reason", action.Ship: "start canary only quick replace", action.Invite: "invite label text uses", action.Renew: "renew",
+		action.Set:   "set component file only; apply canary detach file quick replace",
+		action.Unset: "unset component file only; apply canary detach file quick replace",
+		action.Apply: "pull file; apply canary detach file quick replace", action.Restart: "restart component only", action.Start: "start component only",
 		action.Permit: "permit component reason", action.Retry: "retry component detach", action.Previous: "rollback component only reason",
 		action.Pin: "pin component reason", action.Unpin: "pin clear component", action.Label: "label", action.Replace: "replace text",
 		action.Revoke: "revoke", action.Settings: "show json", action.Audit: "audit json",
 	} {
-		q := action.Request{Kind: kind, Reason: text, Release: text, Preset: "quick", Only: text, Robots: []string{text}, Component: text, Name: text, Value: text, Labels: text, Uses: "2"}
+		q := action.Request{Kind: kind, Reason: text, Release: text, Preset: "quick", Replace: true, Only: text, Robots: []string{text}, Component: text, Name: text, Value: text, Labels: text, Uses: "2"}
 		lines, err := q.Commands("file.yaml")
 		require.NoError(t, err)
 		var got []string

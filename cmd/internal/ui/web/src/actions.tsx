@@ -19,6 +19,8 @@ interface Form {
   fields?: Field[];
   /** The text of the button, if the command then asks for confirmation. */
   review?: string;
+  /** The text of the button otherwise, if not the title with "now". */
+  submit?: string;
 }
 
 const plan = "Show the plan";
@@ -29,10 +31,10 @@ const actions = {
   resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", fields: ["reason"] },
   rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", fields: ["reason"] },
   ship: { title: "Ship a release", about: "You can review the plan before the rollout starts.", fields: ["release", "only", "preset"], review: plan },
-  invite: { title: "Add a robot", about: "Anyone who has the invite can join the swarm, so keep it secret. This laptop must be on when the robot joins.", fields: ["invite"] },
+  invite: { title: "Add a robot", about: "Anyone who has the invite can join the swarm, so keep it secret. This laptop must be on when the robot joins.", fields: ["invite"], submit: "Create the invite" },
   renew: { title: "Renew the trust metadata", about: "Robots accept new releases only while the trust metadata is valid." },
   set: { title: "Change a setting", about: "The change is rolled out with health checks. Programs whose values change restart. Every robot can read a setting, so do not enter a password.", fields: ["name", "value", "scope", "preset"], review: plan },
-  unset: { title: "Remove a setting", about: "Choose the robots and the component for which the value is set. The value that it overrides then applies.", fields: ["name", "scope", "preset"], review: plan },
+  unset: { title: "Remove a setting", about: "The value that it overrides then applies.", fields: ["name", "scope", "preset"], review: plan },
   apply: { title: "Apply the settings", about: "New, replaced and relabelled robots get their settings and secrets.", fields: ["preset"], review: plan },
   restart: { title: "Restart", about: "One robot after another stops its program and starts it again. A robot refuses while its update lock is locked, and if a person at the robot has stopped the program.", fields: ["component"] },
   start: { title: "Start", about: "The robot starts its stopped program. Make sure that the robot may move. It refuses if a person at the robot has stopped the program.", fields: ["component"] },
@@ -41,9 +43,9 @@ const actions = {
   previous: { title: "Roll back", about: "One robot after another returns to its previous release. The release stays active on the other robots. To undo this, retry the update.", fields: ["component", "reason"], review: "Continue" },
   pin: { title: "Pin", about: "The robot keeps its current release, and rollouts skip it until you unpin it. It still rolls back if that release is rolled back.", fields: ["component", "reason"] },
   unpin: { title: "Unpin", about: "The robot catches up with the active release, and takes part in rollouts again.", fields: ["component"] },
-  label: { title: "Change a label", about: "Labels select robots for rollouts, variants and settings. An empty value removes the label.", fields: ["label"] },
+  label: { title: "Change a label", about: "Labels select robots for rollouts, variants and settings. An empty value removes the label.", fields: ["label"], submit: "Save the label" },
   replace: { title: "Replace the computer", about: "The old computer is revoked. The computer that joins with the new invite gets the robot's name and labels.", review: "Continue" },
-  revoke: { title: "Revoke the membership", about: "The machine is removed from the swarm. This cannot be undone.", review: "Continue" },
+  revoke: { title: "Revoke", about: "The machine is removed from the swarm. This cannot be undone.", review: "Continue" },
 } satisfies Record<string, Form>;
 
 export const titleOf = (action: Action): string => actions[action].title;
@@ -57,7 +59,7 @@ export function ActionSheet(p: { action: Action; target: Target; hello: Hello; f
   const { rollout, robots = [], component } = p.target;
   const head = p.frame?.head;
   const on = robots.length > 3 ? count(robots.length, "robot") : robots.join(", ");
-  const title = [form.title, rollout && `rollout ${rollout.id} (${rollout.component} ${rollout.to})`, form.fields?.includes("component") && component, on && !form.fields?.includes("scope") && "on " + on].filter(Boolean).join(" ");
+  const title = rollout ? `${form.title} rollout ${rollout.id} (${rollout.component} ${rollout.to})` : !on ? form.title : component && form.fields?.includes("component") ? `${form.title} ${component} on ${on}` : `${form.title}: ${on}`;
   const done = job?.ended && !problem;
   const noRelease = p.action === "ship" && !active && !job && !newReleases(head).length;
   const cannot = p.hello.read_only ?? (noRelease ? "There is no new signed release to ship. To build, sign and ship a release, run: starling ship PATH --version V" : "");
@@ -65,7 +67,10 @@ export function ActionSheet(p: { action: Action; target: Target; hello: Hello; f
 
   function submit(e: SubmitEvent) {
     e.preventDefault();
-    if (!active) start({ passphrase: "", rollout: rollout?.id, robots, component, ...(Object.fromEntries(new FormData(e.currentTarget as HTMLFormElement)) as Partial<Wish>) });
+    const filled = new FormData(e.currentTarget as HTMLFormElement);
+    // The robot of a setting becomes the canary, which an offline robot cannot be.
+    const named = form.fields?.includes("scope") ? robots.filter((name) => p.frame?.members.some((m) => m.name === name && m.mark !== "away")) : robots;
+    if (!active) start({ passphrase: "", rollout: rollout?.id, robots: named, component, ...(Object.fromEntries(filled) as Partial<Wish>), replace: filled.has("replace") });
   }
 
   return (
@@ -85,7 +90,7 @@ export function ActionSheet(p: { action: Action; target: Target; hello: Hello; f
             )}
           </Fields>
           <button class={p.action === "freeze" ? "halt" : "primary"} aria-busy={active}>
-            {active ? "Working…" : (form.review ?? form.title + " now")}
+            {active ? "Working…" : (form.review ?? form.submit ?? form.title + " now")}
           </button>
         </form>
       )}

@@ -4,7 +4,7 @@ import { useState } from "preact/hooks";
 import type { Frame } from "./frames";
 import { labelEntries, programsOf } from "./health";
 import { type Head, type Member, type Release, type Rollout, settingsComponent } from "./types";
-import { count } from "./words";
+import { count, statusName } from "./words";
 
 export type Field = "release" | "only" | "preset" | "invite" | "name" | "value" | "scope" | "label" | "component" | "reason" | "justification";
 
@@ -16,6 +16,8 @@ export interface Target {
   only?: string;
   name?: string;
   value?: string;
+  /** Where the setting to remove is set. The user then selects that scope. */
+  source?: string;
 }
 
 /** Returns the releases that can be rolled out, newest first. */
@@ -28,6 +30,7 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
   const names = new Set(target.robots);
   const robots = (p.frame?.members ?? []).filter((m) => names.has(m.name));
   const components = [...new Set(robots.flatMap((m) => programsOf(m).map((x) => x.component)))];
+  const open = (p.frame?.head.rollouts ?? []).filter((r) => ["running", "held"].includes(r.status) && (r.component === settingsComponent) !== has("release"));
   const options = components.map((c) => <option key={c}>{c}</option>);
   return (
     <>
@@ -49,13 +52,14 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
           <input name="uses" type="number" min={1} defaultValue="1" required />
         </label>
       )}
-      {has("name") && <Text label="Name" name="name" initial={target.name} required first={!target.name} />}
+      {has("name") && <Text label="Name" name="name" initial={target.name} pattern="[^=]+" required first={!target.name} />}
       {has("value") && <Text label="Value" name="value" initial={target.value} first />}
       {has("scope") && (
         <>
           <label>
             Applies to
-            <select name="only">
+            <select name="only" required={!!target.source}>
+              {target.source && <option value="">{`Select where it is set: ${target.source}`}</option>}
               <option value={target.robots!.join(",")}>{names.size > 1 ? `The ${names.size} selected robots` : `Only ${target.robots![0]}`}</option>
               {sharedLabels(robots).map(([key, value]) => (
                 <option key={key} value={`${key}=${JSON.stringify(value)}`}>{`All robots with ${key}=${value}`}</option>
@@ -89,6 +93,12 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
           </select>
         </label>
       )}
+      {has("preset") && open.length > 0 && (
+        <label class="check">
+          <input type="checkbox" name="replace" defaultChecked={!has("release") && open[0]!.status === "held"} />
+          Replace {open.map((r) => `rollout ${r.id} (${r.component} ${r.to}, ${statusName(r.status)})`).join(" or ")}
+        </label>
+      )}
       {has("justification") && <Text label="Reason" name="reason" required first />}
       {p.children}
       {has("reason") && (
@@ -104,11 +114,11 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
 const sharedLabels = (robots: Member[]) => (robots[0] ? labelEntries(robots[0]) : []).filter(([key, value]) => robots.every((m) => m.labels?.[key] === value));
 
 /** A field whose text a phone's keyboard must not correct. */
-function Text(p: { label: string; name: string; initial?: string; placeholder?: string; required?: boolean; first?: boolean; changed?: (text: string) => void }) {
+function Text(p: { label: string; name: string; initial?: string; placeholder?: string; pattern?: string; required?: boolean; first?: boolean; changed?: (text: string) => void }) {
   return (
     <label>
       {p.label}
-      <input name={p.name} defaultValue={p.initial} placeholder={p.placeholder} required={p.required} data-first={p.first || undefined} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => p.changed?.(e.currentTarget.value)} />
+      <input name={p.name} defaultValue={p.initial} placeholder={p.placeholder} pattern={p.pattern} required={p.required} data-first={p.first || undefined} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => p.changed?.(e.currentTarget.value)} />
     </label>
   );
 }
@@ -123,7 +133,7 @@ function Label({ target, robots }: { target: Target; robots: Member[] }) {
   }
   return (
     <>
-      <Text label="Label" name="name" initial={target.name} placeholder="site" required first={!target.name} changed={setName} />
+      <Text label="Label" name="name" initial={target.name} placeholder="site" pattern="[^=]+" required first={!target.name} changed={setName} />
       <Text label="Value" name="value" initial={target.value} first changed={setValue} />
       <div class="plan" role="status">
         {before.size === 0 && "No change"}

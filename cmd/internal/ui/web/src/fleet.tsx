@@ -42,7 +42,7 @@ export function FleetView(p: Props) {
           </>
         )}
       </Panel>
-      <Warnings head={frame.head} act={p.act} />
+      <Warnings frame={frame} act={p.act} />
       <RobotsPanel {...p} />
       <Stations frame={frame} />
     </div>

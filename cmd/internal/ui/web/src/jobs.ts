@@ -17,6 +17,14 @@ export function useJob(action: string): [Progress, (wish: Wish) => void, () => v
   // The loop below outlives the dialog, and declines any question that comes afterwards.
   useEffect(() => () => void (current.current.closed = true), []);
 
+  const asking = progress.job?.question && progress.job.id;
+  useEffect(() => {
+    if (!asking) return;
+    const decline = () => void post(`jobs/${asking}?answer=no`, {}, true).catch(() => {}); // otherwise the server declines it later
+    addEventListener("pagehide", decline);
+    return () => removeEventListener("pagehide", decline);
+  }, [asking]);
+
   async function follow(path: string, body: object) {
     const turn = ++current.current.turn;
     try {

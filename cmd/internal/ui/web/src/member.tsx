@@ -74,7 +74,7 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
           {m.programs.filter((x) => x !== settings).map((x) => (
             <Fact name={x.component}>
               {x.text}
-              {x.well_seconds > 0 && `; healthy for ${span(x.well_seconds)}`}
+              {x.well_seconds > 0 && (x.state ?? "running") === "running" && `; healthy for ${span(x.well_seconds)}`}
               {x.crashes > 0 && `; crashes: ${x.crashes}`}
               {x.probe_failures > 0 && `; failed probes: ${x.probe_failures}`}
               {x.pin && `; ${x.pin}`}
@@ -83,7 +83,7 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
           ))}
         </dl>
       </section>
-      <Warnings head={frame.head} robot={m.name} act={act} />
+      <Warnings frame={frame} robot={m.name} act={act} />
       {p.present && m.mark !== "away" ? (
         <LogsPanel member={m.name} programs={programsOf(m).map((x) => x.component)} readOnly={!act} />
       ) : (

@@ -181,7 +181,7 @@ function Panels(p: PanelsProps) {
     );
   }
   const living = !p.hello.recording;
-  const warnings = <Warnings head={frame.head} act={p.act} />;
+  const warnings = <Warnings frame={frame} act={p.act} />;
   const map = <MapPanel frame={frame} chosen={visited.current} choose={choose} />;
   const timeline = <TimelinePanel frame={frame} position={p.position} living={living} go={p.go} />;
   if (address.robot) {

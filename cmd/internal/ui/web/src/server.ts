@@ -34,8 +34,9 @@ async function open(path: string, init: RequestInit): Promise<Response> {
 
 export const get = async <T>(path: string, signal?: AbortSignal): Promise<T> => (await open(path, { signal })).json();
 
-export const post = async <T>(path: string, body: object): Promise<T> =>
-  (await open(path, { method: "POST", body: JSON.stringify(body) })).json();
+/** With keepalive, the request outlives the page. */
+export const post = async <T>(path: string, body: object, keepalive = false): Promise<T> =>
+  (await open(path, { method: "POST", body: JSON.stringify(body), keepalive })).json();
 
 // The idle timeout of a stream, in milliseconds. Frames normally arrive twice a second.
 const patience = 12_000;

@@ -20,7 +20,7 @@ export function SettingsPanel({ member: m, act }: { member: Member; act: Act }) 
           {p.variables.length === 0 && <p class="empty">No settings.</p>}
           <ul>
             {p.variables.map((v) => (
-              <Row key={v.name} variable={v} edit={() => act("set", { robots, name: v.name, value: v.origins[0]!.value })} remove={() => act("unset", { robots, name: v.name })} />
+              <Row key={v.name} variable={v} edit={() => act("set", { robots, name: v.name, value: v.origins[0]!.value })} remove={() => act("unset", { robots, name: v.name, source: v.origins[0]!.source })} />
             ))}
           </ul>
           {p.notes.map((note) => (
@@ -50,14 +50,16 @@ function Row({ variable: v, edit, remove }: { variable: Variable; edit: () => vo
           {overridden.map((o) => `; overrides ${o.source}${won.secret ? "" : ": " + valueOf(o)}`)}
         </small>
       </div>
-      {!won.secret && (
+      {!won.secret && won.source !== "robot.yaml" && (
         <p class="buttons">
           <button onClick={edit} aria-label={`Edit ${v.name}`}>
             Edit
           </button>
-          <button onClick={remove} aria-label={`Remove ${v.name}`}>
-            Remove
-          </button>
+          {won.source !== "release" && (
+            <button onClick={remove} aria-label={`Remove ${v.name}`}>
+              Remove
+            </button>
+          )}
         </p>
       )}
     </li>

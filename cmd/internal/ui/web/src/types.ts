@@ -57,6 +57,7 @@ export interface Wish {
   reason?: string;
   release?: string;
   preset?: string;
+  replace?: boolean;
   only?: string;
   robots?: string[];
   component?: string;

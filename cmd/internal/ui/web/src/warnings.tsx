@@ -1,8 +1,9 @@
 // The swarm's warnings, with links to their robots and buttons for their remedies.
 import { type Act, type Action, titleOf } from "./actions";
-import { Link } from "./address";
+import { Link, open } from "./address";
+import type { Frame } from "./frames";
 import { Next } from "./parts";
-import type { Head, HealthProblem } from "./types";
+import { type Head, type HealthProblem, settingsComponent } from "./types";
 
 // The number of robots that a warning links to by name.
 const named = 6;
@@ -33,12 +34,13 @@ const aboutRollouts = ["rollout_held", "rollout_stands", "rollout_waits", "watch
 export const robotsOf = (w: HealthProblem): string[] => [...new Set([w, ...(w.consequences ?? [])].flatMap((x) => x.about?.robots ?? []))];
 
 /** Shows all warnings, or only those about one robot. Their remedies then apply to that robot alone. */
-export function Warnings({ head, robot, act }: { head: Head; robot?: string; act?: Act }) {
+export function Warnings({ frame: { head, members }, robot, act }: { frame: Frame; robot?: string; act?: Act }) {
+  const present = new Set(members.map((m) => m.name)); // a warning may name revoked robots
   const shown = head.warnings.filter((w) => w.code !== "halted" && (!robot || robotsOf(w).includes(robot)));
   return (
     <div class="notices">
       {shown.map((w) => {
-        const robots = robot ? [] : robotsOf(w);
+        const robots = robot ? [] : robotsOf(w).filter((name) => present.has(name));
         const buttons = act ? [w, ...(w.consequences ?? [])].flatMap((x) => remedies(x, head, act, robot)) : [];
         return (
           <div class="notice waiting">
@@ -74,6 +76,8 @@ type Button = [text: string, run: () => void];
 function remedies(w: HealthProblem, head: Head, act: Act, robot?: string): Button[] {
   const robots = (w.about?.robots ?? []).filter((name) => !robot || name === robot);
   const general = swarmRemedies[w.code];
+  const applying = general === "apply" && head.rollouts.find((r) => r.component === settingsComponent && r.status === "running");
+  if (applying) return [[`Follow rollout ${applying.id}`, () => open({ view: "rollout", rollout: String(applying.id) })], ["Apply the settings again", () => act("apply")]];
   if (general) return [[titleOf(general), () => act(general)]];
   if (w.code === "rollout_held") {
     return head.rollouts.filter((r) => r.status === "held").flatMap((rollout) => (["resume", "rollback"] as const).map((a): Button => [`${titleOf(a)} rollout ${rollout.id}`, () => act(a, { rollout })]));

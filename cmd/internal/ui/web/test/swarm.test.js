@@ -154,7 +154,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   // The demo's canaries are random, and a robot that has failed a release gives another answer to a retry.
   const { nodes } = JSON.parse(await run(["node", "ls", "--json"], env));
   const robot = nodes.find((n) => n.state === "alive" && n.reports?.some((r) => r.phase === "committed" && r.release?.version === "1.1")).id;
-  const row = panel(page, "Robots").getByRole("row", { name: new RegExp(`^${robot}, `) });
+  const row = panel(page, "Robots").getByRole("row", { name: new RegExp(`${robot}, `) });
   await row.getByRole("link").click();
   const sign = async (what, title, phrase, result) => {
     await button(panel(page, robot), what).click();
@@ -176,7 +176,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await button(page, "Pin app").waitFor();
   assert.equal((await labels())["pin.app"], undefined);
   await sign("Restart app", `Restart app on ${robot}`, passphrase, `${robot} has restarted app 1.1`);
-  await sign("Retry update", `Retry the update on ${robot}`, passphrase, `nothing to retry: ${robot} already has the active release app 1.1`);
+  await sign("Retry update", `Retry the update: ${robot}`, passphrase, `nothing to retry: ${robot} already has the active release app 1.1`);
   assert.deepEqual(page.faults, []);
   await page.close();
 });

@@ -112,6 +112,10 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await submit({ Value: "wrong" });
   await button(sheet, "Cancel").click();
   await button(page, "Edit LIDAR_PORT").click();
+  await submit({ Value: "wrong" });
+  await button(sheet, "Confirm").waitFor();
+  await page.reload();
+  await button(page, "Edit LIDAR_PORT").click();
   await sheet.getByLabel("Preset").selectOption("quick");
   await submit({ Value: "ttyUSB1" });
   await sees(sheet, /LIDAR_PORT.*ttyUSB1/);
@@ -158,12 +162,25 @@ task("a label is changed after its difference is shown, and a setting is removed
   await close();
 
   await button(page, "Remove DRAFT").click();
+  await sheet.getByLabel("Applies to").selectOption("Only r4");
   await submit();
   await sees(sheet.getByRole("alert"), "DRAFT is not set for robot r4");
-  await sheet.getByLabel("Applies to").selectOption("");
+  await sheet.getByLabel("Applies to").selectOption("The whole fleet");
   await button(sheet, "Show the plan").click();
   await sees(sheet, "this REMOVES 1 value");
   await confirm(/Sign fleet-config/, "Follow the rollout");
+  await close();
+
+  // A correction replaces a held rollout, and its robot goes first.
+  await command("rollout", "pause");
+  await visit("");
+  await button(page, /^Resume rollout \d+/).waitFor();
+  await visit("?robot=r3");
+  await button(page, "Edit GREETING").click();
+  assert.ok(await sheet.getByLabel(/^Replace rollout/).isChecked());
+  await submit({ Value: "hello" });
+  await sees(sheet, /canary +r3 /);
+  await confirm(/in place of rollout \d+/, "Follow the rollout");
   await rollBack();
 });
 
