@@ -118,7 +118,7 @@ func Of(err error) *api.Problem {
 
 const timedOut = "the command timed out (see --timeout)"
 
-// Display returns a copy of p for printing. Code must not match the text of the copy.
+// Display returns p for printing, or a reworded copy. Code must not match the text of the result.
 func Display(p *api.Problem) *api.Problem {
 	shown := *p
 	switch shown.Reason = legacy.RewordError(p.Reason); p.Reason { // external text: package context
@@ -126,6 +126,9 @@ func Display(p *api.Problem) *api.Problem {
 		shown.Reason = "the command was interrupted"
 	case context.DeadlineExceeded.Error():
 		shown.Reason = timedOut
+	}
+	if shown.Reason == p.Reason {
+		return p // errors.Is still matches it
 	}
 	return &shown
 }
