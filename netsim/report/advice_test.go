@@ -56,7 +56,7 @@ func TestOnlyASmallerBatchIsCreditedWithFewerRobotsOutOfService(t *testing.T) {
 	run := func(out int) *Report {
 		return &Report{Rollouts: []RolloutResult{{Release: "1.1"}}, Completion: []Completion{{Release: "1.1", Robots: 4}}, OutOfService: out}
 	}
-	data, err := os.ReadFile("../../scenario/library/demo.yaml")
+	data, err := os.ReadFile("../scenario/library/demo.yaml")
 	require.NoError(t, err)
 	s, err := scenario.Parse("demo.yaml", data)
 	require.NoError(t, err)
