@@ -31,7 +31,7 @@ const actions = {
   resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", fields: ["reason"] },
   rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", fields: ["reason"] },
   ship: { title: "Ship a release", about: "You can review the plan before the rollout starts.", fields: ["release", "only", "preset"], review: plan },
-  invite: { title: "Add a robot", about: "Anyone who has the invite can join the swarm, so keep it secret. This laptop must be on when the robot joins.", fields: ["invite"], submit: "Create the invite" },
+  invite: { title: "Add a robot", about: "Anyone who has the invite can join the swarm, so keep it secret. The robot joins while this laptop's node is running.", fields: ["invite"], submit: "Create the invite" },
   renew: { title: "Renew the trust metadata", about: "Robots accept new releases only while the trust metadata is valid." },
   set: { title: "Change a setting", about: "The change is rolled out with health checks. Programs whose values change restart. Every robot can read a setting, so do not enter a password.", fields: ["name", "value", "scope", "preset"], review: plan },
   unset: { title: "Remove a setting", about: "The value that it overrides then applies.", fields: ["name", "scope", "preset"], review: plan },
