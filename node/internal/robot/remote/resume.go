@@ -21,6 +21,7 @@ type savedJob struct {
 	Operator string          `json:"operator"`
 	Receipt  []byte          `json:"receipt"`
 	From     manifest.Ref    `json:"from"`
+	Boot     string          `json:"boot"` // the machine's boot ID
 }
 
 // executeOnSelf is like execute, for a command that may end this process. The last result is then false.
@@ -30,7 +31,7 @@ func (s *Server) executeOnSelf(ctx context.Context, j *job) (result control.Rece
 	}
 	defer s.onSelf.Store(false)
 	path := s.Cluster.Dir.Path(savedJobFile)
-	if err := statedir.SaveVital(path, savedJob{j.Command, j.signed, j.operator, j.receipt, j.from}); err != nil {
+	if err := statedir.SaveVital(path, savedJob{j.Command, j.signed, j.operator, j.receipt, j.from, statedir.BootID()}); err != nil {
 		return control.Receipt{Outcome: control.Failed, Text: "cannot store the command: " + err.Error()}, "", true
 	}
 	if result, refusal = s.execute(ctx, j); ctx.Err() != nil {
@@ -49,6 +50,9 @@ func (s *Server) resume() {
 	saved, ok, err := statedir.Load[savedJob](path)
 	if !ok && err == nil {
 		return
+	}
+	if err == nil && saved.Boot != statedir.BootID() { // the command may have been refused, or not carried out
+		err = errors.New("the machine has rebooted during the command")
 	}
 	program, missing := find(s.Programs, saved.Command.Component)
 	if err := errors.Join(err, missing, statedir.Remove(path)); err != nil {
