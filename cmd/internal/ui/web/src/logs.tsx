@@ -17,9 +17,10 @@ async function readMore(member: string, lines: number | undefined, before: LogPa
   const continued = lines ? before.filter((l) => l.cursor) : [];
   const page = JSON.stringify({ lines, cursors: Object.fromEntries(continued.map((l) => [l.name, l.cursor])) });
   const next = await get<Logs>(`members/${encodeURIComponent(member)}/logs${lines ? "?page=" + encodeURIComponent(page) : ""}`, signal);
+  const progressed = next.logs.some((l) => l.lines?.length); // otherwise a faulty member could cause requests without end
   const logs = next.logs.map((l) => {
     const old = continued.find((x) => x.name === l.name)?.lines ?? [];
-    return { ...l, lines: l.lines?.length ? [...old, ...l.lines].slice(-maxLines) : old };
+    return { ...l, more: l.more && progressed, lines: l.lines?.length ? [...old, ...l.lines].slice(-maxLines) : old };
   });
   return { ...next, logs };
 }
