@@ -17,9 +17,6 @@ import (
 // is adopted, replaced, restored and released again.
 func TestAdopt(t *testing.T) {
 	l := New(t)
-	if testing.Short() {
-		t.Skip("only without -short")
-	}
 	t.Parallel()
 	s := newSwarm(l, 1)
 	r := s.robots[0]
