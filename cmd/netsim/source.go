@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -103,6 +104,23 @@ func selectScenarios(args []string, messages io.Writer) (list []source, err erro
 		list[i].sameName = names[list[i].Name] > 1
 	}
 	return list, nil
+}
+
+// withoutExactFaults removes the scenarios that this program cannot run itself, because they need a
+// build with exact replay. It names them in messages.
+func withoutExactFaults(list []source, messages io.Writer) (rest []source) {
+	var omitted []string
+	for _, s := range list {
+		if len(netsim.Missing(s.Scenario)) > 0 {
+			omitted = append(omitted, s.name)
+		} else {
+			rest = append(rest, s)
+		}
+	}
+	if len(omitted) > 0 {
+		fmt.Fprintf(messages, "this sweep omits the scenarios that need exact replay: %s\n", strings.Join(omitted, ", "))
+	}
+	return rest
 }
 
 // label returns a name that distinguishes s from the other scenarios in a sweep.

@@ -48,7 +48,10 @@ network, the voters, the operators' steps and the faults. The sweep reports
 which invariants, steps, faults and guards the runs have reached, and steers
 later seeds towards the rare ones. A failed scenario is shrunk, and saved in
 --save or in the directory netsim-failures. The same --seed gives the same
-sweep. To run a sweep in parts, give each part its own range of seeds.`,
+sweep. To run a sweep in parts, give each part its own range of seeds.
+
+Faults of clocks and disks need exact replay, and thus Go and netsim's sources.
+Without them, the sweep names what it omits.`,
 		Example: `  netsim sweep --seeds 20
   netsim sweep split-brain demo --for 2h --save failures
   netsim sweep --for 8h --seed 1000 --json > night.json
@@ -91,10 +94,17 @@ sweep. To run a sweep in parts, give each part its own range of seeds.`,
 			}
 			w.p.warn(e.inexact)
 			if generated {
-				w.generator, w.save = &generator{coverage: generate.NewCoverage(), shrinkFor: shrinkFor, apart: apart}, cmp.Or(save, failuresDir)
+				g := generate.Generator{Inexact: e.inexact != nil}
+				if g.Inexact && !apart {
+					fmt.Fprintf(cmd.ErrOrStderr(), "this sweep omits the faults that need exact replay: %s\n", strings.Join(generate.ExactFaults, ", "))
+				}
+				w.generator, w.save = &generator{Generator: g, coverage: g.NewCoverage(), shrinkFor: shrinkFor, apart: apart}, cmp.Or(save, failuresDir)
 				list = []source{{name: generatedName}}
 				err = w.runGenerated(ctx, first, seeds)
 			} else {
+				if e.inexact != nil && len(args) == 0 {
+					list = withoutExactFaults(list, cmd.ErrOrStderr())
+				}
 				err = w.run(ctx, seriesOf(list, first, seeds))
 			}
 			if errors.Is(err, errTimeOver) {

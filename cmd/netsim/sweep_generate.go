@@ -23,6 +23,7 @@ const (
 
 // A generator is the state of a sweep with --generate.
 type generator struct {
+	generate.Generator
 	coverage  *generate.Coverage // guarded by sweep.mu during a round
 	shrinkFor time.Duration
 	apart     bool // --apart
@@ -53,7 +54,7 @@ func (w *sweep) runGenerated(ctx context.Context, first uint64, seeds int) error
 			if !w.generator.apart {
 				features = w.generator.coverage.Steer(seed)
 			}
-			s, err := generate.Scenario(seed, features...)
+			s, err := w.generator.Scenario(seed, features...)
 			if err != nil {
 				return err
 			}

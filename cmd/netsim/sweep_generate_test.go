@@ -53,7 +53,7 @@ func TestGeneratedFailureIsSavedAndShrunk(t *testing.T) {
 	require.Equal(t, exitBroken, code, errs)
 	path := filepath.Join(dir, "generated-7.yaml")
 	require.Contains(t, out, "replay: netsim run "+path+" --seed 7 -v")
-	ran, err := generate.Scenario(7)
+	ran, err := generate.Generator{}.Scenario(7)
 	require.NoError(t, err)
 	saved, err := open(path, io.Discard)
 	require.NoError(t, err)
@@ -61,6 +61,27 @@ func TestGeneratedFailureIsSavedAndShrunk(t *testing.T) {
 	small, err := open(filepath.Join(dir, "generated-7-small.yaml"), io.Discard)
 	require.NoError(t, err)
 	require.Empty(t, small.Story)
+}
+
+func TestSweepWithoutExactReplayOmitsWhatItCannotRun(t *testing.T) {
+	withChild(t, `if grep -qE 'clock:|disk_full:|bad_write:'; then exit 1; fi; echo '{"report": {}}'`)
+	exactEngine := makeEngine
+	code, _, errs := play(t, "sweep", "--generate", "--seeds", "30", "--shrink-for", "0", "--save", t.TempDir())
+	require.Equal(t, exitBroken, code, "some of these seeds must draw such faults: %s", errs)
+	require.NotContains(t, errs, "omits")
+
+	makeEngine = func(ctx context.Context, parallel int) (*engine, error) {
+		e, err := exactEngine(ctx, parallel)
+		e.inexact = errors.New("this is a test")
+		return e, err
+	}
+	code, out, errs := play(t, "sweep", "--generate", "--seeds", "30", "--json", "--save", t.TempDir())
+	require.Zero(t, code, out)
+	require.Contains(t, errs, "this sweep omits the faults that need exact replay: clock, disk_full, bad_write")
+
+	code, out, errs = play(t, "sweep", "--seeds", "1")
+	require.Zero(t, code, out)
+	require.Regexp(t, "this sweep omits the scenarios that need exact replay: .*clock-stepped", errs)
 }
 
 func TestGenerateFlagsAreChecked(t *testing.T) {
@@ -102,7 +123,7 @@ func TestGeneratedScenariosFindPlantedBugs(t *testing.T) {
 			result := "not found"
 			found[bug.Name] = false
 			for seed := uint64(1); seed <= plantedSeeds && !found[bug.Name]; seed++ {
-				s, err := generate.Scenario(seed)
+				s, err := generate.Generator{}.Scenario(seed)
 				require.NoError(t, err)
 				if kind := violation(t, bug.Name, s); kind != "" && violation(t, "none", s) == "" {
 					found[bug.Name], result = true, fmt.Sprintf("seed %d %s", seed, kind)

@@ -18,6 +18,7 @@ type Goal struct {
 	Runs int    `json:"runs"` // the number of runs that have reached it
 
 	features []string // these make a run likely to reach it
+	omitted  bool     // the generator omits one of them, so steering would be in vain
 }
 
 // invariantFeatures lists the features that lead to the precondition of an invariant. Most runs reach
@@ -81,10 +82,11 @@ var guardFeatures = map[string]string{
 type Coverage struct{ Goals []Goal }
 
 // NewCoverage returns the coverage of a sweep without runs.
-func NewCoverage() *Coverage {
+func (g Generator) NewCoverage() *Coverage {
 	c := &Coverage{}
 	add := func(kind, name, features string) {
-		c.Goals = append(c.Goals, Goal{Kind: kind, Name: name, features: strings.Fields(features)})
+		list := strings.Fields(features)
+		c.Goals = append(c.Goals, Goal{Kind: kind, Name: name, features: list, omitted: slices.ContainsFunc(list, g.omits)})
 	}
 	for _, i := range scenario.Invariants() {
 		add("invariant", i.Name, invariantFeatures[i.Name])
@@ -136,6 +138,9 @@ func (c *Coverage) Steer(seed uint64) (features []string) {
 	}
 	rng, total := rand.New(rand.NewPCG(seed, 0)), 0.0
 	for _, g := range c.Goals {
+		if g.omitted {
+			continue
+		}
 		weight := 1 / float64(1+g.Runs)
 		if total += weight; rng.Float64()*total < weight {
 			features = g.features

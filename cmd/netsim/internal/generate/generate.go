@@ -22,11 +22,26 @@ import (
 // each other, for example if a selector matches no robot.
 const maxDrafts = 50
 
+// A Generator draws scenarios. The zero value draws every kind of fault.
+type Generator struct {
+	// Inexact omits the faults that need a netsim build with exact replay. See [ExactFaults].
+	Inexact bool
+}
+
+// ExactFaults lists the keys of the faults that only a netsim build with exact replay can inject.
+var ExactFaults = []string{"clock", "disk_full", "bad_write"}
+
+// omits reports whether no scenario may have the feature.
+func (g Generator) omits(feature string) bool {
+	key, isFault := strings.CutPrefix(feature, "fault:")
+	return g.Inexact && isFault && slices.Contains(ExactFaults, key)
+}
+
 // Scenario returns the scenario of a seed. It has the named features in addition to those that the
 // seed draws; see [Coverage.Steer]. The same arguments always give the same scenario.
-func Scenario(seed uint64, features ...string) (s *scenario.Scenario, err error) {
+func (g Generator) Scenario(seed uint64, features ...string) (s *scenario.Scenario, err error) {
 	for attempt := range uint64(maxDrafts) {
-		if s, err = scenario.Parse("generated", []byte(write(seed, attempt, features))); err == nil {
+		if s, err = scenario.Parse("generated", []byte(g.write(seed, attempt, features))); err == nil {
 			return s, nil
 		}
 	}
@@ -34,8 +49,8 @@ func Scenario(seed uint64, features ...string) (s *scenario.Scenario, err error)
 }
 
 // write returns one attempt at the YAML text of a scenario.
-func write(seed, attempt uint64, features []string) string {
-	d := &draft{seed: seed, forced: features, rng: rand.New(rand.NewPCG(seed, attempt)), words: map[string]string{}}
+func (g Generator) write(seed, attempt uint64, features []string) string {
+	d := &draft{omits: g.omits, seed: seed, forced: features, rng: rand.New(rand.NewPCG(seed, attempt)), words: map[string]string{}}
 	d.line("name: generated")
 	d.line(fmt.Sprintf("about: Generated from seed %d.", seed))
 	d.line(fmt.Sprintf("seed: %d", seed))
@@ -52,6 +67,7 @@ func write(seed, attempt uint64, features []string) string {
 
 // A draft is a scenario that is being written.
 type draft struct {
+	omits  func(feature string) bool
 	seed   uint64
 	forced []string // features that are enabled regardless of the seed
 	rng    *rand.Rand
@@ -63,6 +79,9 @@ type draft struct {
 // has reports whether the scenario has a feature, which the given percentage of all seeds enables.
 // The result does not depend on the attempt, so discarded drafts do not make a feature rarer.
 func (d *draft) has(feature string, percent int) bool {
+	if d.omits(feature) {
+		return false
+	}
 	h := fnv.New64a()
 	h.Write([]byte(feature))
 	return slices.Contains(d.forced, feature) || rand.New(rand.NewPCG(d.seed, h.Sum64())).IntN(100) < percent

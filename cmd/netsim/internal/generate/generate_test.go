@@ -8,9 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/netsim"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/netsim/scenario/strict"
 )
+
+// all draws every kind of fault.
+var all Generator
 
 // notGenerated lists the keys that the generator omits on purpose.
 var notGenerated = map[string]string{
@@ -54,7 +58,7 @@ func keysOf(v reflect.Value, visit func(key string, f reflect.StructField, value
 // values, and the generator does not produce it.
 func TestGeneratesEveryKeyOfTheLanguage(t *testing.T) {
 	produced := map[string]bool{}
-	coverage := NewCoverage()
+	coverage := all.NewCoverage()
 	missing := func() (keys []string) {
 		for key, ok := range produced {
 			if !ok {
@@ -65,7 +69,7 @@ func TestGeneratesEveryKeyOfTheLanguage(t *testing.T) {
 		return keys
 	}
 	for seed := uint64(1); seed == 1 || seed <= 2000 && len(missing()) > 0; seed++ {
-		s, err := Scenario(seed, coverage.Steer(seed)...)
+		s, err := all.Scenario(seed, coverage.Steer(seed)...)
 		require.NoError(t, err)
 		keysOf(reflect.ValueOf(s), func(key string, f reflect.StructField, value reflect.Value, isDefault bool) bool {
 			if notGenerated[key] != "" {
@@ -85,9 +89,9 @@ func TestGeneratesEveryKeyOfTheLanguage(t *testing.T) {
 
 func TestASeedGivesOneScenarioThatSurvivesItsFile(t *testing.T) {
 	for seed := range uint64(20) {
-		s, err := Scenario(seed + 1)
+		s, err := all.Scenario(seed + 1)
 		require.NoError(t, err)
-		again, err := Scenario(seed + 1)
+		again, err := all.Scenario(seed + 1)
 		require.NoError(t, err)
 		read, err := scenario.Parse("saved", again.Print())
 		require.NoError(t, err)
@@ -96,7 +100,7 @@ func TestASeedGivesOneScenarioThatSurvivesItsFile(t *testing.T) {
 }
 
 func TestSteeringLeadsToTheGoalThatIsNotReached(t *testing.T) {
-	c := NewCoverage()
+	c := all.NewCoverage()
 	reached := map[string][]string{}
 	for _, g := range c.Goals {
 		if g.Name != "garble" {
@@ -108,7 +112,7 @@ func TestSteeringLeadsToTheGoalThatIsNotReached(t *testing.T) {
 	}
 	garbled := 0
 	for seed := range uint64(40) {
-		s, err := Scenario(seed+1, c.Steer(seed+1)...)
+		s, err := all.Scenario(seed+1, c.Steer(seed+1)...)
 		require.NoError(t, err)
 		if slices.ContainsFunc(s.Faults, func(f scenario.Fault) bool { return f.Garble != nil }) {
 			garbled++
@@ -118,13 +122,37 @@ func TestSteeringLeadsToTheGoalThatIsNotReached(t *testing.T) {
 }
 
 func TestEveryGoalNamesFeaturesThatExist(t *testing.T) {
-	for _, g := range NewCoverage().Goals {
+	for _, g := range all.NewCoverage().Goals {
 		for i, feature := range g.features {
 			changes := false
 			for seed := uint64(1); seed <= 20 && !changes; seed++ {
-				changes = write(seed, 0, g.features[:i]) != write(seed, 0, g.features[:i+1])
+				changes = all.write(seed, 0, g.features[:i]) != all.write(seed, 0, g.features[:i+1])
 			}
 			require.True(t, changes, "the feature %s of %s %s has no effect", feature, g.Kind, g.Name)
+		}
+	}
+}
+
+// A test binary is no build with exact replay, so netsim.Missing names the faults that need one.
+func TestInexactGeneratorDrawsOnlyWhatAPlainBuildCanRun(t *testing.T) {
+	inexact := Generator{Inexact: true}
+	for _, o := range faults {
+		s, err := all.Scenario(1, "fault:"+o.feature)
+		require.NoError(t, err)
+		s.Faults = slices.DeleteFunc(s.Faults, func(f scenario.Fault) bool { key, _ := f.Action(); return key != o.feature })
+		require.Equal(t, slices.Contains(ExactFaults, o.feature), len(netsim.Missing(s)) > 0, o.feature)
+
+		s, err = inexact.Scenario(1, "fault:"+o.feature)
+		require.NoError(t, err)
+		require.Empty(t, netsim.Missing(s), o.feature)
+	}
+}
+
+func TestSteeringIgnoresOmittedFaults(t *testing.T) {
+	c := Generator{Inexact: true}.NewCoverage()
+	for seed := range uint64(500) {
+		for _, key := range ExactFaults {
+			require.NotContains(t, c.Steer(seed), "fault:"+key)
 		}
 	}
 }
