@@ -1,4 +1,6 @@
 // Package async holds the concurrency helpers that the parts of Starling share.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package async
 
 import (

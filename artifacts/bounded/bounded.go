@@ -1,5 +1,7 @@
 // Package bounded reads an input into memory up to a limit, so that a wrong or endless file
 // causes an error instead of exhausting memory. cmd/docs/reference/limits.md lists the limits.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package bounded
 
 import (

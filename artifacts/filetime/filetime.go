@@ -5,6 +5,8 @@
 // so a file that is written after January 2038 appears to date from 1901. On 32-bit Arm, time.Now
 // reads the clock's seconds as unsigned, and is correct until 2106. This package does the same for
 // files.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package filetime
 
 import (

@@ -1,5 +1,7 @@
 // Package lists holds the operations on slices and maps that the standard library lacks. Each
 // function visits the elements in order, and only AppendNew may write to its argument.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package lists
 
 import "slices"

@@ -2,6 +2,8 @@
 // makes a node cache decoded data, request missing data and update its rate limits. A recorded
 // simulation must behave exactly like an unrecorded one, so that code is skipped while Looks
 // returns true.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package onlooker
 
 import "sync/atomic"

@@ -9,6 +9,8 @@
 //
 // The environment variable STARLING_PLANT then names the one bug that is enabled. Without the tag,
 // Is always returns false.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package planted
 
 // Env is the environment variable that names the bug.

@@ -1,4 +1,6 @@
 // Package sheet reads CSV files as spreadsheets save them and as people type them.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package sheet
 
 import (

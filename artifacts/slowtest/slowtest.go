@@ -1,6 +1,8 @@
 // Package slowtest keeps tests that take several seconds out of a plain "go test ./...". They run if
 // STARLING_SLOW is set, as it is in CI, or if the flag -run selects them. With STARLING_SLOW=0, they
 // are skipped even then.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package slowtest
 
 import (

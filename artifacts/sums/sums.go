@@ -6,6 +6,8 @@
 // several inputs (multi-buffer hashing). With the SHA extensions it hashes two at a time, in about
 // 0.6 times the time. Otherwise it hashes eight at a time with AVX-512 or AVX2. On other
 // architectures it uses the standard library.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package sums
 
 import (

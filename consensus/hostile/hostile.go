@@ -1,4 +1,6 @@
 // Package hostile acts as a compromised Raft voter, for simulations that test the honest voters.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package hostile
 
 import (

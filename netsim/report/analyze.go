@@ -17,6 +17,8 @@ import (
 )
 
 // Facts are the observations that Analyze needs in addition to those in the Report.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 type Facts struct {
 	Scenario *scenario.Scenario
 	Expect   *scenario.Expect
@@ -39,6 +41,8 @@ type Facts struct {
 
 // Analyze fills in the fields of r that derive from its other fields and from f. It appends to
 // r.Unmet, r.Hints and r.Answers.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 func Analyze(r *Report, f Facts) {
 	t := f.Timeline
 	r.Leaders, r.Voters, r.Samples = append([]Leadership{}, t.leaders...), append([]Electorate{}, t.voters...), append([]Sample{}, t.samples...)

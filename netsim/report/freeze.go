@@ -9,6 +9,8 @@ import (
 )
 
 // A FreezeCommand is an operator's command to freeze updates.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 type FreezeCommand struct {
 	At     time.Duration
 	Reason string

@@ -94,6 +94,8 @@ func hintRunTooShort(r *Report, x *RolloutResult, p *rollout.Plan, lasts time.Du
 }
 
 // SoakTime returns the total soak time of a plan, which is the minimum duration of its rollout.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 func SoakTime(p *rollout.Plan) time.Duration {
 	sum := uint64(p.WaveGate.SoakSeconds)*uint64(len(p.Waves)) + uint64(p.SoakGate.SoakSeconds)
 	if p.CanaryPermille > 0 || p.CanaryMin > 0 {

@@ -262,7 +262,11 @@ type Left struct {
 
 // WhyNotSwitched is the value of Left.Why if the simulator knows no specific reason why the robot
 // has not switched. The node's own explanation, Left.Says, may be more specific.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 const WhyNotSwitched = "not updated yet"
 
 // WhyOff is the value of Left.Why for a robot that is switched off.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 const WhyOff = "offline"

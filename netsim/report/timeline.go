@@ -11,6 +11,8 @@ import (
 
 const (
 	// SampleInterval is how often, in virtual time, the simulator should update a Timeline.
+	//
+	// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 	SampleInterval = 5 * time.Second
 	// placeEvery is the number of samples between two that include positions.
 	placeEvery = 10
@@ -20,6 +22,8 @@ const (
 )
 
 // A Timeline records the time series of a run. It is not safe for concurrent use.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 type Timeline struct {
 	duration   time.Duration // of the scenario
 	samples    []Sample
@@ -34,6 +38,8 @@ type Timeline struct {
 }
 
 // NewTimeline returns an empty Timeline for a scenario of the given duration.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 func NewTimeline(duration time.Duration) *Timeline {
 	return &Timeline{duration: duration, sampleGap: SampleInterval, steps: map[uint64][]Step{}, canaries: map[uint64][]string{}, air: newAirtime()}
 }

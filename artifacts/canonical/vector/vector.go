@@ -4,6 +4,8 @@
 // followed by the document's bytes in hexadecimal. Other implementations can read the file, and any
 // format change shows up in it. Run a test with -update to write the files, and then review the
 // diff. The vectors of released formats must never change.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package vector
 
 import (

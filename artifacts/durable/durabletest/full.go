@@ -1,6 +1,8 @@
 //go:build linux
 
 // Package durabletest provides file systems for tests of full disks and power cuts.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package durabletest
 
 import (

@@ -1,4 +1,6 @@
 // Package ordertest certifies orders in tests.
+//
+// Deprecated: Only Starling itself needs this. It keeps working, but other programs should not use it.
 package ordertest
 
 import (
