@@ -9,6 +9,8 @@ import (
 	"strings"
 )
 
+const listDir = ".ci/mutants/list"
+
 var (
 	errFormat   = errors.New("malformed entry")
 	errNotOnce  = errors.New("the text to replace must occur exactly once")

@@ -23,7 +23,7 @@ func module(t *testing.T, list string) (root string) {
 	require.NoError(t, os.MkdirAll(filepath.Join(root, ".ci/mutants/list"), 0o755))
 	for name, text := range map[string]string{
 		".ci/mutants/list/numbers.txt": list,
-		"go.mod":                       "module guard\n",
+		"go.mod":                       "module guard\ngo 1.26\n",
 		"guard.go":                     "package guard\nfunc valid(n int) bool { return n >= 0 }\n",
 		"guard_test.go": `package guard
 import "testing"

@@ -128,17 +128,8 @@ func buildPlanted(ctx context.Context, root, program string) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
-	for file, source := range files {
-		original, err := filepath.Abs(filepath.Join(root, file))
-		edited := filepath.Join(work, strconv.Itoa(len(overlay.Replace))+".go")
-		if err := errors.Join(err, os.WriteFile(edited, source, 0o600)); err != nil {
-			return err
-		}
-		overlay.Replace[original] = edited
-	}
-	combined := filepath.Join(work, "overlay.json")
-	data, err = json.Marshal(overlay)
-	if err := errors.Join(err, os.WriteFile(combined, data, 0o600)); err != nil {
+	combined, err := writeOverlay(root, work, files, overlay.Replace)
+	if err != nil {
 		return err
 	}
 	_, err = exact.Build(ctx, exact.Source{Package: "./cmd/netsim", Dir: root, Flags: []string{"-tags=planted", "-overlay", combined}}, program)

@@ -2,10 +2,8 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -39,13 +37,8 @@ func (r *runner) try(ctx context.Context, m mutant) error {
 	if err != nil {
 		return err
 	}
-	original, err := filepath.Abs(filepath.Join(r.root, m.file))
+	overlay, err := writeOverlay(r.root, r.work, map[string][]byte{m.file: source}, map[string]string{})
 	if err != nil {
-		return err
-	}
-	edited, overlay := filepath.Join(r.work, "edited.go"), filepath.Join(r.work, "overlay.json")
-	replace, err := json.Marshal(map[string]any{"Replace": map[string]string{original: edited}})
-	if err := errors.Join(err, os.WriteFile(edited, source, 0o600), os.WriteFile(overlay, replace, 0o600)); err != nil {
 		return err
 	}
 	if err := r.build(ctx, "mutant.test", "-overlay", overlay, m.pkg); err != nil {
