@@ -158,13 +158,14 @@ func TestDirectStrangersAreNotBlamed(t *testing.T) {
 		c.Known = func(envelope.Key) bool { return false }
 		c.Refused = func(envelope.Key, string, string) { blamed.Add(1) }
 	})
+	z.strangerLimiter.SetLimit(0) // on a slow machine, new tokens would arrive as fast as they are used
 	a := b.start(t, 1, nil)
 	s, err := a.OpenDirect(soon(t), z.Key(), echoProtocol)
 	require.NoError(t, err)
 	require.False(t, s.c.isDirect())
 	require.NoError(t, s.Close())
 	require.Zero(t, blamed.Load())
-	for range strangersBurst {
+	for range strangersBurst * 3 / 4 { // the streams alone would stay within the limit
 		if s, err := a.OpenDirect(soon(t), z.Key(), echoProtocol); err == nil {
 			_ = s.Reset()
 		} else {

@@ -298,6 +298,7 @@ func TestConnectionsOfStrangersAreBounded(t *testing.T) {
 func TestStreamsOfAStrangerAreRateLimited(t *testing.T) {
 	b := newAddressBook()
 	z := b.start(t, 1, nil)
+	z.strangerLimiter.SetLimit(0) // on a slow machine, new tokens would arrive as fast as they are used
 	a := (*addressBook)(nil).start(t, 2, nil)
 	busy := 0
 	for range 2 * strangersBurst {
@@ -309,7 +310,7 @@ func TestStreamsOfAStrangerAreRateLimited(t *testing.T) {
 		}
 		require.NoError(t, s.Reset())
 	}
-	require.Greater(t, busy, strangersBurst/2)
+	require.Equal(t, strangersBurst, busy)
 }
 
 func TestMaxPeersClosesTheLongestIdle(t *testing.T) {
