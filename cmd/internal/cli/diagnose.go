@@ -113,8 +113,11 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 // ExplainUnreachable adds the likely cause to an error about an unreachable local node. The cause
 // is missing permissions, a directory that holds no swarm or, if the node runs as the system service,
 // the service state that systemd reports.
+//
+// Only the API client's error needs this, and it wraps the error of its connection. A command's own
+// error with the same code, such as that of a CI job that reaches no member, already has its cause.
 func (c *Env) ExplainUnreachable(p *api.Problem) *api.Problem {
-	if p.Code != api.Unreachable {
+	if p.Code != api.Unreachable || p.Cause != nil || p.Unwrap() == nil {
 		return p
 	}
 	if errors.Is(p, fs.ErrPermission) {
