@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/node"
 )
@@ -160,7 +161,9 @@ func (s *terminal) takesBackFirst(canary *machine) {
 // upgrades raises the feature level as soon as the last robot runs the current version. The
 // released robot supports levels up to reads.
 func (s *terminal) upgrades(old *machine, reads int) {
-	s.refuses("starling swarm upgrade --yes", fmt.Sprintf("waiting for %s (supports level %d)", old.name, reads), "hint: update Starling on these members")
+	if reads < order.Level {
+		s.refuses("starling swarm upgrade --yes", fmt.Sprintf("waiting for %s (supports level %d)", old.name, reads), "hint: update Starling on these members")
+	}
 	s.restart(s.todays, old)
 	s.types(0, "starling swarm upgrade --yes")
 	s.operator.until("sees the newest feature level", func(st *node.Status) bool { return st.Order.Level == st.Order.BuildLevel })
