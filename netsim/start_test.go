@@ -48,6 +48,8 @@ func TestNewSwarmStartsDespiteFades(t *testing.T) {
 const (
 	startRoundTrip = 200 * time.Millisecond
 	startAt        = 3 * time.Minute
+	// startPoll is how often untilFirstBytes reads the laptop's traffic.
+	startPoll = 5 * time.Millisecond
 )
 
 // distantSwarm ships a release over clean links with a round trip of startRoundTrip. The swarm
@@ -70,7 +72,7 @@ faults: [%s]
 // untilFirstBytes returns the time from the operator's command until the first image bytes reach a
 // robot. They are the first burst on the laptop's bulk port that is too large for documents.
 func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
-	const step, burst = 5 * time.Millisecond, 12 << 10
+	const burst = 12 << 10
 	r := runPrepared(t, text, nil, func(w *World) {
 		go func() {
 			time.Sleep(time.Until(Start.Add(startAt)))
@@ -79,7 +81,7 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 			sent := func() uint64 { return w.net.Traffic().Hosts[laptop.host.Index()].Ports[port].SentBytes }
 			for time.Since(Start) < w.scenario.Duration {
 				before := sent()
-				if time.Sleep(step); sent()-before >= burst {
+				if time.Sleep(startPoll); sent()-before >= burst {
 					took = time.Since(Start) - startAt + startRoundTrip/2
 					return
 				}
@@ -92,7 +94,9 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 	return took
 }
 
-// The limits allow one round trip for each Raft entry that finds an idle message in flight.
+// Each limit is the worst case of any schedule. It allows a whole round trip for each Raft entry,
+// because an entry waits for an idle message that may have just left. A run can thus reach the limit
+// exactly, and the measurement adds up to two polls.
 func TestRolloutStartsInFewRoundTrips(t *testing.T) {
 	fade := fmt.Sprintf("{at: %s, for: 8s, pick: r-5, loss: {rate: 100%%}}", startAt-time.Millisecond)
 	for _, c := range []struct {
@@ -103,6 +107,6 @@ func TestRolloutStartsInFewRoundTrips(t *testing.T) {
 		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 15 * startRoundTrip},
 		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 14*startRoundTrip + time.Second},
 	} {
-		t.Run(c.name, func(t *testing.T) { require.Less(t, untilFirstBytes(t, c.scenario), c.limit) })
+		t.Run(c.name, func(t *testing.T) { require.LessOrEqual(t, untilFirstBytes(t, c.scenario), c.limit+2*startPoll) })
 	}
 }
