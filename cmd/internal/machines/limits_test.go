@@ -44,7 +44,7 @@ func inQemu(t *testing.T, name string, within time.Duration, more ...string) []b
 	l := New(t)
 	kernel := os.Getenv("STARLING_KERNEL")
 	if kernel == "" {
-		t.Skip("needs qemu, and in STARLING_KERNEL a Linux for amd64 with NVMe and ext4 built in: .ci/limits sees to both")
+		t.Skip("needs qemu, and in STARLING_KERNEL a Linux for amd64 with NVMe and ext4 built in: bash .ci/long limits provides both")
 	}
 	m := l.Machine("r1")
 	script, err := os.ReadFile("testdata/" + name)
