@@ -323,6 +323,36 @@ func TestRecordRefusesDamage(t *testing.T) {
 	require.ErrorIs(t, err, ErrInvalid)
 }
 
+func TestRecordRefusesInvalidValues(t *testing.T) {
+	for name, change := range map[string]func(*Record){
+		"component":            func(r *Record) { r.Component = "../app" },
+		"phase":                func(r *Record) { r.Phase = Phase(member.Phases) },
+		"result":               func(r *Record) { r.Result = member.Failed + 1 },
+		"kind":                 func(r *Record) { r.Kind = Revert + 1 },
+		"current slot":         func(r *Record) { r.Current = B + 1 },
+		"committed slot":       func(r *Record) { r.Committed = B + 1 },
+		"target slot":          func(r *Record) { r.Into = B + 1 },
+		"slot state":           func(r *Record) { r.Slots[B].State = Whole + 1 },
+		"variant":              func(r *Record) { r.Slots[B].Variant = strings.Repeat("x", 33) },
+		"driver":               func(r *Record) { r.Slots[B].Driver = "../driver" },
+		"many arguments":       func(r *Record) { r.Slots[B].Run = make([]string, 33) },
+		"long argument":        func(r *Record) { r.Slots[B].Run = []string{strings.Repeat("x", 257)} },
+		"incomplete commit":    func(r *Record) { r.Slots[A].State = Dirty },
+		"no committed slot":    func(r *Record) { r.HasCommitted = false },
+		"trial of empty slot":  func(r *Record) { r.Phase, r.Into = member.Trial, B },
+		"attempts":             func(r *Record) { r.Attempts = MaxAttempts + 1 },
+		"transitions":          func(r *Record) { r.Transitions = MaxTransitions + 1 },
+		"failures":             func(r *Record) { r.Failed = make([]Failure, MaxFailed+1) },
+		"length of the reason": func(r *Record) { r.Reason = strings.Repeat("x", member.MaxReason+1) },
+	} {
+		rec := Baseline("app", A, content("v1", 1))
+		require.NoError(t, rec.Check())
+		change(&rec)
+		_, err := DecodeRecord(rec.Encode())
+		require.ErrorIs(t, err, ErrInvalid, name)
+	}
+}
+
 func TestOneLine(t *testing.T) {
 	for in, want := range map[string]string{
 		"plain":              "plain",
