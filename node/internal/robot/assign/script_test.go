@@ -34,6 +34,21 @@ func TestScripts(t *testing.T) {
 	})
 }
 
+// A robot retries a failed release only for a rollout that is related to it.
+func TestWhichRolloutIsRelatedToATarget(t *testing.T) {
+	for text, related := range map[string]bool{
+		"order app active=1 \n rollout app release=2 from=1 open \n robot app runs=1":                    true,
+		"order app active=1 \n rollout app release=2 from=1 rolling-back \n robot app runs=2":            true,
+		"order app active=1 selected=3 \n rollout app release=2 from=1 \n robot app runs=2":              false,
+		"order app active=1 blocked=2 \n rollout app release=3 from=1 \n robot app runs=2":               false,
+		"order app active=2 \n order maps active=1 \n rollout maps release=2 from=1 \n robot app runs=1": false,
+	} {
+		w, ok := newWorld(t, text).settle("app").Event.(update.Wanted)
+		require.True(t, ok, text)
+		require.Equal(t, related, !w.Unrelated, text)
+	}
+}
+
 func describeEvent(a Assignment) string {
 	switch e := a.Event.(type) {
 	case update.Unwanted:
