@@ -10,7 +10,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 )
 
 func TestOnlyAPersonWithTheRolePlanMaySendCommands(t *testing.T) {
@@ -53,4 +56,19 @@ func TestOnlyAPersonsNodeGetsATicket(t *testing.T) {
 		require.NoError(t, err)
 		return a.Ticket != ""
 	}, clustertest.Person)
+}
+
+func TestCommandsGoOnlyFromAnOperatorToARobot(t *testing.T) {
+	r := newRobot(t, "app")
+	rc := &rpc.Client{Cluster: r.Cluster}
+	rc.Register(r.Protocols()...)
+	ticket := func(id member.ID) error {
+		_, err := (&Client{Cluster: r.Cluster, RPC: rc}).Ticket(t.Context(), id, "app")
+		return err
+	}
+	require.ErrorIs(t, ticket("r08"), nodeerr.ErrNotOperator)
+	require.ErrorIs(t, ticket("r07"), nodeerr.ErrNotOperator, "not even for its own program")
+	r.Cluster.PrivateKey = laptop
+	require.ErrorIs(t, ticket("r09"), nodeerr.ErrNoMember)
+	require.ErrorContains(t, ticket("bob"), "runs no program")
 }

@@ -32,16 +32,18 @@ func TestASwitchNeedsAVotersFreshPermission(t *testing.T) {
 	for name, c := range map[string]struct {
 		view    func(*verified.View)
 		respond func(*Permits, *order.Ack)
+		leaving bool
 		signer  byte
 		refusal string
 	}{
-		"permitted":     {signer: 200},
-		"other signer":  {signer: 66, refusal: "required signatures"},
-		"refused":       {signer: 200, respond: func(_ *Permits, a *order.Ack) { a.OK = false }, refusal: "refused"},
-		"replayed":      {signer: 200, respond: func(_ *Permits, a *order.Ack) { a.Armed[0]++ }, refusal: "another request"},
-		"shutting down": {signer: 200, respond: func(pm *Permits, _ *order.Ack) { pm.Cluster.Leaving.Store(true) }, refusal: "shutting down"},
-		"frozen":        {signer: 200, view: func(v *verified.View) { v.Halted = true }, refusal: "frozen"},
-		"conflict":      {signer: 200, view: func(v *verified.View) { v.Alarm = "two states" }, refusal: "two states"},
+		"permitted":        {signer: 200},
+		"other signer":     {signer: 66, refusal: "required signatures"},
+		"refused":          {signer: 200, respond: func(_ *Permits, a *order.Ack) { a.OK = false }, refusal: "refused"},
+		"replayed":         {signer: 200, respond: func(_ *Permits, a *order.Ack) { a.Armed[0]++ }, refusal: "another request"},
+		"shutting down":    {signer: 200, respond: func(pm *Permits, _ *order.Ack) { pm.Cluster.Leaving.Store(true) }, refusal: "shutting down"},
+		"shut down before": {signer: 200, leaving: true, refusal: "shutting down"},
+		"frozen":           {signer: 200, view: func(v *verified.View) { v.Halted = true }, refusal: "frozen"},
+		"conflict":         {signer: 200, view: func(v *verified.View) { v.Alarm = "two states" }, refusal: "two states"},
 		"frozen since then": {signer: 200, refusal: "frozen", respond: func(pm *Permits, _ *order.Ack) {
 			v := *pm.Cluster.View()
 			v.Halted = true
@@ -57,6 +59,7 @@ func TestASwitchNeedsAVotersFreshPermission(t *testing.T) {
 			pm := &Permits{Cluster: clustertest.State(t, v), RPC: &rpc.Client{}, Freezes: &metadata.Freezes{}, Programs: &programs.Set{}, Reports: &reports.Service{}}
 			pm.Freezes.Cluster = pm.Cluster
 			pm.Cluster.MarkReady()
+			pm.Cluster.Leaving.Store(c.leaving)
 			var requests [][]byte
 			pm.RPC.Register(rpc.Protocol{Name: voter.ArmProtocol, Handler: func(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 				requests = append(requests, request)
@@ -73,6 +76,9 @@ func TestASwitchNeedsAVotersFreshPermission(t *testing.T) {
 			request := func() error { return pm.Request(t.Context(), "app", v.Order.Rollout.Release, false) }
 			if c.refusal != "" {
 				require.ErrorContains(t, request(), c.refusal)
+				if c.leaving || c.view != nil {
+					require.Empty(t, requests, "a needless grant would delay other robots")
+				}
 				return
 			}
 			require.NoError(t, request())

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
@@ -182,4 +183,29 @@ func TestInOpenBatch(t *testing.T) {
 	v.Order.Rollout = &order.Rollout{Release: fresh, Open: member.Set{}.With(5)}
 	require.True(t, plans.InOpenBatch(v, fresh))
 	require.False(t, plans.InOpenBatch(v, manifest.Ref{}), "it goes back meanwhile")
+}
+
+func TestWhenARobotWaitsForItsGroup(t *testing.T) {
+	group := member.Set{}.With(1).With(2)
+	for name, c := range map[string]struct {
+		change func(*Permits, *verified.View)
+		waits  bool
+	}{
+		"in the group":     {func(*Permits, *verified.View) {}, true},
+		"not in the group": {func(_ *Permits, v *verified.View) { v.Self = 0 }, false},
+		"plan is missing":  {func(_ *Permits, v *verified.View) { v.Order.Rollout.Plan[0]++ }, false},
+		"later batch":      {func(_ *Permits, v *verified.View) { v.Order.Rollout.Open = member.Set{}.With(0).With(2) }, false},
+		"alone in a batch": {func(_ *Permits, v *verified.View) { v.Order.Rollout.Open = member.Set{}.With(1) }, false},
+		"no order":         {func(_ *Permits, v *verified.View) { v.Order = nil }, false},
+		"frozen":           {func(_ *Permits, v *verified.View) { v.Halted = true }, false},
+		"conflict":         {func(_ *Permits, v *verified.View) { v.Alarm = "two states" }, false},
+		"shutting down":    {func(pm *Permits, _ *verified.View) { pm.Cluster.Leaving.Store(true) }, false},
+	} {
+		pm, v := newPermits(t), clustertest.View(7, clustertest.InStage(order.Running, order.Canary, "", 0, 1, 2))
+		r, p := v.Order.Rollout, &rollout.Plan{}
+		v.Self, p.Choice.Together, pm.Plans = 1, group, &plans.Tracker{Cluster: pm.Cluster}
+		pm.Plans.Cache.Put(r.Plan, p)
+		c.change(pm, v)
+		require.Equal(t, c.waits, pm.switchesTogether(v, r.Release), name)
+	}
 }
