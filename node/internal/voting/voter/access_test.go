@@ -1,7 +1,9 @@
 package voter
 
 import (
+	"context"
 	"crypto/ed25519"
+	"strings"
 	"testing"
 	"time"
 
@@ -15,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
 func TestOnlyAPersonsNodeMayRebootstrapOrRaiseTheLevel(t *testing.T) {
@@ -98,4 +101,58 @@ func TestAVoterConfirmsOneOperatorsRebootstrapAtATime(t *testing.T) {
 	require.True(t, r.Promise(1, clustertest.Person, now))
 	require.False(t, r.Promise(1, clustertest.Stranger, now))
 	require.True(t, r.Promise(1, clustertest.Stranger, now.Add(renewPromiseTime)))
+}
+
+func TestInvalidInvitationsAreRefused(t *testing.T) {
+	for name, c := range map[string]struct {
+		change  func(*verified.View, *electorate.Request)
+		refusal string
+	}{
+		"valid":            {func(*verified.View, *electorate.Request) {}, ""},
+		"no voters":        {func(v *verified.View, _ *electorate.Request) { v.Electorate = nil }, "voter lists differ"},
+		"other generation": {func(_ *verified.View, q *electorate.Request) { q.Generation++ }, "voter lists differ"},
+		"older voters":     {func(_ *verified.View, q *electorate.Request) { q.Version-- }, "voter lists differ"},
+		"not from a voter": {func(v *verified.View, _ *electorate.Request) { v.Electorate.Voters[0].Key = clustertest.Base }, "not sent by a voter"},
+		"empty server ID":  {func(_ *verified.View, q *electorate.Request) { q.Server = "" }, "invalid Raft server ID"},
+		"long server ID":   {func(_ *verified.View, q *electorate.Request) { q.Server = strings.Repeat("x", 49) }, "invalid Raft server ID"},
+		"may not vote":     {func(v *verified.View, _ *electorate.Request) { v.Me().NoVote = true }, "cannot become a voter"},
+		"conflict":         {func(v *verified.View, _ *electorate.Request) { v.Alarm = "two states" }, "cannot become a voter"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			vt, v, q := newVoter(t), *clustertest.Mixed(t).View(), &electorate.Request{Version: 1, Server: "self-v2"}
+			c.change(&v, q)
+			vt.Cluster.Keeper.SetView(v)
+			vt.Serving.Store(&q.Server) // as if the replica started at once
+			err := vt.acceptInvitation(t.Context(), clustertest.Robot, q)
+			if c.refusal == "" {
+				require.NoError(t, err)
+				require.Equal(t, q.Server, vt.seating.invited.server)
+			} else {
+				require.ErrorContains(t, err, c.refusal)
+				require.Zero(t, vt.seating.invited)
+			}
+		})
+	}
+}
+
+// An operator must not unknowingly replace the generation that another operator has just started.
+func TestAConfirmationDoesNotMoveToAnotherGeneration(t *testing.T) {
+	vt := newVoter(t)
+	in := func(generation uint32) *verified.View {
+		return clustertest.View(7, func(o *order.Order) {
+			o.Generation, o.Electorate.Voters = generation, []order.Voter{{Key: vt.Cluster.Key()}}
+		})
+	}
+	vt.RPC = &rpc.Client{Cluster: vt.Cluster}
+	vt.RPC.Register(renewProtocol.Serve(func(_ context.Context, _ envelope.Key, q *renewRequest) (*renewResponse, error) {
+		if q.Generation != 2 {
+			return &renewResponse{Format: renewFormat, Refusal: "not a voter in this generation"}, nil
+		}
+		return &renewResponse{Format: renewFormat}, nil
+	}))
+	vt.Cluster.Keeper.SetView(*in(2))
+	_, err := vt.ConfirmNewest(t.Context(), in(1), false)
+	require.ErrorContains(t, err, "not a voter in this generation")
+	_, err = vt.ConfirmNewest(t.Context(), in(2), false)
+	require.NoError(t, err)
 }

@@ -11,7 +11,10 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/peers/discovery"
 	"github.com/starling-swarm/starling/node/model"
 )
 
@@ -193,4 +196,16 @@ func TestLevelIsOfferedAWeekAfterAnAgentRollout(t *testing.T) {
 		l := levels{swarm: 2, build: 3, maxAuto: 2, roster: &member.Roster{}, offerAt: agentSoakEnd(history, rolled.AddDate(0, 0, days))}
 		require.Contains(t, l.view().Text, want)
 	}
+}
+
+func TestOnlyAnUnfinishedRolloutDelaysTheFeatureLevel(t *testing.T) {
+	vt := newVoter(t)
+	vt.Archive, vt.Absences = &reports.Archive{Health: vt.Health}, &discovery.Absences{}
+	vt.Cluster.Gossip, _ = clustertest.Gossip(t, 0)
+	vt.Cluster.Keeper.SetView(*clustertest.View(7, nil))
+	require.Zero(t, vt.leaderLevels(&rollout.State{}).rollout)
+	for status, want := range map[order.Status]uint64{order.Running: 4, order.Held: 4, order.Finished: 0, order.Reverted: 0} {
+		require.Equal(t, want, vt.leaderLevels(&rollout.State{Rollout: &rollout.Rollout{ID: 4, Status: status}}).rollout, status)
+	}
+	require.Nil(t, vt.leaderLevels(&rollout.State{Roster: order.RosterRef{Epoch: 99}}), "the leader lacks the newest members")
 }
