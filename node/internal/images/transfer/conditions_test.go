@@ -2,11 +2,17 @@ package transfer
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/inspect/history"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/robot/programs"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/model"
 )
 
@@ -38,4 +44,40 @@ func TestUnmetConditionsAreListed(t *testing.T) {
 	}
 	err := CheckConditions([]model.Condition{"flying"})
 	require.ErrorIs(t, err, nodeerr.ErrConfig)
+}
+
+func TestAReportedConditionExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ts := New(Config{
+			Cluster: clustertest.State(t, &verified.View{}), Programs: &programs.Set{}, History: history.New(clustertest.Log),
+			OnlyWhen: []model.Condition{model.Charging},
+		})
+		charging := func(holds bool) map[model.Condition]bool { return map[model.Condition]bool{model.Charging: holds} }
+		check := func(want model.ConditionView) {
+			t.Helper()
+			want.Name, want.Needed = model.Charging, true
+			got := ts.Conditions()
+			require.Contains(t, got.All, want)
+			require.Equal(t, want.Holds, got.Hold)
+			require.Equal(t, want.Holds, ts.IsCharging(time.Now()))
+		}
+		for _, holds := range []bool{false, true} {
+			_, err := ts.SetConditions(model.ConditionsRequest{Words: charging(holds), Seconds: 60})
+			require.NoError(t, err)
+			check(model.ConditionView{Holds: holds, Said: true, LeftSeconds: 60})
+		}
+		time.Sleep(time.Minute)
+		check(model.ConditionView{})
+
+		for _, invalid := range []model.ConditionsRequest{
+			{Words: charging(true)},
+			{Words: charging(true), Seconds: install.MaxLease.Seconds() + 1},
+			{Seconds: 60},
+			{Words: map[model.Condition]bool{model.Charging: true, model.Idle: true}, Seconds: 60},
+		} {
+			_, err := ts.SetConditions(invalid)
+			require.ErrorIs(t, err, nodeerr.ErrRequest)
+		}
+		check(model.ConditionView{})
+	})
 }
