@@ -61,6 +61,7 @@ func debian(cache string) (string, error) {
 		return "", err
 	}
 	cmd := exec.Command("sh", "-ec", makeTree, "sh", packages, release, half, mirror(), os.Getenv(moreEnv))
+	cmd.Env = append(cmd.Environ(), "TMPDIR=/tmp")                            // the directory of this process does not exist in the chroot
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS} // its mounts disappear when it exits
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("make a Debian tree: %w\n%s", err, out)
