@@ -9,8 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
 
 func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
@@ -57,6 +62,30 @@ func TestSurveyWaitsOnlyForReachableRobots(t *testing.T) {
 				require.Equal(t, c.takes, time.Since(began))
 				require.Equal(t, c.responses, responses.Load())
 			})
+		})
+	}
+}
+
+// A slow robot is given up only if the probe shows that it is unreachable.
+func TestSurveyInterpretsTheErrorOfAProbe(t *testing.T) {
+	membership, _ := clustertest.Gossip(t, 5)
+	for probeErr, responses := range map[error]int{nil: 2, rpc.ErrRateLimited: 2, p2p.ErrUnreachable: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			ip := &Inspector{Cluster: clustertest.Mixed(t), Log: clustertest.Log}
+			ip.Cluster.Gossip = membership
+			ip.Probe = func(context.Context, envelope.Key) (electorate.Response, error) {
+				return electorate.Response{}, probeErr
+			}
+			v := ip.Cluster.View()
+			robots := []member.Member{{Index: v.Self, ID: "fast"}, {Index: v.Self, ID: "slow"}} // this index is always online
+			got, err := surveyRobots(t.Context(), ip, v, robots, "disk space", func(ctx context.Context, m *member.Member) (bool, error) {
+				if m.ID == "slow" {
+					async.Sleep(ctx, 3*time.Second)
+				}
+				return true, ctx.Err()
+			})
+			require.NoError(t, err)
+			require.Len(t, got, responses, "%v", probeErr)
 		})
 	}
 }
