@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/order/ordertest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -76,4 +77,22 @@ func TestRefusalsAreBoundedUnderAnyName(t *testing.T) {
 		ad.recordRefusal(fmt.Sprintf("r%d", i), join.UsedUp)
 	}
 	require.Len(t, ad.History.All(), maxRefusals)
+}
+
+// In a large swarm, the local roster is usually newer than the decided one.
+func TestLargeSwarmAdmitsTheRobotsOfTheDecidedRoster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		ad.Cluster.LargeFrom = 1
+		admitRobots(t, ad, clustertest.Robot)
+		v := ad.Cluster.View()
+		voters := ordertest.Begin(ad.Signer(), v.Roles(), order.Order{Swarm: v.Swarm, Generation: 1, Roster: v.RosterRef, Trust: v.Trust.Ref()}, "first")
+		require.NoError(t, ad.Cluster.Keeper.Offer(t.Context(), &join.MetaReply{Genesis: voters.Sealed.Encode()}))
+		admitRobots(t, ad, clustertest.Base)
+
+		began := time.Now()
+		require.Equal(t, join.Reply{Index: 1, ID: "r1", Roster: v.RosterRef.Digest}, ad.awaitAdmission(t.Context(), clustertest.Robot, join.Reply{}))
+		require.Equal(t, join.Wait, ad.awaitAdmission(t.Context(), clustertest.Base, join.Reply{}).Refusal)
+		require.Zero(t, time.Since(began), "other robots need the connection")
+	})
 }

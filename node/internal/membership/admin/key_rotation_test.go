@@ -1,10 +1,20 @@
 package admin
 
 import (
+	"crypto/ed25519"
 	"math"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/order/ordertest"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // A generation or roster counter cannot restart if a key that stays valid has signed it, because
@@ -17,4 +27,28 @@ func TestExhaustedCounterOfAValidKeyIsAnError(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, got, n)
 	}
+}
+
+// An outdated key rotation would undo the changes to the roster since it was signed.
+func TestKeyRotationNeedsTheNewestRoster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		ad.Cluster.MarkReady()
+		sign := func() []byte {
+			v := ad.Cluster.View()
+			h := &model.Handover{Documents: canonical.Encode(join.MetaReply{Format: join.MetaFormat, Trust: v.Trust.Bundle().Encode(), Roster: v.SealedRoster})}
+			s, err := NewSuccession(v.Swarm, h, model.Successors{Trust: v.Trust, Keys: []ed25519.PrivateKey{ad.Signer()}})
+			require.NoError(t, err)
+			return canonical.Encode(s)
+		}
+		outdated := sign()
+		admitRobots(t, ad, clustertest.Robot)
+		require.ErrorIs(t, ad.Succeed(t.Context(), outdated), verified.ErrOvertaken)
+		require.NoError(t, ad.Succeed(t.Context(), sign()))
+
+		outdated, v := sign(), ad.Cluster.View()
+		voters := ordertest.Begin(ad.Signer(), v.Roles(), order.Order{Swarm: v.Swarm, Generation: 1, Roster: v.RosterRef, Trust: v.Trust.Ref()}, "first")
+		require.NoError(t, ad.Cluster.Keeper.Offer(t.Context(), &join.MetaReply{Genesis: voters.Sealed.Encode()}))
+		require.ErrorIs(t, ad.Succeed(t.Context(), outdated), verified.ErrOvertaken, "the swarm has bootstrapped since")
+	})
 }

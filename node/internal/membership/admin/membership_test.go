@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"crypto/ed25519"
 	"testing"
 	"testing/synctest"
@@ -8,14 +9,17 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/order/ordertest"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -120,6 +124,192 @@ func TestAnInviteLastsAtMostThirtyDays(t *testing.T) {
 		for seconds, want := range map[int64]error{30 * 24 * 3600: nil, 30*24*3600 + 1: nodeerr.ErrRequest} {
 			_, err := ad.newInvite(ad.Cluster.View(), model.InviteRequest{Seconds: seconds, Addresses: []string{"127.0.0.1:7947"}})
 			require.ErrorIs(t, err, want)
+		}
+	})
+}
+
+// admitRobots admits one robot for each key.
+func admitRobots(t *testing.T, ad *Service, robots ...envelope.Key) {
+	for _, robot := range robots {
+		_, use := inviteRobot(t, ad, robot)
+		require.Equal(t, join.None, use())
+	}
+}
+
+// serveJobs marks the node as ready, and runs the functions that are passed to Do.
+func serveJobs(t *testing.T, ad *Service) {
+	ad.Cluster.OperatorNode = true
+	ad.Cluster.MarkReady()
+	go func() {
+		for {
+			select {
+			case j := <-ad.jobs:
+				j.done <- j.do(t.Context(), ad.Cluster.View())
+			case <-t.Context().Done():
+				return
+			}
+		}
+	}()
+}
+
+func TestInvalidInvitesAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		own := []string{"laptop:7947"}
+		ad.InviteAddresses = func(*verified.View) []string { return own }
+		create := func(r model.InviteRequest) error {
+			_, err := ad.newInvite(ad.Cluster.View(), r)
+			return err
+		}
+		invite, err := ad.newInvite(ad.Cluster.View(), model.InviteRequest{Role: "base"})
+		require.NoError(t, err)
+		require.Equal(t, own, invite.Addrs)
+		require.Equal(t, member.Base, invite.Role)
+
+		require.ErrorContains(t, create(model.InviteRequest{Role: "operator"}), "invalid role")
+		require.ErrorContains(t, create(model.InviteRequest{Seconds: -1}), "invalid invite lifetime")
+		reserved := []member.Member{{}}
+		policy.Policy{FixedVoters: true}.Store(reserved)
+		require.ErrorContains(t, create(model.InviteRequest{Labels: reserved[0].Labels}), "is reserved")
+		for _, addr := range []string{"laptop", "laptop:0", "laptop:65536", ":7947", "lee@laptop:7947"} {
+			require.ErrorContains(t, create(model.InviteRequest{Addresses: []string{addr}}), "invalid address", addr)
+		}
+		own = nil
+		require.ErrorContains(t, create(model.InviteRequest{}), "no network connection")
+	})
+}
+
+func TestEachRobotGetsOneEntryAndItsOwnName(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		_, use := inviteRobot(t, ad, clustertest.Robot)
+		require.Equal(t, join.None, use())
+		require.Equal(t, join.None, use(), "the first response was lost")
+		admitRobots(t, ad, clustertest.Base)
+		require.Len(t, ad.Cluster.View().Roster.Members, 3)
+		var kinds []string
+		for _, e := range ad.History.All() {
+			kinds = append(kinds, e.Kind)
+		}
+		require.Equal(t, []string{"joined", "joined", "name-taken"}, kinds)
+
+		invite, use := inviteRobot(t, ad, clustertest.Stranger)
+		_, err := ad.Book.AddReplacing(invite, "r1", time.Now())
+		require.NoError(t, err)
+		require.Equal(t, join.UsedUp, use(), "the name belongs to a member that is not revoked")
+	})
+}
+
+func TestRevocationWarnsOnlyAboutAUsableInvite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		invite, use := inviteRobot(t, ad, clustertest.Robot)
+		require.Equal(t, join.None, use())
+		require.Contains(t, ad.inviteWarning(clustertest.Robot), invite.ID)
+		require.Empty(t, ad.inviteWarning(clustertest.Base))
+		time.Sleep(model.DefaultInviteLife + time.Second)
+		require.Empty(t, ad.inviteWarning(clustertest.Robot))
+	})
+}
+
+// A revoked robot knows the gossip keys of the laptop that has not revoked it.
+func TestMergeReplacesAGossipKeyThatARevokedRobotKnows(t *testing.T) {
+	for name, c := range map[string]struct {
+		ours   []member.Index // the revocations on this laptop; the other laptop revokes member 1
+		rekeys bool
+	}{
+		"a new revocation with an older key":   {[]member.Index{2, 3}, true},
+		"a known revocation with a rival key":  {[]member.Index{1}, true},
+		"a known revocation with an older key": {[]member.Index{1, 2}, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			ad := runLaptop(t)
+			admitRobots(t, ad, clustertest.Robot, clustertest.Base, clustertest.Stranger)
+			v := ad.Cluster.View()
+			branch := nextRoster(v.Roster)
+			branch.Members[1].Revoked = true
+			require.NoError(t, replaceGossipKey(v, branch, v.GossipKey+1, &join.MetaReply{}))
+			_, err := ad.sealRoster(v, branch)
+			require.NoError(t, err)
+			for _, i := range c.ours {
+				require.NoError(t, ad.revoke(t.Context(), ad.Cluster.View(), i))
+			}
+
+			split := *ad.Cluster.View()
+			split.Split.Rosters = []verified.SignedRoster{{Roster: branch}}
+			require.NoError(t, ad.merger.mergeRosters(t.Context(), &split))
+			merged := ad.Cluster.View().Roster
+			require.True(t, merged.Members[1].Revoked, name)
+			require.Equal(t, c.rekeys, merged.GossipProof != split.Roster.GossipProof, name)
+		})
+	}
+}
+
+func TestChangesNeedAReadyOperatorsNodeWithAValidKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad, ctx := runLaptop(t), t.Context()
+		do := func() error { return ad.Do(ctx, func(context.Context, *verified.View) error { return nil }) }
+		requireAll := func(want error) {
+			t.Helper()
+			_, err := ad.TakeTrust(ctx, nil)
+			require.ErrorIs(t, err, want)
+			require.ErrorIs(t, ad.SetOperatorKey(ad.Signer()), want)
+			require.ErrorIs(t, do(), want)
+		}
+		ad.Cluster.OperatorNode = true
+		requireAll(nodeerr.ErrNotReady)
+		_, err := ad.CatchUp(ctx)
+		require.ErrorIs(t, err, nodeerr.ErrNotReady)
+
+		serveJobs(t, ad)
+		require.NoError(t, do())
+		ad.Cluster.OperatorNode = false
+		requireAll(nodeerr.ErrNotOperator)
+		require.ErrorIs(t, ad.Publish(ctx, canonical.Encode(model.Publication{Format: 1})), nodeerr.ErrNotOperator)
+
+		ad.Cluster.OperatorNode = true
+		valid, foreign := ad.Signer(), clustertest.Key(2)
+		require.ErrorIs(t, ad.SetOperatorKey(foreign), nodeerr.ErrRequest)
+		require.ErrorIs(t, ad.SetOperatorKey(nil), nodeerr.ErrRequest)
+		ad.key.Store(&foreign)
+		require.ErrorIs(t, do(), nodeerr.ErrRequest)
+		require.NoError(t, ad.SetOperatorKey(valid))
+		require.NoError(t, do())
+	})
+}
+
+func TestOnlyAMemberMayRenameItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		admitRobots(t, ad, clustertest.Robot, clustertest.Revoked)
+		require.NoError(t, ad.revoke(t.Context(), ad.Cluster.View(), 2))
+		serveJobs(t, ad)
+		clustertest.RequireOnly(t, func(peer envelope.Key) bool {
+			_, err := ad.handleRename(t.Context(), peer, []byte("op"))
+			return err == nil
+		}, clustertest.Robot)
+		require.Equal(t, member.ID("op-2"), ad.Cluster.View().Member(clustertest.Robot).ID, "the name of another member")
+		_, err := ad.handleRename(t.Context(), clustertest.Robot, []byte("../r1"))
+		require.ErrorIs(t, err, nodeerr.ErrRequest)
+	})
+}
+
+func TestReplacementKeepsTheNameOfTheOldComputer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		admitRobots(t, ad, clustertest.Revoked)
+		serveJobs(t, ad)
+		_, err := ad.rename(t.Context(), clustertest.Revoked, "old")
+		require.NoError(t, err)
+		require.NoError(t, ad.revoke(t.Context(), ad.Cluster.View(), 1))
+		invite, use := inviteRobot(t, ad, clustertest.Stranger)
+		_, err = ad.Book.AddReplacing(invite, "old", time.Now())
+		require.NoError(t, err)
+		require.Equal(t, join.None, use())
+		for _, requested := range []string{"r1", "old"} { // it requested r1 when it joined
+			id, err := ad.rename(t.Context(), clustertest.Stranger, requested)
+			require.NoError(t, err)
+			require.Equal(t, member.ID("old"), id)
 		}
 	})
 }

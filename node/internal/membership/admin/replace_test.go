@@ -7,8 +7,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
+	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -43,4 +47,27 @@ func TestPolicyOutlastsTheFirstMember(t *testing.T) {
 	require.True(t, ok)
 	require.EqualValues(t, 1, slot)
 	require.Equal(t, want, policy.Of(r))
+}
+
+func TestOnlyRobotsAndBaseStationsAreReplaceable(t *testing.T) {
+	r := clustertest.Mixed(t).View().Roster
+	for id, want := range map[member.ID]error{"robot": nil, "base": nil, "person": nodeerr.ErrRequest, "job": nodeerr.ErrRequest, "r99": nodeerr.ErrNoMember} {
+		_, err := replaceable(r, id)
+		require.ErrorIs(t, err, want, id)
+	}
+}
+
+func TestReplacementInheritsNoPlatformAndNoPin(t *testing.T) {
+	old := map[string]string{"model": "mk1", member.PlatformLabel: "linux/arm", member.PinLabel("app"): "1.0"}
+	require.Equal(t, map[string]string{"model": "mk1"}, inheritedLabels(old))
+}
+
+// The swarm would wait for an unmarked spare, which stays offline.
+func TestAddedOperatorIsASpareOnlyOnRequest(t *testing.T) {
+	r := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{{ID: "op", Role: member.Operator, Key: clustertest.Job}}}
+	for _, spare := range []bool{false, true} {
+		next, err := WithOperator(r, manifest.Sum(nil), clustertest.Person, spare)
+		require.NoError(t, err)
+		require.Equal(t, spare, cluster.IsSpare(next.ByKey(clustertest.Person)))
+	}
 }

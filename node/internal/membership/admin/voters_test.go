@@ -1,13 +1,20 @@
 package admin
 
 import (
+	"context"
+	"errors"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/pace"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/voting/voter"
 )
 
 func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
@@ -35,4 +42,22 @@ func TestRobotThatJoinedWithNoVoteCannotBeChosenAsVoter(t *testing.T) {
 	require.NoError(t, err)
 	_, err = requestedVoters(v, nil, []member.ID{"r01", "r02"})
 	require.ErrorContains(t, err, "r02 cannot be a voter: it has joined without the right to vote")
+}
+
+// failingLimiter makes every request fail before it is sent.
+type failingLimiter struct{}
+
+func (failingLimiter) Wait(context.Context, pace.Class, int) error { return errors.New("not sent") }
+
+// Gossip still shows a quorum for some seconds after the voters have gone offline.
+func TestUnreachableVotersConfirmNothing(t *testing.T) {
+	c := clustertest.Mixed(t)
+	c.Gossip, _ = clustertest.Gossip(t, 5)
+	v := *c.View()
+	v.Split.Ordered = &trust.Set{}
+	c.Keeper.SetView(v)
+	ad := New(Config{Cluster: c, Voter: voter.New(voter.Config{Cluster: c, RPC: &rpc.Client{Cluster: c, Limiter: failingLimiter{}}})})
+	_, confirmed, err := ad.newestView(t.Context(), c.View(), true, false)
+	require.NoError(t, err)
+	require.False(t, confirmed)
 }
