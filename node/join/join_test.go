@@ -2,6 +2,7 @@ package join
 
 import (
 	"crypto/ed25519"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
@@ -238,4 +239,65 @@ func TestABookForgetsOldInvites(t *testing.T) {
 	_, why, err = b.Use(ask(t, open, key(10)), key(10), now)
 	require.NoError(t, err)
 	require.Equal(t, None, why, "however many there are")
+}
+
+// A robot that was revoked before a re-bootstrap must not return with its old invite.
+func TestBookRecognizesUsesOfEarlierGenerations(t *testing.T) {
+	b, err := OpenBook(t.TempDir())
+	require.NoError(t, err)
+	i := invite(t, 3, time.Now().Add(time.Hour))
+	require.NoError(t, b.Add(i))
+	usedEarlier := func(generation uint32, robot envelope.Key) bool {
+		e, why, err := b.UseIn(generation, ask(t, i, robot), robot, time.Now())
+		require.NoError(t, err)
+		require.Equal(t, None, why)
+		require.False(t, e.UsedEarlier(key(99)))
+		return e.UsedEarlier(robot)
+	}
+	require.False(t, usedEarlier(0, key(10)))
+	require.False(t, usedEarlier(0, key(10)))
+	require.False(t, usedEarlier(1, key(10)), "the first bootstrap")
+	require.True(t, usedEarlier(2, key(10)))
+	require.False(t, usedEarlier(2, key(11)))
+	require.False(t, usedEarlier(2, key(11)))
+	require.False(t, usedEarlier(0, key(11)), "the generation is unknown")
+	require.True(t, usedEarlier(2, key(10)))
+}
+
+func TestBookAdmitsNoRobotThatItCannotCheckOrRecord(t *testing.T) {
+	for name, damage := range map[string]func(*Invite){
+		"no token":         func(i *Invite) { i.Token = nil },
+		"cannot be stored": func(i *Invite) { i.ID = "missing/directory" },
+	} {
+		b, err := OpenBook(t.TempDir())
+		require.NoError(t, err)
+		i := invite(t, 1, time.Now().Add(time.Hour))
+		r := ask(t, i, key(10))
+		damage(i)
+		r.Proof = i.proof(r, key(10))
+		data, err := json.Marshal(Entry{Invite: *i})
+		require.NoError(t, err)
+		require.NoError(t, os.WriteFile(b.file(r.Invite), data, 0o600))
+		_, why, err := b.Use(r, key(10), time.Now())
+		require.Error(t, err, name)
+		require.Equal(t, Unknown, why, name)
+	}
+}
+
+func TestBookRemembersTheNameThatAReplacementRequested(t *testing.T) {
+	b, err := OpenBook(t.TempDir())
+	require.NoError(t, err)
+	i := invite(t, 1, time.Now().Add(time.Hour))
+	_, err = b.AddReplacing(i, "r01", time.Now())
+	require.NoError(t, err)
+	_, _, err = b.Use(ask(t, i, key(10)), key(10), time.Now())
+	require.NoError(t, err)
+	overruled := func(robot envelope.Key, name string) bool {
+		is, err := b.Overruled(robot, name)
+		require.NoError(t, err)
+		return is
+	}
+	require.True(t, overruled(key(10), "r07"))
+	require.False(t, overruled(key(10), "r08"))
+	require.False(t, overruled(key(11), "r07"))
 }
