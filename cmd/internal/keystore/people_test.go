@@ -65,3 +65,20 @@ func TestRestoreRoles(t *testing.T) {
 	require.Equal(t, envelope.Only(operatorKey), p.Roles.Genesis)
 	require.Equal(t, sound().Roles.Plan, p.Roles.Plan)
 }
+
+func TestRemoveTakesAwayExactlyOneRole(t *testing.T) {
+	release, err := RoleNamed(ReleaseRole)
+	require.NoError(t, err)
+	p := withJob(t)
+	require.NoError(t, p.Remove(release, "ci"))
+	require.False(t, p.HasRole(releaseKey))
+	require.True(t, p.IsJob(jobKey))
+	require.NoError(t, p.Remove(Roles[1], "ci"))
+	require.False(t, p.HasRole(jobKey))
+	require.ErrorContains(t, p.Remove(Roles[1], "ci"), "has no key")
+	require.ErrorContains(t, p.Remove(Roles[0], "lee"), "the only holder")
+
+	p = withJob(t)
+	p.Owner = envelope.Keys{Keys: []envelope.Key{ownerKey, {9}}, Threshold: 2}
+	require.ErrorContains(t, p.Remove(Roles[0], "lee"), "requires 2 signatures")
+}
