@@ -84,6 +84,9 @@ func TestCircuit(t *testing.T) {
 			require.Zero(t, left, "an idle circuit ends")
 		}
 
+		_, err = a.openCircuit(soon(t), "", n.relay.Key(), a.Key())
+		require.ErrorIs(t, err, ErrRefused, "a circuit back to its origin")
+
 		n.refuse.Store(true)
 		_, err = a.Open(soon(t), z.Key(), echoProtocol)
 		require.ErrorIs(t, err, ErrUnreachable)

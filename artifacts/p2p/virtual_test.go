@@ -277,13 +277,15 @@ func TestClocksDoNotMatter(t *testing.T) {
 func TestSimultaneousDialsSettle(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, n := newAddressBook(), newMemNet()
-		a, z := n.on(t, b, 1), n.on(t, b, 2)
+		onePeer := func(h *Host) { h.cfg.MaxPeers = 1 } // both connections count as one peer
+		a, z := n.on(t, b, 1, onePeer), n.on(t, b, 2, onePeer)
 		errs := make(chan error, 2)
 		go func() { errs <- roundTrip(soon(t), a, z.Key(), 10) }()
 		go func() { errs <- roundTrip(soon(t), z, a.Key(), 10) }()
 		require.NoError(t, <-errs)
 		require.NoError(t, <-errs)
 		require.Len(t, a.conns[z.Key()], 2)
+		require.Len(t, a.Ends(), 1, "a member counts for one address")
 		require.Equal(t, a.best(z.Key()).outbound, !z.best(a.Key()).outbound)
 		for range 3 {
 			time.Sleep(DefaultIdleTimeout / 2)
@@ -407,5 +409,22 @@ func TestConnectionSurvivesASaturatedLink(t *testing.T) {
 		_, err = io.ReadFull(s, make([]byte, 1))
 		require.NoError(t, err)
 		require.NoError(t, s.Close())
+	})
+}
+
+// Requests that wait for a dial share its failure, instead of timing out one after the other.
+func TestFailedDialsAreShared(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, n := newAddressBook(), newMemNet()
+		a, lost := n.on(t, b, 1), envelope.KeyOf(keyNumber(9))
+		b.write(lost, "10.0.0.9:7000")
+		began, errs := time.Now(), make(chan error, 4)
+		for range cap(errs) {
+			go func() { errs <- roundTrip(soon(t), a, lost, 10) }()
+		}
+		for range cap(errs) {
+			require.ErrorIs(t, <-errs, ErrUnreachable)
+		}
+		require.Less(t, time.Since(began), 2*DefaultDialTimeout)
 	})
 }
