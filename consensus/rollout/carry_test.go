@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -172,4 +173,16 @@ func TestFollow(t *testing.T) {
 			require.ElementsMatch(t, newest.Quarantine, o.Quarantine)
 		})
 	}
+}
+
+func TestOpenCarryVerifiesTheSignerAndTheSwarm(t *testing.T) {
+	keys := envelope.Only(envelope.KeyOf(testKey("operator")))
+	c := &Carry{Format: CarryFormat, Genesis: manifest.Sum([]byte("genesis")), State: []byte("state")}
+	got, err := OpenCarry(c.Seal(swarmID).Sign(testKey("operator")).Encode(), swarmID, keys)
+	require.NoError(t, err)
+	require.Equal(t, c, got)
+	_, err = OpenCarry(c.Seal(swarmID).Sign(robotKey(0)).Encode(), swarmID, keys)
+	require.ErrorIs(t, err, envelope.ErrUnsigned)
+	_, err = OpenCarry(c.Seal("other").Sign(testKey("operator")).Encode(), swarmID, keys)
+	require.Error(t, err)
 }

@@ -227,3 +227,18 @@ func TestOrdersShowTheEndOfEveryRollout(t *testing.T) {
 	require.False(t, g.state.live())
 	require.Equal(t, map[uint64]bool{3: true, 4: true}, shown)
 }
+
+// The leader proposes only advances that succeed. Without this one, orders would keep showing the
+// rollout that waits.
+func TestAdvanceReturnsOrdersToTheRolloutWhoseRobotsSwitch(t *testing.T) {
+	g := twoComponents(t)
+	require.NoError(t, g.apply(g.startOf("1.1")))
+	r := g.untilBatch(order.Canary)
+	g.onTrial(r, r.Open)
+	require.NoError(t, g.apply(g.startOf("m2")))
+	require.NoError(t, g.advance())
+	require.Equal(t, "models", g.state.Order().Rollout.Component)
+	g.now += showSeconds
+	require.NoError(t, g.advance())
+	require.Equal(t, "app", g.state.Order().Rollout.Component)
+}

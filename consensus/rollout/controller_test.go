@@ -303,3 +303,10 @@ func TestControllerTriesADeferredCanaryAgain(t *testing.T) {
 	require.Equal(t, canaries, members(g.state.Rollout.Open))
 	deferAll() // deferrals of this attempt count
 }
+
+func TestControllerProposesNothingBeforeItHasAState(t *testing.T) {
+	c := NewController()
+	for _, e := range []Event{Reported{Health: &member.Health{Component: "app"}}, Presence{setOf(1)}, SnapshotDue{}, Tick{}} {
+		require.Empty(t, c.Step(time.Unix(epoch0, 0), e), e)
+	}
+}

@@ -2,11 +2,14 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 func courseWords(c *Course) (out []string) {
@@ -54,4 +57,19 @@ func TestCourseNamesTheMetricThatHolds(t *testing.T) {
 	require.Equal(t, []bool{true, false}, []bool{m[0].Holds, m[1].Holds})
 	g.command(VerbResume)
 	require.False(t, metrics()[0].Holds)
+}
+
+func TestMalformedCoursesAreRefused(t *testing.T) {
+	metric := CourseMetric{Watch: Watch{Name: "speed"}}
+	for name, c := range map[string]Course{
+		"a stage twice":          {Stages: []CourseStage{{Stage: order.Canary}, {Stage: order.Canary}, {Stage: order.Soak}}},
+		"an unknown stage":       {Stages: []CourseStage{{Stage: order.Done}}},
+		"wave 0":                 {Stages: []CourseStage{{Stage: order.Wave}}},
+		"too many waves":         {Stages: []CourseStage{{Stage: order.Wave, Wave: MaxWaves + 1}}},
+		"too many robots":        {Stages: []CourseStage{{Stage: order.Soak, Robots: setOf(member.MaxMembers)}}},
+		"too many metrics":       {Metrics: slices.Repeat([]CourseMetric{metric}, MaxWatched+1)},
+		"an invalid metric name": {Metrics: []CourseMetric{{Watch: Watch{Name: "\x1b"}}, metric}},
+	} {
+		require.ErrorIs(t, c.Check(), canonical.ErrMalformed, name)
+	}
 }

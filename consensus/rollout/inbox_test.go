@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 func TestTheReportThatCompletesTheExposureIsObservedAtOnce(t *testing.T) {
@@ -21,4 +22,31 @@ func TestTheReportThatCompletesTheExposureIsObservedAtOnce(t *testing.T) {
 	require.Zero(t, l.c.since, "nothing waits to be observed")
 	l.say(g.commits(1000, canaries[0])[0])
 	require.Equal(t, l.at, l.c.since)
+}
+
+// Robots repeat their reports every few seconds, so the log must get only the changes.
+func TestTheLeaderLogsWhyARobotWaitsOnce(t *testing.T) {
+	for name, waits := range map[string]func(*member.Health){
+		"deferred":      func(h *member.Health) { h.Result = member.Deferred },
+		"locked":        func(h *member.Health) { h.Held = true },
+		"closed window": func(h *member.Health) { h.Reason = ReasonWindowClosed },
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := windowRig(t, "")
+			require.NoError(t, g.apply(g.startOf("1.0")))
+			require.NoError(t, g.advance())
+			l := newLeader(g)
+			logged := func(change func(*member.Health)) bool {
+				before := l.proposals[KindObserve]
+				l.say(g.health(5, func(h *member.Health) { h.Phase = member.Staged; change(h) }))
+				l.until(l.at.Add(2 * BatchDelay))
+				return l.proposals[KindObserve] > before
+			}
+			ready := func(*member.Health) {}
+			require.False(t, logged(ready), "it is about to arm")
+			require.True(t, logged(waits))
+			require.False(t, logged(waits), "nothing has changed")
+			require.True(t, logged(ready))
+		})
+	}
 }

@@ -132,3 +132,16 @@ func TestRollbackByRolloutID(t *testing.T) {
 	require.NoError(t, g.takeBack(r.ID, ""))
 	require.Equal(t, "1.0", g.state.component("app").Active.Version)
 }
+
+// Robots have left the partial release for the active one, so it does not prevent a downgrade.
+func TestDowngradeBelowASupersededPartialRelease(t *testing.T) {
+	g := newRig(t, 3, 1, 1)
+	g.at(RecoveryLevel)
+	first := g.installed("app", "1.0", 1)
+	g.plan.Choose(Choice{Generation: 1, Only: setOf(1)})
+	g.installed("app", "1.1", 2)
+	g.plan.Choose(Choice{})
+	g.installed("app", "1.2", 3, func(r *manifest.Release) { r.Fallbacks = []manifest.Ref{first} })
+	require.NotEmpty(t, g.state.Kept)
+	require.NoError(t, g.apply(g.startOf("1.0")))
+}

@@ -131,3 +131,17 @@ func TestReplacementAfterARecalledBatch(t *testing.T) {
 		require.Empty(t, o.Open, "robot %d switches", canary)
 	}
 }
+
+// Otherwise a component would have two open rollouts.
+func TestFailureDoesNotReopenAReplacedRollout(t *testing.T) {
+	g := twoComponents(t)
+	require.NoError(t, g.apply(g.startOf("1.1")))
+	old := g.untilBatch(order.Canary)
+	canary := members(old.Open)[0]
+	g.onTrial(old, old.Open)
+	g.plan.Choose(Choice{Generation: 1, Replaces: old.ID})
+	require.NoError(t, g.apply(g.startOf("1.2")))
+	require.NoError(t, g.observe(g.healthOf(old, canary, func(h *member.Health) { h.Phase, h.Result = member.Reverted, member.Failed })))
+	require.Len(t, g.state.OpenRollouts(), 1)
+	require.Equal(t, "Rollout 4 (app 1.2): started", Explain(g.state.Order()))
+}

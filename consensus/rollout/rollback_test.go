@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip/member"
 )
 
 func (g *rig) rollback(rollout uint64, to manifest.Ref) error {
@@ -82,4 +83,38 @@ func TestExpiredRolloutIsRolledBackBeforeTheActiveRelease(t *testing.T) {
 	}
 	require.NoError(t, g.rollback(3, one))
 	require.Equal(t, one, g.state.component("app").Active)
+}
+
+func TestRobotsThatFollowARollbackHaveNotFailed(t *testing.T) {
+	g := started(t)
+	canaries := members(g.state.Rollout.Open)
+	require.NoError(t, g.observe(g.commits(10, canaries...)...))
+	require.NoError(t, g.rollback(2, manifest.Ref{}))
+	require.NoError(t, g.observe(
+		g.health(canaries[0], func(h *member.Health) { h.Phase = member.Reverted }),
+		g.health(canaries[1], func(h *member.Health) { h.Release = h.Running }),
+	))
+	require.NoError(t, g.advance())
+	require.Equal(t, order.Reverted, g.state.Rollout.Status)
+	require.Empty(t, g.state.Rollout.Records, "an ended rollout keeps the records of failed robots")
+}
+
+func TestRollbackToTheActiveReleaseStopsTheOpenRollout(t *testing.T) {
+	g := started(t)
+	g.at(ChoiceLevel)
+	require.NoError(t, g.rollback(2, g.releases["1.0.0"].Ref()))
+	require.Equal(t, order.RollingOff, g.state.Rollout.Status)
+}
+
+// Voters of the lower level refuse the command, so newer builds must refuse it too.
+func TestRollbackOfAnotherComponentDuringARolloutNeedsItsLevel(t *testing.T) {
+	for level, want := range map[uint]error{ChoiceLevel - 1: ErrForbidden, ChoiceLevel: nil} {
+		g := newRig(t, 1, 1, 1)
+		g.at(level)
+		previous := g.installed("nav", "7.0", 1)
+		g.installed("nav", "7.1", 2)
+		g.release("1.0", 1)
+		require.NoError(t, g.apply(g.startOf("1.0")))
+		require.ErrorIs(t, g.rollback(3, previous), want, "level %d", level)
+	}
 }

@@ -97,3 +97,9 @@ func TestTheLeaderLogsAFailureOfCarriedSettings(t *testing.T) {
 	require.False(t, g.state.Lacks(h))
 	require.Equal(t, order.RollingOff, g.state.Rollout.Status)
 }
+
+func TestStatusNamesTheCarriedSettings(t *testing.T) {
+	s := startedPair(t).state
+	require.Contains(t, ExplainPlanned(s.Order(), nil, &s.Rollout.Plan), "(app 1.1 with settings version s2)")
+	require.Contains(t, ExplainPlanned(s.Order(), nil, &Plan{}), "(app 1.1)")
+}

@@ -115,3 +115,24 @@ func TestTargetInvariantsHoldForAllSmallOrders(t *testing.T) {
 		}
 	}
 }
+
+func TestGoesOn(t *testing.T) {
+	to := ref("2", 2)
+	shown := func() *order.Order {
+		return &order.Order{Level: ChoiceLevel, Components: []order.Component{{Name: "app", Active: ref("1", 1)}}, Rollout: &order.Rollout{Component: "maps"}}
+	}
+	require.True(t, GoesOn(shown(), "app", to))
+	for name, change := range map[string]func(*order.Order){
+		"no concurrent rollouts at this level": func(o *order.Order) { o.Level-- },
+		"an unknown component":                 func(o *order.Order) { o.Components = nil },
+		"no rollout":                           func(o *order.Order) { o.Rollout = nil },
+		"a rollout of the same component":      func(o *order.Order) { o.Rollout.Component = "app" },
+		"the release is active":                func(o *order.Order) { o.Components[0].Active = to },
+		"the release is blocked":               func(o *order.Order) { o.Quarantine = []manifest.Digest{to.Digest} },
+		"all newer releases are blocked":       func(o *order.Order) { o.Quarantine = []manifest.Digest{{}} },
+	} {
+		o := shown()
+		change(o)
+		require.False(t, GoesOn(o, "app", to), name)
+	}
+}

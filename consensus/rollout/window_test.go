@@ -212,3 +212,17 @@ func TestRestartWhileWaitingForAWindow(t *testing.T) {
 		require.NotEqual(t, []any{stage, wave}, []any{g.state.Rollout.Stage, g.state.Rollout.Wave})
 	}
 }
+
+// Every robot has had its batch, but the wait for a window must still end with the plan.
+func TestPlanExpiresWhileARobotWaitsForItsWindow(t *testing.T) {
+	g := windowRig(t, "")
+	g.plan.Choose(Choice{Generation: 1, First: setOf(5, 6), Only: setOf(5, 6)})
+	g.plan.Expires, g.plan.BatchPermille = g.now+hours, 1000
+	require.NoError(t, g.apply(g.startOf("1.0")))
+	require.NoError(t, g.advance())
+	require.NoError(t, g.observe(g.commits(600, 5)...))
+	g.idle(hours, 6)
+	g.explains("canary: waiting for the update window of robot 6")
+	g.pass(1)
+	require.Equal(t, order.Expired, g.state.Rollout.Status)
+}

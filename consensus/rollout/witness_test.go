@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -41,5 +42,31 @@ func TestLeaderCannotChooseTheCanary(t *testing.T) {
 			require.NoError(t, g.apply(&Decision{Kind: KindAdvance, Offline: c.offline, Witnesses: c.witnesses}))
 			require.Equal(t, c.want, g.state.Rollout.Cohorts[0])
 		})
+	}
+}
+
+// Voters sign their lists only while they are needed, so that a leader cannot collect them in advance.
+func TestWitnessesAreNeededOnlyToReplaceACanary(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.at(IntermittentLevel)
+	g.release("1", 1)
+	require.NoError(t, g.apply(g.startOf("1")))
+	require.NoError(t, g.advance())
+	require.NoError(t, g.apply(&Decision{Kind: KindAdvance, Offline: g.state.Rollout.Cohorts[0]}))
+	id, needed := g.state.NeedsWitnesses()
+	require.True(t, needed)
+	require.EqualValues(t, 1, id)
+
+	for name, change := range map[string]func(*State){
+		"the canary is online":    func(s *State) { s.Offline = nil },
+		"no substitute is online": func(s *State) { s.Offline = s.Rollout.all() },
+		"the rollout is held":     func(s *State) { s.hold(ByOperator, nil) },
+		"three voters":            func(s *State) { s.Electorate.Voters = s.Electorate.Voters[:3] },
+		"a wave":                  func(s *State) { s.enterStage(order.Wave, 1); s.Offline = s.Rollout.cohort() },
+	} {
+		s := g.state.Clone()
+		change(s)
+		_, needed := s.NeedsWitnesses()
+		require.False(t, needed, name)
 	}
 }
