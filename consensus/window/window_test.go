@@ -1,6 +1,7 @@
 package window
 
 import (
+	"slices"
 	"testing"
 	"time"
 
@@ -110,7 +111,19 @@ func TestCheck(t *testing.T) {
 	for name, damage := range map[string]func(*Window){
 		"no offsets":       func(w *Window) { w.Offsets = nil },
 		"unsorted offsets": func(w *Window) { w.Offsets[1].From = 0 },
+		"too many offsets": func(w *Window) { w.Offsets = append(w.Offsets, Offset{From: 1 << 40, Name: "UTC"}) },
 		"no days":          func(w *Window) { w.Periods[0].Days = 0 },
+		"no periods":       func(w *Window) { w.Periods = nil },
+		"too many periods": func(w *Window) { w.Periods = slices.Repeat(w.Periods, maxPeriods+1) },
+		"an eighth day":    func(w *Window) { w.Periods[0].Days = everyDay + 1 },
+		"start at 24:00":   func(w *Window) { w.Periods[0].Start = minutesPerDay },
+		"empty period":     func(w *Window) { w.Periods[0].Minutes = 0 },
+		"long period":      func(w *Window) { w.Periods[0].Minutes = minutesPerDay + 1 },
+		"a day behind":     func(w *Window) { w.Offsets[0].Seconds = -secondsPerDay },
+		"a day ahead":      func(w *Window) { w.Offsets[0].Seconds = secondsPerDay },
+		"long zone name":   func(w *Window) { w.Offsets[0].Name = "Central" },
+		"no text":          func(w *Window) { w.Text = "" },
+		"not ASCII":        func(w *Window) { w.Text += "\u202e" },
 		"control code":     func(w *Window) { w.Text += "\x1b" },
 	} {
 		w, err := Parse("22:00-05:00 Europe/Berlin", today)
