@@ -5,6 +5,7 @@ import (
 	"crypto/ed25519"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"testing"
 
@@ -227,4 +228,23 @@ func FuzzOrder(f *testing.F) {
 		}
 		require.Equal(t, data, o.Encode())
 	})
+}
+
+func TestComponentWithoutWithdrawnReleases(t *testing.T) {
+	v1, v2, v3, v4, v5 := ref("1", 1), ref("2", 2), ref("3", 3), ref("4", 4), ref("5", 5)
+	for name, c := range map[string]struct {
+		withdrawn, usable []manifest.Ref
+		want              order.Component
+	}{
+		"another release":      {[]manifest.Ref{v3}, []manifest.Ref{v2, v4}, order.Component{Active: v4, Previous: v2, Floor: 3}},
+		"the previous release": {[]manifest.Ref{v2}, []manifest.Ref{v3, v4}, order.Component{Active: v4, Floor: 3}},
+		"the active release":   {[]manifest.Ref{v4}, []manifest.Ref{v1, v2, v3, v5}, order.Component{Active: v2, Floor: 2}},
+		"both":                 {[]manifest.Ref{v2, v4}, []manifest.Ref{v1, v3, v5}, order.Component{Active: v3, Floor: 3}},
+		"all older releases":   {[]manifest.Ref{v2, v4}, []manifest.Ref{v5}, order.Component{}},
+	} {
+		withdrawn := func(d manifest.Digest) bool {
+			return slices.ContainsFunc(c.withdrawn, func(r manifest.Ref) bool { return r.Digest == d })
+		}
+		require.Equal(t, c.want, order.Component{Active: v4, Previous: v2, Floor: 3}.Without(withdrawn, c.usable), name)
+	}
 }
