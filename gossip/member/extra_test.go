@@ -87,6 +87,14 @@ func TestCauseSharesItsMetricWithTheHealthyTime(t *testing.T) {
 	require.Empty(t, h.Metrics)
 }
 
+func TestCauseWithoutANumberLeavesTheOtherFieldsIntact(t *testing.T) {
+	var h member.Health
+	h.SetCause(cause.Cause{Code: cause.RolloutPaused, Detail: "wind"})
+	require.Equal(t, cause.Other, h.Cause().Code)
+	require.Zero(t, h.HealthyBefore())
+	require.False(t, h.Modified())
+}
+
 func TestCauseOfANewerBuild(t *testing.T) {
 	h := member.Health{Reason: "stopped by hand", Metrics: []member.Metric{{Name: "extra", Value: 255}}}
 	require.Equal(t, cause.Text("stopped by hand"), h.Cause())
