@@ -91,3 +91,16 @@ func TestOnlyALargeRootHasADigestSignature(t *testing.T) {
 	_, err = Open(pin(b), b, nil, day0)
 	require.ErrorIs(t, err, ErrUnsigned)
 }
+
+func TestANewSignatureReplacesAnOutdatedDigestSignature(t *testing.T) {
+	b, err := Publish(initSolo(t), series("app", 30), inService("own"), day1)
+	require.NoError(t, err)
+	p, err := parseBundle(b, false)
+	require.NoError(t, err)
+	require.True(t, hasDigestSignature(p.targets))
+	p.targets.Signed.Version++
+	_, err = sign(p.targets, roleHolders(p.root(), "targets"), asSigners(privs("own")))
+	require.NoError(t, err)
+	require.Len(t, p.targets.Signatures, 1)
+	require.False(t, hasDigestSignature(p.targets))
+}

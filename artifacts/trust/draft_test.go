@@ -77,3 +77,19 @@ func TestDraftWithHiddenChangesIsRejected(t *testing.T) {
 		require.ErrorIs(t, err, ErrDraft, name)
 	}
 }
+
+func TestASignerSeesThatADraftFreesVersionNames(t *testing.T) {
+	base := withJob(t)
+	frees := func(base *Set, remove []Listed, forget bool) bool {
+		draft, err := Draft(base.Bundle(), Change{Keyring: base.Keyring(), Remove: remove, ForgetVersions: forget}, tomorrow)
+		require.NoError(t, err)
+		c, _, err := ChangeOf(base, draft)
+		require.NoError(t, err)
+		return c.ForgetVersions
+	}
+	last := base.Releases()[1:]
+	require.True(t, frees(base, last, true))
+	require.False(t, frees(base, last, false))
+	require.False(t, frees(base, nil, false))
+	require.True(t, frees(amended(t, base, Change{Keyring: base.Keyring(), Remove: last}, ownerAndPerson, today), nil, true))
+}

@@ -89,6 +89,11 @@ func TestTheOrderDecidesBetweenEqualVersions(t *testing.T) {
 	theirs = shipped(t, theirs, ownerAndPerson, tomorrow, release("app", "1.4", 4))
 	require.True(t, theirs.Supersedes(ours, p), "the targets never go back")
 	require.Equal(t, []string{"1.0", "1.1", "1.2", "1.4"}, versionsOf(merged(t, theirs, ours, p)))
+
+	for other, want := range map[*manifest.Release]bool{release("app", "1.1", 2): true, release("app", "1.3", 3): false} {
+		_, needed = theirs.Merge([]*Set{ours}, Preference{InUse: []manifest.Digest{used.Digest(), other.Digest()}})
+		require.Equal(t, want, needed, "%s is in use too", other.Version)
+	}
 }
 
 func TestAMergeKeepsAWithdrawal(t *testing.T) {
@@ -121,6 +126,23 @@ func TestAReleaseKeyCannotBypassTheLeader(t *testing.T) {
 	for _, c := range []Change{roles, base.Withdrawal(base.Releases()[:1], false)} {
 		require.False(t, amended(t, base, c, ciSecrets, tomorrow).Supersedes(base, Preference{}))
 		require.True(t, amended(t, base, c, ownerAndPerson, tomorrow).Supersedes(base, Preference{}))
+	}
+}
+
+func TestAReleaseKeyCannotMisattributeReleases(t *testing.T) {
+	base := withJob(t)
+	next := shipped(t, base, ciSecrets, tomorrow, release("app", "1.2", 3))
+	for name, tt := range map[string]struct {
+		change  func(signers map[string]any)
+		adopted bool
+	}{
+		"unchanged":                      {func(map[string]any) {}, true},
+		"an older job records no signer": {func(m map[string]any) { delete(m, "app/1.2") }, true},
+		"new release":                    {func(m map[string]any) { m["app/1.2"] = byOwner }, false},
+		"earlier release":                {func(m map[string]any) { m["app/1.1"] = byOwner }, false},
+	} {
+		b := forge(t, next.Bundle(), ciSecrets, func(p *parts) { tt.change(p.targets.Signed.UnrecognizedFields[signersField].(map[string]any)) })
+		require.Equal(t, tt.adopted, open(t, b, nil).Supersedes(base, Preference{}), name)
 	}
 }
 

@@ -37,6 +37,8 @@ func TestObsoleteSparesWhatRobotsMayNeed(t *testing.T) {
 	}
 	require.Equal(t, "[1.3 1.5 1.17 1.18 1.19 1.20 1.21 1.22 1.23 1.24 1.25 1.29 1.30 1.1 1.3 1.4]", fmt.Sprint(staying(app)))
 	require.Len(t, staying(nil), 25+2+2, "any release before the active one may be its fallback")
+	set.bundle.Snapshot = make([]byte, crowdedBytes)
+	require.Equal(t, "[1.5 1.25 1.29 1.30 1.3 1.4]", fmt.Sprint(staying(nil)), "a crowded list has no room for guesses")
 }
 
 func TestUnusedComponentsCannotFillTheList(t *testing.T) {
@@ -46,4 +48,10 @@ func TestUnusedComponentsCannotFillTheList(t *testing.T) {
 	}
 	set := open(t, publish(t, initSolo(t), day0, all...), nil)
 	require.Len(t, set.Obsolete(Usage{Recent: RecentReleases, Keep: []manifest.Digest{all[0].Ref().Digest}}), maxUnusedReleases+1)
+}
+
+func TestManyReleasesCrowdTheList(t *testing.T) {
+	for n, want := range map[int]bool{crowdedReleases: false, crowdedReleases + 1: true} {
+		require.Equal(t, want, (&Set{bundle: &Bundle{}, releases: make([]Listed, n)}).Crowded(), n)
+	}
 }
