@@ -9,7 +9,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -230,4 +232,82 @@ func TestTheSwitchToARivalGenesisSurvivesAPowerCut(t *testing.T) {
 	l.open(l.dir)
 	require.Equal(t, rival.Order.Time, l.View().Genesis.Order.Time, "the node is back at the start of the losing history")
 	require.NoFileExists(t, l.dir.Path(successionFile))
+}
+
+// A merge keeps the releases in use, even if the other history has reused their counters.
+func TestTheReleasesOfARolloutAreInUse(t *testing.T) {
+	d, plan := NewDocuments(t.TempDir()), rollout.DefaultPlan()
+	plan.Settings = appRelease(4)
+	o := &order.Order{Components: []order.Component{{Name: "app", Active: appRelease(2), Previous: appRelease(1)}}}
+	inUse := func(counters ...uint64) {
+		t.Helper()
+		require.ElementsMatch(t, lists.Map(counters, func(n uint64) manifest.Digest { return appRelease(n).Digest }), d.Preference(o).InUse)
+	}
+	inUse(1, 2)
+	o.Rollout = &order.Rollout{Release: appRelease(3)}
+	inUse(1, 2, 3)
+	o.Rollout.Plan = mustPut(t, d, join.PlanDocument, signedBody(t, envelope.Plan, "not a plan"))
+	inUse(1, 2, 3)
+	o.Rollout.Plan = mustPut(t, d, join.PlanDocument, signedBody(t, envelope.Plan, plan))
+	inUse(1, 2, 3, 4)
+	o.Quarantine = []manifest.Digest{appRelease(3).Digest}
+	inUse(1, 2)
+	require.Zero(t, d.Preference(nil))
+}
+
+func TestRefusedTrustMetadataIsKeptOnlyWhileTheOrderNamesIt(t *testing.T) {
+	refused, other := newLaptop(t).View().Trust, newLaptop(t).View().Trust
+	keeps := func(current *trust.Set, o *order.Order) bool {
+		table := splitTable{Split: Split{Ordered: refused}}
+		table.prune(&View{Trust: current}, o, NewDocuments(t.TempDir()))
+		return table.Ordered != nil
+	}
+	require.True(t, keeps(other, &order.Order{Trust: refused.Ref()}))
+	require.False(t, keeps(refused, &order.Order{Trust: refused.Ref()}), "the node has adopted it")
+	require.False(t, keeps(other, &order.Order{}))
+	require.False(t, keeps(other, nil))
+}
+
+func TestDiscardedDecisionsThatCouldNotBeWrittenAreWrittenLater(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	require.NoError(t, os.Mkdir(l.dir.Path(branchesFile), 0o700))
+	require.Error(t, l.process(offer{reply: &join.MetaReply{}, discarded: []Discarded{{Kind: RolloutDecision, Component: "app", Release: appRelease(3)}}}))
+	require.NoError(t, os.Remove(l.dir.Path(branchesFile)))
+	require.NoError(t, l.pulls(&join.MetaReply{}))
+	l.open(l.dir)
+	require.Len(t, l.View().Split.Discarded, 1)
+}
+
+func TestWhatAGenesisDiscardsOfARollout(t *testing.T) {
+	of := func(id uint64, plan byte, s order.Status) *order.Rollout {
+		return &order.Rollout{ID: id, Component: "app", Release: appRelease(uint64(plan)), Plan: manifest.Digest{plan}, Status: s}
+	}
+	for name, tt := range map[string]struct {
+		status   order.Status   // of rollout 2, at index 5
+		known    uint64         // the last index that the signer of the genesis has seen
+		rollouts uint64         // in the genesis
+		shown    *order.Rollout // in the genesis
+		want     DecisionKind
+	}{
+		"continued":            {order.Running, 4, 2, of(2, 1, order.Running), ""},
+		"unknown pause":        {order.Held, 4, 2, of(2, 1, order.Running), PauseDecision},
+		"known pause":          {order.Held, 5, 2, of(2, 1, order.Running), ""},
+		"same ID, other plan":  {order.Running, 5, 2, of(2, 2, order.Running), RolloutDecision},
+		"unknown rollout":      {order.Running, 4, 1, nil, RolloutDecision},
+		"ended unknowingly":    {order.Running, 4, 2, nil, RolloutDecision},
+		"ended knowingly":      {order.Running, 5, 2, nil, ""},
+		"older rollout shown":  {order.Running, 4, 2, of(1, 2, order.Running), ""},
+		"later rollouts":       {order.Running, 4, 3, nil, ""},
+		"already rolling back": {order.RollingOff, 4, 1, nil, ""},
+		"already rolled back":  {order.Reverted, 4, 1, nil, ""},
+	} {
+		was := &order.Order{Generation: 1, Index: 5, Rollouts: 2, Rollout: of(2, 1, tt.status)}
+		g := &order.Genesis{After: order.Pointer{Generation: 1, Index: tt.known}, Order: order.Order{Generation: 2, Rollouts: tt.rollouts, Rollout: tt.shown}}
+		var got DecisionKind
+		for _, d := range discardedBy(g, &View{}, was, true) {
+			got += d.Kind
+		}
+		require.Equal(t, tt.want, got, name)
+	}
 }

@@ -61,3 +61,10 @@ func TestDamagedAndOutdatedPagesAreReplaced(t *testing.T) {
 	require.NoError(t, k.Apply(&join.MetaReply{Genesis: begin(k.View(), operator, 3, "again").Sealed.Encode()}, true))
 	require.NoDirExists(t, filepath.Dir(path))
 }
+
+func TestAMissingPageEndsTheChainWithoutAnError(t *testing.T) {
+	l := newLaptop(t)
+	chain, err := l.pages.load(l.ledger)
+	require.NoError(t, err)
+	require.Empty(t, chain)
+}

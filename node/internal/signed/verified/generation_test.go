@@ -2,6 +2,8 @@ package verified
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -45,4 +47,13 @@ func TestNewGenerationKeepsEarlierDecisions(t *testing.T) {
 	require.NoError(t, k.Apply(&join.MetaReply{Order: EncodeProofs(h.Certify(8, 4, nil))}, true))
 	k.publish()
 	require.Equal(t, order.Pointer{Generation: 2}, k.View().Pointer(), "the old voters decide nothing any more")
+}
+
+func TestAGenesisIsNotDatedBeforeItsTrustMetadata(t *testing.T) {
+	v := newLaptop(t).View()
+	synctest.Test(t, func(t *testing.T) { // the clock shows the year 2000
+		require.Equal(t, v.Trust.SignedAt().Unix(), v.NextGenesis(nil, "").Order.Time)
+		time.Sleep(time.Until(v.Trust.SignedAt()) + time.Hour)
+		require.Equal(t, time.Now().Unix(), v.NextGenesis(nil, "").Order.Time)
+	})
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/ed25519"
 	"log/slog"
+	"os"
 	"testing"
 	"time"
 
@@ -104,4 +105,18 @@ func TestANodeFromAnotherHistoryAdoptsTheKeysInUse(t *testing.T) {
 	merged, theirs := bytes.Repeat([]byte{7}, gossip.KeyBytes), bytes.Repeat([]byte{8}, gossip.KeyBytes)
 	require.NoError(t, k.process(offer{reply: &join.MetaReply{Roster: rotated(k, operator, merged), GossipKeys: [][]byte{merged, theirs}, GossipKey: 2}}))
 	require.Equal(t, [][]byte{theirs, merged, own}, k.View().KeysInUse)
+}
+
+func TestANodeWithoutItsRosterStillStarts(t *testing.T) {
+	k, _, reopen := openTestKeeper(t)
+	require.NoError(t, os.Remove(k.dir.Path("roster")))
+	require.NoError(t, os.RemoveAll(k.dir.Path("docs")))
+	v := reopen().View()
+	require.Nil(t, v.Roster)
+	require.Equal(t, k.View().GossipKeys, v.GossipKeys)
+}
+
+func TestAMemberCannotInitializeAnotherSwarm(t *testing.T) {
+	k, operator, _ := openTestKeeper(t)
+	require.ErrorContains(t, InitSwarm(string(k.dir), "vineyard", "op", k.View().Trust.Bundle(), operator), "already belongs to a swarm")
 }
