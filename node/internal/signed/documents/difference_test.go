@@ -58,6 +58,14 @@ func TestDifferenceCannotCopyWithoutBound(t *testing.T) {
 	}
 }
 
+func TestADifferenceNeedsAValidBase(t *testing.T) {
+	stored := func(manifest.Digest) ([]byte, error) { return []byte("not a manifest"), nil }
+	_, err := decodeDifference(canonical.Encode(difference{Format: differenceFormat, Base: manifest.Digest{1}}), stored)
+	require.Error(t, err)
+	_, err = decodeDifference([]byte("not a difference"), stored)
+	require.ErrorIs(t, err, errDifference)
+}
+
 func FuzzDecodeDifference(f *testing.F) {
 	base := manifestOf(numbers(0, 10))
 	f.Add(encodeDifference(base, manifestOf(numbers(1, 12))))

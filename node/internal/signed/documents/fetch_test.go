@@ -11,9 +11,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/p2p"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -91,4 +93,75 @@ func checkWrongResponses(t *testing.T, protocol string, wrong [][]byte) {
 	}
 	require.EqualValues(t, len(wrong), n.Faults.List()[0].Count)
 	require.Len(t, events.Since(0), 1, "told once a minute")
+}
+
+// background runs a loop until the test ends.
+func background(t *testing.T, run func(context.Context) error) {
+	var wg sync.WaitGroup
+	wg.Go(func() { _ = run(t.Context()) }) // ends with the context
+	t.Cleanup(wg.Wait)
+}
+
+// connected returns the Fetchers of two members. The first reaches the second on loopback.
+func connected(t *testing.T, v *verified.View) (df, peer *Fetcher) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	key := clustertest.NewKey(t)
+	v.Roster = &member.Roster{Members: []member.Member{{ID: "r0"}, {Index: 1, ID: "r1", Key: envelope.KeyOf(key)}}}
+	fetcher := func(host p2p.Config) *Fetcher {
+		c := clustertest.State(t, v)
+		bulk, err := p2p.New(host)
+		require.NoError(t, err)
+		df := New(Config{
+			Cluster: c, RPC: &rpc.Client{Cluster: c, Bulk: bulk}, Faults: &rpc.Faults{Cluster: c, History: clustertest.History(t)},
+			OnPlan: func() {}, Held: func() []manifest.Digest { return nil }, Log: clustertest.Log,
+		})
+		for _, p := range df.Protocols() {
+			bulk.Handle(p.Name, p2p.Answer(p.MaxRequest, time.Minute, p.Handler))
+		}
+		background(t, bulk.Run)
+		return df
+	}
+	peer = fetcher(p2p.Config{Key: key, Listener: l})
+	df = fetcher(p2p.Config{Key: clustertest.NewKey(t), Resolve: func(envelope.Key) []string { return []string{l.Addr().String()} }})
+	var addr string
+	df.Cluster.Gossip, addr = clustertest.Gossip(t, 0)
+	clustertest.Gossip(t, 1, addr)
+	df.Cluster.MarkReady()
+	require.Eventually(t, func() bool { return len(df.Cluster.Candidates()) == 1 }, time.Minute, time.Millisecond)
+	return df, peer
+}
+
+func TestManifestsAreDownloadedAsDifferences(t *testing.T) {
+	df, peer := connected(t, &verified.View{})
+	store := func(in *Fetcher, data []byte) manifest.Digest {
+		d, err := in.Cluster.Docs.Put(join.ManifestDocument, data)
+		require.NoError(t, err)
+		return d
+	}
+	base := manifestOf(numbers(0, 200))
+	held := []manifest.Digest{store(df, base), store(df, manifestOf(numbers(0, 201)))} // the peer lacks the second
+	df.Held = func() []manifest.Digest { return slices.Clone(held) }
+	store(peer, base)
+	for _, next := range [][]byte{manifestOf(numbers(1, 202)), manifestOf(numbers(2, 203))} {
+		_, err := df.Manifest(t.Context(), manifest.Sum(next))
+		require.ErrorIs(t, err, verified.ErrNoDocument)
+		d := store(peer, next)
+		m, err := df.Manifest(t.Context(), d)
+		require.NoError(t, err)
+		require.Equal(t, next, m.Encode())
+		stored, err := df.storedManifest(d)
+		require.NoError(t, err)
+		require.Equal(t, next, stored)
+	}
+	require.Empty(t, df.Faults.List())
+
+	responseBytes := func(bases []manifest.Digest) int {
+		request := canonical.Encode(differenceRequest{differenceFormat, manifest.Sum(manifestOf(numbers(2, 203))), bases})
+		packed, err := peer.handleDifference(t.Context(), envelope.Key{}, request)
+		require.NoError(t, err)
+		return len(packed)
+	}
+	require.Less(t, responseBytes(held), 400)
+	require.Greater(t, responseBytes(nil), 400, "the previous response is of no use without its base")
 }
