@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"go/build"
 	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path"
@@ -67,6 +68,9 @@ func (s sampler) run(ctx context.Context, out io.Writer, root string, packages [
 		return err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(work)) }()
+	if err := copySources(root, filepath.Join(work, "tree")); err != nil {
+		return err
+	}
 	total, survivors := map[string]int{}, map[string]int{}
 	for rest := chosen; len(rest) > 0; {
 		n := 1
@@ -117,6 +121,24 @@ func population(root string, packages []string) (all []condition, err error) {
 		all = append(all, found...)
 	}
 	return all, nil
+}
+
+// copySources copies the module's files without its history. The tests run in the copy, because a
+// mutant may create or delete files in its working directory.
+func copySources(root, to string) error {
+	source := os.DirFS(root)
+	return fs.WalkDir(source, ".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (d.Name() == ".git" || d.Name() == "node_modules"):
+			return fs.SkipDir
+		case d.IsDir():
+			return os.Mkdir(filepath.Join(to, name), 0o755)
+		}
+		data, err := fs.ReadFile(source, name)
+		return errors.Join(err, os.WriteFile(filepath.Join(to, name), data, 0o755))
+	})
 }
 
 // tryPackage reports the verdict on each of the mutants, which belong to one package.
@@ -194,7 +216,7 @@ func (s sampler) runInstrumented(ctx context.Context, r runner, pkg string, limi
 	defer cancel()
 	cmd := exec.CommandContext(limited, "sh", "-c", fmt.Sprintf(`ulimit -d %d; exec "$0" "$@"`, maxTestKiB),
 		filepath.Join(r.work, "instrumented.test"), "-test.failfast", "-test.run="+s.tests)
-	cmd.Dir, cmd.WaitDelay = filepath.Join(r.root, pkg), time.Second
+	cmd.Dir, cmd.WaitDelay = filepath.Join(r.work, "tree", pkg), time.Second
 	cmd.Env = append(cmd.Environ(), "STARLING_SLOW=0", "STARLING_LONG=", "TMPDIR="+temp, variable)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

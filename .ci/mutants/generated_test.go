@@ -69,6 +69,13 @@ func TestGeneratedMutantsNeedPassingTests(t *testing.T) {
 	require.ErrorIs(t, everyMutant().run(t.Context(), io.Discard, root, nil), errFails)
 }
 
+func TestAMutantCannotChangeTheSources(t *testing.T) {
+	root := guardedModule(t, `import "os"
+func clean(name string) { if name == "p.go" { return }; os.Remove(name) }`, `clean("p.go")`)
+	require.NoError(t, everyMutant().run(t.Context(), io.Discard, root, nil))
+	require.FileExists(t, filepath.Join(root, "p", "p.go"))
+}
+
 func TestAMutantThatHangsDoesNotSurvive(t *testing.T) {
 	root := guardedModule(t, "func count(n int) { for i := 0; ; i++ { if i == n { return } } }", "count(3)")
 	var out strings.Builder
