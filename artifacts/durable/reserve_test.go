@@ -77,6 +77,14 @@ func TestReserveKeepsItsLevelAcrossARestart(t *testing.T) {
 	require.False(t, r.releasePart())
 }
 
+func TestReserveIsReleasedForAnExhaustedQuota(t *testing.T) {
+	dir := t.TempDir()
+	r := kept(t, dir, partBytes)
+	require.NoError(t, r.Refill())
+	require.ErrorIs(t, Retry(filepath.Join(dir, "record"), func() error { return syscall.EDQUOT }), syscall.EDQUOT)
+	require.Zero(t, size(t, r))
+}
+
 func size(t *testing.T, r *Reserve) int64 {
 	st, err := os.Stat(r.path())
 	require.NoError(t, err)

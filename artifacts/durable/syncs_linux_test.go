@@ -18,3 +18,9 @@ func TestWritesSyncTheFileAndThenItsDirectory(t *testing.T) {
 	}
 	require.Equal(t, []string{"."}, durabletest.Syncs(t, dir, func() error { return SyncDir(dir) }))
 }
+
+// Some file systems allocate blocks only when a file is synced.
+func TestRefillSyncsTheReserve(t *testing.T) {
+	dir := t.TempDir()
+	require.Equal(t, []string{"reserve"}, durabletest.Syncs(t, dir, kept(t, dir, partBytes).Refill))
+}

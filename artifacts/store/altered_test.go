@@ -1,6 +1,7 @@
 package store
 
 import (
+	"context"
 	"errors"
 	"os"
 	"path/filepath"
@@ -128,4 +129,30 @@ func inSameChunk(img *Image, files []manifest.Entry, e manifest.Entry) bool {
 		}
 	}
 	return false
+}
+
+func TestAlteredNamesEachModifiedFileOfAChunk(t *testing.T) {
+	s := storetest.NewSample(1)
+	img := openSlot(t, installed(t, s), s.Manifest)
+	names, later := []string{"bin/helper", "etc/conf"}, time.Now().Add(time.Minute)
+	for _, name := range names {
+		overwrite(t, filepath.Join(img.Dir(), name))
+		require.NoError(t, os.Chtimes(filepath.Join(img.Dir(), name), later, later))
+	}
+	got, err := img.Altered(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, names, got)
+
+	cancelled, cancel := context.WithCancel(t.Context())
+	cancel()
+	_, err = img.Altered(cancelled)
+	require.ErrorIs(t, err, context.Canceled)
+	require.NoError(t, os.Remove(img.slot.journal))
+	_, err = img.Altered(t.Context())
+	require.ErrorIs(t, err, os.ErrNotExist)
+	require.NoError(t, img.Close())
+	_, err = img.Altered(t.Context())
+	require.ErrorIs(t, err, ErrClosed)
+	_, err = img.Added(t.Context())
+	require.ErrorIs(t, err, ErrClosed)
 }

@@ -335,6 +335,33 @@ func TestNameOfASmallFileIsSynced(t *testing.T) {
 	require.NoError(t, img.Close())
 }
 
+func TestNewDirectoriesAreSyncedWithoutSyncfs(t *testing.T) {
+	s, sample := newSlot(t), storetest.NewSample(1)
+	d := &faultyDisk{dir: s.dir, synced: map[string][]byte{}, named: map[string]bool{}}
+	img, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: sample.Manifest}, func(op, path string, bytes int) (int, error) {
+		if op == "syncfs" {
+			return 0, errors.ErrUnsupported
+		}
+		return d.step(op, path, bytes)
+	})
+	require.NoError(t, err)
+	require.NoError(t, img.WriteChunk(0, sample.Chunk(0)))
+	require.NoError(t, img.Flush())
+	require.True(t, d.named["bin/app"])
+	require.NoError(t, img.Close())
+}
+
+func TestOpenReportsAFullDisk(t *testing.T) {
+	s := newSlot(t)
+	_, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: storetest.NewSample(1).Manifest}, func(_, path string, _ int) (int, error) {
+		if path == "bin/app" {
+			return 0, syscall.ENOSPC
+		}
+		return 0, nil
+	})
+	require.ErrorIs(t, err, ErrFull)
+}
+
 // TestCrashDuringRepairKeepsChunksIntact removes a file, and then simulates a crash at every step of
 // the Open that recreates it. Every chunk that is held afterwards must be intact.
 func TestCrashDuringRepairKeepsChunksIntact(t *testing.T) {

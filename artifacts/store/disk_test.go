@@ -1,8 +1,10 @@
 package store
 
 import (
+	"math"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,4 +32,13 @@ func TestSize(t *testing.T) {
 	got, err := Size(dir)
 	require.NoError(t, err)
 	require.InDelta(t, 1<<20, got, 64<<10)
+}
+
+func TestNothingIsAdmittedIfTheDiskCannotBeMeasured(t *testing.T) {
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "file"), nil, 0o600))
+	invalid := filepath.Join(dir, "file", "slot")
+	require.ErrorIs(t, Admit(invalid, 1, 0), syscall.ENOTDIR)
+	require.ErrorIs(t, AdmitAfter(dir, []string{invalid}, math.MaxInt64, 0), syscall.ENOTDIR)
+	require.EqualValues(t, int64(math.MaxInt64), blockBytes(1<<60, 4096), "a huge disk does not appear full")
 }

@@ -182,6 +182,22 @@ func TestCopyFrom(t *testing.T) {
 	require.NoError(t, errors.Join(old.Close(), self.Close()))
 }
 
+func TestCopyFromSkipsDamageAndReportsOtherErrors(t *testing.T) {
+	s := storetest.NewSample(1)
+	old, img := openSlot(t, installed(t, s), s.Manifest), openSlot(t, newSlot(t), s.Manifest)
+	require.NoError(t, old.Damage(0))
+	_, _, err := img.CopyFrom(old.Image)
+	require.NoError(t, err)
+	missing, _ := img.Missing()
+	require.Equal(t, 1, missing)
+	require.NoError(t, errors.Join(old.Close(), img.Close()))
+
+	img = openSlot(t, newSlot(t), s.Manifest)
+	_, _, err = img.CopyFrom(old.Image)
+	require.ErrorIs(t, err, ErrClosed)
+	require.NoError(t, img.Close())
+}
+
 // Automatic flushes need no timer, because each write checks the clock.
 func TestWritesTriggerAutomaticFlushes(t *testing.T) {
 	sample := storetest.NewSample(1)

@@ -246,3 +246,27 @@ func TestPoolStoresEachChunkOnce(t *testing.T) {
 	require.False(t, p.Intact(next.Manifest.Chunks[4]))
 	require.Equal(t, 1, add(next))
 }
+
+func TestPoolHoldsOnlyWholeChunks(t *testing.T) {
+	p, s := PoolIn(t.TempDir()), storetest.NewSample(1)
+	chunks := s.Manifest.Chunks
+	require.ErrorIs(t, p.Add(t.Context(), s.Manifest, []int{0, 1, 2, 3}, func(n int) ([]byte, error) {
+		if n == 2 {
+			return nil, errCut
+		}
+		return s.Chunk(n), nil
+	}), errCut)
+	require.NoFileExists(t, p.path(chunks[2].Digest.String()))
+	truncated := p.path(chunks[1].Digest.String())
+	require.NoError(t, os.Chmod(truncated, 0o600))
+	require.NoError(t, os.Truncate(truncated, 1))
+
+	img, err := p.Open(s.Manifest, nil)
+	require.NoError(t, err)
+	require.Equal(t, []bool{true, false, false}, []bool{img.HasChunk(0), img.HasChunk(1), img.HasChunk(2)})
+	require.False(t, img.Sealed())
+	require.NoError(t, img.Close())
+
+	require.NoError(t, os.Mkdir(p.path(chunks[2].Digest.String()), 0o700))
+	require.Error(t, p.Add(t.Context(), s.Manifest, []int{2}, func(n int) ([]byte, error) { return s.Chunk(n), nil }))
+}

@@ -90,6 +90,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add(r.encode())
 	r.held, r.sealed = manifest.Bitmap{0xff, 0x07}, true
 	f.Add(r.encode())
+	f.Add(append([]byte{0}, r.encode()[1:]...)) // another magic number
 	f.Add((&record{}).encode())
 	f.Add((&record{chunks: -1}).encode()) // the count overflows a 32-bit int
 	f.Fuzz(func(t *testing.T, b []byte) {

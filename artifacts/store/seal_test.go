@@ -1,8 +1,10 @@
 package store
 
 import (
+	"context"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -104,5 +106,52 @@ func TestVerify(t *testing.T) {
 			require.ErrorIs(t, err, ErrDamaged)
 			require.ErrorContains(t, err, tt.want)
 		})
+	}
+}
+
+// A checkedContext calls a function for the result of Err.
+type checkedContext struct {
+	context.Context
+	err func() error
+}
+
+func (c checkedContext) Err() error { return c.err() }
+
+// Each sync, journal write and check for cancellation fails in turn.
+func TestImageIsNotSealedAfterAFailedStep(t *testing.T) {
+	data := []byte("small")
+	m := &manifest.Manifest{
+		Format: manifest.Format, PieceBytes: manifest.MinPieceBytes,
+		Entries: []manifest.Entry{{Path: "conf", Kind: manifest.File, Mode: 0o644, Bytes: uint64(len(data))}},
+		Chunks:  []manifest.Chunk{{Digest: manifest.Sum(data), Bytes: uint32(len(data))}},
+	}
+	for at := 1; ; at++ {
+		left := 0 // steps until the failure
+		step := func() error {
+			if left--; left == 0 {
+				return syscall.EIO
+			}
+			return nil
+		}
+		s := memorySlot(t)
+		img, err := open(Config{Dir: s.dir, Journal: s.journal, Manifest: m}, func(op, _ string, _ int) (int, error) {
+			if op == "syncfs" || op == "journal" {
+				return 0, step()
+			}
+			return 0, nil
+		})
+		require.NoError(t, err)
+		require.NoError(t, img.WriteChunk(0, data))
+		left = at
+		err = img.Seal(checkedContext{context.Background(), step})
+		failed, sealed := left <= 0, img.Sealed()
+		left = 0
+		require.NoError(t, img.Close())
+		require.Equal(t, !failed, sealed, "step %d", at)
+		if !failed {
+			require.NoError(t, err)
+			return
+		}
+		require.ErrorIs(t, err, syscall.EIO, "step %d", at)
 	}
 }
