@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"runtime"
 	"slices"
 	"testing"
@@ -302,6 +303,23 @@ func FuzzIndex(f *testing.F) {
 		}
 		require.Equal(t, data, x.Encode())
 	})
+}
+
+func TestPatchWithAWrongNumberOfValuesIsRefused(t *testing.T) {
+	for _, changed := range []byte{0, 2} {
+		// One instruction copies 2 bytes. The patch has no value for the bytes that it changes.
+		payload := []byte{3, 2, 0, 2, 0, 0, 0, changed}
+		require.ErrorIs(t, applyPayload(payload, []byte("ab"), make([]byte, 2)), ErrBad)
+	}
+}
+
+func TestReaderStaysInsideTheImage(t *testing.T) {
+	r, buf := NewReader(one("abc")), make([]byte, 4)
+	n, err := r.ReadAt(buf, 1)
+	require.ErrorIs(t, err, io.EOF)
+	require.Equal(t, "bc", string(buf[:n]))
+	_, err = r.ReadAt(buf, -1)
+	require.Error(t, err)
 }
 
 // FuzzUnpack searches for payloads that cause out-of-range reads or writes.

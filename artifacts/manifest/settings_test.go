@@ -26,6 +26,15 @@ func TestSettingsRoundTripAndValidation(t *testing.T) {
 	}
 }
 
+func TestInvalidProbesAreRefused(t *testing.T) {
+	for _, bad := range []string{
+		`"every_ns":-1`, `"timeout_ns":-1`, `"fail_after":-1`, `"start_after_ns":-1`, `"exec":["x"]`, `"name":"A B"`, `"name":"a"},{"name":"a","file":"g"`,
+	} {
+		_, err := ParseSettings([]byte(`{"probes":[{"name":"a","file":"f",` + bad + `}]}`))
+		require.ErrorIs(t, err, ErrInvalid, bad)
+	}
+}
+
 func TestRobotSettingsOnlyNarrowThoseOfARelease(t *testing.T) {
 	release := Settings{
 		Env: map[string]string{"PORT": "/dev/ttyUSB0", "RATE": "5"}, Limits: Limits{MemoryBytes: 100, CPUPercent: 50, Tasks: 7},
