@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/starling-swarm/starling/artifacts/envelope"
 )
 
 func member3(t *testing.T) (Dir, Membership) {
@@ -90,4 +92,33 @@ func TestBootNumberIncreasesDespiteAWrongClock(t *testing.T) {
 	n, err := d.NextBoot(now)
 	require.NoError(t, err)
 	require.Equal(t, uint64(math.MaxUint32), n)
+}
+
+func TestReadKeyReportsAMissingKey(t *testing.T) {
+	_, err := Dir(t.TempDir()).ReadKey()
+	require.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestDamagedGenesisIsRestoredFromItsBackup(t *testing.T) {
+	d := Dir(t.TempDir())
+	got, err := d.Genesis()
+	require.NoError(t, err)
+	require.Nil(t, got)
+
+	genesis := envelope.New(envelope.Genesis, 1, "orchard-3", 1).Encode()
+	require.NoError(t, d.SaveGenesis(genesis))
+	rot := func(name string) { require.NoError(t, os.WriteFile(d.Path(name), []byte("rotten"), 0o600)) }
+	remove := func(name string) { require.NoError(t, os.Remove(d.Path(name))) }
+	for _, damage := range []func(string){rot, remove} {
+		for _, name := range []string{"genesis", "genesis.copy", "genesis"} {
+			damage(name)
+			got, err := d.Genesis()
+			require.NoError(t, err)
+			require.Equal(t, genesis, got)
+		}
+	}
+	rot("genesis")
+	rot("genesis.copy")
+	_, err = d.Genesis()
+	require.Error(t, err)
 }
