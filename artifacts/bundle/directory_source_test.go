@@ -51,3 +51,11 @@ func TestFileReplacedAfterListingIsDetected(t *testing.T) {
 	require.ErrorContains(t, tr.from.checkUnchanged(), "changed during the build")
 	require.NoError(t, tr.close())
 }
+
+// A directory that cannot be listed must not become an empty directory of the image.
+func TestFailedListingIsReported(t *testing.T) {
+	root, err := os.OpenRoot(t.TempDir())
+	require.NoError(t, err)
+	require.NoError(t, root.Close())
+	require.ErrorIs(t, new(directorySource).list(&tree{}, root, "lib"), os.ErrClosed)
+}

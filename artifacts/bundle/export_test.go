@@ -89,3 +89,28 @@ func TestReusedImageKeepsItsDigest(t *testing.T) {
 		require.NoError(t, open(t, path).Verify(t.Context()))
 	}
 }
+
+// A faultyImage returns the same result for every chunk.
+type faultyImage struct {
+	bundle.Held
+	err error
+}
+
+func (i faultyImage) ReadChunk(int, []byte) ([]byte, error) { return nil, i.err }
+
+func TestExportFailsIfAChunkCannotBeRead(t *testing.T) {
+	path, r := build(t, spec(writeTree(t, map[string]string{"x": "y"})))
+	b, d := open(t, path), r.Variants[0].Manifest
+	img := stored(t, b)[d]
+	write := func(cause error) error {
+		e, err := bundle.NewExport(b.ReleaseBytes(), b.ProvenanceBytes(), nil, map[manifest.Digest]bundle.Held{d: faultyImage{img, cause}}, nil)
+		require.NoError(t, err)
+		return e.Write(t.Context(), &bytes.Buffer{})
+	}
+	require.ErrorIs(t, write(manifest.ErrDigest), manifest.ErrDigest)
+	require.ErrorContains(t, write(nil), "unexpected chunk length")
+	for _, n := range []int{-1, len(img.Manifest().Chunks)} {
+		_, err := img.ReadChunk(n, nil)
+		require.ErrorIs(t, err, bundle.ErrNotHeld)
+	}
+}

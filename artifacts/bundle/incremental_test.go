@@ -58,6 +58,7 @@ func (w *workspace) ship(locks string) (path string) {
 
 func TestCachedBuildEqualsAFreshOne(t *testing.T) {
 	w, r := newWorkspace(t), rand.New(rand.NewPCG(1, 2))
+	require.NoError(t, os.WriteFile(filepath.Join(w.dir, bundle.LocksFile), []byte("x"), 0o644)) // each build replaces it
 	require.False(t, open(t, w.ship("a")).Thin(), "the pool is empty")
 	for round := range 24 {
 		name := filepath.Join(w.dir, fmt.Sprintf("src/%02d", r.IntN(70)))

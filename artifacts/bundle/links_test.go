@@ -3,6 +3,7 @@ package bundle_test
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -66,6 +67,18 @@ func TestLinksBackIntoTheTree(t *testing.T) {
 	out, r := build(t, spec(dir))
 	got := unpack(t, open(t, out), r.Variants[0].Manifest)
 	for name, want := range map[string]string{"lib/x.so": "->x.so.1", "share/lib": "->../lib", "share/all": "->..", "lib64": "->lib", "deep": "->share"} {
+		require.Equal(t, want, got[name+" 0"], name)
+	}
+}
+
+// A relative link keeps its target, even if that is another link or does not exist yet.
+func TestRelativeLinksAreKept(t *testing.T) {
+	links := map[string]string{"x.so": "->x.so.1", "x.so.1": "->x.so.1.2", "log": "->var/log"}
+	files := maps.Clone(links)
+	files["x.so.1.2"] = "code"
+	out, r := build(t, spec(writeTree(t, files)))
+	got := unpack(t, open(t, out), r.Variants[0].Manifest)
+	for name, want := range links {
 		require.Equal(t, want, got[name+" 0"], name)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -53,4 +54,18 @@ func TestProvenanceOfAnotherRelease(t *testing.T) {
 	other.Provenance = a.Release().Provenance
 	_, _, err = bundle.OpenProvenance(a.ProvenanceBytes(), &other)
 	require.ErrorContains(t, err, "a different release")
+}
+
+func TestBuildRefusesInvalidRecords(t *testing.T) {
+	for want, change := range map[string]func(*bundle.Spec){
+		"JSON":                    func(s *bundle.Spec) { s.Variants[0].Packages = []byte("{") },
+		"lockfile record exceeds": func(s *bundle.Spec) { s.Variants[0].Locks = make([]byte, bundle.MaxLocksBytes+1) },
+		"source revision exceeds": func(s *bundle.Spec) { s.Source = strings.Repeat("x", bundle.MaxSourceBytes+1) },
+	} {
+		s, out := spec(writeTree(t, map[string]string{"x": "y"})), filepath.Join(t.TempDir(), "x.star")
+		change(&s)
+		_, err := bundle.Build(t.Context(), s, builder, out, nil)
+		require.ErrorContains(t, err, want)
+		require.NoFileExists(t, out)
+	}
 }
