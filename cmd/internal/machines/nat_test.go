@@ -36,6 +36,9 @@ func TestNAT(t *testing.T) {
 	s.laptop.Run(unlocked + "starling init orchard")
 	s.agent()
 	s.admit(s.robots[:5]...)
+	// For the ten seconds until it has a relay, the robot knows only the laptop's address. The manual
+	// states that limit.
+	s.relayed(first)
 
 	home.Hide(s.laptop)
 	s.relayed(s.laptop, first)
