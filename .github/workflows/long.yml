@@ -19,13 +19,13 @@ jobs:
       steps: ${{ steps.list.outputs.steps }}
     steps:
       - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
       - id: list
         shell: bash
-        env:
-          # A standard runner has too little memory for a thousand simulated robots.
-          OMIT: ${{ !vars.LARGE_RUNNER && 'library_thousand' || '' }}
         run: |
-          names=$(bash .ci/long --list | jq -Rnc '[inputs] - [env.OMIT]')
+          names=$(bash .ci/long --list | jq -Rnc '[inputs]')
           echo "steps=$names" >>"$GITHUB_OUTPUT"
 
   step:
@@ -34,6 +34,7 @@ jobs:
       fail-fast: false
       matrix:
         step: ${{ fromJSON(needs.list.outputs.steps) }}
+    # A standard runner has too little memory for a thousand simulated robots.
     runs-on: ${{ matrix.step == 'library_thousand' && vars.LARGE_RUNNER || 'ubuntu-latest' }}
     timeout-minutes: 355 # GitHub ends a job after six hours
     container:
@@ -48,7 +49,13 @@ jobs:
         with:
           go-version-file: go.mod
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: bash .ci/long "$STEP"
+      - shell: bash
+        run: |
+          bash .ci/long "$STEP" || {
+            status=$?
+            [ "$status" = 3 ] || exit "$status"
+            echo "::warning::$STEP cannot run on this runner, and is not tested"
+          }
         env:
           STEP: ${{ matrix.step }}
       - if: failure()
