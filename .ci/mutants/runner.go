@@ -88,7 +88,7 @@ func (r *runner) test(ctx context.Context, binary string, m mutant) (passed bool
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(m.test), "/", "$/^") + "$"
 	cmd := exec.CommandContext(ctx, filepath.Join(r.work, binary), "-test.v", "-test.failfast", "-test.run", pattern)
 	cmd.Dir, cmd.WaitDelay = filepath.Join(r.root, m.pkg), time.Second
-	cmd.Env = append(cmd.Environ(), "STARLING_SLOW=0", "STARLING_LONG=", "TMPDIR="+r.work)
+	cmd.Env = append(cmd.Environ(), "STARLING_SLOW=0", "STARLING_LONG=")
 	data, err := cmd.CombinedOutput()
 	output = string(data)
 	var exit *exec.ExitError
