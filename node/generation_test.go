@@ -26,6 +26,7 @@ func shelfSwarm(t *testing.T) *swarm {
 	_, err := s.op.SetVoters(s.ctx, VotersRequest{Names: []member.ID{"op"}})
 	require.NoError(t, err)
 	s.addRobot("r01")
+	s.wait("r01 has joined", s.robots[0].cluster.IsReady) // messages list robots in the order of joining
 	s.addRobot("r02")
 	s.wait("all on 1.0.0", s.all("1.0.0"))
 	return s
