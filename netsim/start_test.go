@@ -48,8 +48,6 @@ func TestNewSwarmStartsDespiteFades(t *testing.T) {
 const (
 	startRoundTrip = 200 * time.Millisecond
 	startAt        = 3 * time.Minute
-	// startPoll is how often untilFirstBytes reads the laptop's traffic.
-	startPoll = 5 * time.Millisecond
 )
 
 // distantSwarm ships a release over clean links with a round trip of startRoundTrip. The swarm
@@ -72,7 +70,7 @@ faults: [%s]
 // untilFirstBytes returns the time from the operator's command until the first image bytes reach a
 // robot. They are the first burst on the laptop's bulk port that is too large for documents.
 func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
-	const burst = 12 << 10
+	const step, burst = 5 * time.Millisecond, 12 << 10
 	r := runPrepared(t, text, nil, func(w *World) {
 		go func() {
 			time.Sleep(time.Until(Start.Add(startAt)))
@@ -81,7 +79,7 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 			sent := func() uint64 { return w.net.Traffic().Hosts[laptop.host.Index()].Ports[port].SentBytes }
 			for time.Since(Start) < w.scenario.Duration {
 				before := sent()
-				if time.Sleep(startPoll); sent()-before >= burst {
+				if time.Sleep(step); sent()-before >= burst {
 					took = time.Since(Start) - startAt + startRoundTrip/2
 					return
 				}
@@ -94,19 +92,28 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 	return took
 }
 
-// Each limit is the worst case of any schedule. It allows a whole round trip for each Raft entry,
-// because an entry waits for an idle message that may have just left. A run can thus reach the limit
-// exactly, and the measurement adds up to two polls.
+// Random timers add up to about two round trips to a run, mostly because a Raft entry waits for an idle
+// message that is in flight. They never shorten it. The test therefore judges the fastest of several runs,
+// and each limit is close to that minimum. At least two runs in five meet it.
 func TestRolloutStartsInFewRoundTrips(t *testing.T) {
+	const runs = 30
 	fade := fmt.Sprintf("{at: %s, for: 8s, pick: r-5, loss: {rate: 100%%}}", startAt-time.Millisecond)
 	for _, c := range []struct {
 		name, scenario string
-		limit          time.Duration
+		roundTrips     float64
 	}{
-		{"all robots prefetch", distantSwarm("r-2", "all", ""), 13 * startRoundTrip},
-		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 15 * startRoundTrip},
-		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 14*startRoundTrip + time.Second},
+		{"all robots prefetch", distantSwarm("r-2", "all", ""), 12.4},
+		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 13.9},
+		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 17.5}, // with a second's wait for it
 	} {
-		t.Run(c.name, func(t *testing.T) { require.LessOrEqual(t, untilFirstBytes(t, c.scenario), c.limit+2*startPoll) })
+		t.Run(c.name, func(t *testing.T) {
+			limit := time.Duration(c.roundTrips * float64(startRoundTrip))
+			for range runs {
+				if untilFirstBytes(t, c.scenario) < limit {
+					return
+				}
+			}
+			t.Fatalf("each of %d runs took at least %.1f round trips", runs, c.roundTrips)
+		})
 	}
 }
