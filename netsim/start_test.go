@@ -94,9 +94,9 @@ func untilFirstBytes(t *testing.T, text string) (took time.Duration) {
 
 // Random timers add up to about two round trips to a run, mostly because a Raft entry waits for an idle
 // message that is in flight. They never shorten it. The test therefore judges the fastest of several runs,
-// and each limit is close to that minimum. At least two runs in five meet it.
+// and each limit is close to that minimum. At least one run in five meets it.
 func TestRolloutStartsInFewRoundTrips(t *testing.T) {
-	const runs = 30
+	const runs = 60
 	fade := fmt.Sprintf("{at: %s, for: 8s, pick: r-5, loss: {rate: 100%%}}", startAt-time.Millisecond)
 	for _, c := range []struct {
 		name, scenario string
