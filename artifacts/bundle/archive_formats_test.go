@@ -1,13 +1,17 @@
 package bundle_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
+	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/require"
 
@@ -207,4 +211,47 @@ func TestDockerImageIsSelectedByName(t *testing.T) {
 	require.ErrorContains(t, err, "nav:latest (linux/amd64), web:latest (linux/amd64)")
 	out, r := build(t, spec(path+":web:latest"))
 	require.Equal(t, "web", unpack(t, open(t, out), r.Variants[0].Manifest)["is 644"])
+}
+
+func TestNamedDockerImageIsSelectedByItsTag(t *testing.T) {
+	l := layoutDir{"oci-layout": []byte(`{}`)}
+	nav := l.single(t, "amd64", "1.5")
+	nav["annotations"].(map[string]string)["io.containerd.image.name"] = "docker.io/library/nav:1.5"
+	l["index.json"] = l.index(t, l.single(t, "amd64", "1.4"), nav)
+	path := l.write(t)
+	for _, tag := range []string{":1.5", ":nav:1.5"} {
+		out, r := build(t, spec(path+tag))
+		require.Equal(t, "1.5", unpack(t, open(t, out), r.Variants[0].Manifest)["is 644"], tag)
+	}
+}
+
+// An archive in this format has one file. The archive's content names the step that fails.
+func init() {
+	bundle.RegisterArchive("faulty", "BAD:", func(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
+		step, err := io.ReadAll(io.NewSectionReader(r, 4, size))
+		errAt := func(name string) error {
+			if string(step) == name {
+				return fs.ErrInvalid
+			}
+			return err
+		}
+		return []bundle.PackedFile{{Name: "run", Mode: 0o755, Open: func() (io.ReadCloser, error) {
+			return faultyBody{iotest.ErrReader(cmp.Or(errAt("read"), io.EOF)), errAt("close")}, errAt("open")
+		}}}, errAt("list")
+	})
+}
+
+type faultyBody struct {
+	io.Reader
+	closeErr error
+}
+
+func (b faultyBody) Close() error { return b.closeErr }
+
+// A damaged zip file, for example, must not become an image with missing or truncated files.
+func TestErrorsOfARegisteredFormatFailTheBuild(t *testing.T) {
+	for step, want := range map[string]error{"none": nil, "list": fs.ErrInvalid, "open": fs.ErrInvalid, "read": fs.ErrInvalid, "close": fs.ErrInvalid} {
+		_, err := imageOf(t, writeFile(t, "a.tar", []byte("BAD:"+step)))
+		require.ErrorIs(t, err, want, step)
+	}
 }

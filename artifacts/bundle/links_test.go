@@ -121,6 +121,7 @@ func TestFollowLinks(t *testing.T) {
 	link(t, filepath.Join(ws, "src/nav"), ws, "build/nav")
 	link(t, "sub/b.py", ws, "src/nav/b.py")                       // inside a followed directory
 	link(t, "../other", ws, "src/nav/other")                      // out of a followed directory
+	link(t, "../other/c", ws, "src/nav/c")                        // likewise, to a file
 	link(t, filepath.Join(ws, "install/lib/d"), ws, "src/nav/d")  // back into the tree
 	link(t, filepath.Join(ws, "build/nav"), ws, "install/python") // to a directory, through a link
 	link(t, "../src/nav/a.py", ws, "install/a.py")
@@ -130,7 +131,7 @@ func TestFollowLinks(t *testing.T) {
 	require.Equal(t, map[string]string{
 		"run 644": "x", "lib 755": "/", "lib/d 644": "d", "a.py 644": "a",
 		"python 755": "/", "python/a.py 644": "a", "python/sub 755": "/", "python/sub/b.py 644": "b", "python/b.py 0": "->sub/b.py",
-		"python/other 755": "/", "python/other/c 644": "c", "python/d 0": "->../lib/d",
+		"python/other 755": "/", "python/other/c 644": "c", "python/c 644": "c", "python/d 0": "->../lib/d",
 	}, got)
 
 	link(t, ws, install, "up")

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -90,4 +91,52 @@ func TestManyWarnings(t *testing.T) {
 	require.Len(t, f.Odd, bundle.MaxWarnings+2)
 	require.Contains(t, f.Odd[bundle.MaxWarnings].What, "points Python")
 	require.Contains(t, f.Odd[bundle.MaxWarnings+1].What, "7 more warnings")
+}
+
+func TestManyLFSPointersHideNoOtherWarning(t *testing.T) {
+	files := map[string]string{"z/.env": "x"}
+	for i := range bundle.MaxWarnings + 7 {
+		files[fmt.Sprintf("a/%03d.onnx", i)] = "version https://git-lfs.github.com/spec/v1\noid sha256:" + strings.Repeat("0", 64) + "\nsize 12345\n"
+	}
+	f, err := bundle.Examine(writeTree(t, files), bundle.Reading{})
+	require.NoError(t, err)
+	require.Len(t, f.Odd, bundle.MaxWarnings+2)
+	require.True(t, f.Odd[0].Fails)
+	require.Contains(t, f.Odd[0].What, "Git LFS pointer")
+	require.Contains(t, f.Odd[bundle.MaxWarnings].Name, ".env")
+	require.Contains(t, f.Odd[bundle.MaxWarnings+1].What, "7 more warnings")
+}
+
+// DIR stands for the directory that is examined.
+func TestBuildPathsInTextFiles(t *testing.T) {
+	for name, c := range map[string]struct {
+		file, text string
+		all, warns bool
+	}{
+		"shell script":          {file: "env.sh", text: "cd DIR/share", warns: true},
+		"executable":            {file: "*run", text: "cd DIR", warns: true},
+		"other file":            {file: "nav.yaml", text: "map: DIR/map"},
+		"other file, all":       {file: "nav.yaml", text: "map: DIR/map", all: true, warns: true},
+		"no path":               {file: "env.sh", text: "cd share"},
+		"longer name":           {file: "env.sh", text: "cd DIR-data"},
+		"below another path":    {file: "env.sh", text: "cd /mntDIR"},
+		"interpreter":           {file: "env.sh", text: "#!DIR/bin/sh\ntrue"},
+		"default of colcon":     {file: "setup.sh", text: ": ${COLCON_CURRENT_PREFIX:=DIR}"},
+		"file of a build tool":  {file: "nav.cmake", text: "set(P DIR)", all: true},
+		"file of a Python path": {file: "nav.pth", text: "DIR/lib", all: true},
+	} {
+		dir, mode := t.TempDir(), os.FileMode(0o644)
+		file, executable := strings.CutPrefix(c.file, "*")
+		if executable {
+			mode = 0o755
+		}
+		require.NoError(t, os.WriteFile(filepath.Join(dir, file), []byte(strings.ReplaceAll(c.text, "DIR", dir)), mode))
+		var e bundle.Examined
+		f, err := e.Examine(dir, bundle.Reading{})
+		require.NoError(t, err)
+		found, err := f.BuildPaths(t.Context(), c.all)
+		require.NoError(t, err)
+		require.Equal(t, c.warns, len(found) > 0, name)
+		require.NoError(t, e.Close())
+	}
 }
