@@ -53,6 +53,14 @@ func TestDigestSignature(t *testing.T) {
 	}{
 		"changed list":  {func(p, _ *parts) { delete(p.targets.Signed.Targets, "app/1.1") }, ErrUnsigned},
 		"other targets": {func(p, other *parts) { p.targets = other.targets }, ErrMismatch},
+		"other version in the snapshot": {func(p, _ *parts) {
+			p.snapshot.Signed.Meta[targetsFile].Version++
+			resign(t, p.snapshot, p.root(), "snapshot", privs("op"))
+			data, err := p.snapshot.ToBytes(false)
+			require.NoError(t, err)
+			p.timestamp.Signed.Meta[snapshotFile] = pinOf(data, p.snapshot.Signed.Version)
+			resign(t, p.timestamp, p.root(), "timestamp", privs("op"))
+		}, ErrMismatch},
 	} {
 		sibling, err := Publish(first, series("app", 2), inService("own"), day1)
 		require.NoError(t, err)

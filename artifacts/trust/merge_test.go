@@ -184,3 +184,12 @@ func TestARemovedOwnerCannotForkTheRoot(t *testing.T) {
 		require.False(t, needed)
 	}
 }
+
+func TestAKeyOfSeveralBranchesIsMergedOnce(t *testing.T) {
+	base := withJob(t)
+	current := withKeys(t, base, ownerAndPerson, tomorrow, func(k *Keyring) { k.Release = nil })
+	branch := withKeys(t, base, ownerAndPerson, nextWeek, func(k *Keyring) { k.Operator = pubs("op", "job", "ana") })
+	later := shipped(t, branch, ownerAndPerson, nextWeek, release("app", "1.2", 3))
+	c, _ := current.Merge([]*Set{branch, later}, Preference{})
+	require.ElementsMatch(t, pubs("op", "job", "ana"), c.Operator)
+}

@@ -453,3 +453,29 @@ func TestDecodeBundleLimits(t *testing.T) {
 	_, err = DecodeBundle(make([]byte, MaxBundleBytes+1))
 	require.ErrorIs(t, err, canonical.ErrTooLarge)
 }
+
+// An old root at the end of the chain would bring back the keys that a later root has removed.
+func TestARepeatedRootIsRefused(t *testing.T) {
+	first := initSolo(t)
+	rotated, err := RotateRoot(first, RootChange{Operator: pubs("next")}, Signers{Owner: privs("own"), Operator: privs("next")}, day1)
+	require.NoError(t, err)
+	first.Roots = [][]byte{first.Roots[0], rotated.Roots[1], first.Roots[0]}
+	_, err = Open(pin(first), first, nil, day0)
+	require.ErrorIs(t, err, ErrMalformed)
+}
+
+func TestARootWithAnUnusableRoleIsRefused(t *testing.T) {
+	for name, change := range map[string]func(roles map[string]*metadata.Role){
+		"missing":            func(roles map[string]*metadata.Role) { delete(roles, metadata.SNAPSHOT) },
+		"no threshold":       func(roles map[string]*metadata.Role) { roles[metadata.TARGETS].Threshold = 0 },
+		"too high threshold": func(roles map[string]*metadata.Role) { roles[metadata.TARGETS].Threshold = 2 },
+	} {
+		p, err := parseBundle(initSolo(t), false)
+		require.NoError(t, err)
+		change(p.root().Signed.Roles)
+		b, err := p.bundle()
+		require.NoError(t, err)
+		_, err = Open(pin(b), b, nil, day0)
+		require.ErrorIs(t, err, ErrMalformed, name)
+	}
+}

@@ -56,6 +56,16 @@ func TestReleaseKeySignsReleasesButNoRoot(t *testing.T) {
 	require.Equal(t, base.Keyring(), open(t, renewed, b).Keyring(), "a renewal neither drops nor promotes the key")
 }
 
+// The recovery from the theft of a release key must not suspect releases that are older than the key.
+func TestFirstReleaseKeyAttributesEarlierReleasesToTheOwners(t *testing.T) {
+	base := open(t, publish(t, initSolo(t), day1, release("app", "1.0", 1)), nil)
+	c := Change{Keyring: base.Keyring()}
+	c.Release = pubs("ci")
+	signed, unrecorded := amended(t, base, c, soloKeys, day2).SignedWith(pubs("ci")[0])
+	require.Empty(t, signed)
+	require.Empty(t, unrecorded)
+}
+
 func TestReleaseKeyCannotWeakenThreshold(t *testing.T) {
 	base := withReleaseKey(t)
 	c := Change{Keyring: base.Keyring()}
