@@ -71,3 +71,7 @@ func TestSweepRemovesOnlyTemporaryFiles(t *testing.T) {
 	require.ElementsMatch(t, append(others, ".folder.17"), left)
 	require.NoError(t, Sweep(filepath.Join(dir, "none")))
 }
+
+func TestSyncDirReportsAMissingDirectory(t *testing.T) {
+	require.ErrorIs(t, SyncDir(filepath.Join(t.TempDir(), "missing")), os.ErrNotExist)
+}

@@ -69,7 +69,9 @@ func TestReserveKeepsItsLevelAcrossARestart(t *testing.T) {
 	r = kept(t, dir, 2*partBytes)
 	require.Equal(t, int64(partBytes), r.Left())
 	inner := kept(t, filepath.Join(dir, "inner"), partBytes)
-	require.Equal(t, inner, reserveFor(filepath.Join(dir, "inner", "file")))
+	for range 200 { // in any order of the map
+		require.Equal(t, inner, reserveFor(filepath.Join(dir, "inner", "file")))
+	}
 	require.Equal(t, r, reserveFor(filepath.Join(dir, "other", "file")))
 
 	require.NoError(t, os.Remove(r.path()), "somebody made room by hand")

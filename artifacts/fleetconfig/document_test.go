@@ -138,6 +138,26 @@ func TestChanges(t *testing.T) {
 	require.Equal(t, []string{"0 /MAP hall>-"}, describe(Changes(first, released(t, robots, nil, first.Entries...), robots)))
 }
 
+func TestChangesListAComponentOnlyIfItsValueDiffers(t *testing.T) {
+	robots, nav := fleet()[:1], Scope{Component: "nav"}
+	both := released(t, robots, nil, set("MAP", "hall", Scope{}), set("MAP", "yard", nav), set("ID", "1", Scope{}))
+	require.Equal(t, []string{"0 /ID ->1", "0 /MAP ->hall", "0 nav/MAP ->yard"}, describe(Changes(nil, both, robots)))
+	require.Equal(t, []string{"0 /ID 1>-", "0 /MAP hall>-", "0 nav/MAP yard>-"}, describe(Changes(both, released(t, robots, nil), robots)))
+}
+
+func TestARobotThatJoinedLaterLacksOnlyTheSecrets(t *testing.T) {
+	entries := []Entry{set("MAP", "hall", Scope{}), secret(t, "x", Scope{})}
+	first, next := released(t, fleet()[:2], nil, entries...), released(t, fleet(), nil, entries...)
+	require.Equal(t, []string{"2 /PASSWORD ->secret"}, describe(Changes(first, next, fleet())))
+}
+
+// Older robots cannot read a large document, so they must not be offered its release.
+func TestALargeDocumentRequiresANewerVersion(t *testing.T) {
+	data := make([]byte, MaxBytes+1)
+	require.Equal(t, []string{Component}, Requirements(data[:MaxBytes]))
+	require.Equal(t, []string{Component, LargeRequirement}, Requirements(data))
+}
+
 // Robots keep the files of released builds in their slots.
 func TestFormat1(t *testing.T) {
 	key := envelope.KeyOf(keyOf("r1"))

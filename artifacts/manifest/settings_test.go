@@ -26,6 +26,13 @@ func TestSettingsRoundTripAndValidation(t *testing.T) {
 	}
 }
 
+func TestInvalidLimitsAreRefused(t *testing.T) {
+	for _, bad := range []string{`"cpu_percent":-1`, `"tasks":-1`, `"memory_bytes":-1`, `"log_bytes":-1`, `"log_bytes":512`} {
+		_, err := ParseSettings([]byte(`{"limits":{` + bad + `}}`))
+		require.ErrorIs(t, err, ErrInvalid, bad)
+	}
+}
+
 func TestInvalidProbesAreRefused(t *testing.T) {
 	for _, bad := range []string{
 		`"every_ns":-1`, `"timeout_ns":-1`, `"fail_after":-1`, `"start_after_ns":-1`, `"exec":["x"]`, `"name":"A B"`, `"name":"a"},{"name":"a","file":"g"`,

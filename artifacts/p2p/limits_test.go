@@ -68,6 +68,22 @@ func TestStrangersAreAdmittedAtALimitedRate(t *testing.T) {
 	})
 }
 
+// A node that has no roster yet knows no members, but its own connections must last.
+func TestOutgoingConnectionsHaveNoTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, n := newAddressBook(), newMemNet()
+		a := b.start(t, 1, func(c *Config) {
+			c.Listener, c.Dial, c.Known = n.listen("10.0.0.1:7000"), n.dial, func(envelope.Key) bool { return false }
+		})
+		z := n.on(t, b, 2, func(h *Host) { h.Handle("/test/hold/1", hold) })
+		s, err := a.Open(soon(t), z.Key(), "/test/hold/1")
+		require.NoError(t, err)
+		time.Sleep(StrangerAge + 2*sweepInterval)
+		require.Len(t, a.Connected(), 1)
+		require.NoError(t, s.Reset())
+	})
+}
+
 // A peer is rejected if it uses the host's own key or an unsupported key type.
 func TestOwnAndUnsupportedKeysAreRejected(t *testing.T) {
 	for name, prove := range map[string]func() (crypto.PrivKey, error){

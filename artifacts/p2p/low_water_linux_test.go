@@ -238,3 +238,12 @@ func TestExpectHandlesResponsesOfAllSizes(t *testing.T) {
 		})
 	}
 }
+
+// A mark that stays too low only costs wakeups. A mark that stays too high would block the reader.
+func TestOnlyAFailureToLowerTheMarkIsAnError(t *testing.T) {
+	const noSocket, high = -1, 1 << 20
+	_, err := (&lowWater{limit: high, quick: true}).await(noSocket, high)
+	require.NoError(t, err)
+	_, err = (&lowWater{limit: high, mark: high}).await(noSocket, 1)
+	require.Error(t, err)
+}

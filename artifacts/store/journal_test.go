@@ -91,6 +91,9 @@ func FuzzJournal(f *testing.F) {
 	r.held, r.sealed = manifest.Bitmap{0xff, 0x07}, true
 	f.Add(r.encode())
 	f.Add(append([]byte{0}, r.encode()[1:]...)) // another magic number
+	unknownFlag := r.encode()
+	unknownFlag[journalHead-5] = 2
+	f.Add(unknownFlag)
 	f.Add((&record{}).encode())
 	f.Add((&record{chunks: -1}).encode()) // the count overflows a 32-bit int
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -8,6 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store/storetest"
 )
 
@@ -71,4 +73,16 @@ func TestAMountThatHidesFilesOfTheImageIsRefused(t *testing.T) {
 	require.ErrorContains(t, img.Seal(t.Context()), "bin is a mount point")
 	require.ErrorIs(t, Verify(t.Context(), s.dir, sample.Manifest), ErrDamaged)
 	unchanged()
+}
+
+func TestFilesBelowAMountAreReadButNeverWritten(t *testing.T) {
+	s, sample := newSlot(t), storetest.NewSample(9)
+	img := openSlot(t, s, sample.Manifest)
+	storetest.Fill(t, sample, img)
+	file := lists.First(sample.Manifest.Entries, func(e manifest.Entry) bool { return e.Bytes > 0 })
+	img.t.mounts.Store(&mountPoints{file.Path})
+	data := make([]byte, 1)
+	require.NoError(t, img.t.readAt(file.Path, data, 0))
+	require.ErrorContains(t, img.t.writeAt(file.Path, int64(file.Bytes), data, 0), "is a mount point")
+	img.t.mounts.Store(&mountPoints{})
 }
