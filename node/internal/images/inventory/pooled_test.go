@@ -29,3 +29,11 @@ func TestRemovalKeepsChunksWhileAManifestIsUnreadable(t *testing.T) {
 	require.NoError(t, cache.Remove(unreadable))
 	require.False(t, cache.pool().Has(chunk))
 }
+
+func TestAPooledImageThatIsNotServedHasNoSize(t *testing.T) {
+	cache := New(t.TempDir(), verified.NewDocuments(t.TempDir()), 0, nil, slog.New(slog.DiscardHandler))
+	require.NoError(t, os.WriteFile(cache.marker(manifest.Digest{1}), nil, 0o600))
+	bytes, err := cache.Size(manifest.Digest{1}, map[manifest.Digest]bool{})
+	require.NoError(t, err)
+	require.Zero(t, bytes)
+}

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/install/installtest"
+	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
@@ -263,6 +264,14 @@ func TestOperatorRefusesMetadataThatOmitsAReleaseInUse(t *testing.T) {
 	require.ErrorContains(t, check(2), "it omits app 2, which is in use (rollback target)")
 }
 
+func TestANodeWithoutTrustMetadataKnowsNoRemovals(t *testing.T) {
+	r := newRig(t, 1)
+	require.Nil(t, r.Cluster.View().Trust)
+	require.NoError(t, r.checkRemovals(r.releases[1], nil))
+	r.Cluster = clustertest.State(t, r.Cluster.View()) // not ready
+	require.NoError(t, r.checkRemovals(r.releases[1], nil))
+}
+
 func TestDocumentsOfServedAndNeededReleasesAreProtected(t *testing.T) {
 	r := newRig(t, 3)
 	for _, version := range []int{1, 3} {
@@ -324,13 +333,20 @@ func TestVerifyStoreFindsDamage(t *testing.T) {
 	}
 }
 
-func TestVerifyStoreChecksSlots(t *testing.T) {
-	r, slots := newRig(t, 1), t.TempDir()
-	env := component.Env{Dir: t.TempDir(), Cache: r.Cache, Releases: r.Cluster.Releases, Log: r.Log}
+// addApp gives the node the component app, with the given update record.
+func (r *rig) addApp(rec update.Record) *component.Runner {
+	slots, env := r.t.TempDir(), component.Env{Dir: r.t.TempDir(), Cache: r.Cache, Releases: r.Cluster.Releases, Log: r.Log}
+	require.NoError(r.t, recordfile.New(filepath.Join(env.Dir, "record"), "app").Save(rec))
 	app, err := component.New(component.Config{Name: "app", Installer: installtest.New(slots, nil)}, env, component.Node{})
-	require.NoError(t, err)
-	defer func() { require.NoError(t, errors.Join(app.Close(), store.Remove(slots))) }()
+	require.NoError(r.t, err)
+	r.t.Cleanup(func() { require.NoError(r.t, errors.Join(app.Close(), store.Remove(slots))) })
 	r.Programs.Components = []*component.Runner{app}
+	return app
+}
+
+func TestVerifyStoreChecksSlots(t *testing.T) {
+	r := newRig(t, 1)
+	app := r.addApp(update.NewRecord("app"))
 	verify := func() *model.StoreCheck {
 		out, err := r.VerifyStore(t.Context())
 		require.NoError(t, err)
@@ -347,4 +363,17 @@ func TestVerifyStoreChecksSlots(t *testing.T) {
 	out := verify()
 	require.False(t, out.OK)
 	require.Equal(t, []string{"data"}, out.Images[1].Modified)
+}
+
+// An installed slot that has lost its seal must not be mistaken for an unfinished download.
+func TestVerifyStoreChecksAnInstalledSlotWithoutItsSeal(t *testing.T) {
+	r, rec := newRig(t, 1), update.NewRecord("app")
+	rec.Slots[update.B] = update.SlotRecord{Release: r.releases[1].Ref(), Manifest: r.image(1), State: update.Whole}
+	img, err := r.addApp(rec).Images().Open(update.B, r.Cache.At(r.image(1)).Manifest())
+	require.NoError(t, err)
+	require.False(t, img.Sealed())
+	out, err := r.VerifyStore(t.Context())
+	require.NoError(t, err)
+	require.False(t, out.OK)
+	require.Equal(t, 1, out.Images[1].Missing)
 }
