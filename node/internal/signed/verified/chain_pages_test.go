@@ -68,3 +68,18 @@ func TestAMissingPageEndsTheChainWithoutAnError(t *testing.T) {
 	require.NoError(t, err)
 	require.Empty(t, chain)
 }
+
+// A power cut may remove a directory that is not synced, so its pages cannot replace the file "orders".
+func TestVoterChangesStayWithTheOrdersUntilTheirDirectoryIsSynced(t *testing.T) {
+	k, operator, reopen := openTestKeeper(t)
+	h := begin(k.View(), operator, 1, "start")
+	chain := EncodeProofs(h.Changes(pageLinks + 1)...)
+	k.pages.dir += "/missing/.." // it cannot be opened for a sync, but the paths of its files are cleaned
+	require.NoError(t, k.Apply(&join.MetaReply{Genesis: h.Sealed.Encode(), Chain: chain[:pageLinks]}, true))
+	require.NoError(t, os.RemoveAll(k.dir.Path("chain")), "the power cut")
+
+	k = reopen()
+	require.Len(t, k.View().Chain, pageLinks)
+	require.NoError(t, k.Apply(&join.MetaReply{Chain: chain[pageLinks:]}, true))
+	require.FileExists(t, k.dir.Path("chain", "00000"))
+}

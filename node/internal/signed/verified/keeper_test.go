@@ -120,3 +120,40 @@ func TestAMemberCannotInitializeAnotherSwarm(t *testing.T) {
 	k, operator, _ := openTestKeeper(t)
 	require.ErrorContains(t, InitSwarm(string(k.dir), "vineyard", "op", k.View().Trust.Bundle(), operator), "already belongs to a swarm")
 }
+
+func TestLostDocumentsAreRecoveredFromTheStore(t *testing.T) {
+	for _, c := range []struct {
+		lost      []string
+		recovered bool
+	}{
+		{[]string{"trust"}, true},
+		{[]string{"roster"}, true},
+		{[]string{"trust", "roster"}, true},
+		{[]string{"trust", "docs/trust"}, false},
+	} {
+		l := newLaptop(t)
+		b := l.lists(l.start, "1.0", 1)
+		l.adopts(b)
+		roster := l.successor(l.View().SignedRoster(), func(*member.Roster) {})
+		l.hears(&join.MetaReply{Roster: roster.Sealed})
+		for _, name := range c.lost {
+			require.NoError(t, os.RemoveAll(l.dir.Path(name)))
+		}
+		l.open(l.dir)
+		require.Equal(t, c.recovered, l.View().Trust != nil, c.lost)
+		require.Equal(t, c.recovered, l.View().RosterRef == roster.Ref, c.lost)
+	}
+}
+
+// A node serves status requests before it has any documents.
+func TestAViewWithoutDocumentsCanBeQueried(t *testing.T) {
+	v := &View{}
+	require.Nil(t, v.Me())
+	require.Nil(t, v.Member(envelope.Key{1}))
+	require.Zero(t, v.KeyOf(1))
+	require.Equal(t, "#1", v.NameOf(1))
+	require.False(t, v.IsVoter())
+	require.Empty(t, v.OtherVoters())
+	require.Nil(t, v.ReleaseName(manifest.Digest{}))
+	require.Equal(t, manifest.Digest{1}, v.ReleaseName(manifest.Digest{1}).Digest)
+}

@@ -18,6 +18,9 @@ func TestAViewFindsTheMembersOfItsOwnRoster(t *testing.T) {
 		k.SetView(View{Roster: r})
 		for _, key := range []envelope.Key{a, b, c, {1, 3}} {
 			require.Same(t, r.ByKey(key), k.View().Member(key))
+			changed := *k.View()
+			changed.Roster = second
+			require.Same(t, second.ByKey(key), changed.Member(key), "a copy with another roster")
 		}
 	}
 }

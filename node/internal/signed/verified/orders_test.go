@@ -94,3 +94,15 @@ func TestANewerGenerationEndsTheAlarm(t *testing.T) {
 		})
 	}
 }
+
+// A robot must also start on a full disk.
+func TestAStartDoesNotRewriteTheOrders(t *testing.T) {
+	l := newLaptop(t)
+	l.hears(l.ordered(nil))
+	before, err := os.Stat(l.dir.Path("orders"))
+	require.NoError(t, err)
+	l.open(l.dir)
+	after, err := os.Stat(l.dir.Path("orders"))
+	require.NoError(t, err)
+	require.True(t, os.SameFile(before, after))
+}

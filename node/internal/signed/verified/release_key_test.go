@@ -43,6 +43,13 @@ func TestARootThatPromotesAReleaseKey(t *testing.T) {
 	l.own = true
 	require.ErrorIs(t, l.Apply(metadata(promoted), true), trust.ErrForbidden)
 	l.adopts(promoted) // older voters have certified it
+
+	c.Owner.Keys = []envelope.Key{envelope.KeyOf(l.key)}
+	l.adopts(l.changes(c))
+	outdated := token(1, true, l.key)
+	outdated.Trust, outdated.Genesis = promoted.Encode(), l.house.Sealed.Encode()
+	l.hears(outdated)
+	require.True(t, l.View().Halted, "a member that has missed the removal of the key can still deliver a freeze")
 }
 
 func TestRobotsRollBackOnlyNewerWithdrawnReleases(t *testing.T) {

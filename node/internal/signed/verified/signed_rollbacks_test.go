@@ -2,7 +2,9 @@ package verified
 
 import (
 	"crypto/ed25519"
+	"errors"
 	"fmt"
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -117,4 +119,20 @@ func TestOutdatedRollbackIsReportedUntilTheActiveReleaseChanges(t *testing.T) {
 			require.Empty(t, l.View().Split.Discarded)
 		})
 	}
+}
+
+// After a restart with the previous order, the robot would otherwise return to the release.
+func TestWithdrawalIsKeptUntilTheOrderThatRecordsItIsStored(t *testing.T) {
+	l := newLaptop(t)
+	l.hears(l.activates(1))
+	require.NoError(t, l.receives(secondWithdrawn, l.key))
+	path := l.dir.Path("orders")
+	require.NoError(t, errors.Join(os.Remove(path), os.Mkdir(path, 0o700)))
+	require.Error(t, l.pulls(l.ordered(func(o *order.Order) {
+		o.Components, o.Quarantine, o.Rollouts = []order.Component{{Name: "app", Active: appRelease(1)}}, []manifest.Digest{appRelease(2).Digest}, 1
+	})))
+	require.FileExists(t, l.dir.Path("withdrawals"))
+	require.NoError(t, os.Remove(path))
+	require.NoError(t, l.pulls(&join.MetaReply{}))
+	require.NoFileExists(t, l.dir.Path("withdrawals"))
 }

@@ -192,6 +192,36 @@ func TestDecidedTrustIsNeverReplacedByAnOlderVersion(t *testing.T) {
 	l.has(first)
 }
 
+func TestALostChangeOfRolesIsReported(t *testing.T) {
+	l := newLaptop(t)
+	c := trust.Change{Keyring: l.View().Trust.Keyring()}
+	c.Roles.Estop.Keys = append(c.Roles.Estop.Keys, envelope.KeyOf(makeKey(t)))
+	l.signs(metadata(l.changes(c)))
+	l.adopts(l.lists(l.lists(l.start, "1.1", 1), "1.2", 2))
+	require.Len(t, l.lostHere, 1)
+	require.Contains(t, l.lostHere[0], "a change of roles was not published")
+}
+
+// A robot could otherwise never verify the active release.
+func TestRefusedTrustIsAdoptedOnceItsReleaseIsInUse(t *testing.T) {
+	l := newLaptop(t)
+	ours, err := trust.Renew(l.lists(l.start, "1.1", 1), l.signers(), time.Now())
+	require.NoError(t, err)
+	l.adopts(ours)
+	theirs := l.lists(l.start, "1.2", 2)
+	l.hears(l.decides(theirs))
+	require.ErrorIs(t, l.pulls(metadata(theirs)), trust.ErrRollback)
+	require.NoError(t, l.pulls(metadata(theirs)), "the refusal is reported only once")
+	l.has(ours)
+
+	refused := l.View().Split.Ordered
+	l.hears(l.ordered(func(o *order.Order) {
+		o.Trust, o.Components = refused.Ref(), []order.Component{{Name: "app", Active: refused.Releases()[0].Ref}}
+	}))
+	require.NoError(t, l.pulls(metadata(theirs)))
+	l.has(theirs)
+}
+
 // relabelled signs the successor of a roster, with a member's label changed.
 func (l *laptop) relabelled(r *member.Roster, previous manifest.Digest, label string) (*member.Roster, *envelope.Envelope) {
 	next := *r
