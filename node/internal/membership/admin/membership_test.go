@@ -80,6 +80,16 @@ func TestRevocationReplacesTheGossipKey(t *testing.T) {
 	})
 }
 
+func TestARevocationInAnOutdatedRosterFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		admitRobots(t, ad, clustertest.Robot)
+		outdated := ad.Cluster.View()
+		admitRobots(t, ad, clustertest.Base)
+		require.ErrorIs(t, ad.revoke(t.Context(), outdated, 1), verified.ErrOvertaken)
+	})
+}
+
 func TestARevokedRobotCannotJoinAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ad := runLaptop(t)
@@ -93,6 +103,9 @@ func TestARevokedRobotCannotJoinAgain(t *testing.T) {
 		voters := ordertest.Begin(ad.Signer(), v.Roles(), order.Order{Swarm: v.Swarm, Generation: 2, Roster: v.RosterRef, Trust: v.Trust.Ref()}, "again")
 		require.NoError(t, ad.Cluster.Keeper.Offer(t.Context(), &join.MetaReply{Genesis: voters.Sealed.Encode()}))
 		require.NoError(t, ad.freeSlots(t.Context(), ad.Cluster.View()))
+		freed := ad.Cluster.View()
+		require.NoError(t, ad.freeSlots(t.Context(), freed))
+		require.Equal(t, freed.RosterRef, ad.Cluster.View().RosterRef, "no entry is left to free")
 		_, useOther := inviteRobot(t, ad, clustertest.Base)
 		require.Equal(t, join.None, useOther())
 		require.Len(t, ad.Cluster.View().Roster.Members, 2)
@@ -103,6 +116,23 @@ func TestARevokedRobotCannotJoinAgain(t *testing.T) {
 		_, err := ad.Book.Withdraw(t.Context(), invite.ID, time.Now())
 		require.NoError(t, err)
 		require.Equal(t, join.Withdrawn.Sent(), use())
+	})
+}
+
+// The swarm's decisions refer to members by index, so a new member would inherit a voter's seat.
+func TestOnlyTheSlotsOfRevokedNonVotersAreFreed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		admitRobots(t, ad, clustertest.Robot, clustertest.Base, clustertest.Stranger)
+		for _, i := range []member.Index{1, 2} {
+			require.NoError(t, ad.revoke(t.Context(), ad.Cluster.View(), i))
+		}
+		v := *ad.Cluster.View()
+		v.Electorate = &order.Electorate{Voters: []order.Voter{{Member: 1}}}
+		require.NoError(t, ad.freeSlots(t.Context(), &v))
+		for _, m := range ad.Cluster.View().Roster.Members[1:] {
+			require.Equal(t, m.Index == 2, m.JoinedAt == 0, m.Index)
+		}
 	})
 }
 
@@ -236,7 +266,7 @@ func TestMergeReplacesAGossipKeyThatARevokedRobotKnows(t *testing.T) {
 			}
 
 			split := *ad.Cluster.View()
-			split.Split.Rosters = []verified.SignedRoster{{Roster: branch}}
+			split.Split.Rosters = []verified.SignedRoster{{Roster: branch}, {Roster: split.Roster}} // the last branch needs no new key
 			require.NoError(t, ad.merger.mergeRosters(t.Context(), &split))
 			merged := ad.Cluster.View().Roster
 			require.True(t, merged.Members[1].Revoked, name)

@@ -3,6 +3,7 @@ package admin
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -14,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/model"
 )
 
 // Each computer gets a new slot and all names stay unique, for any name length and whether or not
@@ -69,5 +71,26 @@ func TestAddedOperatorIsASpareOnlyOnRequest(t *testing.T) {
 		next, err := WithOperator(r, manifest.Sum(nil), clustertest.Person, spare)
 		require.NoError(t, err)
 		require.Equal(t, spare, cluster.IsSpare(next.ByKey(clustertest.Person)))
+		require.Equal(t, member.ID("op-2"), next.ByKey(clustertest.Person).ID)
 	}
+}
+
+func TestOnlyAValidReplacementRevokesTheRobot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		ad.NodeByID = func(member.ID) (*model.NodeView, error) { return &model.NodeView{}, nil }
+		ad.Disconnect = func(envelope.Key) {}
+		admitRobots(t, ad, clustertest.Robot)
+		serveJobs(t, ad)
+		_, err := ad.Replace(t.Context(), "r1", model.ReplaceRequest{Addresses: []string{"no port"}})
+		require.ErrorContains(t, err, "invalid address")
+		require.NotNil(t, ad.Cluster.View().Member(clustertest.Robot))
+
+		for _, first := range []bool{true, false} {
+			out, err := ad.Replace(t.Context(), "r1", model.ReplaceRequest{Addresses: []string{"laptop:7947"}})
+			require.NoError(t, err)
+			require.Equal(t, first, out.Revoked != nil)
+			require.Nil(t, ad.Cluster.View().Member(clustertest.Robot))
+		}
+	})
 }

@@ -9,6 +9,9 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/trust"
+	"github.com/starling-swarm/starling/consensus/feature"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
@@ -42,6 +45,31 @@ func TestRobotThatJoinedWithNoVoteCannotBeChosenAsVoter(t *testing.T) {
 	require.NoError(t, err)
 	_, err = requestedVoters(v, nil, []member.ID{"r01", "r02"})
 	require.ErrorContains(t, err, "r02 cannot be a voter: it has joined without the right to vote")
+}
+
+func TestTheLaptopVotesOnlyWithNoneOrTwoOthers(t *testing.T) {
+	v, online := clustertest.FourVoters(0), map[member.Index]gossip.Member{}
+	v.ID, v.Roster.Members[0].ID, v.Roster.Members[0].Role = "op", "op", member.Operator
+	for i, want := range [][]member.ID{{"op"}, {"r1"}, {"r1", "r2", "op"}, {"r1", "r2", "r3"}, {"r1", "r2", "r3", "r4"}, {"r1", "r2", "r3", "r4"}} {
+		online[member.Index(i)] = gossip.Member{State: gossip.Alive}
+		require.Equal(t, want, automaticVoters(v, online))
+	}
+}
+
+func TestAChangeOfVotersListsItsRisks(t *testing.T) {
+	v := clustertest.FourVoters(0)
+	v.Roster.Members[0].Role = member.Operator
+	members := map[member.Index]gossip.Member{
+		1: {State: gossip.Suspect, Meta: gossip.Meta{Level: feature.FixedVoters}},
+		2: {State: gossip.Dead},
+		4: {State: gossip.Alive, Meta: gossip.Meta{Level: feature.FixedVoters - 1}},
+	}
+	seats := append([]order.Voter{{Member: v.Self}}, v.Electorate.Voters...)
+	change := describeVoters(v, members, seats, true)
+	require.Equal(t, []member.ID{"r2", "r3"}, change.Offline)
+	require.Equal(t, []member.ID{"r0"}, change.Laptops)
+	require.Equal(t, []member.ID{"r4"}, change.Outdated)
+	require.Empty(t, describeVoters(v, members, seats, false).Outdated, "every build supports the automatic choice")
 }
 
 // failingLimiter makes every request fail before it is sent.

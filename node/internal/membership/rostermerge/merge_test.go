@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 )
 
 const (
@@ -117,6 +118,34 @@ func TestLabelsMergeFromTheCommonAncestor(t *testing.T) {
 	require.Empty(t, out.Roster.ByID("r2").Labels)
 	require.Equal(t, []string{"the label team=blue of r1"}, out.Conflicts)
 	require.False(t, Lacks(out.Roster, earlier), "a robot that was off may still bring it")
+}
+
+func TestLabelsOfALaptopAreMerged(t *testing.T) {
+	h := history{}
+	base := h.sign(h.start(lee), lee, label("ana", policy.SpareLabel, "yes"), label("r1", policy.SpareLabel, "yes"))
+	ours := h.sign(base, lee, label("lee", "site", "north"))
+	theirs := h.sign(base, ana, label("ana", policy.SpareLabel, ""), label("ana", "site", "south"), label("r1", policy.SpareLabel, "no"))
+	r := h.merge(t, ours, theirs, lee).Roster
+	require.Equal(t, "north", r.ByID("lee").Labels["site"])
+	require.Equal(t, "south", r.ByID("ana").Labels["site"])
+	require.Empty(t, r.ByID("ana").Labels[policy.SpareLabel], "the backup was restored")
+	require.Equal(t, "no", r.ByID("r1").Labels[policy.SpareLabel], "an ordinary label on a robot")
+	require.Empty(t, Merge(ours, theirs, nil).Roster.ByID("ana").Labels[policy.SpareLabel], "without the common ancestor")
+}
+
+func TestOnlyAnActiveBaseStationIsPromotedByAMerge(t *testing.T) {
+	role := func(r member.Role) func(*member.Roster) { return edit("r1", func(m *member.Member) { m.Role = r }) }
+	h := history{}
+	robot := h.start(lee)
+	base := h.sign(robot, lee, role(member.Base))
+	promoted := h.sign(base, ana, role(member.Operator))
+	merged := func(current, branch *member.Roster) member.Role {
+		return Entry(Merge(current, branch, nil).Roster, keyOf("r1")).Role
+	}
+	require.Equal(t, member.Operator, merged(base, promoted))
+	require.Equal(t, member.Base, merged(base, robot))
+	require.Equal(t, member.Robot, merged(robot, promoted))
+	require.Equal(t, member.Base, merged(h.sign(base, lee, revoke("r1")), promoted))
 }
 
 func TestMergeKeepsPinsBeyondTheLabelLimit(t *testing.T) {
