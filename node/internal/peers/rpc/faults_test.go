@@ -7,6 +7,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/model"
 )
 
@@ -29,4 +32,11 @@ func TestFaultsAreCounted(t *testing.T) {
 		add(strconv.Itoa(i), "flood", 0, false)
 	}
 	require.Len(t, f.List(), maxFaults)
+}
+
+func TestAFloodIsAttributedToTheMemberIfItsKeyIsKnown(t *testing.T) {
+	f := Faults{Cluster: clustertest.Mixed(t), History: clustertest.History(t)}
+	f.LimitReached(clustertest.Robot, "192.0.2.1", "too many streams")
+	f.LimitReached(envelope.Key{}, "192.0.2.1", "too many connections")
+	require.Equal(t, []string{"robot", "192.0.2.1"}, lists.Map(f.List(), func(p model.PeerFaults) string { return p.Member }))
 }

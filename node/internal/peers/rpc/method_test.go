@@ -56,4 +56,8 @@ func TestMethod(t *testing.T) {
 	require.Equal(t, &message{1, "hello"}, r)
 	_, err = call(message{1, "forbidden"})
 	require.ErrorIs(t, err, errForbidden, "the response of the fallback is checked too")
+
+	m.Fallback = nil
+	_, err = call(message{1, "hello"})
+	require.ErrorIs(t, err, p2p.ErrRefused)
 }

@@ -98,6 +98,30 @@ func TestCatchUpReportsWhetherAMemberHasResponded(t *testing.T) {
 	}
 }
 
+// A refusal starts an introduction, and a lasting refusal shows that this node may be revoked.
+func TestARefusedPullIsReturnedAndRecorded(t *testing.T) {
+	c := founder(t)
+	sy := connectedToPerson(t, c, rpc.Protocol{Name: "/starling/other/1"})
+	require.ErrorIs(t, sy.pullOnce(t.Context(), c.View(), clustertest.Person, "", order.Pointer{}), p2p.ErrRefused)
+	require.Equal(t, []member.Index{1}, sy.Refusals.Persistent(0))
+}
+
+func TestARevokedVoterReceivesNoPush(t *testing.T) {
+	sy := NewSyncer(Config{Cluster: clustertest.Mixed(t)})
+	v := sy.Cluster.View()
+	v.Order.Electorate.Voters = []order.Voter{{Key: clustertest.Robot}, {Key: clustertest.Revoked}, {Key: v.Key}}
+	require.Equal(t, []envelope.Key{clustertest.Robot}, sy.otherVoters(v))
+}
+
+func TestAnOversizedPushIsNotSent(t *testing.T) {
+	sy := NewSyncer(Config{Cluster: founder(t)})
+	v := *sy.Cluster.View()
+	v.Order, v.SealedRoster, sy.Cluster.OperatorNode = &order.Order{}, make([]byte, maxOrderPushBytes), true
+	request, err := sy.encodePush(&verified.View{}, &v)
+	require.Error(t, err)
+	require.Nil(t, request)
+}
+
 func TestARollbackListsTheMembersThatItHasNotReached(t *testing.T) {
 	ws := &SignedRollbacks{Cluster: founder(t), Log: clustertest.Log}
 	withOnline(t, ws.Cluster)
