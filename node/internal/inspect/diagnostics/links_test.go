@@ -11,11 +11,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/selfreport"
+	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/model"
 )
@@ -45,6 +47,13 @@ func TestLinkMeterCombinesItsSources(t *testing.T) {
 	} {
 		require.Equal(t, want, viewLink("", "", meter.measure(member.Index(peer), envelope.Key{peer})), "peer %d", peer)
 	}
+
+	v := clustertest.FourVoters(1)
+	for i := range v.Roster.Members {
+		v.Roster.Members[i].Key, v.Roster.Members[i].Revoked = envelope.Key{byte(i)}, i == 2
+	}
+	measured := lists.Map(meter.measureAll(v).Peers, func(m selfreport.Measurement) member.Index { return m.Peer })
+	require.ElementsMatch(t, []member.Index{3, 4}, measured, "without this node, revoked members and unknown links")
 }
 
 func TestLinksSkipPeersThatAreNotInTheRoster(t *testing.T) {
