@@ -83,6 +83,7 @@ func TestFilesBelowAMountAreReadButNeverWritten(t *testing.T) {
 	img.t.mounts.Store(&mountPoints{file.Path})
 	data := make([]byte, 1)
 	require.NoError(t, img.t.readAt(file.Path, data, 0))
+	require.NoError(t, img.t.syncFile(file.Path))
 	require.ErrorContains(t, img.t.writeAt(file.Path, int64(file.Bytes), data, 0), "is a mount point")
 	img.t.mounts.Store(&mountPoints{})
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -288,4 +289,16 @@ func TestPackIsVerifiedOnExportAndImport(t *testing.T) {
 	_, refused := r.ImportPacks(t.Context(), v, b)
 	require.Empty(t, refused)
 	require.Len(t, export(next).Packs(), 1, "the import has repaired the pack")
+
+	r.docs.Protect(func(join.DocumentKind) map[manifest.Digest]bool { // so that the notices exceed their limit
+		return map[manifest.Digest]bool{delta.Name(old.digest, next.digest): true}
+	})
+	for i := range bundle.MaxPacks {
+		notice.From = manifest.Digest{1, byte(i)}
+		require.NoError(t, r.docs.Replace(join.DeltaDocument, notice.Seal(v.Root, operatorKey).Encode()))
+	}
+	held, err := r.OpenExport(t.Context(), v, next.file.Release(), true)
+	require.NoError(t, err)
+	require.Len(t, held.Packs, bundle.MaxPacks)
+	require.NoError(t, held.Close())
 }
