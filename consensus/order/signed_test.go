@@ -2,6 +2,7 @@ package order_test
 
 import (
 	"bytes"
+	"errors"
 	"strings"
 	"testing"
 
@@ -166,6 +167,27 @@ func TestArmVectors(t *testing.T) {
 	gotA, err := order.OpenAck(data, swarm, voter, e.Digest())
 	require.NoError(t, err)
 	require.Equal(t, a, gotA)
+}
+
+func TestUnreadableArmMessagesAreRefused(t *testing.T) {
+	q, voter := armed(), voters(1, 2).Voters[0]
+	a := &order.Ack{Format: order.ArmFormat, Voter: 2, Armed: sum("request"), OK: true}
+	seal := func(k envelope.Kind, format uint, body any) []byte {
+		return envelope.New(k, format, envelope.SwarmScope(swarm), body).Sign(key(2)).Encode()
+	}
+	for name, c := range map[string]struct{ request, response []byte }{
+		"empty":        {},
+		"no envelope":  {[]byte("text"), []byte("text")},
+		"other kind":   {seal(envelope.Ack, order.ArmFormat, q), seal(envelope.Armed, order.ArmFormat, a)},
+		"newer format": {seal(envelope.Armed, order.ArmFormat+1, q), seal(envelope.Ack, order.ArmFormat+1, a)},
+	} {
+		_, _, err := order.OpenArmed(c.request, swarm, pub(2))
+		require.Error(t, err, name)
+		require.Equal(t, name == "newer format", errors.Is(err, canonical.ErrFuture), name)
+		_, err = order.OpenAck(c.response, swarm, voter, a.Armed)
+		require.Error(t, err, name)
+		require.Equal(t, name == "newer format", errors.Is(err, canonical.ErrFuture), name)
+	}
 }
 
 func TestArmRefuses(t *testing.T) {

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"bytes"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -21,6 +22,12 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		r := s.Rollout
 		r.Stage, r.Opened, r.Open = order.Soak, r.all(), setOf(robots...)
 	}
+	earlier := func(s *State) *Rollout {
+		r := *s.Rollout
+		r.ID--
+		return &r
+	}
+	longLabel := strings.Repeat("x", maxLabelBytes+1)
 	for want, damages := range map[string][]func(*State){
 		"inconsistent header": {
 			func(s *State) { s.Format-- },
@@ -32,8 +39,15 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 		"malformed set of offline robots": {func(s *State) { s.Offline = padded }},
 		"counters are not sorted":         {func(s *State) { s.Counters = append(s.Counters, s.Counters[0]) }},
 		"blocked twice":                   {func(s *State) { s.Quarantine = []manifest.Digest{{1}, {1}} }},
-		"invalid concurrent rollout":      {func(s *State) { s.Beside = []*Rollout{s.Rollout} }},
 		"without a current rollout":       {func(s *State) { s.Beside, s.Rollout = []*Rollout{s.Rollout}, nil }},
+		"invalid concurrent rollout": {
+			func(s *State) { s.Beside = []*Rollout{s.Rollout} },
+			func(s *State) { s.Beside = []*Rollout{earlier(s), earlier(s)} },
+			func(s *State) { s.Beside = []*Rollout{earlier(s)}; s.Beside[0].Status = order.Finished },
+			func(s *State) {
+				s.Beside, s.Level, s.Format = []*Rollout{earlier(s)}, ChoiceLevel-1, stateFormat(ChoiceLevel-1)
+			},
+		},
 		"fallback releases": {
 			func(s *State) { s.Fallbacks = []Fallbacks{{Component: "app"}} },
 			func(s *State) { s.Fallbacks = []Fallbacks{{Component: "nav", Releases: []manifest.Ref{ref("1", 1)}}} },
@@ -46,6 +60,11 @@ func TestInconsistentSnapshotsAreRefused(t *testing.T) {
 			func(s *State) { s.Rollout.Extract.Robots = append(s.Rollout.Extract.Robots, 0) },
 			func(s *State) { s.Rollout.Extract.Strata = s.Rollout.Extract.Strata[1:] },
 			func(s *State) { s.Rollout.Extract.Table = append(s.Rollout.Extract.Table, s.Rollout.Extract.Table[0]) },
+			func(s *State) { s.Rollout.Extract.Table[0].Variant = longLabel },
+			func(s *State) { s.Rollout.Extract.Table[0].Model = longLabel },
+			func(s *State) { s.Rollout.Extract.Table[0].Site = longLabel },
+			func(s *State) { s.Rollout.Extract.Table[0].Role = longLabel },
+			func(s *State) { s.Rollout.Extract.Strata[0] = 1 },
 			func(s *State) { clear(s.Rollout.Extract.Keys[:32]) },
 			func(s *State) { s.Rollout.Extract.Floors = []member.Set{padded} },
 		},

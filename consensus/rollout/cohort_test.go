@@ -248,3 +248,14 @@ func randomSwap(g *rig, rng *rand.Rand) {
 	}
 	_ = g.apply(d)
 }
+
+// All replicas must choose the same substitute for an offline robot.
+func TestVotersAreTheLastSubstitutesOnlyForCanaries(t *testing.T) {
+	s := started(t).state
+	r, voter, other := s.Rollout, s.Electorate.Voters[0].Member, member.Index(9)
+	r.Cohorts = []member.Set{nil, nil, setOf(voter), setOf(other)}
+	for stage, first := range map[order.Stage]member.Index{order.Canary: other, order.Wave: voter} {
+		r.Stage = stage
+		require.Equal(t, first, r.rankSubstitutes(setOf(voter, other), &s.Electorate)[0].robot, stage)
+	}
+}

@@ -275,3 +275,20 @@ func watchedLog(t *testing.T) *rig {
 	}
 	return g
 }
+
+// A robot that cannot send a sample would hold the rollout, so it is not compared if another robot can.
+func TestOnlyPresentRobotsThatHaveSoakedAreCompared(t *testing.T) {
+	base := watching(t, 10, 1, 2)
+	for name, change := range map[string]func(*State, *Record){
+		"silent":        func(s *State, rec *Record) { rec.SeenAt = s.Clock - int64(s.Rollout.Plan.SilenceDeadlineSeconds) },
+		"offline":       func(s *State, rec *Record) { s.Offline = setOf(rec.Robot) },
+		"shut down":     func(_ *State, rec *Record) { rec.Leaving = true },
+		"excused":       func(s *State, rec *Record) { s.Rollout.Excused = setOf(rec.Robot) },
+		"still soaking": func(_ *State, rec *Record) { rec.Healthy = 1 },
+	} {
+		s := base.state.Clone()
+		r := s.Rollout
+		change(s, &r.Records[0])
+		require.Equal(t, setOf(r.Records[1].Robot), s.newComparison(r.gateOf(r.Stage, r.Wave)).Trial, name)
+	}
+}

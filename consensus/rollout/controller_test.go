@@ -239,7 +239,7 @@ func TestControllerRestampsAfterAWrongClock(t *testing.T) {
 // TestControllerWaitsForResumedTrials shuts down all robots of a wave during their trial. They return
 // and resume it. No robot has committed yet, so the next wave must not open.
 func TestControllerWaitsForResumedTrials(t *testing.T) {
-	for _, commits := range []bool{true, false} {
+	for _, commits := range []string{"all", "one", "none"} {
 		g := newRig(t, 20, 4, 1)
 		g.release("1.0.0", 1)
 		require.NoError(t, g.apply(g.startOf("1.0.0")))
@@ -266,12 +266,16 @@ func TestControllerWaitsForResumedTrials(t *testing.T) {
 		say(func(h *member.Health) { h.Result, h.Reason = member.Deferred, "on trial again" })
 		l.until(l.at.Add(10 * time.Minute))
 		require.Equal(t, first, g.state.Rollout.Wave, "nobody has kept it")
-		if commits {
+		switch commits {
+		case "all":
 			say(func(h *member.Health) { h.Phase, h.Result, h.Healthy = member.Committed, member.Good, 700 })
-		} else { // for up to StallSeconds
+		case "one":
+			l.say(g.commits(700, members(wave)[0])[0])
+			l.until(l.at.Add(10 * time.Second))
+		default: // for up to StallSeconds
 			l.until(l.at.Add(time.Duration(g.state.Rollout.Plan.StallSeconds()) * time.Second))
 		}
-		require.Greater(t, g.state.Rollout.Wave, first)
+		require.Greater(t, g.state.Rollout.Wave, first, commits)
 	}
 }
 

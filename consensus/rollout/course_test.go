@@ -59,6 +59,18 @@ func TestCourseNamesTheMetricThatHolds(t *testing.T) {
 	require.False(t, metrics()[0].Holds)
 }
 
+func TestCourseNamesTheRobotsWhoseMetricsAreMissing(t *testing.T) {
+	g := watching(t, 10, 1, 2)
+	c := g.state.Rollout.Comparison
+	missing := setOf(members(c.Trial)[0])
+	g.answer(minus(union(c.Trial, c.Control), missing), usual)
+	g.pass(c.Until - g.state.Clock)
+	require.NoError(t, g.advance())
+	m := g.state.CourseOf(g.state.Rollout.ID).Metrics[0]
+	require.True(t, m.Holds)
+	require.Regexp(t, "; .*"+robots(missing)+"$", m.Finding)
+}
+
 func TestMalformedCoursesAreRefused(t *testing.T) {
 	metric := CourseMetric{Watch: Watch{Name: "speed"}}
 	for name, c := range map[string]Course{

@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -115,4 +116,60 @@ func TestTheCancellationOfARollbackRollsNothingBack(t *testing.T) {
 	w := g.withdrawal(g.installed("app", "1.1.0", 2), previous)
 	w.Reinstate = true
 	require.ErrorIs(t, g.record(w, nil), ErrDecision)
+}
+
+func TestMalformedCommandsAreRefused(t *testing.T) {
+	base := started(t)
+	for name, c := range map[string]struct {
+		format uint // of the envelope
+		change func(*Intent)
+		want   error
+	}{
+		"valid":               {IntentFormat, func(*Intent) {}, nil},
+		"two formats":         {SkipIntentFormat, func(*Intent) {}, ErrDecision},
+		"format of a skip":    {SkipIntentFormat, func(in *Intent) { in.Format = SkipIntentFormat }, ErrImpossible},
+		"other swarm":         {IntentFormat, func(in *Intent) { in.Swarm = "south" }, ErrDecision},
+		"long reason":         {IntentFormat, func(in *Intent) { in.Reason = strings.Repeat("x", MaxIntentReason+1) }, ErrDecision},
+		"no counter":          {IntentFormat, func(in *Intent) { in.Counter = 0 }, ErrDecision},
+		"unsupported command": {IntentFormat, func(in *Intent) { in.Verb = VerbStart }, ErrDecision},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := base.fork(t)
+			in := &Intent{Format: IntentFormat, Swarm: swarmID, Counter: g.counter + 1, Verb: VerbPause, Rollout: g.state.Rollout.ID}
+			c.change(in)
+			e := envelope.New(envelope.Intent, c.format, envelope.SwarmScope(swarmID), in).Sign(g.operator())
+			require.ErrorIs(t, g.apply(&Decision{Kind: KindIntent, Intent: e.Encode()}), c.want)
+		})
+	}
+}
+
+func TestOnlyARolloutInProgressAcceptsCommands(t *testing.T) {
+	for name, end := range map[string]func(*rig){"completed": (*rig).finish, "rolling back": func(g *rig) { g.command(VerbRollback) }} {
+		t.Run(name, func(t *testing.T) {
+			g := startedPair(t)
+			end(g)
+			for _, in := range []Intent{{Verb: VerbPause}, {Verb: VerbResume}, {Verb: VerbRenew}, {Verb: VerbSkip, Robots: new(setOf(0))}} {
+				in.Rollout = g.state.Rollout.ID
+				require.ErrorIs(t, g.apply(&Decision{Kind: KindIntent, Intent: g.intent(in)}), ErrNoRollout, in.Verb)
+			}
+		})
+	}
+}
+
+// A concurrent rollout is dropped when it ends. A late command for it must not affect the remaining one.
+func TestACommandForADroppedRolloutIsRefused(t *testing.T) {
+	g := newIntermittentRig(t)
+	g.release("n1", 1, func(r *manifest.Release) { r.Component = "nav" })
+	g.release("1.0", 1)
+	require.NoError(t, g.apply(g.startOf("n1")))
+	require.NoError(t, g.apply(g.startOf("1.0")))
+	g.command(VerbRollback)
+	for range 3 {
+		g.pass(60)
+		_ = g.advance()
+	}
+	require.Equal(t, "nav", g.state.Rollout.Plan.Component)
+	for _, verb := range []Verb{VerbPause, VerbRollback} {
+		require.ErrorIs(t, g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: verb, Rollout: 2})}), ErrNoRollout, verb)
+	}
 }

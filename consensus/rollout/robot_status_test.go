@@ -61,6 +61,30 @@ func TestRobotStatuses(t *testing.T) {
 	}
 }
 
+// An interrupted update blocks its stage. A robot that has announced its shutdown is only deferred.
+func TestWhichUpdatesAreInterrupted(t *testing.T) {
+	s := started(t).state
+	s.Rollout.Plan.HoldOnSilence()
+	i := members(s.Rollout.Open)[0]
+	for _, phase := range []member.Phase{member.Armed, member.Trial, member.Reverting} {
+		for name, c := range map[string]struct {
+			offline member.Set
+			age     int64 // seconds since the phase began and the robot last reported
+			leaving bool
+			want    robotStatus
+		}{
+			"online":    {want: inFlight},
+			"offline":   {offline: setOf(i), want: interrupted},
+			"silent":    {age: 1800, want: interrupted},
+			"shut down": {offline: setOf(i), age: 1800, leaving: true, want: deferred},
+		} {
+			s.Offline = c.offline
+			s.Rollout.Records = []Record{{Robot: i, Phase: phase, Leaving: c.leaving, ArmedAt: s.Clock - c.age, SeenAt: s.Clock - c.age}}
+			require.Equal(t, c.want, s.statusOf(i), "%s, %s", phase, name)
+		}
+	}
+}
+
 func ptr(r Record) *Record { return &r }
 
 // TestSilentCanary checks that a canary that falls silent after its commit does not fail the gate.

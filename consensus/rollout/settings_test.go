@@ -62,6 +62,29 @@ func TestWithdrawalRollsBackTheSettingsToo(t *testing.T) {
 	}
 }
 
+func TestARollbackKeepsTheSettingsOfReleasesThatStay(t *testing.T) {
+	g := startedPair(t)
+	g.finish()
+	g.installed("app", "1.2", 3)
+	g.command(VerbRollback)
+	require.Equal(t, "1.1", g.state.component("app").Active.Version)
+	require.Equal(t, "s2", g.state.activeSettings().Version, "the target came with them")
+
+	g.installed("nav", "n1", 1)
+	g.installed("nav", "n2", 2)
+	g.command(VerbRollback)
+	require.Equal(t, "s2", g.state.activeSettings().Version, "another component came with them")
+}
+
+func TestAWithdrawalMayNameSettingsInASwarmWithoutAny(t *testing.T) {
+	g := newIntermittentRig(t)
+	previous := g.installed("app", "1.0", 1)
+	w := g.withdrawal(g.installed("app", "1.1", 2), previous)
+	w.Format, w.Settings = PairWithdrawalFormat, []manifest.Ref{g.settings("s1", 1)}
+	require.NoError(t, g.record(w, nil))
+	require.Equal(t, previous, g.state.component("app").Active)
+}
+
 func TestWithdrawnSettingsEndTheRolloutThatCarriesThem(t *testing.T) {
 	g := startedPair(t)
 	w := g.withdrawal(g.releases["s2"].Ref(), g.releases["s1"].Ref())

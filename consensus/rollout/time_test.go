@@ -172,3 +172,12 @@ func TestTimeWithoutAQuorumIsNotSilence(t *testing.T) {
 		require.NotEqual(t, order.Running, g.state.Rollout.Status, "deadline %d: silence fails it in the end", deadline)
 	}
 }
+
+func TestAPlanWithoutALeaseNeedsNoOperator(t *testing.T) {
+	for _, then := range []Then{Hold, FinishHold} {
+		g := newRig(t, 3, 1, 1)
+		g.plan.LeaseSeconds, g.plan.OnOperatorLost = 0, then
+		release := g.installed("app", "1.0", 1)
+		require.Equal(t, release, g.state.component("app").Active)
+	}
+}

@@ -89,6 +89,24 @@ func TestWindowOfAReportComesFromItsCodeAtTheNewestLevel(t *testing.T) {
 	}
 }
 
+func TestOnlyARobotThatHasStagedTheReleaseWaitsForItsWindow(t *testing.T) {
+	base := windowRig(t, "")
+	require.NoError(t, base.apply(base.startOf("1.0")))
+	require.NoError(t, base.advance())
+	for name, change := range map[string]func(*member.Health){
+		"staged":        func(*member.Health) {},
+		"downloading":   func(h *member.Health) { h.Phase = member.Fetching },
+		"other release": func(h *member.Health) { h.Release[0]++ },
+	} {
+		g := base.fork(t)
+		require.NoError(t, g.observe(g.health(5, func(h *member.Health) {
+			h.Phase, h.Reason = member.Staged, ReasonWindowClosed
+			change(h)
+		})))
+		require.Equal(t, name == "staged", g.state.outsideWindow().Has(5), name)
+	}
+}
+
 func TestPlanWindow(t *testing.T) { require.Equal(t, order.Expired, windowLog(t).state.Rollout.Status) }
 
 func TestPlanWindowNeedsItsLevel(t *testing.T) {

@@ -131,3 +131,13 @@ func TestModifiedIsIndependentOfTheOtherFields(t *testing.T) {
 	require.False(t, h.RolledBackBefore(7))
 	require.True(t, h.RolledBackBefore(8))
 }
+
+// The voters ignore the report of an earlier attempt, so no other report may look like one.
+func TestOnlyARollbackCanBelongToAnEarlierAttempt(t *testing.T) {
+	h := &member.Health{Phase: member.Reverting}
+	require.False(t, h.RolledBackBefore(8), "the report names no attempt")
+	h.SetAttempt(7)
+	for h.Phase = range member.Phase(member.Phases) {
+		require.Equal(t, h.Phase == member.Reverting || h.Phase == member.Reverted, h.RolledBackBefore(8), h.Phase)
+	}
+}
