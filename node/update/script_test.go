@@ -10,7 +10,9 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 )
 
@@ -274,14 +276,52 @@ func (s *script) step(e Event) {
 
 func (s *script) asked(kind string, op uint32) { s.given[kind], s.ops[kind] = s.ops[kind], op }
 
+// runningV1 returns a script whose robot runs v1.
+func runningV1(t *testing.T) *script {
+	s := &script{t: t, now: epoch, since: epoch, ops: map[string]uint32{}, given: map[string]uint32{}}
+	return s.play("robot v1", "restart link=a mark=a running=a")
+}
+
+func (s *script) play(lines ...string) *script {
+	for _, l := range lines {
+		s.line(strings.Fields(l))
+	}
+	return s
+}
+
+// A disk that damages every download is no fault of the release, and must not cause endless downloads.
+func TestRepeatedlyDamagedDownloadsDeferTheUpdate(t *testing.T) {
+	s := runningV1(t).play("wanted v2 rollout=1 arm")
+	for range MaxTransitions {
+		if s.u.Status().Phase == member.Fetching {
+			s.play("fetched", "stage-failed damaged")
+		}
+	}
+	require.Contains(t, s.u.Status().Reason, "gave up on v2")
+	require.Equal(t, member.Deferred, s.u.Status().Result)
+}
+
+func TestStatusShowsTheMostImportantCause(t *testing.T) {
+	const next = "wanted v3 rollout=2 arm never"
+	for want, lines := range map[string][]string{
+		"no space":       {"trial v2 rollout=1", "unwell camera", "activated", "retry v2", "wanted v2 rollout=1 active arm", "stage-failed later no space"},
+		"by the swarm":   {"commit v2 rollout=1", "back by the swarm", next},
+		"runs no models": {"commit v2 rollout=1", next},
+	} {
+		require.Contains(t, runningV1(t).play(lines...).u.Status().Reason, want)
+	}
+}
+
+// The trial's clock is paused, so a Tick at its deadline would only lead to another one.
+func TestAStoppedTrialHasNoDeadline(t *testing.T) {
+	require.Zero(t, runningV1(t).play("trial v2 rollout=1", "off", "advance 1h").u.Deadline())
+}
+
 // The plan sets MinHealthy and HealthyDeadline. The defaults are 1 and 15 minutes.
 func TestPlanSetsTheTrialDurations(t *testing.T) {
 	for plan, want := range map[string][2]string{"healthy=20s within=5m": {"20s", "5m"}, "healthy=0s within=0s": {"1m", "15m"}} {
 		for i, end := range []member.Phase{member.Committed, member.Reverting} {
-			s := &script{t: t, now: epoch, since: epoch, ops: map[string]uint32{}, given: map[string]uint32{}}
-			for _, l := range []string{"robot v1", "restart link=a mark=a running=a", "trial v2 rollout=1 " + plan} {
-				s.line(strings.Fields(l))
-			}
+			s := runningV1(t).play("trial v2 rollout=1 " + plan)
 			if end == member.Committed {
 				s.step(Probe{OK: true})
 			}
@@ -321,6 +361,20 @@ func TestRecordRefusesDamage(t *testing.T) {
 	rec.Phase, rec.Into = member.Trial, A
 	_, err := DecodeRecord(rec.Encode())
 	require.ErrorIs(t, err, ErrInvalid)
+}
+
+// After damage the robot falls back to an older copy. A newer build's record must not look like damage.
+func TestRecordWithAValidChecksumMayBeUnreadable(t *testing.T) {
+	rec := Baseline("app", A, content("v1", 1))
+	body := append(canonical.Encode(&rec), 0)
+	sum := manifest.Sum(body)
+	_, err := DecodeRecord(append(sum[:checksumBytes:checksumBytes], body...))
+	require.ErrorIs(t, err, ErrDamaged)
+
+	rec.Format++
+	_, err = DecodeRecord(rec.Encode())
+	require.ErrorIs(t, err, canonical.ErrFuture)
+	require.NotErrorIs(t, err, ErrDamaged)
 }
 
 func TestRecordRefusesInvalidValues(t *testing.T) {
