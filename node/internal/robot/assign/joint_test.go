@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 func TestRetryWithNewSettingsWaitsIfTheirBatchCloses(t *testing.T) {
@@ -25,4 +26,33 @@ robot settings runs=3 staged=4`)
 
 	r.Open = r.Opened
 	require.Equal(t, paired, describeEvent(w.settle("app")))
+}
+
+func TestFailedSettingsAreRetriedOncePerRelease(t *testing.T) {
+	w := newWorld(t, `
+order app active=2
+order settings active=2
+robot app runs=1
+robot settings runs=1 staged=2 failed=2`)
+	failed := w.Settings.Failed
+	w.settle("app")
+	require.Empty(t, w.Settings.Failed)
+
+	w.Settings.Failed = failed
+	w.settle("app")
+	require.Equal(t, failed, w.Settings.Failed)
+}
+
+// An unconfigured release is not staged. Staging before the batch opens needs only the settings that the
+// rollout carries.
+func TestAReleaseIsStagedEarlyUnlessItsSettingsMustWait(t *testing.T) {
+	for carries, unconfigured := range map[string]bool{"": false, "carries=3": true} {
+		w := newWorld(t, `
+order app active=1
+order settings active=2
+rollout app release=2 from=1 `+carries+`
+robot app runs=1
+robot settings runs=1`)
+		require.Equal(t, unconfigured, w.settle("app").Event.(update.Wanted).Unconfigured, carries)
+	}
 }

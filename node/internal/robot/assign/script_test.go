@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -46,6 +47,27 @@ func TestWhichRolloutIsRelatedToATarget(t *testing.T) {
 		w, ok := newWorld(t, text).settle("app").Event.(update.Wanted)
 		require.True(t, ok, text)
 		require.Equal(t, related, !w.Unrelated, text)
+	}
+}
+
+func TestWhichPlanSetsTheUpdateWindow(t *testing.T) {
+	for _, c := range []struct {
+		name, text string
+		status     order.Status
+		applies    bool
+	}{
+		{"in the rollout", "order app active=1 \n rollout app release=2 from=1 open \n robot app runs=1", order.Running, true},
+		{"catch-up during a rollout", "order app active=2 \n rollout app release=3 from=2 \n robot app runs=1", order.Held, true},
+		{"catch-up after its rollout", "order app active=2 \n rollout app release=2 from=1 \n robot app runs=1", order.Finished, true},
+		{"catch-up after a failed rollout", "order app active=2 \n rollout app release=3 from=2 \n robot app runs=1", order.Reverted, false},
+		{"other component", "order app active=2 \n order maps active=1 \n rollout maps release=2 from=1 \n robot app runs=1", order.Running, false},
+		{"rollback", "order app active=1 blocked=2 \n rollout app release=2 from=1 \n robot app runs=2", order.RollingOff, false},
+	} {
+		w := newWorld(t, c.text)
+		w.Order.Rollout.Status = c.status
+		a := w.settle("app")
+		require.IsType(t, update.Wanted{}, a.Event, c.name)
+		require.Equal(t, c.applies, a.Window != nil, c.name)
 	}
 }
 

@@ -41,3 +41,13 @@ func TestPrepare(t *testing.T) {
 		})
 	}
 }
+
+// The robot stores a state only if it differs from the stored one.
+func TestEveryFieldDistinguishesStates(t *testing.T) {
+	states := []State{{}, {Overrides: Table{{}}}, {Offered: Pair{Release: manifest.Digest{1}}}, {Failed: []string{"slow"}}}
+	for i, a := range states {
+		for k, b := range states {
+			require.Equal(t, i == k, a.Equal(b), "states %d and %d", i, k)
+		}
+	}
+}

@@ -87,3 +87,21 @@ func TestASwitchNeedsAVotersFreshPermission(t *testing.T) {
 		})
 	}
 }
+
+// A voter that switches without the lock could leave the swarm without a quorum.
+func TestAVoterRequestsTheLockBeforeItSwitches(t *testing.T) {
+	v := clustertest.View(7, clustertest.InStage(order.Running, order.Canary, "", 1))
+	v.Self, v.Electorate.Voters[0].Key = 1, envelope.KeyOf(clustertest.Key(200))
+	pm := &Permits{Cluster: clustertest.State(t, v), Programs: &programs.Set{}, Reports: &reports.Service{}}
+	pm.Cluster.MarkReady()
+	pm.RPC = &rpc.Client{Cluster: pm.Cluster}
+	pm.RPC.Register(rpc.Protocol{Name: voter.QueueProtocol, Handler: func(_ context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+		_, e, err := order.OpenArmed(request, v.Swarm, peer)
+		require.NoError(t, err)
+		ack := &order.Ack{Format: order.ArmFormat, Voter: 1, Armed: e.Digest(), Generation: 1, Index: 7, Reason: "r02 is updating"}
+		return append([]byte{voter.LockHeld}, ack.Seal(v.Swarm).Sign(pm.Cluster.PrivateKey).Encode()...), nil
+	}})
+	err := pm.Request(t.Context(), "app", v.Order.Rollout.Release, false)
+	require.ErrorContains(t, err, "2 of 2 voters must agree")
+	require.True(t, denial(err).Turn)
+}
