@@ -5,17 +5,20 @@ import (
 	"crypto/ed25519"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/signed/metadata"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/voting/electorate"
 )
@@ -155,4 +158,68 @@ func TestAConfirmationDoesNotMoveToAnotherGeneration(t *testing.T) {
 	require.ErrorContains(t, err, "not a voter in this generation")
 	_, err = vt.ConfirmNewest(t.Context(), in(2), false)
 	require.NoError(t, err)
+}
+
+func TestAConfirmationIsRepeatedOnlyForANewerOrderOfTheSameGeneration(t *testing.T) {
+	for name, c := range map[string]struct {
+		newer      bool
+		generation uint32 // of the order that arrives during the first request
+		confirmed  bool
+	}{
+		"newer order":      {true, 1, true},
+		"newer generation": {true, 2, false},
+		"refusal":          {false, 1, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			vt := newVoter(t)
+			at := func(generation uint32, index uint64) *verified.View {
+				return clustertest.View(index, func(o *order.Order) {
+					o.Generation, o.Electorate.Voters = generation, []order.Voter{{Key: vt.Cluster.Key()}}
+				})
+			}
+			offline, err := p2p.New(p2p.Config{Key: clustertest.Key(1)}) // it has no addresses, so a pull fails
+			require.NoError(t, err)
+			t.Cleanup(func() { require.NoError(t, offline.Close()) })
+			vt.RPC = &rpc.Client{Cluster: vt.Cluster, Bulk: offline}
+			vt.Syncer = metadata.NewSyncer(metadata.Config{Cluster: vt.Cluster, RPC: vt.RPC})
+			vt.RPC.Register(renewProtocol.Serve(func(_ context.Context, _ envelope.Key, q *renewRequest) (*renewResponse, error) {
+				if q.Index == 8 {
+					return &renewResponse{Format: renewFormat}, nil
+				}
+				vt.Cluster.Keeper.SetView(*at(c.generation, 8))
+				return &renewResponse{Format: renewFormat, Newer: c.newer, Refusal: "not now"}, nil
+			}))
+			_, err = vt.ConfirmNewest(t.Context(), at(1, 7), false)
+			require.Equal(t, c.confirmed, err == nil, "%s: %v", name, err)
+		})
+	}
+}
+
+func TestOnlyAVotersOwnSignatureEndorsesAChange(t *testing.T) {
+	vt := newVoter(t)
+	vt.Cluster.Keeper.SetView(*clustertest.View(7, nil))
+	state := &rollout.State{Electorate: order.Electorate{Version: 1, Voters: []order.Voter{{Key: vt.Cluster.Key()}}}}
+	change := rollout.SetVoters{Add: &order.Voter{Member: 1, Key: clustertest.Robot, Server: "r1"}}
+	endorsement := func(key ed25519.PrivateKey) *envelope.Signature {
+		c := change
+		c.Endorse(state, key)
+		return &c.Endorsed[0]
+	}
+	for refusal, a := range map[string]electorate.Response{
+		"":                       {Endorsement: endorsement(vt.Cluster.PrivateKey)},
+		"0 of 1 voters":          {Endorsement: endorsement(clustertest.Key(66))},
+		"no cause":               {Refusal: "no cause"},
+		"neither an endorsement": {},
+	} {
+		vt.RPC = &rpc.Client{Cluster: vt.Cluster}
+		vt.RPC.Register(seatProtocol.Serve(func(context.Context, envelope.Key, *electorate.Request) (*electorate.Response, error) {
+			a.Format = electorate.Format
+			return &a, nil
+		}))
+		if err := vt.collectEndorsementsOnce(t.Context(), state, new(change)); refusal == "" {
+			require.NoError(t, err)
+		} else {
+			require.ErrorContains(t, err, refusal)
+		}
+	}
 }

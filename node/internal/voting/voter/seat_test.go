@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -145,4 +146,33 @@ func TestRenewalPausesAVoterAtMostHalfTheTime(t *testing.T) {
 	require.InDelta(t, 500, paused, 30)
 	w.resume()
 	require.True(t, w.pause(now, 30*time.Second), "nobody was told yes")
+}
+
+// An operator who abandons a re-bootstrap must not stop the swarm.
+func TestARenewalPauseEndsByItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var w Renewal
+		require.True(t, w.Promise(1, clustertest.Person, time.Now()))
+		require.True(t, w.pause(time.Now(), time.Minute))
+		require.True(t, w.isPaused(1, time.Minute))
+		require.False(t, w.isPaused(2, time.Minute))
+		time.Sleep(time.Minute)
+		require.False(t, w.isPaused(1, time.Minute))
+	})
+}
+
+func TestWhenANodeIsReadyForASeat(t *testing.T) {
+	for name, change := range map[string]func(*Voter, *verified.View){
+		"ready":            func(*Voter, *verified.View) {},
+		"other generation": func(_ *Voter, v *verified.View) { v.Genesis.Order.Generation++ },
+		"not a member":     func(_ *Voter, v *verified.View) { v.Key = clustertest.Stranger },
+		"may not vote":     func(_ *Voter, v *verified.View) { v.Me().NoVote = true },
+		"conflict":         func(_ *Voter, v *verified.View) { v.Alarm = "two states" },
+		"shutting down":    func(vt *Voter, _ *verified.View) { vt.Cluster.Leaving.Store(true) },
+	} {
+		vt, v := newVoter(t), *clustertest.Mixed(t).View()
+		generation := v.Generation()
+		change(vt, &v)
+		require.Equal(t, name == "ready", vt.seatStatus(&v, generation).Ready, name)
+	}
 }
