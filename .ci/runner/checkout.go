@@ -13,7 +13,7 @@ import (
 
 var (
 	errNoPackage = errors.New("no Go package matches")
-	errNoCommit  = errors.New("the commit is not in this clone")
+	errNoCommit  = errors.New("the commit is not in this clone; a shallow clone needs git fetch --unshallow")
 )
 
 // A checkout is a git working tree with a Go module at its root.

@@ -7,13 +7,13 @@
 //	bash .ci/long --stale        list the steps whose inputs have changed since their last pass
 //	bash .ci/long --record FILE  use the record of another checkout
 //
-// It continues after a failure, and ends with a table. The exit code is 1 if a step has failed, or if
-// --stale has listed one. It is 2 for invalid arguments, and 3 if a step that was requested by name
-// cannot run on this machine.
+// It continues after a failure, and ends with a table. The exit code is 1 if a step has failed or was
+// interrupted, or if --stale has listed one. It is 2 for invalid arguments, steps or records, and 3 if a
+// step that was requested by name cannot run on this machine.
 //
 // A step is a bash script in .ci/steps, and is named in run.list or long.list there. It runs in the
-// root of the checkout, after .ci/prelude, with a temporary directory of its own. Exit code 77 means
-// that it cannot run on this machine. Its first comment has these keys:
+// root of the checkout, after .ci/prelude, with a temporary directory of its own. It calls the
+// prelude's cannot_run if it cannot run on this machine. Its first comment has these keys:
 //
 //	# builds: ./cmd/netsim    Go packages that it builds, with their imports
 //	# tests: ./node ./gossip  the same, and also their tests and test data
@@ -21,7 +21,9 @@
 //	# needs: root cores=4     also memory=GiB, and disk: temporary files that are not in RAM
 //	# priority: low           it only computes, so it runs while the following steps wait
 //
-// The first three keys, the script itself, and the files in .ci that it names are the step's inputs.
+// A step needs one of the first three keys. They name its inputs. The script itself, the files in .ci
+// that it names, the prelude, go.mod and go.sum are inputs too.
+//
 // The file .ci/passed.txt records the commit and the duration of each step's last pass. A run counts
 // only if the inputs had no uncommitted changes.
 //
@@ -61,10 +63,14 @@ func main() {
 func run(ctx context.Context, out io.Writer, root string, m machine, args []string) (code int, err error) {
 	flags := flag.NewFlagSet("runner", flag.ContinueOnError)
 	flags.SetOutput(out)
-	suite := flags.String("suite", "run", "the `name` of the list whose steps run by default")
+	flags.Usage = func() {
+		fmt.Fprint(out, "usage: bash .ci/run|.ci/long [FLAG...] [STEP...]\n\n\"go doc ./.ci/runner\" describes the steps and the exit codes.\n\n")
+		flags.PrintDefaults()
+	}
+	suite := flags.String("suite", "run", "the `name` of the list whose steps run by default; .ci/long sets it")
 	list := flags.Bool("list", false, "print the names of the steps")
 	stale := flags.Bool("stale", false, "list the steps whose inputs have changed since their last pass")
-	recordPath := flags.String("record", filepath.Join(root, recordFile), "the `file` that records the passes")
+	recordPath := flags.String("record", filepath.Join(root, recordFile), "the `file` that records the passes, relative to the checkout's root")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		return 0, nil
 	} else if err != nil {
@@ -72,7 +78,7 @@ func run(ctx context.Context, out io.Writer, root string, m machine, args []stri
 	}
 	all, err := loadSteps(root)
 	if err != nil {
-		return exitFailed, err
+		return exitUsage, err
 	}
 	names := flags.Args()
 	steps, err := selectSteps(all, names)
@@ -90,12 +96,19 @@ func run(ctx context.Context, out io.Writer, root string, m machine, args []stri
 	}
 	tree, err := openCheckout(root)
 	if err != nil {
-		return exitFailed, err
+		return exitUsage, err
 	}
 	passes := record{path: *recordPath}
+	entries, err := passes.read() // before any step, because a run of hours could not be recorded
+	if err != nil {
+		return exitUsage, err
+	}
 	if *stale {
-		found, err := findStale(tree, passes, steps)
-		if err = errors.Join(err, printStale(out, found, m, *list)); err != nil || len(found) > 0 {
+		found, err := findStale(tree, entries, steps)
+		if err != nil {
+			return exitUsage, err
+		}
+		if err := printStale(out, found, m, *list); err != nil || len(found) > 0 {
 			return exitFailed, err
 		}
 		return 0, nil

@@ -45,6 +45,7 @@ func newProject(t *testing.T, steps ...string) project {
 	}
 	p.write(stepsDir+"/run.list", strings.Join(names, "\n"))
 	p.write(stepsDir+"/long.list", "")
+	p.write(recordFile, recordHeader)
 	p.git("init")
 	p.commit()
 	return p
@@ -148,10 +149,18 @@ func TestAStepIsStaleIfOneOfItsInputsHasChanged(t *testing.T) {
 	require.Empty(t, p.run(0, "--stale", "builds"))
 }
 
+func TestEverySpellingOfAPathNamesTheSameInput(t *testing.T) {
+	p := newProject(t, "slash", "# paths: docs/\ntrue", "dot", "# paths: ./docs\ntrue", "file", "# paths: ./docs/a.md\ntrue", "root", "# paths: ./\ntrue")
+	p.run(0)
+	require.Empty(t, p.stale())
+	p.write("docs/a.md", "changed")
+	require.Equal(t, []string{"slash", "dot", "file", "root"}, p.stale())
+}
+
 func TestOnlyARunOnCommittedInputsIsRecorded(t *testing.T) {
 	p := newProject(t, "restores", onDocs+"git checkout docs", "edits", "# paths: lib\necho >>lib/a.go", "elsewhere", "# builds: ./other\ntrue")
 	p.write("docs/a.md", "changed")
-	require.Contains(t, p.run(0), "not recorded, because of changes: docs/a.md")
+	require.Contains(t, p.run(0), "not recorded, because of uncommitted changes: docs/a.md")
 	p.git("checkout", "lib")
 	require.Equal(t, []string{"restores", "edits"}, p.stale())
 }
@@ -178,6 +187,17 @@ func TestOnlyTheRunnerWritesTheRecord(t *testing.T) {
 	p.write(recordFile, strings.Replace(entry{commit: "HEAD", failedAt: none}.line("good"), "good", "bad ", 1))
 	_, err := run(t.Context(), io.Discard, p.root, twoCores, []string{"--stale"})
 	require.ErrorIs(t, err, errEdited)
+}
+
+func TestNoStepStartsIfItsResultCannotBeRecorded(t *testing.T) {
+	p := newProject(t, "good", onDocs+"touch started")
+	p.write("merged.txt", "<<<<<<< HEAD\n")
+	for file, want := range map[string]error{"merged.txt": errEdited, "mistyped.txt": os.ErrNotExist} {
+		code, err := run(t.Context(), io.Discard, p.root, twoCores, []string{"--record", filepath.Join(p.root, file)})
+		require.ErrorIs(t, err, want)
+		require.Equal(t, exitUsage, code)
+		require.NoFileExists(t, filepath.Join(p.root, "started"))
+	}
 }
 
 func TestRunTestsRequiresEachTestToPass(t *testing.T) {

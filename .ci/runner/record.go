@@ -34,14 +34,13 @@ func (e entry) line(name string) string {
 	return fmt.Sprintf("%s %08x\n", text, crc32.ChecksumIEEE([]byte(text)))
 }
 
-// A record is the file with the last pass of each step. Several runners may share it.
+// A record is the file with the last pass of each step. Several runners may share it. The
+// runner never creates it, so that a mistyped path is an error.
 type record struct{ path string }
 
 func (r record) read() (map[string]entry, error) {
 	f, err := os.Open(r.path)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil
-	} else if err != nil {
+	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
@@ -50,7 +49,7 @@ func (r record) read() (map[string]entry, error) {
 
 // update applies change to the entries, and stores the result.
 func (r record) update(change func(map[string]entry)) (err error) {
-	f, err := os.OpenFile(r.path, os.O_RDWR|os.O_CREATE, 0o644)
+	f, err := os.OpenFile(r.path, os.O_RDWR, 0)
 	if err != nil {
 		return err
 	}

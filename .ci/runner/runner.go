@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -100,7 +101,7 @@ func (r *runner) attempt(ctx context.Context, s step, out io.Writer, res *result
 	}
 	for _, changed := range [][]string{before, after} {
 		if len(changed) > 0 {
-			res.note = "not recorded, because of changes: " + firstOf(changed)
+			res.note = strings.TrimPrefix(res.note+"; not recorded, because of uncommitted changes: "+firstOf(changed), "; ")
 			return nil
 		}
 	}

@@ -15,11 +15,7 @@ type staleStep struct {
 	why  string
 }
 
-func findStale(tree *checkout, passes record, steps []step) (found []staleStep, err error) {
-	entries, err := passes.read()
-	if err != nil {
-		return nil, err
-	}
+func findStale(tree *checkout, entries map[string]entry, steps []step) (found []staleStep, err error) {
 	for _, s := range steps {
 		why, err := whyStale(tree, s, entries[s.name])
 		if err != nil {

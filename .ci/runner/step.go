@@ -102,7 +102,9 @@ func (s *step) set(key string, values []string) error {
 	case "tests":
 		s.tests = append(s.tests, values...)
 	case "paths":
-		s.paths = append(s.paths, values...)
+		for _, v := range values {
+			s.paths = append(s.paths, filepath.Clean(v)) // as git prints them
+		}
 	case "priority":
 		if s.lowPriority = slices.Equal(values, []string{"low"}); !s.lowPriority {
 			return errors.New("the only priority is low")
@@ -145,8 +147,10 @@ func selectSteps(all []step, names []string) (steps []step, err error) {
 	}
 	for _, name := range names {
 		i := slices.IndexFunc(all, func(s step) bool { return s.name == name })
-		if i < 0 {
-			return nil, fmt.Errorf("%w %q; flags go before the names, and --list prints the steps", errUnknown, name)
+		if i < 0 && strings.HasPrefix(name, "-") {
+			return nil, fmt.Errorf("%w %q; flags go before the names", errUnknown, name)
+		} else if i < 0 {
+			return nil, fmt.Errorf("%w %q; .ci/run --list and .ci/long --list print the steps", errUnknown, name)
 		}
 		steps = append(steps, all[i])
 	}
