@@ -336,7 +336,9 @@ func (sn *Snapshot) explainUpdate(v *verified.View, w *model.NodeView, name stri
 // course returns where a component of a robot heads, given the release that it runs. See assign.Standing.
 func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs, reverted manifest.Digest) assign.Course {
 	swarm := plans.SwarmOf(v, sn.Selections)
-	return swarm.Course(plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(runs), reverted))
+	st := plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(runs), reverted)
+	st.Refuses = v.Split.RefusedBy(member.ID(v.NameOf(robot)))
+	return swarm.Course(st)
 }
 
 func describeUnhealthy(r *model.ReportView) string {

@@ -1,6 +1,7 @@
 package status
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -75,6 +76,42 @@ func TestExplainNode(t *testing.T) {
 			require.Equal(t, tt.code, x.Code)
 			require.Equal(t, tt.text, x.Text)
 			require.NotEmpty(t, x.Next)
+		})
+	}
+}
+
+// A laptop that has never seen a discarded rollback learns only from reports that robots refuse the release.
+func TestExplainARobotThatHasFollowedADiscardedRollback(t *testing.T) {
+	old, active := clustertest.Ref("1.0.0", 1), clustertest.Ref("1.1.0", 2)
+	var full []member.ID
+	for i := range verified.MaxDiscarded {
+		full = append(full, member.ID(fmt.Sprint("cart-", i)))
+	}
+	rollback := func(release manifest.Ref, members ...member.ID) verified.Discarded {
+		return verified.Discarded{Kind: verified.RollbackDecision, Component: "app", Release: release, Members: members}
+	}
+	for name, tt := range map[string]struct {
+		lost verified.Discarded
+		runs manifest.Ref
+		code string
+	}{
+		"it has followed":            {rollback(active, "r01"), old, "blocked"},
+		"the list may omit it":       {rollback(active, full...), old, "blocked"},
+		"another robot has followed": {rollback(active, "r02"), old, "moving"},
+		"another release":            {rollback(clustertest.Ref("1.2.0", 3), "r01"), old, "moving"},
+		"another kind":               {verified.Discarded{Kind: verified.PauseDecision, Release: active, Members: []member.ID{"r01"}}, old, "moving"},
+		"it runs the release":        {rollback(active, full...), active, "stays"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			v := clustertest.View(2, func(o *order.Order) { o.Components[0].Active = active })
+			v.Split.Discarded = []verified.Discarded{tt.lost}
+			runs := model.ReleaseByRef("app", tt.runs)
+			w := &model.NodeView{ID: "r01", Index: 1, Role: "robot", State: "alive", Reports: []model.ReportView{
+				{Component: "app", Running: runs, Release: runs, Phase: "committed", Result: "good"},
+			}}
+			x := &model.Explanation{SeenBy: v.ID}
+			snapshotOf(v).explainNode(v, w, x)
+			require.Equal(t, tt.code, x.Code, x.Text)
 		})
 	}
 }

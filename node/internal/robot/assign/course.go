@@ -2,6 +2,7 @@ package assign
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -36,6 +37,9 @@ type Standing struct {
 	Runs manifest.Ref
 	// Reverted is the release of the last update, if that has failed and the robot has rolled it back.
 	Reverted manifest.Digest
+	// Refuses lists releases that the robot may block although Swarm.Order does not. Only other nodes set
+	// it, because a robot's own blocks are in its order.
+	Refuses []manifest.Digest
 	// Pin is nil unless a valid pin names Runs.
 	Pin *member.Pin
 	// Outdated is true if the robot's build does not support the feature level of the order.
@@ -70,7 +74,7 @@ func (s *Swarm) Course(st Standing) (c Course) {
 	if replaces {
 		c.Target = turn
 	}
-	switch refusal, why := s.refusal(c.Target); {
+	switch refusal, why := s.refusal(st, c.Target); {
 	case st.Outdated && st.Name != manifest.AgentComponent: // the agent must still update, or it would never catch up
 		c.Rule = OutdatedBuild
 	case c.Cause == rollout.Stay:
@@ -93,11 +97,11 @@ func (s *Swarm) Course(st Standing) (c Course) {
 
 // refusal returns the rule that forbids a target, and its reason, or "". An order never names a release that
 // it blocks, but a node adds its own blocks. They do not prevent the rollback from another blocked release.
-func (s *Swarm) refusal(t rollout.Target) (Rule, string) {
+func (s *Swarm) refusal(st Standing, t rollout.Target) (Rule, string) {
 	switch {
 	case s.Catalog.Withdrawn(t.Release.Digest):
 		return Withdrawn, fmt.Sprintf("release %s was withdrawn", t.Release.Version)
-	case t.Cause != rollout.GoingBack && s.Order.Quarantined(t.Release.Digest):
+	case t.Cause != rollout.GoingBack && (s.Order.Quarantined(t.Release.Digest) || slices.Contains(st.Refuses, t.Release.Digest)):
 		return Blocked, fmt.Sprintf("release %s was rolled back by another operator", t.Release.Version)
 	}
 	return "", ""

@@ -35,7 +35,7 @@ func (f *Facts) alone(c *Component, settings uint64) Assignment {
 
 // towards returns the assignment that leads a component to a target.
 func (f *Facts) towards(c *Component, rule Rule, t rollout.Target, settings uint64) Assignment {
-	if refusal, why := f.refusal(t); refusal != "" {
+	if refusal, why := f.refusal(c.Standing, t); refusal != "" {
 		return unwanted(refusal, why)
 	}
 	rel := f.Releases[t.Release.Digest]

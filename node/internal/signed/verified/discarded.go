@@ -68,6 +68,17 @@ func (d Discarded) IsReported() bool {
 	return slices.Contains([]DecisionKind{RolloutDecision, RollbackDecision, PauseDecision, RevocationDecision, RosterDecision}, d.Kind)
 }
 
+// RefusedBy returns the releases whose discarded rollback a robot has followed, according to the reports.
+// A full list of members may omit the robot. The reports have no proof, so the result is only for display.
+func (s Split) RefusedBy(robot member.ID) (releases []manifest.Digest) {
+	for _, d := range s.Discarded {
+		if d.Kind == RollbackDecision && (slices.Contains(d.Members, robot) || len(d.Members) >= MaxDiscarded) {
+			releases = append(releases, d.Release.Digest)
+		}
+	}
+	return releases
+}
+
 // ErrOtherGenesis means that a report of discarded decisions must be repeated later. The receiver may still
 // follow the losing history, in which the decisions hold.
 var ErrOtherGenesis = errors.New("the members follow different generations")
