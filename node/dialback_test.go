@@ -42,6 +42,17 @@ func TestDialBackProbesOnlyKnownAddresses(t *testing.T) {
 	s.wait("the founder is ready", s.op.cluster.IsReady)
 	robot := s.addRobot("r01")
 	s.wait("the robot is reachable", func() bool { return robot.relay.State().Reachability == network.Reachable })
+	// Either side may have dialed. Only a connection from the robot shows that it has no NAT.
+	s.wait("the robot has dialed the founder", func() bool {
+		if len(s.op.rpc.Control.From(robot.cluster.Key())) > 0 {
+			return true
+		}
+		if len(robot.rpc.Control.To(s.op.cluster.Key())) == 0 {
+			robot.rpc.Control.Disconnect(s.op.cluster.Key())
+			require.NoError(t, robot.rpc.Control.Connect(s.ctx, s.op.cluster.Key()))
+		}
+		return false
+	})
 	request := func(addr string) int {
 		response, err := robot.rpc.Call(s.ctx, s.op.cluster.Key(), "/starling/dial-back/1", []byte(addr), 1)
 		require.NoError(t, err)
