@@ -188,7 +188,8 @@ func (c *command) skip(ctx context.Context, set member.Set) error {
 // skip it is only a warning.
 func (c *command) revoke(ctx context.Context, name string) error {
 	o, set := c.o, c.o.w.membersOf(c.Roster, new(scenario.Named(name)))
-	if _, err := c.Client.Revoke(ctx, member.ID(name)); err != nil {
+	// A request that times out while the node waits for the voters has taken effect.
+	if _, err := c.Client.Revoke(ctx, member.ID(name)); err != nil && !c.hasRevoked(member.ID(name)) {
 		return err
 	}
 	c.noteRevoked(member.ID(name))
@@ -202,6 +203,12 @@ func (c *command) revoke(ctx context.Context, name string) error {
 		o.w.truth.note(o.name, "step-failed", "skip of the revoked robot: %s", o.failure(err))
 	}
 	return nil
+}
+
+// hasRevoked reports whether the command's node has revoked a member of the command's snapshot.
+func (c *command) hasRevoked(id member.ID) bool {
+	entry := c.Roster.ByID(id)
+	return entry != nil && slices.ContainsFunc(c.node.View().Roster.Members, func(m member.Member) bool { return m.Key == entry.Key && m.Revoked })
 }
 
 // noteRevoked records that the command has revoked a member of its snapshot.
