@@ -101,7 +101,9 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await page.setViewportSize(narrow);
   await visit("");
   const failing = link(page.getByRole("list", { name: "Robots that need attention" }), /^r2/);
-  assert.ok((await failing.boundingBox()).y < narrow.height / 2, "the robot is not on a phone's first screen");
+  let box;
+  await until(async () => (box = await failing.boundingBox())); // the robot leaves the list while its program starts again
+  assert.ok(box.y < narrow.height / 2, "the robot is not on a phone's first screen");
   const warning = page.locator(".notice", { has: button(page, "Restart") });
   await photograph(page, "failing-fleet");
   await link(warning, "r2").click();
