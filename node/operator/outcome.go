@@ -45,8 +45,8 @@ func missingByReports(ctx context.Context, cl *api.Client, r *node.RolloutView) 
 	for _, n := range all.Nodes {
 		takesPart := n.RoleValue() == member.Robot && !n.Revoked && n.Labels[member.PinLabel(r.Component)] == "" &&
 			(noPlan != nil || plan.Choice.Only.Count() == 0 || plan.Choice.Only.Has(int(n.Index))) && (noRelease != nil || rel.For(n.Labels) != nil)
-		if takesPart && !slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-			return rep.Component == r.Component && rep.Running != nil && (rep.Running.Digest == r.Release.Digest || rep.Running.Counter > r.Release.Counter)
+		if takesPart && !hasCommitted(&n, r) && !slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
+			return rep.Component == r.Component && rep.Running != nil && rep.Running.Counter > r.Release.Counter
 		}) {
 			missing = append(missing, string(n.ID))
 		}

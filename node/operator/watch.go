@@ -166,7 +166,11 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 	shown, followed := true, false // the latest status shows r; a later rollout gives the robots another target
 	err := awaitRobots(ctx, cl, func(n *node.NodeView) bool {
 		id := string(n.ID)
-		arrived[id] = n.Runs(r.Component, r.Release.Digest) == (r.StatusValue() == order.Finished)
+		if r.StatusValue() == order.Finished {
+			arrived[id] = hasCommitted(n, r)
+		} else {
+			arrived[id] = !n.Runs(r.Component, r.Release.Digest)
+		}
 		if !followed && r.StatusValue() != order.Finished && inRollbackTrial(n, r.Component, r.Release.Digest) {
 			return true
 		}
@@ -188,6 +192,16 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		}
 	}
 	return r, err
+}
+
+// hasCommitted reports whether a robot runs the release of r, and has passed its trial.
+func hasCommitted(n *node.NodeView, r *node.RolloutView) bool {
+	if !n.Runs(r.Component, r.Release.Digest) {
+		return false
+	}
+	rep := n.ReportOf(r.Component)
+	undecided := rep.PhaseValue() == member.Trial || rep.PhaseValue() == member.Reverting
+	return !undecided || rep.Release != nil && rep.Release.Digest != r.Release.Digest
 }
 
 // hasSuccessor reports whether a later rollout of the same component has started.
@@ -247,8 +261,8 @@ func followsSwarm(n *node.NodeView) bool {
 }
 
 // staysBehind reports whether a robot will not catch up after a rollout has ended. This is the case
-// if the robot failed with the release, lacks a dependency, lacks the component or waits for an update
-// window. It is also the case after a partial rollout, which does not change the active release.
+// if the robot failed with the release, cannot run its trial, lacks a dependency, lacks the component or waits
+// for an update window. It is also the case after a partial rollout, which does not change the active release.
 func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	i := slices.IndexFunc(n.Reports, func(rep node.ReportView) bool { return rep.Component == r.Component })
 	if i < 0 {
@@ -259,7 +273,7 @@ func staysBehind(n *node.NodeView, r *node.RolloutView) bool {
 	if r.Component == fleetconfig.Component && rep.Held && slices.ContainsFunc(n.Reports, stopped) {
 		return true // new settings wait until the program is started
 	}
-	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.LacksNeed() || rep.Cause().Code == cause.MissingPackages || rep.Cause().Code.BlockedByWindow()) {
+	if rep.Release != nil && rep.Release.Digest == r.Release.Digest && (rep.ResultValue() == member.Failed || rep.TrialWaits() || rep.LacksNeed() || rep.Cause().Code == cause.MissingPackages || rep.Cause().Code.BlockedByWindow()) {
 		return true
 	}
 	return r.Counts != nil && r.Counts.Apart > 0 && rep.PhaseValue() != member.Armed && rep.PhaseValue() != member.Trial

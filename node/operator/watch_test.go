@@ -64,6 +64,42 @@ func TestRobotsFollowWhileAnotherRolloutIsShown(t *testing.T) {
 	}
 }
 
+// A robot that catches up runs the release during its trial, but may still fail with it.
+func TestARobotOnTrialIsStillPending(t *testing.T) {
+	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
+	next := node.ReleaseName{Component: "app", Version: "1.2", Digest: manifest.Sum([]byte("1.2"))}
+	trial := node.ReportView{Component: "app", Running: &fix, Release: &fix, Phase: "trial", Result: "unknown"}
+	for name, tt := range map[string]struct {
+		then node.ReportView
+		want api.Code
+	}{
+		"it passes":                  {node.ReportView{Component: "app", Running: &fix, Release: &fix, Phase: "committed", Result: "good"}, api.Done},
+		"it fails":                   {node.ReportView{Component: "app", Running: &fix, Release: &fix, Phase: "reverting", Result: "failed"}, api.Missing},
+		"it switches to a later one": {node.ReportView{Component: "app", Running: &fix, Release: &next, Phase: "trial", Result: "unknown"}, api.Done},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var polls atomic.Int32
+			cl := api.Dial(agentServing(t, func(w http.ResponseWriter, q *http.Request) {
+				var out any = node.Status{Joined: true, Rollout: &node.RolloutView{ID: 5, Component: "maps"}}
+				if q.URL.Path == "/v1/nodes" {
+					report := trial
+					if polls.Add(1) > 1 {
+						report = tt.then
+					}
+					out = node.Nodes{Nodes: []node.NodeView{{ID: "r01", State: "alive", Reports: []node.ReportView{report}}}}
+				}
+				require.NoError(t, json.NewEncoder(w).Encode(out))
+			}))
+			defer cl.Close()
+			got, err := settle(t.Context(), cl, &node.RolloutView{ID: 4, Component: "app", Release: fix, Status: "done", Final: true, Missing: []string{"r01"}}, nil)
+			require.NoError(t, err)
+			require.Equal(t, tt.want, Outcome(got))
+			require.EqualValues(t, 2, polls.Load())
+		})
+	}
+}
+
 // A node that has just started does not know yet whether a robot without a report is pending.
 func TestWatchWaitsUntilThePendingRobotsAreKnown(t *testing.T) {
 	for role, want := range map[string][]string{"operator": {"r02"}, "base": {"r02"}, "robot": nil} {
@@ -114,6 +150,7 @@ func TestRobotsThatWillNotCatchUpAreDetected(t *testing.T) {
 		{"nothing heard", all, nil, false},
 		{"it gets ready", all, says("app", "staged", "unknown"), false},
 		{"it failed", all, says("app", "reverted", "failed"), true},
+		{"its trial cannot run", all, says("app", "trial", "deferred"), true},
 		{"it has no such component", all, says("maps", "committed", "good"), true},
 		{"for some only: missed", &some, says("app", "idle", "unknown"), true},
 		{"for some only: nearly there", &some, says("app", "trial", "unknown"), false},
