@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -22,7 +23,7 @@ import (
 func (s *swarm) addLaptop(name string) *testNode {
 	i, err := join.New(join.Invite{
 		Swarm: "orchard-3", Root: s.op.cluster.ReadyView().Root, Operator: s.op.cluster.Key(), Addrs: []string{s.op.rpc.Bulk.Addr().String()},
-		NoVote: true, Expires: time.Now().Add(time.Hour), Uses: 1,
+		Role: member.Operator, NoVote: true, Expires: time.Now().Add(time.Hour), Uses: 1,
 	})
 	require.NoError(s.t, err)
 	require.NoError(s.t, s.op.admin.Book.Add(i))
@@ -69,7 +70,7 @@ func TestConcurrentPublishFailsFastAndCanBeRetried(t *testing.T) {
 	if first.err != nil {
 		loser, lost, won = 0, first, second
 	}
-	require.NoError(t, won.err)
+	require.NoError(t, won.err, "the other laptop: %v", lost.err)
 	require.True(t, won.published)
 	require.ErrorIs(t, lost.err, verified.ErrOvertaken)
 	require.ErrorContains(t, lost.err, "app "+rels[loser].Version+" was not published")
