@@ -76,7 +76,7 @@ func (r *Releases) catalog() *catalog {
 		}
 	}
 	if !onlooker.Looks() {
-		r.cached.Store(c)
+		r.cached.CompareAndSwap(old, c) // a slower call must not replace a newer index
 	}
 	return c
 }
