@@ -121,6 +121,19 @@ func TestTarGivesTheSameImageAsItsTree(t *testing.T) {
 	require.Equal(t, "a.tar", m.Entries[0].Path)
 }
 
+// git archive writes the commit ID into a global header.
+func TestGlobalHeaderOfATarIsNotAFile(t *testing.T) {
+	var b bytes.Buffer
+	w := tar.NewWriter(&b)
+	require.NoError(t, w.WriteHeader(&tar.Header{Typeflag: tar.TypeXGlobalHeader, Name: "pax_global_header", PAXRecords: map[string]string{"comment": "0123abcd"}}))
+	require.NoError(t, w.Flush())
+	b.Write(packTar(t, named{"nav", "code", 0o755}))
+	m, err := imageOf(t, writeFile(t, "a.tar", b.Bytes()))
+	require.NoError(t, err)
+	require.Len(t, m.Entries, 1)
+	require.Equal(t, "nav", m.Entries[0].Path)
+}
+
 func TestTarOfHardLinks(t *testing.T) {
 	path := writeFile(t, "a.tar", packTar(t, named{"a", "same", 0o755}, named{"d/b", "=>a", 0}))
 	m, err := imageOf(t, path)

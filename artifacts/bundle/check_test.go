@@ -72,3 +72,16 @@ func TestCancellationStopsListingAndUnpacking(t *testing.T) {
 	require.Equal(t, 3, content.Len())
 	require.NoError(t, a.close())
 }
+
+func TestUnpackingStopsAtTheSizeLimit(t *testing.T) {
+	a := &archiveSource{ctx: t.Context()}
+	_, err := a.spoolAll(strings.NewReader("abc"))
+	require.NoError(t, err)
+	a.spool.end = maxSpool - 2
+	n, err := a.spool.Write(zeros[:2])
+	require.NoError(t, err)
+	require.Equal(t, 2, n)
+	_, err = a.spool.Write(zeros[:1])
+	require.ErrorIs(t, err, errSpool)
+	require.NoError(t, a.close())
+}

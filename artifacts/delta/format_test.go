@@ -313,6 +313,13 @@ func TestPatchWithAWrongNumberOfValuesIsRefused(t *testing.T) {
 	}
 }
 
+func TestEveryTruncatedPayloadIsRefused(t *testing.T) {
+	_, _, _, payload := golden()
+	for n := range payload {
+		require.ErrorIs(t, applyPayload(payload[:n:n], []byte(oldText), make([]byte, len(freshText))), ErrBad, "%d bytes", n)
+	}
+}
+
 func TestReaderStaysInsideTheImage(t *testing.T) {
 	r, buf := NewReader(one("abc")), make([]byte, 4)
 	n, err := r.ReadAt(buf, 1)

@@ -58,3 +58,14 @@ func TestSelectedRobotDoesNotCatchUpWithABlockedRelease(t *testing.T) {
 	require.False(t, selected)
 	require.Equal(t, Stay, selections.Target(o, 4, "app", active).Cause)
 }
+
+func TestOnlyTheNewestSelectionAfterTheActiveReleaseCounts(t *testing.T) {
+	selections := Selections{{Component: "app", Release: ref("3", 3), Robots: setOf(4)}, {Component: "app", Release: ref("2", 2), Robots: setOf(4)}}
+	o := &order.Order{Components: []order.Component{{Name: "app", Active: ref("1", 1)}}}
+	release, _ := selections.For(o, 4, "app")
+	require.Equal(t, ref("3", 3), release)
+
+	o.Components[0].Active = ref("4", 4)
+	_, selected := selections.For(o, 4, "app")
+	require.False(t, selected)
+}

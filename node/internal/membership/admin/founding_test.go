@@ -170,6 +170,15 @@ func TestBootstrapWithTooFewVotersNamesTheMissingRobots(t *testing.T) {
 	require.Regexp(t, `including this node; the swarm bootstraps when .*: r3, r4$`, err.Error())
 }
 
+func TestBootstrapRefusesAnInvalidNumberOfVoters(t *testing.T) {
+	r := newFoundingRun()
+	for _, voters := range []int{-1, 0, order.MaxVoters + 1} {
+		_, err := chooseVoters(r.v, r.there, voters)
+		require.ErrorIs(t, err, nodeerr.ErrRequest)
+		require.ErrorContains(t, err, "invalid number of voters")
+	}
+}
+
 func TestARelayedRobotIsNoFounder(t *testing.T) {
 	r := newFoundingRun()
 	r.there[3] = gossip.Member{Index: 3, State: gossip.Alive, Since: r.now, Relayed: true}

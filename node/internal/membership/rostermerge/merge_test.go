@@ -161,6 +161,17 @@ func TestMergeKeepsPinsBeyondTheLabelLimit(t *testing.T) {
 	require.Equal(t, "1.0", out.Roster.ByID("r1").Labels[member.PinLabel("app")])
 }
 
+func TestALabelBeyondTheLimitIsAConflict(t *testing.T) {
+	h := history{}
+	base := h.start(lee)
+	for i := range member.MaxLabels - 1 {
+		base = h.sign(base, lee, label("r1", string(rune('a'+i)), "x"))
+	}
+	out := h.merge(t, h.sign(base, lee, label("r1", "site", "north")), h.sign(base, ana, label("r1", "team", "red")), lee)
+	require.Len(t, out.Roster.ByID("r1").Labels, member.MaxLabels)
+	require.Len(t, out.Conflicts, 1)
+}
+
 func TestANameThatBothSidesAssignedGetsASuffix(t *testing.T) {
 	h := history{}
 	base := h.start(lee)

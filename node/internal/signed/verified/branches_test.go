@@ -147,6 +147,26 @@ func TestAReportOfADiscardedRollbackBlocksNothing(t *testing.T) {
 	require.ErrorIs(t, l.OfferDiscarded(t.Context(), l.View().GenesisRef, []Discarded{d}), canonical.ErrMalformed)
 }
 
+func TestOnlyALaterDecisionOnItsReleaseOverrulesADiscardedRollback(t *testing.T) {
+	d := Discarded{Kind: RollbackDecision, Component: "app", Release: appRelease(2), Rollouts: 5}
+	for name, c := range map[string]struct {
+		release  manifest.Ref
+		id       uint64
+		overrule bool
+	}{
+		"later":           {appRelease(2), 6, true},
+		"earlier":         {appRelease(2), 5, false},
+		"another release": {appRelease(3), 6, false},
+	} {
+		shipped := &View{Order: &order.Order{Rollout: &order.Rollout{ID: c.id, Component: "app", Release: c.release}}}
+		require.Equal(t, c.overrule, d.isRepeated(shipped), "rollout: %s", name)
+
+		reinstated := &View{Order: &order.Order{}}
+		reinstated.SignedRollbacks.all = []SignedRollback{{Withdrawal: &rollout.Withdrawal{Reinstate: true, Releases: []manifest.Ref{c.release}, Rollouts: c.id}}}
+		require.Equal(t, c.overrule, d.isRepeated(reinstated), "reinstatement: %s", name)
+	}
+}
+
 func TestAReportOfDiscardedDecisionsWaitsForItsGenesis(t *testing.T) {
 	l := newLaptop(t)
 	require.NoError(t, l.pulls(l.activates(2)))

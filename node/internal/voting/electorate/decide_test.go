@@ -258,6 +258,15 @@ func TestObjection(t *testing.T) {
 		{"one that may not vote enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			s.Roster.Members[c.Add.Member].NoVote = true
 		}, "does not allow"},
+		{"one that has lost its vote in the newest roster enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
+			s.Newest = copyOf(s.Newest)
+			s.Newest.Members[c.Add.Member].NoVote = true
+		}, "does not allow"},
+		{"one that only the newest roster lists enters", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
+			s.Newest = copyOf(s.Newest)
+			s.Newest.Members = append(s.Newest.Members, member.Member{Index: 10, ID: "r10", Key: envelope.KeyOf(testKey(99)), JoinedAt: 2})
+			c.Add.Member, c.Add.Key = 10, s.Newest.Members[10].Key
+		}, "not in the member list"},
 		{"a voter enters twice", func(s *Snapshot, c *rollout.SetVoters, _ map[member.Index]Response) {
 			in := s.voter(&s.Roster.Members[1])
 			c.Add = &in

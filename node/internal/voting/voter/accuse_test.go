@@ -35,6 +35,8 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 		return consensus.SignedStatement{Statement: s, Signature: sig}.Encode()
 	}
 	a, b := say("orchard", 7, "this"), say("orchard", 7, "that")
+	later := b
+	later.Generation++ // a generation has its own log
 
 	n := newVoter(t).accusations
 	v := verified.View{Swarm: "orchard", Roster: &member.Roster{Members: []member.Member{{Index: 0, ID: "op"}, {Index: 1, ID: "r01", Key: envelope.KeyOf(liar)}}}}
@@ -47,6 +49,7 @@ func TestAVoterThatSignedTwiceIsShown(t *testing.T) {
 		"the same twice":       {word(a, 1), word(a, 1)},
 		"two indexes":          {word(a, 1), word(say("orchard", 8, "that"), 1)},
 		"another swarm":        {word(say("south", 7, "this"), 1), word(say("south", 7, "that"), 1)},
+		"two generations":      {word(a, 1), word(later, 1)},
 		"two voters":           {word(a, 1), word(b, 2)},
 		"a forged signature":   {word(a, 1), forged(b)},
 		"the other one forged": {forged(a), word(b, 1)},
