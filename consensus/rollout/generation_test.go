@@ -57,6 +57,12 @@ func TestSanitizedStateKeepsPairsAndAllowsRollouts(t *testing.T) {
 	require.NoError(t, g.apply(g.startOf("1.2")))
 }
 
+func TestWithdrawalOfARemovedComponentIsSettled(t *testing.T) {
+	w := &Withdrawal{Component: "app", Releases: []manifest.Ref{ref("2", 2)}, Rollouts: 3}
+	require.True(t, w.Settled(&order.Order{Rollouts: 3}))
+	require.False(t, w.Settled(&order.Order{Rollouts: 2}), "the order may be from before the component was added")
+}
+
 func TestWithWithdrawalMatchesTheRecordedRollback(t *testing.T) {
 	g := startedPair(t)
 	g.finish()

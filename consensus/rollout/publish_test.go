@@ -110,6 +110,7 @@ func TestLedgerAcceptsOrdersAcrossVoterChanges(t *testing.T) {
 	require.Len(t, ledger.Chain(), 5)
 
 	require.ErrorIs(t, g.apply(g.setVoters(-1, 2)), ErrElectorate, "votes already")
+	require.ErrorIs(t, g.apply(g.setVoters(9, -1)), ErrElectorate, "has no seat")
 	require.NoError(t, g.apply(g.setVoters(2, -1)))
 	require.ErrorIs(t, g.apply(g.setVoters(1, -1)), ErrElectorate, "below three")
 }

@@ -22,6 +22,7 @@ func TestProgramStateOfAnOlderBuild(t *testing.T) {
 		{member.Health{Release: old, Running: old, Phase: member.Committed, Result: member.Deferred, Reason: "stopped by hand: x"}, member.ProgramStopped},
 		{member.Health{Release: old, Running: old, Phase: member.Committed, Result: member.Good, Reason: "its program keeps ending: x"}, member.ProgramCrashLooping},
 		{member.Health{Release: old, Running: old, Phase: member.Committed, Result: member.Failed, Reason: "probe nav: no fix"}, member.ProgramUnhealthy},
+		{member.Health{Release: next, Running: next, Phase: member.Trial}, member.ProgramRunning},
 		{member.Health{Release: next, Running: old, Phase: member.Reverted, Result: member.Failed, Crashes: 9, Healthy: 3}, member.ProgramUnknown},
 		{member.Health{Release: next, Running: old, Phase: member.Reverted, Result: member.Failed, Crashes: 9, Healthy: 600}, member.ProgramRunning},
 		{member.Health{Running: old, Healthy: 600, Metrics: []member.Metric{{Name: "run", Value: 99}}}, member.ProgramUnknown},

@@ -5,12 +5,14 @@ import (
 	"math"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/order/ordertest"
+	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -51,4 +53,14 @@ func TestKeyRotationNeedsTheNewestRoster(t *testing.T) {
 		require.NoError(t, ad.Cluster.Keeper.Offer(t.Context(), &join.MetaReply{Genesis: voters.Sealed.Encode()}))
 		require.ErrorIs(t, ad.Succeed(t.Context(), outdated), verified.ErrOvertaken, "the swarm has bootstrapped since")
 	})
+}
+
+// Robots refuse a lower counter, unless the key that signed the higher one was stolen.
+func TestNextFreezeCounterIsResetOnlyIfItIsImplausible(t *testing.T) {
+	v := &verified.View{}
+	soon, far := halt.CounterAt(time.Now().Add(time.Hour)), halt.CounterAt(time.Now().Add(2*maxHaltAhead))
+	require.Equal(t, soon+1, nextHaltCounter(v, soon, true))
+	require.Equal(t, far+1, nextHaltCounter(v, far, false))
+	require.Less(t, nextHaltCounter(v, far, true), soon)
+	require.Less(t, nextHaltCounter(v, math.MaxUint64, false), soon)
 }

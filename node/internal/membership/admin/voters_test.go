@@ -35,6 +35,13 @@ func TestWhichLaptopsCanBeChosenAsVoters(t *testing.T) {
 	}
 }
 
+func TestARobotNamedLaptopIsChosenInsteadOfThisNode(t *testing.T) {
+	v := &verified.View{ID: "op", Roster: &member.Roster{Members: []member.Member{{ID: "op", Role: member.Operator}, {ID: Laptop, Index: 1}}}}
+	seats, err := requestedVoters(v, map[member.Index]gossip.Member{1: {Index: 1, State: gossip.Alive}}, []member.ID{Laptop})
+	require.NoError(t, err)
+	require.Equal(t, []order.Voter{{Member: 1, Server: string(Laptop)}}, seats)
+}
+
 func TestRobotThatJoinedWithNoVoteCannotBeChosenAsVoter(t *testing.T) {
 	v := &verified.View{ID: "op", Roster: &member.Roster{Members: []member.Member{
 		{ID: "op", Role: member.Operator},

@@ -167,6 +167,16 @@ func TestOnlyALaterDecisionOnItsReleaseOverrulesADiscardedRollback(t *testing.T)
 	}
 }
 
+func TestOnlyAPauseOfTheSameReleaseRepeatsADiscardedPause(t *testing.T) {
+	d := Discarded{Kind: PauseDecision, Component: "app", Release: appRelease(2)}
+	showing := func(release manifest.Ref, status order.Status) *View {
+		return &View{Order: &order.Order{Rollout: &order.Rollout{Component: "app", Release: release, Status: status}}}
+	}
+	require.True(t, d.isRepeated(showing(appRelease(2), order.Held)))
+	require.False(t, d.isRepeated(showing(appRelease(2), order.Running)))
+	require.False(t, d.isRepeated(showing(appRelease(3), order.Held)))
+}
+
 func TestAReportOfDiscardedDecisionsWaitsForItsGenesis(t *testing.T) {
 	l := newLaptop(t)
 	require.NoError(t, l.pulls(l.activates(2)))
