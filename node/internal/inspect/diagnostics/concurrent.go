@@ -111,7 +111,7 @@ func checkConcurrent(m *concurrentMessage, o *order.Order) ([]order.Rollout, err
 	for i := range m.Rollouts {
 		r, with := &m.Rollouts[i], *o
 		with.Rollout = r
-		if with.Check() != nil || !manifest.ValidVersion(r.Release.Version) || !r.From.IsZero() && !manifest.ValidVersion(r.From.Version) {
+		if with.Check() != nil || !manifest.ValidVersion(r.Release.Version) || r.From != (manifest.Ref{}) && !manifest.ValidVersion(r.From.Version) {
 			return nil, canonical.ErrMalformed
 		}
 		r.Reason = human.OneLine(r.Reason, order.MaxReasonBytes)

@@ -27,6 +27,7 @@ func FuzzParseConcurrent(f *testing.F) {
 		{Component: "app", Release: manifest.Ref{Version: "1.0"}, Reason: "paused\x1b[2J"},
 		{Component: "app", Release: manifest.Ref{Version: "\x1b[2J"}},
 		{Component: "app", Release: manifest.Ref{Version: "1.0"}, From: manifest.Ref{Version: "\x1b[2J", Counter: 1, Digest: manifest.Digest{1}}},
+		{Component: "app", Release: manifest.Ref{Version: "1.0"}, From: manifest.Ref{Version: "\x1b[2J"}}, // no digest
 		{Component: "\x1b[2J", Release: manifest.Ref{Version: "1.0"}},
 	} {
 		f.Add(canonical.Encode(concurrentMessage{Format: concurrentFormat, Rollouts: []order.Rollout{r}}))
