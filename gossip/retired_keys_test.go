@@ -45,13 +45,16 @@ func neverSuspected(t *testing.T, nodes []*node) {
 }
 
 func TestRevokedMemberCannotAccuseWithARetiredKey(t *testing.T) {
-	inBubble(t, func(t *testing.T, s *swarm) {
-		nodes := revokeLast(t, s)
-		require.NoError(t, nodes[2].SetKeys([][]byte{newKey, testKey}))
-		nodes[2].RetireKeys(true)
-		neverSuspected(t, nodes[:3])
-		require.True(t, nodes[3].sees(0, Dead), "the revoked member has had something to report")
-	})
+	// Probes are random. Without the guard, about one swarm in eight shows no suspicion.
+	for range 6 {
+		inBubble(t, func(t *testing.T, s *swarm) {
+			nodes := revokeLast(t, s)
+			require.NoError(t, nodes[2].SetKeys([][]byte{newKey, testKey}))
+			nodes[2].RetireKeys(true)
+			neverSuspected(t, nodes[:3])
+			require.True(t, nodes[3].sees(0, Dead), "the revoked member has had something to report")
+		})
+	}
 }
 
 func TestMemberMayStillUseARetiredKey(t *testing.T) {
