@@ -44,6 +44,10 @@ type disk struct {
 // errNoKey is the error that Raft expects for a missing key. Raft compares the text.
 var errNoKey = errors.New("not found")
 
+// errReplacedTail is the case of ErrDiverged that needs no faulty voter. Reopening the replica
+// always repairs it.
+var errReplacedTail = fmt.Errorf("%w: a snapshot replaced uncommitted entries", ErrDiverged)
+
 func openDisk(dir string, log *slog.Logger, fail func(error)) (*disk, error) {
 	j, err := openJournal(filepath.Join(dir, logFile))
 	if err != nil {
@@ -136,14 +140,18 @@ func (d *disk) DeleteRange(from, to uint64) error {
 	d.mu.Lock()
 	d.drop(from)
 	d.mu.Unlock()
+	// Only a snapshot replaces the whole log: a conflicting entry follows an entry that matches.
+	bySnapshot := from <= first && d.applied() == d.restored()
 	switch {
-	case !d.running.Load() || from > d.applied():
-	case from > first || d.applied() != d.restored():
+	case !d.running.Load():
+	case bySnapshot && last >= d.restored():
+		// Raft still caches the index and term of the last entry. It would receive the snapshot
+		// endlessly (hashicorp/raft#697), or panic when a leader commits one of the deleted entries.
+		// Its main goroutine therefore must not handle another request.
+		d.fail(fmt.Errorf("%w up to index %d; its own index is %d", errReplacedTail, last, d.restored()))
+		runtime.Goexit()
+	case !bySnapshot && from <= d.applied():
 		d.fail(fmt.Errorf("%w: the log entries from index %d on were replaced, but entry %d was already applied", ErrDiverged, from, d.applied()))
-	case last >= d.restored():
-		// A snapshot has replaced the log, but Raft still caches the index and term of the last entry. It
-		// would reject all further entries, and receive the snapshot endlessly (hashicorp/raft#697).
-		d.fail(fmt.Errorf("%w: a snapshot at index %d replaced uncommitted entries up to index %d", ErrDiverged, d.restored(), last))
 	}
 	return nil
 }

@@ -1,6 +1,7 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 )
@@ -136,6 +138,7 @@ func TestASnapshotReplacesUncommittedEntriesOnce(t *testing.T) {
 
 				if s.start(old); beyond >= 0 {
 					require.ErrorIs(t, s.ends(old), ErrDiverged)
+					require.ErrorIs(t, s.ends(old), errReplacedTail)
 					require.Error(t, s.stop(old))
 					require.Equal(t, 1, s.snapshots(old))
 					s.start(old)
@@ -146,4 +149,44 @@ func TestASnapshotReplacesUncommittedEntriesOnce(t *testing.T) {
 			})
 		})
 	}
+}
+
+// hashicorp/raft#697: a leader that has missed a response sends the same snapshot again, after the
+// follower has stored later entries. Raft would panic when a leader commits those entries.
+func TestARepeatedSnapshotReplacesLaterEntries(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		s := newSwarm(t, 4)
+		s.start(0)
+		m, to := s.capture(3), address(voter(0))
+		const term = 2
+		_, state, snap := certifiedSnapshot(t, 4)
+		install := func() error {
+			data := canonical.Encode(snap)
+			return m.InstallSnapshot("follower", to, &raft.InstallSnapshotRequest{
+				RPCHeader: m.header(), SnapshotVersion: 1, Term: term, LastLogIndex: state.Index, LastLogTerm: term,
+				Configuration: raft.EncodeConfiguration(configuration(s.genesis.Order.Electorate)), Size: int64(len(data)),
+			}, &raft.InstallSnapshotResponse{}, bytes.NewReader(data))
+		}
+		appends := func(index, commit uint64) bool {
+			var resp raft.AppendEntriesResponse
+			err := m.AppendEntries("follower", to, &raft.AppendEntriesRequest{
+				RPCHeader: m.header(), Term: term, PrevLogEntry: index - 1, PrevLogTerm: term, LeaderCommitIndex: commit,
+				Entries: []*raft.Log{{Index: index, Term: term, Type: raft.LogNoop}},
+			}, &resp)
+			return err == nil && resp.Success
+		}
+		require.NoError(t, install())
+		require.True(t, appends(state.Index+1, 0))
+
+		time.Sleep(time.Millisecond) // Raft names a snapshot by its time
+		_ = install()                // the replica may close the connection before it responds
+		require.False(t, appends(state.Index+2, state.Index+2))
+		require.ErrorIs(t, s.ends(0), errReplacedTail)
+		require.Error(t, s.stop(0))
+
+		s.start(0)
+		m.CloseStreams()
+		require.True(t, appends(state.Index+1, state.Index+1))
+		require.NoError(t, s.stop(0))
+	})
 }

@@ -109,7 +109,7 @@ func TestBrokenDiskEndsRun(t *testing.T) {
 func TestRestartsNeverDoubleSign(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		s := newSwarm(t, 4)
-		s.every = 8
+		s.every, s.supervised = 8, true
 		s.found()
 		rng := rand.New(rand.NewPCG(1, 2))
 		for round := range 25 {

@@ -156,6 +156,9 @@ type swarm struct {
 	moved   chan struct{} // signalled on any change
 	every   uint64        // Config.SnapshotEvery
 	log     slog.Handler
+	// supervised reopens a voter that ends with errReplacedTail, as its node would. A test needs this
+	// if voters restart while entries are in flight and the log is compacted.
+	supervised bool
 
 	mu      sync.Mutex
 	running map[envelope.Key]*Replica
@@ -279,7 +282,20 @@ func (s *swarm) stop(i int) error {
 	require.NoError(s.t, n.r.Close())
 	require.NoError(s.t, n.r.Close(), "twice")
 	n.r = nil
+	if s.supervised && errors.Is(err, errReplacedTail) {
+		return nil
+	}
 	return err
+}
+
+// supervise reopens the voters that have ended by themselves. Only errReplacedTail may end one.
+func (s *swarm) supervise() {
+	for i, n := range s.seats {
+		if n.r != nil && len(n.done) > 0 {
+			require.NoError(s.t, s.stop(i))
+			s.start(i)
+		}
+	}
 }
 
 // ends waits until voter i stops by itself, and returns the result of Run.
@@ -309,6 +325,9 @@ func (s *swarm) until(what string, cond func() bool) {
 		case <-look.C:
 		case <-limit.C:
 			s.t.Fatalf("waited too long until %s: %s", what, s)
+		}
+		if s.supervised {
+			s.supervise()
 		}
 	}
 }
