@@ -96,6 +96,9 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 		return
 	}
 	u.up = u.up && e.Later
+	if u.rec.Phase == member.Reverting && u.actTo != u.rec.Committed {
+		return // this action began before the rollback, which has not tried to move the link yet
+	}
 	u.stuck = !e.Later && was == actSwitch
 	u.actTries++
 	u.actAt = u.now.Add(backoff(u.actTries))
