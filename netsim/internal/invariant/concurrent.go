@@ -47,7 +47,9 @@ func (b *orders) predecessor(o *order.Order, c *rolloutHistory) (last *rolloutHi
 func (b *orders) ended(c *rolloutHistory, o *order.Order) bool {
 	r := c.last.Rollout
 	active := slices.ContainsFunc(o.Components, func(x order.Component) bool { return x.Active.Digest == r.Release.Digest })
-	return b.wasReplaced(c) || r.Status.Final() || active || o.Quarantined(r.Release.Digest) || o.Generation != c.generation || b.discarded(c.position) || o.Time > b.expires[r.Plan]
+	// Shipping the release again lifts its quarantine, so the last order that showed c counts too.
+	quarantined := o.Quarantined(r.Release.Digest) || c.last.Quarantined(r.Release.Digest) && o.Rollout != nil && o.Rollout.Release == r.Release
+	return b.wasReplaced(c) || r.Status.Final() || active || quarantined || o.Generation != c.generation || b.discarded(c.position) || o.Time > b.expires[r.Plan]
 }
 
 // wasReplaced reports whether another rollout has replaced c.

@@ -162,6 +162,9 @@ func TestRolloutMustEndVisibly(t *testing.T) {
 		"met nobody":    {func(was, _ *order.Order) { was.Rollout.Opened = nil }, nil},
 		"ran out":       {func(_, o *order.Order) { o.Time = 1001 }, nil},
 		"was seen over": {func(was, _ *order.Order) { was.Rollout.Status = order.Reverted }, nil},
+		"shipped again": {func(was, o *order.Order) { was.Quarantine, o.Rollout.Release = []manifest.Digest{fresh.Digest}, fresh }, nil},
+		"shipped twice": {func(_, o *order.Order) { o.Rollout.Release = fresh }, []string{"one-active-rollout"}},
+		"block is lost": {func(was, _ *order.Order) { was.Quarantine = []manifest.Digest{fresh.Digest} }, []string{"one-active-rollout"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			was, o := *first, *at(9, &order.Rollout{ID: 2, Component: "app", Release: next, Start: 8})
