@@ -182,13 +182,14 @@ func (c *command) awaitRollout(id uint64) {
 
 // awaitRollback waits as "starling rollback" does, and lets the checker verify a success.
 func (c *command) awaitRollback(back *planning.RollbackResult) {
+	began := time.Now()
 	c.inBackground(func(ctx context.Context, c *command) error {
 		if reached, err := back.ReachesRobot(ctx, c.Client); err != nil || !reached && back.Delivery != nil {
 			return err
 		}
 		pending, err := back.Await(ctx, c.Client, func(id uint64) (*node.RolloutView, error) { return planning.Watch(ctx, c.Client, id, nil, nil) })
 		if component, releases := back.Releases(); err == nil && len(pending) == 0 {
-			c.o.w.checks.OnRollbackSucceeded(c.node.View(), component, releases)
+			c.o.w.checks.OnRollbackSucceeded(c.node.View(), component, releases, began)
 		}
 		return err
 	})

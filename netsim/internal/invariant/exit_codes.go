@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -30,9 +31,11 @@ func (c *Checker) OnShipSucceeded(v *node.View, r *node.RolloutView) {
 }
 
 // OnRollbackSucceeded checks a command that has rolled releases back and exits with 0. v is the view of
-// its node. No robot may run one of the releases, or start it at its next boot.
-func (c *Checker) OnRollbackSucceeded(v *node.View, component string, releases []manifest.Ref) {
+// its node, and began is the time of the rollback. No robot may run one of the releases, or start it at
+// its next boot, unless an operator has shipped that release again since then.
+func (c *Checker) OnRollbackSucceeded(v *node.View, component string, releases []manifest.Ref, began time.Time) {
 	c.cfg.World.Exercised("exit-code-is-true")
+	releases = slices.DeleteFunc(slices.Clone(releases), func(r manifest.Ref) bool { return c.shippedAgain(r, began) })
 	for _, who := range v.Roster.Robots() {
 		robot := c.honestRobot(who)
 		if robot == nil {
@@ -48,6 +51,20 @@ func (c *Checker) OnRollbackSucceeded(v *node.View, component string, releases [
 			}
 		}
 	}
+}
+
+// shippedAgain reports whether a rollout of a blocked release has started, with a plan that an operator
+// proposed after the given time.
+func (c *Checker) shippedAgain(release manifest.Ref, after time.Time) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, x := range c.orders.rollouts {
+		p := c.plans[x.last.Rollout.Plan]
+		if p != nil && p.plan.Release == release && p.plan.DespiteQuarantine && p.shipped.After(after) {
+			return true
+		}
+	}
+	return false
 }
 
 // honestRobot returns the machine of a member, or nil if there is none or an adversary has controlled it.

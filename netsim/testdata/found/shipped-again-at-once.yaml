@@ -1,7 +1,8 @@
 name: shipped-again-at-once
 about: >
   A blocked release is shipped again right after its rollback has ended. The checker had not seen the end, and the new
-  rollout had lifted the block, which was its only other sign of the end (one-active-rollout).
+  rollout had lifted the block, which was its only other sign of the end (one-active-rollout). It also blamed the
+  rollback command for the robots of the new rollout (exit-code-is-true).
 duration: 32s
 world: {profile: local}
 fleet: [{name: cart, count: 4}]
