@@ -267,8 +267,8 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	if err != nil {
 		return err
 	}
-	if err := d.preparePython(ctx, p); err != nil { // Python then compiles its modules at each start
-		d.log.Warn("cannot precompile Python bytecode", "slot", p.Slot, "err", err)
+	if err := pythonCache(d.cfg.Cache).prepare(ctx, p, d.SlotDir(p.Slot)); err != nil {
+		d.log.Warn(noPythonCache, "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
 }

@@ -171,10 +171,7 @@ func (d *DirSlot) chownDirs(to command.Account, slot update.Slot) error {
 	if err == nil && again {
 		err = durable.WriteFile(given, nil, 0o644)
 	}
-	if python := d.pythonCache(slot); python != "" { // Install created it as root
-		err = errors.Join(err, to.Chown(d.cfg.Cache, pythonFolder, false), to.Chown(d.cfg.Cache, filepath.Join(pythonFolder, filepath.Base(python)), false))
-	}
-	return errors.Join(err, to.ChownLog(d.cfg.Log))
+	return errors.Join(err, pythonCache(d.cfg.Cache).chown(to, slot), to.ChownLog(d.cfg.Log))
 }
 
 // logBytes returns the size limit of the payload's log.
@@ -211,9 +208,7 @@ func (d *DirSlot) environ(l *launch) []string {
 	if !isSet("LANG", "LC_ALL", "LC_CTYPE") {
 		env = append(env, "LANG=C.UTF-8")
 	}
-	if cache := d.pythonCache(l.Slot); cache != "" && !isSet("PYTHONPYCACHEPREFIX", "PYTHONDONTWRITEBYTECODE") {
-		env = append(env, "PYTHONPYCACHEPREFIX="+cache)
-	}
+	env = append(env, pythonCache(d.cfg.Cache).variable(l.Slot, isSet)...)
 	return slices.Concat(env, command.Unset(unbufferedOutput, env), []string{"PWD=" + l.dir})
 }
 

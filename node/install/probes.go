@@ -171,7 +171,7 @@ func (d *DirSlot) payloadWatches(p *process, l *launch, s manifest.Settings) []W
 	for i := range all {
 		if check, is := all[i].Prober.(ExecProbe); is {
 			check.Env = append(slices.Clone(check.Env), "STARLING_VERB=probe") // so that the process is not mistaken for a payload
-			if cache := d.pythonCache(p.Slot); cache != "" {
+			if cache := pythonCache(d.cfg.Cache).dir(p.Slot); cache != "" {
 				check.Env = append(check.Env, "PYTHONPYCACHEPREFIX="+cache)
 			}
 			check.as = l.as

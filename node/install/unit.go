@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -116,7 +117,7 @@ func (d *Unit) Find(ctx context.Context) (Found, error) {
 	return f, nil
 }
 
-// Install checks the release's settings and restores the modification times of Python sources.
+// Install checks the release's settings and prepares Python's bytecode cache.
 func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if err := d.slots.Install(ctx, p); err != nil {
 		return err
@@ -131,8 +132,8 @@ func (d *Unit) Install(ctx context.Context, p Payload) error {
 	if s.User != "" || s.Groups != nil || s.Devices != nil {
 		d.log.Warn("ignoring the release's user, groups and devices; the unit's settings apply", "release", p.Release.Version)
 	}
-	if _, _, err := restorePythonTimes(ctx, d.SlotDir(p.Slot)); err != nil {
-		d.log.Warn("Python bytecode is stale and will be recompiled at each start", "slot", p.Slot, "err", err)
+	if err := d.pythonCache().prepare(ctx, p, d.SlotDir(p.Slot)); err != nil {
+		d.log.Warn(noPythonCache, "slot", p.Slot, "err", err)
 	}
 	return ctx.Err()
 }
@@ -262,9 +263,39 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	if err == nil { // the file overrides the unit's variables, so it gets only the defaults that the unit lacks
 		home := "HOME=" + cmp.Or(command.HomeOf(cmp.Or(own.User, "root")), data)
 		env = append(env, command.Unset(append([]string{home}, unbufferedOutput...), append(own.Env, env...))...)
+		env = append(env, d.pythonVariable(p.Slot, own.User, append(own.Env, env...))...)
 	}
 	fallback := cmp.Or(killSignal(s, []string{"run"}, d.SlotDir(p.Slot)), killSignal(s, []string{"sh", "-c", own.ExecStart}, d.SlotDir(p.Slot)))
 	return errors.Join(uncreated, unread, err, d.supervisor.WriteEnvironment(d.config.environmentFile(ctx, env)), d.supervisor.SetLimits(ctx, s.Limits, s.StopSignal, fallback))
+}
+
+func (d *Unit) pythonCache() pythonCache {
+	_, cache := d.Folders()
+	return pythonCache(cache)
+}
+
+// pythonVariable returns the assignment that selects the slot's bytecode cache for a unit that runs as
+// user with the variables env. It returns nil if the user cannot write there, because Python would then
+// compile its standard library at each start.
+func (d *Unit) pythonVariable(slot update.Slot, user string, env []string) []string {
+	variable := d.pythonCache().variable(slot, func(names ...string) bool {
+		return slices.ContainsFunc(env, func(kv string) bool {
+			name, _, _ := strings.Cut(kv, "=")
+			return slices.Contains(names, name)
+		})
+	})
+	if variable == nil || user == "" || user == "root" || os.Getuid() != 0 {
+		return variable
+	}
+	a, err := command.LookupAccount(manifest.Settings{User: user})
+	if err == nil {
+		err = d.pythonCache().chown(a, slot)
+	}
+	if err != nil {
+		d.log.Warn(noPythonCache, "user", user, "err", err)
+		return nil
+	}
+	return variable
 }
 
 // chownIfRoot makes the named user the owner of each of the given folders that root still owns.
