@@ -32,11 +32,16 @@ func newContents(m *manifest.Manifest, t *tree) contents {
 
 // find returns the index of the entry with this path, or -1.
 func (b *contents) find(path string) int {
-	e, ok := slices.BinarySearchFunc(b.m.Entries, path, func(x manifest.Entry, p string) int { return strings.Compare(x.Path, p) })
+	e, ok := b.search(path)
 	if !ok {
 		return -1
 	}
 	return e
+}
+
+// search returns the index of the entry with this path, or the index at which it would be.
+func (b *contents) search(path string) (e int, found bool) {
+	return slices.BinarySearchFunc(b.m.Entries, path, func(x manifest.Entry, p string) int { return strings.Compare(x.Path, p) })
 }
 
 // chunksOf returns the range of chunks, first to end-1, that overlap entry e.

@@ -108,6 +108,18 @@ func (s *Slots) CopyFrom(slot update.Slot, into *store.Image) {
 	}
 }
 
+// TouchChanged makes the files of a slot that differ from the other slot's look new. Call it before a switch
+// to the slot. An error is only logged, because most programs do not depend on the times.
+func (s *Slots) TouchChanged(ctx context.Context, slot update.Slot) {
+	img := s.At(slot)
+	if img == nil {
+		return
+	}
+	if err := img.TouchChanged(ctx, s.At(slot.Other())); err != nil && ctx.Err() == nil {
+		s.cache.log.Warn("the program may take some changed files for unchanged", "slot", slot, "err", err)
+	}
+}
+
 // Resume runs after a restart and serves the slots that the update record marks as complete. If a
 // manifest is missing, Resume requests the manifest from other members and returns false. The
 // caller should then retry.

@@ -333,6 +333,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 			r.log.Warn("a hook failed before the rollback; rolling back anyway", "err", err)
 		}
 	}
+	r.images.TouchChanged(ctx, a.To)
 	var e update.Event
 	if a.Still {
 		e = r.switchStopped(ctx, a)
