@@ -11,6 +11,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -76,6 +77,7 @@ type archiveEntry struct {
 	// capability is the security.capability extended attribute, if the archive records it.
 	capability string
 	owner      int
+	modified   time.Time
 }
 
 func (p *archiveEntry) size() int64 {
@@ -88,6 +90,10 @@ func (p *archiveEntry) size() int64 {
 func (a *archiveSource) open(e *manifest.Entry) (treeFile, error) {
 	b := a.entries[e.Path].bytes
 	return packedFile{io.NewSectionReader(b, 0, b.Size())}, nil
+}
+
+func (a *archiveSource) times(e *manifest.Entry) (fileTimes, error) {
+	return fileTimes{modified: a.entries[e.Path].modified}, nil
 }
 
 // A packedFile is a file of an archive, open for reading.
@@ -186,7 +192,7 @@ func (l *layer) readFormat(form *archiveFormat, r *io.SectionReader) error {
 		if !ok {
 			continue
 		}
-		p := &archiveEntry{mode: f.Mode}
+		p := &archiveEntry{mode: f.Mode, modified: f.Modified}
 		if f.Mode.IsRegular() || f.Mode&fs.ModeSymlink != 0 {
 			body, err := f.Open()
 			if err != nil {

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/zstd"
 
@@ -51,6 +52,8 @@ type PackedFile struct {
 	Name string      // slash-separated
 	Mode fs.FileMode // including the type bits
 	Open func() (io.ReadCloser, error)
+	// Modified is the modification time. Without it, a build omits Python bytecode that records a time.
+	Modified time.Time
 }
 
 // An archiveFormat is a supported archive format other than tar.

@@ -15,6 +15,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -100,8 +101,16 @@ func (f *directorySource) list(t *tree, r *os.Root, p string) error {
 	if err != nil {
 		return f.listError(p, err)
 	}
+	if t.ignore != nil && slices.ContainsFunc(entries, func(d fs.DirEntry) bool { return d.Name() == IgnoreFile }) {
+		if err := t.ignore.Load(t.displayPath(p), p); err != nil {
+			return fmt.Errorf("read image: %w", err)
+		}
+	}
 	for _, d := range entries {
 		p := path.Join(p, d.Name())
+		if t.omits(p, d.IsDir()) {
+			continue
+		}
 		info, err := d.Info()
 		if err != nil {
 			return f.listError(p, err)
@@ -245,6 +254,23 @@ func (f *directorySource) open(e *manifest.Entry) (treeFile, error) {
 	return file, nil
 }
 
+// stat returns the present state of an entry.
+func (f *directorySource) stat(entry string) (st unix.Stat_t, err error) {
+	dir, base, err := f.parentDir(entry)
+	if err == nil {
+		err = ignoreEINTR(func() error { return unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW) })
+	}
+	return st, err
+}
+
+func (f *directorySource) times(e *manifest.Entry) (fileTimes, error) {
+	st, err := f.stat(e.Path)
+	if err != nil {
+		return fileTimes{}, fmt.Errorf("%w (%v)", changedError(f.path, e.Path), err)
+	}
+	return fileTimes{filetime.Unix(st.Mtim.Unix()), filetime.Unix(st.Ctim.Unix())}, nil
+}
+
 // isUnchanged reports whether st matches the state in which the entry was listed.
 func (f *directorySource) isUnchanged(entry string, st *unix.Stat_t) bool {
 	i, ok := slices.BinarySearchFunc(f.seen, entry, func(s seenFile, p string) int { return strings.Compare(s.path, p) })
@@ -256,11 +282,7 @@ func (f *directorySource) isUnchanged(entry string, st *unix.Stat_t) bool {
 // the file system clock as the listing.
 func (f *directorySource) checkUnchanged() error {
 	for _, was := range f.seen {
-		dir, base, err := f.parentDir(was.path)
-		var now unix.Stat_t
-		if err == nil {
-			err = ignoreEINTR(func() error { return unix.Fstatat(dir, base, &now, unix.AT_SYMLINK_NOFOLLOW) })
-		}
+		now, err := f.stat(was.path)
 		if err != nil {
 			return fmt.Errorf("%w (%v)", changedError(f.path, was.path), err)
 		}

@@ -19,12 +19,18 @@ import (
 
 // A Found is the result of Examine: the entries that an image would have, and their problems.
 type Found struct {
-	Entries     []manifest.Entry // sorted by path
-	Warnings    []string         // Odd, formatted as lines
-	Odd         []Warning        // the warnings, bounded by MaxWarnings
-	Faults      []Fault          // reasons why Build would fail; Entries omits the faulty names
-	Container   bool             // the tree is a flattened container image
-	Platform    string           // platform of a container image that is not flattened: "linux/arm64"
+	Entries   []manifest.Entry // sorted by path
+	Warnings  []string         // Odd, formatted as lines
+	Odd       []Warning        // the warnings, bounded by MaxWarnings
+	Faults    []Fault          // reasons why Build would fail; Entries omits the faulty names
+	Container bool             // the tree is a flattened container image
+	Platform  string           // platform of a container image that is not flattened: "linux/arm64"
+	Omitted   Omitted
+	// OpenFiles warns about files that another process has open for writing. One of them may be the caller's
+	// own log, so print this warning only after the build.
+	OpenFiles   []Warning
+	dir         string   // the input, if it is a directory
+	keys        []string // the entries that hold only a private key
 	packed      bool
 	displayPath func(entry string) string
 	programs    map[string]executable.Program // by path
@@ -57,7 +63,10 @@ func Examine(path string, how Reading) (*Found, error) {
 }
 
 func (t *tree) examine() (*Found, error) {
-	f := &Found{Entries: t.entries, Container: t.flattened}
+	f := &Found{Entries: t.entries, Container: t.flattened, Omitted: t.omitted, OpenFiles: t.openFiles}
+	if files, ok := t.from.(*directorySource); ok && files.only == "" {
+		f.dir = t.path
+	}
 	if !t.imagePlatform.unknown() {
 		f.Platform = t.imagePlatform.String()
 	}
@@ -74,10 +83,11 @@ func (t *tree) examine() (*Found, error) {
 	for _, n := range append(t.notes, t.dropped.warnings(t.path)...) {
 		w.add(n)
 	}
-	if err := w.inspectTree(t); err != nil {
+	// Reading a file that is being written fails, which must not hide the fault.
+	if err := w.inspectTree(t); err != nil && !t.faults.has(beingWritten) {
 		return nil, err
 	}
-	f.Odd, f.programs = w.all(t.path), w.programs
+	f.Odd, f.programs, f.keys = w.all(t.path), w.programs, w.keys
 	f.linked, f.dynamic, f.venv = w.linked, w.dynamic, w.venv
 	f.Warnings = texts(f.Odd)
 	f.packed, f.displayPath = t.packed, t.displayPath
@@ -85,17 +95,20 @@ func (t *tree) examine() (*Found, error) {
 }
 
 // File returns the entry at path p in the image, following links. It returns nil if there is none.
-func (f *Found) File(p string) *manifest.Entry {
+func (f *Found) File(p string) *manifest.Entry { return fileAt(f.Entries, p) }
+
+// fileAt is Found.File for sorted entries.
+func fileAt(entries []manifest.Entry, p string) *manifest.Entry {
 	at, rest := "", path.Clean(p)
 	for links := 0; ; {
 		var part string
 		part, rest, _ = strings.Cut(rest, "/")
 		at = path.Join(at, part)
-		i, ok := entryAt(f.Entries, at)
+		i, ok := entryAt(entries, at)
 		if !ok {
 			return nil
 		}
-		e := &f.Entries[i]
+		e := &entries[i]
 		if e.Kind == manifest.Link {
 			if links++; links > maxLinks {
 				return nil
@@ -125,7 +138,7 @@ func (w *warnings) inspectTree(t *tree) error {
 			continue
 		}
 		shown := t.displayPath(e.Path)
-		if w.inspectName(shown, e.Path) {
+		if w.inspectName(shown, e) {
 			if e.Kind == manifest.Dir {
 				skip = e.Path + "/"
 			}
@@ -168,6 +181,7 @@ func (w *warnings) inspectTree(t *tree) error {
 	w.warnCapabilities(t)
 	w.warnModes(t)
 	w.warnLeftovers()
+	w.warnIgnoredTargets(t)
 	return nil
 }
 
@@ -202,8 +216,7 @@ func (e *Examined) Examine(path string, how Reading) (*Found, error) {
 // ExamineContext is like Examine, but stops when ctx is cancelled. If a Build or Check follows, ctx
 // must not be cancelled before that call has returned.
 func (e *Examined) ExamineContext(ctx context.Context, path string, how Reading) (*Found, error) {
-	file, list := how.lister(path)
-	t, err := listOf(ctx, file, list)
+	t, err := how.list(ctx, path)
 	if err != nil {
 		return nil, err
 	}

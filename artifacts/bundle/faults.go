@@ -76,6 +76,7 @@ const (
 	hardLink
 	unsupportedType
 	parentNotDir
+	beingWritten
 	faultKinds
 )
 
@@ -104,6 +105,8 @@ var faultMessages = [faultKinds]struct{ one, many, advice, packed string }{
 		"create the archive again from the complete directory", ""},
 	unsupportedType: {"archive entry has an unsupported type", "archive entries have unsupported types", "create the archive again with GNU tar or zip", ""},
 	parentNotDir:    {"path has a parent that is not a directory", "paths have a parent that is not a directory", "create the archive again from a directory", ""},
+	beingWritten: {"file is still being written", "files are still being written",
+		"wait until the process that writes has finished, or add the path to " + IgnoreFile, ""},
 }
 
 // faults collects the faults of one tree.
@@ -119,6 +122,8 @@ func (f *faults) add(kind faultKind, name, more string) {
 	}
 	k.Names = append(k.Names, strings.TrimSpace(strconv.Quote(abbreviate(name))+" "+abbreviate(more)))
 }
+
+func (f *faults) has(kind faultKind) bool { return len(f.found[kind].Names) > 0 }
 
 // abbreviate shortens text that is longer than any valid path.
 func abbreviate(text string) string {

@@ -11,8 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
@@ -24,7 +22,8 @@ type Cache struct {
 	Pool string
 	Has  func(manifest.Chunk) bool
 	// Indexes is a directory in which builds record the state of their input files. A later build reads an
-	// unchanged file only if the pool lacks one of its chunks.
+	// unchanged file only if the pool lacks one of its chunks. It reads all files after a reboot, once a week,
+	// and on file systems whose change times can miss a write.
 	Indexes string
 }
 
@@ -39,29 +38,45 @@ const (
 
 // chunkCached writes the chunks of a tree and returns its manifest, using and updating the named index.
 func (b *build) chunkCached(t *tree, name string) (m *manifest.Manifest, err error) {
-	path, stamps := filepath.Join(b.cache.Indexes, manifest.Sum([]byte(name)).Short()), t.stamps()
-	if u := t.unchangedSince(path, stamps); u != nil {
-		m, err = b.chunkChanged(t, u)
-	} else {
-		m, err = t.chunk(b.ctx, b.to.newCompressor, b.writeBlock)
+	x := fileindex.Index{Stamps: t.stamps(), Hashed: time.Now().Unix(), Boot: fileindex.BootID()}
+	if x.Stamps == nil {
+		return t.chunk(b.ctx, b.to.newCompressor, b.writeBlock)
 	}
-	if err != nil || stamps == nil {
-		return m, err
+	path, u := filepath.Join(b.cache.Indexes, manifest.Sum([]byte(name)).Short()), &fileindex.Unchanged{}
+	old := fileindex.Load(path)
+	if old != nil && !old.Expired() {
+		u = old.Compare(t.entries, x.Stamps)
+	}
+	t.armStamps(x.Stamps, u.Entries)
+	if t.mostlyIn(u.Entries) {
+		x.Hashed = old.Hashed
+		x.Manifest, err = b.chunkChanged(t, u)
+	} else {
+		x.Manifest, err = t.chunk(b.ctx, b.to.newCompressor, b.writeBlock)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if err = os.MkdirAll(b.cache.Indexes, 0o700); err == nil {
-		err = fileindex.Index{Manifest: m, Stamps: stamps}.Save(path)
+		err = x.Save(path)
 	}
-	return m, err
+	return x.Manifest, err
 }
 
-// stamps returns the stamp of each file, or nil if the tree is a plain archive. Call it before reading them.
-func (t *tree) stamps() []fileindex.Stamp {
+// directory returns the tree's source if it is a directory, and the names of the files that the build adds.
+func (t *tree) directory() (files *directorySource, generated map[string]bool) {
 	from, generated := t.from, map[string]bool{}
 	for with, ok := from.(sourceWith); ok; with, ok = from.(sourceWith) {
 		from, generated[with.name] = with.source, true
 	}
-	files, ok := from.(*directorySource)
-	if !ok && !t.container {
+	files, _ = from.(*directorySource)
+	return files, generated
+}
+
+// stamps returns the stamp of each file, or nil if the tree is a plain archive. Call it before reading them.
+func (t *tree) stamps() []fileindex.Stamp {
+	files, generated := t.directory()
+	if files == nil && !t.container {
 		return nil
 	}
 	all, settled := make([]fileindex.Stamp, len(t.entries)), time.Now().Add(-settleTime)
@@ -69,35 +84,52 @@ func (t *tree) stamps() []fileindex.Stamp {
 		if entry.Bytes == 0 || generated[entry.Path] {
 			continue
 		}
-		if !ok {
+		if files == nil {
 			if strings.HasPrefix(entry.Path, containerLayers) { // its name is its verified digest
 				all[e] = 1
 			}
 			continue
 		}
-		var st unix.Stat_t
-		dir, base, err := files.parentDir(entry.Path)
-		if err == nil && unix.Fstatat(dir, base, &st, unix.AT_SYMLINK_NOFOLLOW) == nil && st.Ctim.Nano() < settled.UnixNano() {
+		if st, err := files.stat(entry.Path); err == nil && st.Ctim.Nano() < settled.UnixNano() {
 			all[e] = fileindex.StampOf(&st) // otherwise the file is read, which reports any error
+		}
+	}
+	for p, c := range t.compiled { // the header holds the hash of the source
+		e, _ := entryAt(t.entries, p)
+		if source, _ := entryAt(t.entries, c.source.Path); c.source.Bytes > 0 {
+			all[e] = all[e].With(all[source])
+		} else {
+			all[e] = all[e].With(1)
 		}
 	}
 	return all
 }
 
-// unchangedSince compares the tree with the index at path. It returns nil if little is unchanged.
-func (t *tree) unchangedSince(path string, stamps []fileindex.Stamp) *fileindex.Unchanged {
-	x := fileindex.Load(path)
-	if x == nil || stamps == nil {
-		return nil
+// armStamps clears each new stamp that a later change of its file might leave as it is. The stamps of the
+// unchanged entries have passed this check before. Call it before reading the files.
+func (t *tree) armStamps(stamps []fileindex.Stamp, unchanged manifest.Bitmap) {
+	files, _ := t.directory()
+	armed := func(p string) (ok bool) {
+		files.withDescriptor(p, func(fd int) { ok = armChangeTime(fd) })
+		return ok
 	}
-	u, changed := x.Compare(t.entries, stamps), t.bytes
-	for _, e := range u.Entries.All() {
-		changed -= int64(t.entries[e].Bytes)
+	for e, entry := range t.entries {
+		if files == nil || stamps[e] == 0 || unchanged.Has(e) {
+			continue
+		}
+		if c, compiled := t.compiled[entry.Path]; !armed(entry.Path) || compiled && !armed(c.source.Path) {
+			stamps[e] = 0
+		}
 	}
-	if changed > t.bytes/maxChangedShare {
-		return nil
+}
+
+// mostlyIn reports whether the given entries hold so much of the tree that skipping them saves time.
+func (t *tree) mostlyIn(entries manifest.Bitmap) bool {
+	rest := t.bytes
+	for _, e := range entries.All() {
+		rest -= int64(t.entries[e].Bytes)
 	}
-	return u
+	return rest < t.bytes && rest <= t.bytes/maxChangedShare
 }
 
 // chunkChanged is like tree.chunk, but takes unchanged chunks from the index. The result is the same, because
@@ -149,7 +181,7 @@ func (s streamAt) read(b []byte, at int64) error {
 	for len(b) > 0 {
 		e := sort.Search(len(s.ends), func(e int) bool { return s.ends[e] > at })
 		entry, left := &s.tree.entries[e], s.ends[e]-at
-		f, err := s.tree.from.open(entry)
+		f, err := s.tree.open(entry)
 		if err != nil {
 			return err
 		}

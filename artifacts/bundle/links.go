@@ -140,6 +140,9 @@ func (f *directorySource) follow(t *tree, p, raw, to string) error {
 		f.external[p] = to
 		return f.add(t, p, info)
 	}
+	if t.omits(p, true) { // the link did not match a pattern for directories
+		return nil
+	}
 	next := listedDir{to, p}
 	if slices.ContainsFunc(f.dirStack, func(l listedDir) bool { return next.contains(l.dir) }) {
 		t.faults.link(linkLoop, p, raw)

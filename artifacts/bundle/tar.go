@@ -130,7 +130,7 @@ func (l *layer) add(h *tar.Header, body *io.SectionReader, below map[string]*arc
 		}
 	}
 	name = path.Join(resolve(dir, l.names, below), base)
-	p := &archiveEntry{mode: h.FileInfo().Mode(), capability: h.PAXRecords[capabilityRecord], owner: h.Uid}
+	p := &archiveEntry{mode: h.FileInfo().Mode(), capability: h.PAXRecords[capabilityRecord], owner: h.Uid, modified: h.ModTime}
 	switch h.Typeflag {
 	case tar.TypeReg, tar.TypeGNUSparse:
 		p.bytes = body

@@ -39,12 +39,18 @@ type tree struct {
 	dropped       dropped
 	modes         modes // permissions and owners that the image does not preserve
 	relativized   int   // number of absolute links that were made relative
+	// compiled holds the Python bytecode that matches its source, by path; see checkBytecode.
+	compiled  map[string]compiledFile
+	ignore    *IgnoreRules // nil if ignore files do not apply
+	omitted   Omitted
+	openFiles []Warning // see checkWriters
 }
 
 // A source provides the contents of a tree's files.
 type source interface {
 	// open opens a file of the tree, which must still have the listed length.
 	open(e *manifest.Entry) (treeFile, error)
+	times(e *manifest.Entry) (fileTimes, error)
 	// checkUnchanged returns an error that names a file that has changed since it was listed.
 	checkUnchanged() error
 	close() error
@@ -74,11 +80,33 @@ type Reading struct {
 // OCI layout or in the format of docker save. If the archive holds several container images,
 // openTree selects an image by platform and by the tag in PATH:TAG.
 func openTree(ctx context.Context, p string, how Reading) (*tree, error) {
-	file, list := how.lister(p)
-	return openOf(ctx, file, list)
+	t, err := how.list(ctx, p)
+	if err != nil {
+		return nil, err
+	}
+	return t.ifValid()
 }
 
-// lister returns the two arguments that openOf and listOf need to read p with the receiver's
+// list is like openTree, but leaves the faults in the tree.
+func (how Reading) list(ctx context.Context, p string) (*tree, error) {
+	file, list := how.lister(p)
+	t, err := listOf(ctx, file, list)
+	if err != nil {
+		return nil, err
+	}
+	if files, ok := t.from.(*directorySource); ok {
+		err = files.checkWriters(t)
+	}
+	if err == nil {
+		err = t.checkBytecode()
+	}
+	if err != nil {
+		return nil, errors.Join(cmp.Or(context.Cause(ctx), err), t.close())
+	}
+	return t, nil
+}
+
+// lister returns the two arguments that listOf needs to read p with the receiver's
 // options. file is p without its ":TAG" suffix, and list is the function that lists the tree.
 func (how Reading) lister(p string) (file string, list func(*tree, string, fs.FileInfo) error) {
 	file, tag := cutTag(p)
@@ -94,6 +122,7 @@ func (how Reading) lister(p string) (file string, list func(*tree, string, fs.Fi
 		case t.container:
 			return t.notContainerError()
 		}
+		t.ignore = &IgnoreRules{}
 		return t.openDirectory(real, info)
 	}
 }
@@ -105,7 +134,12 @@ func openOf(ctx context.Context, p string, list func(t *tree, real string, info 
 	if err != nil {
 		return nil, err
 	}
-	if err = t.check(); err != nil {
+	return t.ifValid()
+}
+
+// ifValid returns t if it can become an image. Otherwise it closes t.
+func (t *tree) ifValid() (*tree, error) {
+	if err := t.check(); err != nil {
 		return nil, errors.Join(err, t.close())
 	}
 	return t, nil
@@ -115,6 +149,9 @@ func openOf(ctx context.Context, p string, list func(t *tree, real string, info 
 func (t *tree) check() error {
 	if err := t.faults.err(t.path, t.packed); err != nil {
 		return err
+	}
+	if len(t.entries) == 0 && len(t.omitted.Ignored) > 0 {
+		return fmt.Errorf("image %s is empty, because its %s excludes all files; remove a pattern from that file", t.path, IgnoreFile)
 	}
 	if len(t.entries) == 0 {
 		return fmt.Errorf("image %s is empty; specify the directory that contains the build output", t.path)
@@ -301,7 +338,7 @@ func (s *stream) advance() error {
 	}
 	e := &s.tree.entries[s.next]
 	s.next++
-	f, err := s.tree.from.open(e)
+	f, err := s.tree.open(e)
 	if err != nil {
 		return err
 	}

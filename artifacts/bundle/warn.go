@@ -47,6 +47,7 @@ type warnings struct {
 	hostScripts      map[string][]string           // scripts, by their build-machine interpreter
 	withCapabilities map[string][]string           // files, by their capability set
 	metadataFiles    []string                      // metadata files of macOS and Windows
+	keys             []string                      // as in Found
 	venv             virtualEnvs
 }
 
@@ -82,14 +83,14 @@ func texts(all []Warning) []string {
 	return lists.Map(all, func(w Warning) string { return w.String() })
 }
 
-// inspectName adds the warnings that depend only on the file name p, and reports whether it added
-// any. The parameter shown is the form of p that appears in messages.
-func (w *warnings) inspectName(shown, p string) bool {
-	switch base := path.Base(filepath.ToSlash(p)); {
+// inspectName adds the warnings that depend only on the name of e, and reports whether it added
+// any. The parameter shown is the form of that name that appears in messages.
+func (w *warnings) inspectName(shown string, e *manifest.Entry) bool {
+	switch base := path.Base(e.Path); {
 	case base == ".git":
-		w.warn(shown, "the git history would be sent to every robot", "build from an export (git archive), or remove the directory from the input")
-	case base == ".env" || strings.HasPrefix(base, ".env."):
-		w.warn(shown, "may contain secrets, which anyone with access to a robot could read", "remove any secrets from the file, and enter them with: starling secret set NAME")
+		w.warn(shown, "the git history would be sent to every robot", "add .git to a "+IgnoreFile+" file, or build from an export (git archive)")
+	case base == ".env" && e.Kind != manifest.Dir || strings.HasPrefix(base, ".env."): // such a directory is a Python venv
+		w.warn(shown, "may contain secrets, which anyone with access to a robot could read", "add it to a "+IgnoreFile+" file, and enter any secrets with: starling secret set NAME")
 	case isLeftover(base):
 		w.metadataFiles = append(w.metadataFiles, shown)
 	default:
@@ -126,6 +127,9 @@ func worthInspecting(shown string, e *manifest.Entry) bool {
 func (w *warnings) inspect(shown string, e *manifest.Entry, head []byte) {
 	if mayBeKey(shown) && bytes.Contains(head, []byte("PRIVATE KEY-----")) {
 		w.warn(shown, "is a private key that anyone with access to a robot could read", "give each robot its own key")
+		if isOnlyAKey(e.Path, head) {
+			w.keys = append(w.keys, e.Path)
+		}
 	}
 	if e.Mode&0o100 != 0 {
 		w.program(shown, e.Path, head)

@@ -4,7 +4,8 @@
 // An Index pairs the manifest of a tree with a stamp of each entry. The stamp covers the inode number
 // and the change time (ctime). The kernel sets that time at every change of a file's content, mode, owner
 // or links, and a program cannot set it back. Stamps are compared only for equality, so a wrong clock
-// does no harm. They do not reveal data that the disk has corrupted.
+// does no harm. They do not reveal data that the disk has corrupted, and not every write through a shared
+// mapping; see "Shortcuts" in artifacts/DESIGN.md.
 package fileindex
 
 import (
@@ -12,6 +13,8 @@ import (
 	"encoding/binary"
 	"os"
 	"sort"
+	"sync"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -29,8 +32,20 @@ func StampOf(st *unix.Stat_t) Stamp {
 	if st.Ctim.Nsec == 0 {
 		return 0
 	}
+	return hashOf(st.Ino, uint64(st.Ctim.Nano()), uint64(st.Mtim.Nano()), uint64(st.Size))
+}
+
+// With returns the stamp of content that also depends on another file. It is zero if either stamp is.
+func (s Stamp) With(other Stamp) Stamp {
+	if s == 0 || other == 0 {
+		return 0
+	}
+	return hashOf(uint64(s), uint64(other))
+}
+
+func hashOf(numbers ...uint64) Stamp {
 	b := make([]byte, 0, 32)
-	for _, n := range [...]uint64{st.Ino, uint64(st.Ctim.Nano()), uint64(st.Mtim.Nano()), uint64(st.Size)} {
+	for _, n := range numbers {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
 	sum := manifest.Sum(b)
@@ -51,6 +66,21 @@ type Index struct {
 	// Hashed is the Unix time at which all files were last read, and Boot the machine's boot ID then.
 	Hashed int64  `cbor:"3,keyasint"`
 	Boot   string `cbor:"4,keyasint"`
+}
+
+// MaxAge limits how long an index replaces reading the files, because a disk can corrupt data at any time.
+const MaxAge = 7 * 24 * time.Hour
+
+// BootID identifies the running system, or is empty.
+var BootID = sync.OnceValue(func() string {
+	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // an index without it has expired
+	return string(id)
+})
+
+// Expired reports whether all files must be read again: after MaxAge, and after a reboot, because a power
+// cut can keep a change of a file and lose its new change time.
+func (x *Index) Expired() bool {
+	return x.Boot == "" || x.Boot != BootID() || time.Since(time.Unix(x.Hashed, 0)).Abs() >= MaxAge
 }
 
 // Load returns the index at path, or nil if there is no valid one. The caller then reads all files.

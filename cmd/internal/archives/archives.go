@@ -54,7 +54,7 @@ func listZip(r io.ReaderAt, size int64) ([]bundle.PackedFile, error) {
 		if f.Flags&flagEncrypted != 0 {
 			return nil, fmt.Errorf("%q is encrypted; create the archive without a password", f.Name)
 		}
-		p := bundle.PackedFile{Name: f.Name, Mode: f.Mode(), Open: func() (io.ReadCloser, error) { return open(f) }}
+		p := bundle.PackedFile{Name: f.Name, Mode: f.Mode(), Modified: f.Modified, Open: func() (io.ReadCloser, error) { return open(f) }}
 		if f.CreatorVersion>>8 == creatorDOS && !strings.Contains(f.Name, "/") {
 			p.Name = strings.ReplaceAll(f.Name, "\\", "/") // older Windows programs separate with backslashes
 		}

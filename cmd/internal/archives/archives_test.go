@@ -4,11 +4,13 @@ import (
 	"archive/zip"
 	"bytes"
 	"crypto/ed25519"
+	"encoding/binary"
 	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/sorairolake/lzip-go"
 	"github.com/stretchr/testify/require"
@@ -149,4 +151,25 @@ func TestZip(t *testing.T) {
 	_, got, err = imageOf(t, writeFile(t, "app.jar", zipOf(t, zipName{"a", "x", 0o644})))
 	require.NoError(t, err)
 	require.Equal(t, "app.jar", got[0].Path)
+}
+
+// A zip file's times decide whether Python bytecode matches its source.
+func TestZipKeepsOnlyCurrentBytecode(t *testing.T) {
+	saved := time.Unix(1_700_000_000, 0)
+	header := binary.LittleEndian.AppendUint32([]byte("\xa7\x0d\r\n\x00\x00\x00\x00"), uint32(saved.Unix()))
+	bytecode := string(binary.LittleEndian.AppendUint32(header, 6))
+	for modified, entries := range map[time.Time]int{saved: 3, saved.Add(time.Hour): 2} {
+		var b bytes.Buffer
+		w := zip.NewWriter(&b)
+		for name, body := range map[string]string{"m.py": "x = 1\n", "__pycache__/m.cpython-311.pyc": bytecode} {
+			f, err := w.CreateHeader(&zip.FileHeader{Name: name, Modified: modified})
+			require.NoError(t, err)
+			_, err = f.Write([]byte(body))
+			require.NoError(t, err)
+		}
+		require.NoError(t, w.Close())
+		_, listed, err := imageOf(t, writeFile(t, "app.zip", b.Bytes()))
+		require.NoError(t, err)
+		require.Len(t, listed, entries)
+	}
 }
