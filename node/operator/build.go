@@ -79,7 +79,16 @@ type Inspection struct {
 	// Platforms maps the variants that are container images to their platforms.
 	Platforms map[string]string
 
+	// Images lists the distinct inputs of the variants.
+	Images []InspectedImage
+
 	scanned map[string]scannedImage // by variant
+}
+
+// An InspectedImage is one input of a release.
+type InspectedImage struct {
+	Path  string
+	Found *bundle.Found
 }
 
 // Inspect checks the images of a spec without building them. It fills in a variant's driver and
@@ -110,7 +119,7 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			if err != nil {
 				return nil, fmt.Errorf("build the release%s: %w", human.VariantSuffix(v.Name), err)
 			}
-			seen[key] = found
+			seen[key], out.Images = found, append(out.Images, InspectedImage{v.Path, found})
 			if v.Driver == manifest.ComposeDriver { // the staging directory means nothing to the user
 				for i := range found.Odd {
 					found.Odd[i].Name = strings.TrimPrefix(found.Odd[i].Name, v.Path+"/")

@@ -110,6 +110,17 @@ func (c *Env) ReadLine(f *os.File, question string) (string, error) {
 	return strings.TrimSpace(string(text)), err
 }
 
+// Offer asks a yes-or-no question whose default is yes. The end of the input means no. Call it only if
+// Attended is true.
+func Offer(c *Env, question string) (bool, error) {
+	f, _ := c.Terminal()
+	line, err := c.prompt(f, question+" [Y/n] ", func() ([]byte, error) { return bufio.NewReader(f).ReadBytes('\n') })
+	if c.Signal.Err() != nil {
+		return false, err
+	}
+	return err == nil && strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(string(line)))), nil
+}
+
 // Confirm asks a yes-or-no question, followed by the swarm's name, and returns an error unless the
 // answer is yes. If --yes is set, it returns nil without asking.
 func (c *Env) Confirm(question string) error {

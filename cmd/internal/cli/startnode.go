@@ -1,10 +1,8 @@
 package cli
 
 import (
-	"bufio"
 	"context"
 	"path/filepath"
-	"strings"
 
 	"golang.org/x/sys/unix"
 
@@ -19,9 +17,9 @@ import (
 // not offer to start it.
 const NodeOptional = "node-optional"
 
-// attended reports whether a person sees the command's output and can respond to a prompt. That is
+// Attended reports whether a person sees the command's output and can respond to a prompt. That is
 // not so for a script that redirects any stream, or for a background job of the shell.
-func attended(c *Env) bool {
+func Attended(c *Env) bool {
 	in, ok := c.Terminal()
 	if !ok || !isTerminal(c.Err) || !isTerminal(c.Out) || c.JSON || c.Quiet {
 		return false
@@ -34,7 +32,7 @@ func attended(c *Env) bool {
 // command's first request reports the stopped node.
 func offerNode(c *Env, cl *api.Client) error {
 	h, err := c.Home()
-	if err != nil || c.Addr != "" || safefile.Missing(h.Path(swarmdir.OperatorFile)) || !attended(c) {
+	if err != nil || c.Addr != "" || safefile.Missing(h.Path(swarmdir.OperatorFile)) || !Attended(c) {
 		return nil
 	}
 	probe, cancel := context.WithTimeout(c.Signal, warningsTimeout)
@@ -42,14 +40,9 @@ func offerNode(c *Env, cl *api.Client) error {
 	if _, err := cl.Health(probe); !background.NoListener(err) {
 		return nil
 	}
-	if f, _ := c.Terminal(); !c.Yes {
-		question := "This laptop's node is not running. Start it in the background?" + swarmSuffix(c) + " [Y/n] "
-		line, err := c.prompt(f, question, func() ([]byte, error) { return bufio.NewReader(f).ReadBytes('\n') })
-		if c.Signal.Err() != nil {
+	if !c.Yes {
+		if yes, err := Offer(c, "This laptop's node is not running. Start it in the background?"+swarmSuffix(c)); !yes {
 			return err
-		}
-		if err != nil || !strings.HasPrefix("yes", strings.ToLower(strings.TrimSpace(string(line)))) {
-			return nil
 		}
 	}
 	return StartNode(c.Signal, c, h)

@@ -45,6 +45,7 @@ type Result struct {
 	Warnings []bundle.Warning // differences from running the project on this machine
 	Notes    []bundle.Warning // decisions that were made for all robots
 	Needs    []bundle.Warning // what each robot must provide
+	Ignored  []string         // the paths in mounted directories that are omitted, as in bundle.Omitted
 }
 
 // Stage writes everything that robots need to run src into the empty directory dir.

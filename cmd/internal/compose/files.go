@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -212,6 +213,10 @@ func (set *fileSet) copyTo(ctx context.Context, dir string) error {
 	if set.err != nil {
 		return set.err
 	}
+	set.report.Ignored = slices.DeleteFunc(c.ignored, func(p string) bool { // the compose file may name it
+		_, included := c.entries[filepath.Clean(p)]
+		return included
+	})
 	return c.copy(ctx)
 }
 
@@ -247,6 +252,9 @@ type copier struct {
 	project, realProject string        // the project's folder, as given and without links
 	expected             []string      // directories that the current mount may use without a warning
 	links                []outsideLink // found in the current mount
+
+	ignore  bundle.IgnoreRules // by path in the release
+	ignored []string
 }
 
 type entry struct {
@@ -266,7 +274,8 @@ func newCopier(dir, project string) (*copier, error) {
 		return nil, err
 	}
 	real, err := filepath.EvalSymlinks(project)
-	return &copier{dir: dir, dirInfo: info, project: project, realProject: real, entries: map[string]entry{}}, err
+	c := &copier{dir: dir, dirInfo: info, project: project, realProject: real, entries: map[string]entry{}}
+	return c, errors.Join(err, c.ignore.Load(project, "."))
 }
 
 // add adds the tree at source to the list of files to copy. name is the tree's path in the release.
@@ -325,7 +334,7 @@ func (c *copier) list(ctx context.Context, source, name string, parents []fs.Fil
 	case !info.IsDir():
 		return size, ctx.Err()
 	}
-	children, err := os.ReadDir(source)
+	children, err := c.children(source, name)
 	for _, child := range children {
 		n, err := c.plan(ctx, filepath.Join(source, child.Name()), filepath.Join(name, child.Name()), append(parents, info))
 		if err != nil {
@@ -334,6 +343,32 @@ func (c *copier) list(ctx context.Context, source, name string, parents []fs.Fil
 		size += n
 	}
 	return size, err
+}
+
+// children lists a directory, except for the paths that ignore files exclude. They do not apply to a directory
+// that the compose file mounts although they exclude it.
+func (c *copier) children(source, name string) ([]fs.DirEntry, error) {
+	all, err := os.ReadDir(source)
+	if err == nil && name != "." {
+		err = c.ignore.Load(source, name)
+	}
+	forced := name != "." && c.ignore.Match(name, true)
+	return slices.DeleteFunc(all, func(child fs.DirEntry) bool {
+		if child.Name() == bundle.IgnoreFile {
+			return true
+		}
+		p := filepath.Join(name, child.Name())
+		target, _ := os.Stat(filepath.Join(source, child.Name())) // list reports the error
+		isDir := target != nil && target.IsDir()
+		if forced || !c.ignore.Match(p, isDir) {
+			return false
+		}
+		if isDir {
+			p += "/"
+		}
+		c.ignored = lists.AppendNew(c.ignored, p)
+		return true
+	}), err
 }
 
 // copy copies the entries that copier.add has listed.

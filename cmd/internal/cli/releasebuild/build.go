@@ -46,8 +46,8 @@ type Flags struct {
 	Cache   *bundle.Cache                               // makes the file thin
 	Builder ed25519.PrivateKey                          // replaces the default builder key
 
-	// Existing replaces the paths: it adds images that were inspected when they were first built, and
-	// their provenance. Only "starling promote" sets it.
+	// Existing replaces the paths: it adds images that were built earlier, and their provenance.
+	// Only "starling promote" sets it.
 	Existing func(*bundle.Spec)
 
 	run, notes, source, key, driver, settings string
@@ -118,6 +118,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 	}
 	var rel *manifest.Release
 	var warnings []string
+	var openFiles []bundle.Warning
 	var bar *cli.Progress
 	release := func() {} // closes the images that o.Carry has opened
 	prepare := func(found *operator.Inspection) error {
@@ -130,8 +131,15 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		var gathered []string
 		if o.Existing != nil {
 			o.Existing(spec)
-		} else if gathered, err = o.addBuildInfo(ctx, spec); err != nil {
+			gathered, err = imageWarnings(ctx, spec.Variants)
+		} else {
+			gathered, err = o.addBuildInfo(ctx, spec)
+		}
+		if err != nil {
 			return err
+		}
+		for _, image := range found.Images {
+			openFiles = append(openFiles, image.Found.OpenFiles...)
 		}
 		warnings = slices.Concat(o.staged.warnings(spec.Variants), lists.Map(found.Warnings, func(w bundle.Warning) string { return w.String() }), gathered)
 		if slices.ContainsFunc(spec.Variants, hasEmptySettings) {
@@ -156,6 +164,10 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 	})
 	if release(); bar != nil {
 		bar.Done()
+	}
+	for _, w := range openFiles { // not earlier, because the command's own output may go to such a file
+		warnings = append(warnings, w.String())
+		c.Warn("%s", w.String())
 	}
 	return rel, warnings, err
 }

@@ -26,21 +26,43 @@ import (
 // CheckDirectories returns an error if robots could not start a release built from the directories
 // in s. To stay fast, it skips archives.
 func CheckDirectories(ctx context.Context, s *bundle.Spec) error {
+	_, err := inspectDirectories(ctx, s)
+	return err
+}
+
+// PrepareDirectories is like CheckDirectories, but first offers to exclude the files that robots should
+// not receive. Those may be the cause of a fault.
+func (o *Flags) PrepareDirectories(ctx context.Context, c *cli.Env, s *bundle.Spec) error {
+	images, fault := inspectDirectories(ctx, s)
+	switch written, err := o.offerIgnoreFiles(c, images); {
+	case err != nil:
+		return err
+	case written:
+		return CheckDirectories(ctx, s)
+	}
+	return fault
+}
+
+// inspectDirectories returns the result of CheckDirectories, and the images if they could be listed.
+func inspectDirectories(ctx context.Context, s *bundle.Spec) ([]operator.InspectedImage, error) {
 	dirs := *s
 	dirs.Variants = nil
 	for _, v := range s.Variants {
 		if err := checkExecutable(v); err != nil {
-			return err
+			return nil, err
 		}
 		if !bundle.IsArchive(v.Path) {
 			dirs.Variants = append(dirs.Variants, v)
 		}
 	}
 	found, err := operator.Inspect(ctx, &dirs, false)
-	if err == nil && len(found.Faults) > 0 {
+	if err != nil {
+		return nil, err
+	}
+	if len(found.Faults) > 0 {
 		err = &bundle.FaultsError{Faults: found.Faults}
 	}
-	return err
+	return found.Images, err
 }
 
 // checkExecutable rejects a directory whose program exists but is not executable.
@@ -79,8 +101,9 @@ type CheckResult struct {
 	Schema string `json:"schema"`
 	// Good reports that a build would succeed, and that robots would get everything needed to run
 	// it.
-	Good     bool      `json:"good"`
-	Findings []Finding `json:"findings"`
+	Good     bool       `json:"good"`
+	Findings []Finding  `json:"findings"`
+	Omitted  []Omission `json:"omitted,omitempty"`
 	// Paths and Bytes measure the input.
 	Paths int   `json:"-"`
 	Bytes int64 `json:"-"`
@@ -146,7 +169,10 @@ func Check(ctx context.Context, c *cli.Env, args []string, o *Flags) (*CheckResu
 			out.add(Finding{Weight: "refused", Image: v.Path, What: f.What, Names: f.Names, More: f.More, Advice: f.Advice})
 		}
 		project := o.staged.in(v.Path)
-		for _, w := range slices.Concat(project.Warnings, e.Warnings, project.Notes, e.SystemNeeds) {
+		found := e.Images[0].Found
+		out.omit(cmp.Or(project.source, v.Path), Ignored, slices.Concat(project.Ignored, found.Omitted.Ignored))
+		out.omit(cmp.Or(project.source, v.Path), StaleBytecode, found.Omitted.Bytecode)
+		for _, w := range slices.Concat(project.Warnings, e.Warnings, found.OpenFiles, project.Notes, e.SystemNeeds) {
 			f := Finding{Weight: "note", Image: cmp.Or(project.source, v.Path), What: w.What, Names: []string{w.Name}, Advice: w.Advice}
 			if w.Fails {
 				f.Weight = "fails"

@@ -1,11 +1,16 @@
 package releasebuild
 
 import (
+	"context"
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -23,6 +28,20 @@ func (o *Flags) DefineForImages(cmd *cobra.Command) {
 		}
 		cmd.Flags().AddFlag(&f)
 	}
+}
+
+// imageWarnings repeats the warnings about the files of Existing images.
+func imageWarnings(ctx context.Context, variants []bundle.VariantSpec) (warnings []string, err error) {
+	for _, v := range variants {
+		found, err := bundle.ExamineImage(ctx, v.Path, v.Image)
+		if err != nil {
+			return nil, fmt.Errorf("inspect %s%s: %w", v.Path, human.VariantSuffix(v.Name), err)
+		}
+		for _, w := range found {
+			warnings = lists.AppendNew(warnings, w.String())
+		}
+	}
+	return warnings, nil
 }
 
 // CheckReferences checks that the flags replace the references of rel to other releases of its swarm. Their

@@ -2,10 +2,12 @@ package releasecmd
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
@@ -47,6 +49,7 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Fl
 		return err
 	}
 	return cli.Verdict(c, out, out.Good, api.Failed, func() {
+		printOmitted(c, out.Omitted)
 		printFindings(c, out.Findings)
 		if out.Good {
 			c.Print("ready to build: %s, %s", human.Count(out.Paths, "path"), human.FormatBytes(out.Bytes))
@@ -55,6 +58,33 @@ func runCheck(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Fl
 			}
 		}
 	})
+}
+
+// shownOmitted is the number of omitted paths that the check prints without --verbose.
+const shownOmitted = 20
+
+// printOmitted prints the paths that the release does not contain, by image and reason.
+func printOmitted(c *cli.Env, all []releasebuild.Omission) {
+	reasons := map[string]string{
+		releasebuild.Ignored:       "because of " + bundle.IgnoreFile,
+		releasebuild.StaleBytecode: "because the source of this bytecode has changed",
+	}
+	for len(all) > 0 {
+		first := all[0]
+		n := slices.IndexFunc(all, func(o releasebuild.Omission) bool { return o.Image != first.Image || o.Reason != first.Reason })
+		if n < 0 {
+			n = len(all)
+		}
+		c.Print("Left out of %s, %s:", first.Image, reasons[first.Reason])
+		for i, o := range all[:n] {
+			if i == shownOmitted && !c.Verbose {
+				c.Print("  and %d more (to list them, add --verbose)", n-i)
+				break
+			}
+			c.Print("  %s", o.Path)
+		}
+		all = all[n:]
+	}
 }
 
 // printFindings prints the findings, followed by a separate list of requirements for robots.

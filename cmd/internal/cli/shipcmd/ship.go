@@ -88,6 +88,7 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "also keep the release as this .star `file` (by default the node stores only the changed data; see starling release export)")
 	cmd.Flags().BoolVar(&opts.Detach, "detach", false, "exit when the rollout has started, without showing its progress")
 	cmd.Flags().BoolVar(&opts.Logs, "logs", false, "show the output of the robots' programs, until Ctrl-C")
+	cmd.Flags().BoolVar(&opts.NoCache, "no-cache", false, "read every file again, even if its size and times are the same as in the previous build")
 	cmd.MarkFlagsMutuallyExclusive("detach", "logs")
 	return cmd
 }

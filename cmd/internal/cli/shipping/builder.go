@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"os"
 	"path/filepath"
 	"time"
 
@@ -33,6 +34,7 @@ type SettingsFunc func(context.Context, *operator.Operator) (*Shipment, error)
 type Options struct {
 	Detach   bool         // return when the rollout has started
 	Logs     bool         // follow the output of the robots' programs
+	NoCache  bool         // read every file, and forget what earlier builds have recorded about them
 	Settings SettingsFunc // may be nil
 }
 
@@ -69,7 +71,12 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 			return err
 		}
 	}
-	if err := b.useCache(ctx, v); err != nil {
+	if opts.NoCache {
+		err = os.RemoveAll(b.file.home.Path(indexesDir))
+	} else {
+		err = b.useCache(ctx, v)
+	}
+	if err != nil {
 		return err
 	}
 	s, err := b.build(ctx, v)
@@ -120,7 +127,7 @@ func (b *builder) prepare(ctx context.Context) (done func(), err error) {
 		if err != nil {
 			return done, err
 		}
-		if err := releasebuild.CheckDirectories(ctx, spec); err != nil {
+		if err := o.PrepareDirectories(ctx, c, spec); err != nil {
 			return done, err
 		}
 	}
@@ -139,6 +146,9 @@ func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
 	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasebuild.CarryOver(ctx, b.c, v, s) }
 }
 
+// indexesDir is the directory of bundle.Cache.Indexes in the swarm's directory.
+const indexesDir = "indexes"
+
 // useCache makes the build incremental, unless the user or other owners need a whole file.
 func (b *builder) useCache(ctx context.Context, v *operator.Operator) error {
 	if b.file.record == nil || v.Images == "" || !v.Status.Self.Operator {
@@ -152,7 +162,7 @@ func (b *builder) useCache(ctx context.Context, v *operator.Operator) error {
 	has := func(c manifest.Chunk) bool { // for any other chunk, the pool may have the only copy
 		return running[c.Digest] && pool.Has(c) || !running[c.Digest] && pool.Intact(c)
 	}
-	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: has, Indexes: b.file.home.Path("indexes")}
+	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: has, Indexes: b.file.home.Path(indexesDir)}
 	return err
 }
 
