@@ -59,6 +59,9 @@ func New(rel *manifest.Release, records []Records) (*Document, error) {
 		if s := records[i].System; slices.ContainsFunc(s.Packages, func(p syspkg.Package) bool { return p.Version != "" && (p.Source == "" || s.Release == "") }) {
 			doc.Warnings = append(doc.Warnings, rel.Component+" "+rel.Version+human.VariantSuffix(v.Name)+" does not record the distribution or the sources of its "+
 				"system packages, so scanners may skip them; build with --packages-from ROBOT, or with that machine's file /var/lib/dpkg/status")
+		} else if names := withoutURL(s); len(names) > 0 {
+			doc.Warnings = append(doc.Warnings, fmt.Sprintf("%s %s%s does not record the package or the distribution of %s, so the SBOM has no package URL for "+
+				"scanners; build with --packages-from ROBOT", rel.Component, rel.Version, human.VariantSuffix(v.Name), human.JoinFirst(names, 8, ", ")))
 		}
 		// An image can always contain software that no record lists, so no list is known to be complete.
 		aggregate := cdx.CompositionAggregateUnknown
@@ -133,7 +136,8 @@ func (all packages) add(r Records, variant string) (refs []string) {
 		}
 	}
 	if s := r.System; s.Distribution != "" && s.Release != "" {
-		component("os:"+s.Distribution+"-"+s.Release, s.Distribution, s.Release, "").Type = cdx.ComponentTypeOS
+		purl := packageurl.NewPackageURL(packageurl.TypeGeneric, "", s.Distribution, s.Release, nil, "").ToString()
+		component("os:"+s.Distribution+"-"+s.Release, s.Distribution, s.Release, purl).Type = cdx.ComponentTypeOS
 	}
 	for _, p := range r.System.Packages {
 		purl := systemURL(r.System, p)
@@ -159,6 +163,16 @@ func (all packages) add(r Records, variant string) (refs []string) {
 	}
 	slices.Sort(refs)
 	return slices.Compact(refs)
+}
+
+// withoutURL returns the labels of the system packages and libraries that have no package URL.
+func withoutURL(r syspkg.Record) (names []string) {
+	for _, p := range r.Packages {
+		if systemURL(r, p) == "" {
+			names = append(names, p.Label())
+		}
+	}
+	return names
 }
 
 // systemURL returns the URL of a Debian package, or "" if its distribution is unknown. Scanners look up
