@@ -108,6 +108,32 @@ func (h *fakeHost) defers(services, reason string) {
 	require.ErrorContains(h.t, err, reason)
 }
 
+func TestDockersContainerdStoreGetsAllLayersAtOnce(t *testing.T) {
+	for info, sendsAll := range map[string]bool{
+		`{"DriverStatus":[["driver-type","io.containerd.snapshotter.v1"]]}`: true,
+		`{"DriverStatus":[["Backing Filesystem","extfs"]]}`:                 false,
+	} {
+		t.Run("", func(t *testing.T) {
+			h := newFakeHost(t, "docker")
+			writeExecutable(t, filepath.Join(h.bin, "docker"), strings.Replace(fakeEngine, "load) tar -xOf -", `load) cat >"$0.tar"; tar -xOf "$0.tar"`, 1))
+			h.prints("docker.info", info)
+			for slot, service := range []string{"nav", "arm"} {
+				p := h.release(update.Slot(slot), service+": {IMAGE}")
+				dir := filepath.Join(h.d.SlotDir(p.Slot), manifest.ComposeImages)
+				list, err := os.ReadFile(filepath.Join(dir, "manifest.json"))
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "manifest.json"), []byte(strings.Replace(string(list), "{", `{"Layers":["base.tar"],`, 1)), 0o644))
+				require.NoError(t, os.WriteFile(filepath.Join(dir, "base.tar"), []byte("the shared layer"), 0o644))
+				require.NoError(t, h.d.Install(bounded(t), p))
+			}
+			require.Len(t, h.calls("docker load"), 2)
+			archive, err := os.ReadFile(filepath.Join(h.bin, "docker.tar"))
+			require.NoError(t, err)
+			require.Equal(t, sendsAll, strings.Contains(string(archive), "the shared layer"))
+		})
+	}
+}
+
 func TestUnsupportedKeyDefersAnUpdateButNoRollback(t *testing.T) {
 	h := newFakeHost(t, "podman", "podman-compose", "docker-compose")
 	const services = "nav: {IMAGE, ipc: host}"

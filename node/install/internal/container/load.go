@@ -3,6 +3,7 @@ package container
 import (
 	"archive/tar"
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"os"
@@ -15,11 +16,12 @@ import (
 
 // loadNewLayers loads the images of slot s, which are in dir. It first tries without the layers that the
 // engine has for the other slot. An engine does not read the file of such a layer, and fails if it needs
-// one after all, because it checks each layer against the image's config.
+// one after all, because it checks each layer against the image's config. An engine that is known to need
+// all layers gets them at once.
 func (r *Runtime) loadNewLayers(ctx context.Context, e *Engine, s update.Slot, dir string, all []Image) error {
 	other, _ := imagesIn(filepath.Join(r.slotDir(s.Other()), strings.TrimPrefix(dir, r.slotDir(s)))) // it may have none
 	other = slices.DeleteFunc(other, func(i Image) bool { return len(i.RepoTags) == 0 || !e.hasImage(ctx, i.Tag()) })
-	if known := sharedLayers(all, other); len(known) > 0 {
+	if known := sharedLayers(all, other); len(known) > 0 && !e.needsAllLayers(ctx) {
 		err := r.load(ctx, *e, dir, all, known)
 		if err == nil || ctx.Err() != nil {
 			return err
@@ -51,6 +53,20 @@ func sharedLayers(next, loaded []Image) map[string]bool {
 		delete(known, name)
 	}
 	return known
+}
+
+// needsAllLayers reports whether the engine is Docker with the containerd image store, which reads a whole
+// archive and then refuses it if a layer is missing. The store can change between updates.
+func (e *Engine) needsAllLayers(ctx context.Context) bool {
+	if e.isPodman() {
+		return false
+	}
+	out, err := e.query(ctx, "info", "--format", "{{json .}}")
+	var info struct{ DriverStatus [][2]string }
+	if err != nil || json.NewDecoder(strings.NewReader(out)).Decode(&info) != nil {
+		return false // the attempt to load decides
+	}
+	return slices.Contains(info.DriverStatus, [2]string{"driver-type", "io.containerd.snapshotter.v1"})
 }
 
 // isPodman reports whether the engine is podman, which requires a file for every layer.
