@@ -157,7 +157,9 @@ func (f *directorySource) add(t *tree, p string, info fs.FileInfo) error {
 			f.external[p] = f.dirStack[n-1].file(p)
 		}
 		f.seen = append(f.seen, seenFile{p, listedState(info)})
-		t.modes.own(p, int(info.Sys().(*syscall.Stat_t).Uid))
+		if f.external[p] == "" { // the target of a link, such as a venv's python3, often belongs to root
+			t.modes.own(p, int(info.Sys().(*syscall.Stat_t).Uid))
+		}
 		if info.Mode()&0o444 != 0o444 && f.unreadable(p) {
 			t.faults.add(unreadable, p, "")
 			return nil

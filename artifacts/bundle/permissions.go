@@ -1,6 +1,7 @@
 package bundle
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io/fs"
@@ -88,21 +89,25 @@ func andMore(names []string) string {
 
 // modes collects the permissions and owners of a tree that its image does not preserve.
 type modes struct {
-	dirs    []string       // directories with set-id or sticky bits
-	private []string       // files that are not world-readable
-	public  int            // number of world-readable files
-	owners  map[int]string // first file of each owner, by user ID
+	dirs    []string      // directories with set-id or sticky bits
+	private []string      // files that are not world-readable
+	public  int           // number of world-readable files
+	owners  map[int]owned // by user ID
+}
+
+// owned describes the files of one owner.
+type owned struct {
+	first string
+	count int
 }
 
 // own records the owner of a file.
 func (m *modes) own(p string, user int) {
-	if _, known := m.owners[user]; known {
-		return
-	}
 	if m.owners == nil {
-		m.owners = map[int]string{}
+		m.owners = map[int]owned{}
 	}
-	m.owners[user] = p
+	o := m.owners[user]
+	m.owners[user] = owned{cmp.Or(o.first, p), o.count + 1}
 }
 
 func (m *modes) add(p string, mode fs.FileMode) {
@@ -122,8 +127,8 @@ func (m *modes) add(p string, mode fs.FileMode) {
 // private only as a result of the builder's umask.
 func (w *warnings) warnModes(t *tree) {
 	if o := t.modes.owners; len(o) > 1 {
-		users := slices.Sorted(maps.Keys(o))
-		w.warn(t.displayPath(o[users[1]]), fmt.Sprintf("is owned by user %d while other files are owned by user %d, but a release does not preserve owners", users[1], users[0]),
+		users := slices.SortedFunc(maps.Keys(o), func(a, b int) int { return cmp.Or(o[b].count-o[a].count, a-b) }) // the usual owner first
+		w.warn(t.displayPath(o[users[1]].first), fmt.Sprintf("is owned by user %d while other files are owned by user %d, but a release does not preserve owners", users[1], users[0]),
 			"on robots, the user that runs starlingd owns all files, and the program should write only to $STARLING_DATA")
 	}
 	if n := t.modes.dirs; len(n) > 0 {

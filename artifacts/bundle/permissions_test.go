@@ -71,6 +71,21 @@ func TestMixedFileOwnersCauseAWarning(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, f.Odd, 1)
 	require.Contains(t, f.Warnings[0], ":b: is owned by user 33 while other files are owned by user 0, but a release does not preserve owners")
+	f, err = bundle.Examine(packed(1000, 0, 1000), bundle.Reading{})
+	require.NoError(t, err)
+	require.Contains(t, f.Warnings[0], ":b: is owned by user 0 ", "the exception is named")
+}
+
+func TestTheOwnerOfALinksTargetDoesNotMatter(t *testing.T) {
+	dir := writeTree(t, map[string]string{"main.py": "x"})
+	if os.Getuid() == 0 {
+		require.NoError(t, os.Chown(filepath.Join(dir, "main.py"), 1000, 1000))
+	}
+	require.NoError(t, os.Symlink("/bin/sh", filepath.Join(dir, "python3")))
+	f, err := bundle.Examine(dir, bundle.Reading{FollowLinks: true})
+	require.NoError(t, err)
+	require.NotNil(t, f.File("python3"))
+	require.Empty(t, f.Odd)
 }
 
 // Only the lost modes that matter cause a warning.
