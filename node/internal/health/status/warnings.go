@@ -165,7 +165,7 @@ func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
 func (sn *Snapshot) warnImages(v *verified.View, m *Machine, warn warnFunc) {
 	keeps, which := sn.robotsReporting(v, cause.FilesAdded, func(h *member.Health) bool { return h.Cause().Code == cause.FilesAdded })
 	warn(len(keeps) > 0, "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
-		"a program on %s writes files into its release directory (%s); the next release discards these files", robotList(keeps), which).about(keeps...)
+		"a program on %s writes files into its release directory (%s); the next release discards these files, and a rollback may not restore them", robotList(keeps), which).about(keeps...)
 	changed, what := sn.robotsReporting(v, cause.FilesModified, (*member.Health).Modified)
 	warn(len(changed) > 0, "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
 		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), cmp.Or(what, "to list them, run there: starling store verify")).about(changed...)

@@ -160,6 +160,20 @@ func (s *Slots) Modified(ctx context.Context, slot update.Slot) ([]string, error
 	return paths[:min(len(paths), maxModified)], err
 }
 
+// Intact reports whether a slot holds a sealed image with this digest, and none of its files is modified.
+// Added files do not count.
+func (s *Slots) Intact(ctx context.Context, slot update.Slot, image manifest.Digest) bool {
+	img := s.At(slot)
+	if img == nil || img.Digest() != image || !img.Sealed() {
+		return false
+	}
+	altered, err := img.Altered(ctx)
+	if err != nil {
+		s.cache.log.Warn("cannot check a slot for modified files", "slot", slot, "err", err)
+	}
+	return err == nil && len(altered) == 0
+}
+
 // Added returns the files in a slot that do not belong to its image.
 func (s *Slots) Added(ctx context.Context, slot update.Slot) ([]string, error) {
 	img := s.At(slot)

@@ -255,35 +255,45 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err := r.checkSlot(a.Content); err != nil {
 		return fail(err, true, false)
 	}
-	m, err := r.node.Documents.Manifest(ctx, a.Content.Manifest)
-	if err != nil {
-		return fail(err, true, false)
-	}
-	img, err := r.images.Open(a.Slot, m) // reopen for writing, because a restart opens complete images read-only
-	if err != nil {
-		return fail(err, false, errors.Is(err, store.ErrDamaged))
-	}
-	unchecked := r.Packages().check(ctx, a.Slot, a.Content.Release)
-	if errors.Is(unchecked, install.ErrLater) { // before Seal, so that a retry does not read the whole image
-		return fail(unchecked, true, false)
-	}
-	if img.Sealed() { // Seal would read no file, although the program may have overwritten some
-		if _, err := img.Altered(ctx); err != nil {
-			return fail(err, true, false)
-		}
-	}
-	if err := img.Seal(ctx); err != nil {
-		return fail(err, false, errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete))
-	}
-	if unchecked != nil {
-		return fail(unchecked, true, false)
-	}
 	p := r.payload(a.Slot, a.Content)
 	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
+	// Sealing removes the files that the release has added, such as a venv. A rollback must not depend on
+	// the program's ability to create them again.
+	if keep := p.Rollback && a.Content.Good && r.images.Intact(ctx, a.Slot, a.Content.Manifest); !keep {
+		if later, damaged, err := r.seal(ctx, a); err != nil {
+			return fail(err, later, damaged)
+		}
+	}
 	if err := r.cfg.Installer.Install(ctx, p); err != nil {
 		return fail(err, shouldDefer(err), false)
 	}
 	return update.StageDone{Op: a.Op}
+}
+
+// seal makes a slot equal to its image, and checks its system packages. later and damaged classify the
+// error, as in update.StageFailed.
+func (r *Runner) seal(ctx context.Context, a update.Stage) (later, damaged bool, err error) {
+	m, err := r.node.Documents.Manifest(ctx, a.Content.Manifest)
+	if err != nil {
+		return true, false, err
+	}
+	img, err := r.images.Open(a.Slot, m) // reopen for writing, because a restart opens complete images read-only
+	if err != nil {
+		return false, errors.Is(err, store.ErrDamaged), err
+	}
+	unchecked := r.Packages().check(ctx, a.Slot, a.Content.Release)
+	if errors.Is(unchecked, install.ErrLater) { // before Seal, so that a retry does not read the whole image
+		return true, false, unchecked
+	}
+	if img.Sealed() { // Seal would read no file, although the program may have overwritten some
+		if _, err := img.Altered(ctx); err != nil {
+			return true, false, err
+		}
+	}
+	if err := img.Seal(ctx); err != nil {
+		return false, errors.Is(err, store.ErrDamaged) || errors.Is(err, store.ErrIncomplete), err
+	}
+	return true, false, unchecked
 }
 
 func shouldDefer(err error) bool {
