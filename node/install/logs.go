@@ -11,7 +11,9 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
+	"github.com/starling-swarm/starling/node/internal/inspect/logruns"
 )
 
 // A Logging driver reports where its payload's output is stored, so that it can be read remotely.
@@ -117,6 +119,17 @@ func (d *DirSlot) openLog() (out *os.File, at int64, err error) {
 		at += int64(n)
 	}
 	return out, at, nil
+}
+
+// markLog records that the output of a release starts at the current end of the log.
+func (d *DirSlot) markLog(release manifest.Digest) {
+	log, at, err := d.openLog()
+	if err == nil {
+		err = errors.Join(logruns.Record(d.cfg.Log, release, at), log.Close())
+	}
+	if err != nil {
+		d.log.Warn("cannot record where the release's output starts", "err", err)
+	}
 }
 
 // endsMidLine reports whether the last byte of a log of the given size is not a newline.

@@ -87,6 +87,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 			return err
 		}
 	}
+	d.markLog(l.Release.Digest)
 	d.prepareDirs(l)
 	d.hideFiles(d.log) // a repair of the image resets the modes
 	d.hideComposeFiles()
@@ -248,6 +249,7 @@ func (d *DirSlot) rollBackTo(ctx context.Context, before *process) error {
 	if err := d.Switch(before.Slot); err != nil {
 		return err
 	}
+	d.markLog(manifest.Digest{}) // ends the run of the new container
 	d.began.clear()
 	d.recordPid(before)
 	d.setCurrent(before)

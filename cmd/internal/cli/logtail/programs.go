@@ -93,6 +93,7 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 				q.Component, q.Program = "", true
 			}
 			reader := New(c, cl, q)
+			reader.limit = map[string]string{r.Component + "@release": r.Release.Digest.String()}
 			page, err := reader.tail(ctx, false)
 			if err != nil || !slices.ContainsFunc(page.Logs, func(l node.LogPage) bool { return len(l.Lines) > 0 }) {
 				return err
@@ -111,8 +112,8 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 // panicLines is enough for the message of a Go panic and the top of its stack.
 const panicLines = 8
 
-// linesBefore returns the lines that lead to a failure. The robot has since started the previous release,
-// which writes to the same log. The detail of a crash ends with the last line that the program wrote.
+// linesBefore returns the lines that lead to a failure. A journal, or the log of an older robot, continues
+// with the restored release. The detail of a crash ends with the last line that the program wrote.
 func linesBefore(lines []node.LogLine, detail string) []node.LogLine {
 	end, longest := len(lines), 0
 	for i, l := range lines {

@@ -31,6 +31,7 @@ type Reader struct {
 	c      *cli.Env
 	client *api.Client
 	q      node.LogsRequest  // the next request
+	limit  map[string]string // entries that every request adds to its cursors
 	prefix string            // starts each line
 	unread map[string]string // by log name, the last reported reason why it could not be read
 }
@@ -67,6 +68,10 @@ func (r *Reader) Run(ctx context.Context, follow bool) error {
 // fetchPage fetches the next page and adjusts the page size.
 func (r *Reader) fetchPage(ctx context.Context) (*node.Logs, error) {
 	asked := time.Now()
+	if r.q.Cursors == nil {
+		r.q.Cursors = map[string]string{}
+	}
+	maps.Copy(r.q.Cursors, r.limit)
 	page, err := r.client.Logs(ctx, &r.q)
 	if err != nil {
 		r.q.PageBytes = max(r.q.PageBytes/4, minPage)

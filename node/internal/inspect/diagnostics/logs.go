@@ -103,7 +103,7 @@ func (rd *Records) readLogs(ctx context.Context, q *model.LogsRequest) *model.Lo
 		}
 		s := logs.Stream{Name: r.Name()}
 		if all := r.Logs(); len(all) > 0 {
-			s.Source = logs.NewSource(all[0])
+			s.Source = logs.SourceFor(q, r.Name(), all)
 		} else {
 			s.Elsewhere = outputElsewhere(r.Output())
 		}

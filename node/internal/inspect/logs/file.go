@@ -96,7 +96,10 @@ func (h logFile) bytes(from, to int64) ([]byte, error) {
 }
 
 // A filePair treats both files as one stream. Positions count from the start of the rotated file.
-type filePair struct{ old, current logFile }
+type filePair struct {
+	old, current logFile
+	first        int64 // the search for the last lines ends at this position
+}
 
 func (f file) open() (h filePair, err error) {
 	if h.old, err = openLogFile(string(f) + ".1"); err == nil {
@@ -243,7 +246,7 @@ func (h filePair) lastLines(p *page, n int) (int64, error) {
 	if n == 0 {
 		return h.size(), nil
 	}
-	least := max(0, h.size()-maxScanBytes)
+	least := max(h.first, h.size()-maxScanBytes)
 	block := make([]byte, 32<<10)
 	for to := h.size() - 1; to > least; { // skip the last byte: a newline there starts no line
 		from := max(least, to-int64(len(block)))
@@ -260,7 +263,7 @@ func (h filePair) lastLines(p *page, n int) (int64, error) {
 		}
 		to = from
 	}
-	if least > 0 {
+	if least > h.first {
 		p.gap("earlier lines are omitted; starling preserve downloads the full log")
 	}
 	return least, nil
