@@ -39,9 +39,9 @@ var (
 	relocatable = regexp.MustCompile(`COLCON_CURRENT_PREFIX|AMENT_CURRENT_PREFIX|_CATKIN_SETUP_DIR`)
 )
 
-// BuildPaths warns about text files that contain the absolute path of the examined directory, which robots
-// do not have. Unless all is set, it searches only executables and shell scripts. It needs the same access to
-// the files as Open, and finds nothing in an archive.
+// BuildPaths warns about text files and ELF files that contain the absolute path of the examined directory,
+// which robots do not have. Unless all is set, it searches only scripts, because a build must not read every
+// file. It needs the same access to the files as Open, and finds nothing in an archive.
 func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 	dir, err := filepath.Abs(f.displayPath("."))
 	if source, ok := f.from.(*directorySource); err != nil || !ok || source.only != "" {
@@ -55,27 +55,31 @@ func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 	if err != nil {
 		return nil, nil // the path is not valid UTF-8, so no text contains it
 	}
+	dirs := slices.Compact([]string{dir, resolved})
 	var out []Warning
 	var files, environments []string
 	spelled := "" // as in the first file
 	for i := range f.Entries {
 		e := &f.Entries[i]
 		wanted := all || e.Mode&0o100 != 0 || strings.HasSuffix(e.Path, "sh")
-		if !wanted || e.Kind != manifest.File || e.Bytes == 0 || e.Bytes > maxSearchedBytes || buildRecord.MatchString(e.Path) || isPythonPathFile(e.Path) {
+		if !wanted || e.Kind != manifest.File || e.Bytes == 0 || buildRecord.MatchString(e.Path) || isPythonPathFile(e.Path) {
 			continue
 		}
-		text, err := f.readText(e)
+		var named string
+		if _, isELF := f.linked[e.Path]; !isELF {
+			named, err = f.buildPathInText(e, dirs, pattern)
+		} else if all {
+			named, err = f.buildPathInProgram(e, dirs)
+		}
 		if err = errors.Join(err, context.Cause(ctx)); err != nil {
 			return nil, err
 		}
-		conda := f.condaEnvironmentOf(e.Path)
-		if conda == "" && strings.HasPrefix(text, "#!") { // interpreters have their own warning
-			_, text, _ = strings.Cut(text, "\n")
+		if named == "" {
+			continue
 		}
-		switch {
-		case !strings.Contains(text, dir) && !strings.Contains(text, resolved) || !pattern.MatchString(text) || relocatable.MatchString(text):
+		switch conda := f.condaEnvironmentOf(e.Path); {
 		case conda == "":
-			files, spelled = append(files, f.displayPath(e.Path)), cmp.Or(spelled, pattern.FindStringSubmatch(text)[1])
+			files, spelled = append(files, f.displayPath(e.Path)), cmp.Or(spelled, named)
 		case !slices.Contains(environments, conda):
 			environments = append(environments, conda)
 			out = append(out, Warning{Name: f.displayPath(conda), Fails: true,
@@ -88,6 +92,40 @@ func (f *Found) BuildPaths(ctx context.Context, all bool) ([]Warning, error) {
 			Advice: "use a relative path, or $STARLING_SLOT"})
 	}
 	return out, nil
+}
+
+// buildPathInText returns the first of dirs that a text file refers to, or "". pattern captures them.
+func (f *Found) buildPathInText(e *manifest.Entry, dirs []string, pattern *regexp.Regexp) (string, error) {
+	if e.Bytes > maxSearchedBytes {
+		return "", nil
+	}
+	text, err := f.readText(e)
+	if err != nil || !slices.ContainsFunc(dirs, func(dir string) bool { return strings.Contains(text, dir) }) {
+		return "", err
+	}
+	if strings.HasPrefix(text, "#!") && f.condaEnvironmentOf(e.Path) == "" { // interpreters have their own warning
+		_, text, _ = strings.Cut(text, "\n")
+	}
+	if m := pattern.FindStringSubmatch(text); m != nil && !relocatable.MatchString(text) {
+		return m[1], nil
+	}
+	return "", nil
+}
+
+// entryOf returns the path in the image of an absolute path of this machine, or "" if it lies outside the
+// examined directory.
+func (f *Found) entryOf(file string) string {
+	dir, err := filepath.Abs(f.displayPath("."))
+	if err != nil || f.packed {
+		return ""
+	}
+	resolved, _ := filepath.EvalSymlinks(dir) // empty after an error
+	for _, top := range []listedDir{{dir, "."}, {resolved, "."}} {
+		if len(top.dir) > 1 && top.contains(path.Clean(file)) {
+			return top.entry(file)
+		}
+	}
+	return ""
 }
 
 // readText returns the content of a file, or "" if it is binary.

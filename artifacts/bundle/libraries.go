@@ -19,15 +19,15 @@ import (
 // A Library is a shared library that an ELF file of an image needs and that its loader would not
 // find in the image.
 type Library struct {
-	Name string // "libssl.so.3"
+	Name string // "libssl.so.3", or an absolute path, which the loader opens without a search
 	By   string // display path of the first file that needs it
 	At   string // its path, if the image has it outside the loader's search path
 }
 
-// isLibrary reports whether p is named like a shared library.
+// isLibrary reports whether p is named like a shared library or a Node.js addon.
 func isLibrary(p string) bool {
 	base := path.Base(filepath.ToSlash(p))
-	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.")
+	return strings.HasSuffix(base, ".so") || strings.Contains(base, ".so.") || strings.HasSuffix(base, ".node")
 }
 
 // A Linkage lists what the ELF files of an image need from a robot's system.
@@ -67,7 +67,11 @@ func (f *Found) Linkage(command, platform string) Linkage {
 	listed, symbols := map[string]bool{}, map[syspkg.SymbolVersion]bool{}
 	need := func(list *[]Library, by, name string) {
 		if !executable.IsEverywhere(name) && !listed[name] {
-			*list, listed[name] = append(*list, Library{Name: name, By: f.displayPath(by), At: held[name]}), true
+			l := Library{Name: name, By: f.displayPath(by), At: held[name]}
+			if path.IsAbs(name) {
+				l.At = f.entryOf(name)
+			}
+			*list, listed[name] = append(*list, l), true
 		}
 		for _, version := range f.linked[by].Versions[name] {
 			if v := (syspkg.SymbolVersion{Library: name, Version: version}); held[name] == "" && v.Valid() {
@@ -167,12 +171,13 @@ func (f *Found) commonestPlatform() string {
 }
 
 // LibraryDirs returns the directories outside the image that its ELF files search for libraries, sorted.
+// It omits the build directory, which robots do not have.
 func (f *Found) LibraryDirs() (dirs []string) {
 	for _, l := range f.linked {
 		dirs = append(dirs, l.Search...)
 	}
 	slices.Sort(dirs)
-	return slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return !path.IsAbs(d) })
+	return slices.DeleteFunc(slices.Compact(dirs), func(d string) bool { return !path.IsAbs(d) || f.entryOf(d) != "" })
 }
 
 // LinksOn reports whether the image has no dynamically linked file, or one that runs on the platform.

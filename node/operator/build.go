@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
@@ -162,8 +163,12 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 			continue
 		}
 		odd, system := inspectCommand(ctx, found, v, all)
+		unloadable, foreign, err := inspectAddons(found, v)
+		if err != nil {
+			return nil, err
+		}
 		out.scanned[v.Name] = scanImage(found, v)
-		out.Warnings, out.SystemNeeds = append(out.Warnings, odd...), append(out.SystemNeeds, system...)
+		out.Warnings, out.SystemNeeds = slices.Concat(out.Warnings, odd, unloadable), slices.Concat(out.SystemNeeds, system, foreign)
 		out.Warnings = append(out.Warnings, inspectProbes(found, v)...)
 		v.Run = wrapForWorkspace(found, v.Run)
 	}

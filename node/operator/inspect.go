@@ -230,6 +230,8 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 	by := ""
 	for _, l := range own {
 		switch {
+		case l.At != "" && path.IsAbs(l.Name):
+			fails = append(fails, linkedByBuildPath(l, true))
 		case l.At != "" && installed[l.Name] == "":
 			beside, err := filepath.Rel(path.Dir(command), path.Dir(l.At))
 			if err != nil { // not expected: both paths are inside the image
@@ -244,6 +246,10 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 		}
 	}
 	for _, l := range others {
+		if l.At != "" && path.IsAbs(l.Name) {
+			fails = append(fails, linkedByBuildPath(l, false)) // the program may never load that file
+			continue
+		}
 		names, by = append(names, l.Name), cmp.Or(by, l.By)
 	}
 	if len(names) == 0 || !all {
@@ -257,6 +263,11 @@ func systemDependencies(ctx context.Context, found *bundle.Found, command, platf
 		}
 	}
 	return fails, append(needs, bundle.Warning{Name: by, What: "needs system libraries on the robot: " + human.JoinFirst(names, shownLibraries, " "), Advice: advice})
+}
+
+func linkedByBuildPath(l bundle.Library, fails bool) bundle.Warning {
+	return bundle.Warning{Name: l.By, What: fmt.Sprintf("needs %s by its build path %s, which robots do not have", l.At, l.Name), Fails: fails,
+		Advice: "link it with -L and -l instead of its path, and add its directory with -Wl,-rpath,'$ORIGIN/DIR'"}
 }
 
 func absentLibrary(l bundle.Library) bundle.Warning {

@@ -45,6 +45,8 @@ func TestLibrariesAreJudgedAsTheLoaderDoes(t *testing.T) {
 		t.Skip("needs gcc on Linux")
 	}
 	const plain = "lib system/libnav.so.1; program system/libnav.so.1"
+	const absolute = "mkdir vendor; lib vendor/libnav.so -Wl,-soname,$PWD/vendor/libnav.so; program vendor/libnav.so"
+	const moved = "rm build/lib/*" // a robot has the library only in its slot
 	const versioned = "versioned system/libnav.so.1 NAV_2; program system/libnav.so.1"
 	for name, c := range map[string]struct {
 		build, robot string // robot changes the system after the release was built
@@ -62,6 +64,10 @@ func TestLibrariesAreJudgedAsTheLoaderDoes(t *testing.T) {
 		"RUNPATH is not":         {build: "nested -Wl,--enable-new-dtags"},
 		"already loaded":         {build: "nested -Wl,--enable-new-dtags build/lib/libinner.so", starts: true},
 		"library named by path":  {build: "lib build/lib/libnav.so -Wl,-soname,lib/libnav.so; program build/lib/libnav.so", starts: true},
+		"absolute path":          {build: absolute, starts: true},
+		"missing absolute path": {build: absolute, robot: "rm vendor/*"},
+		"build path":             {build: "lib build/lib/libnav.so -Wl,-soname,$PWD/build/lib/libnav.so; program build/lib/libnav.so", robot: moved},
+		"build path in RUNPATH":  {build: "lib build/lib/libnav.so; program build/lib/libnav.so -Wl,-rpath,$PWD/build/lib", robot: moved},
 		"addon of another CPU":   {build: plain + "; lib system/libx.so; lib build/addon.so system/libx.so; foreign build/addon.so", robot: "rm system/libx.so", starts: true},
 		"addon for another libc": {build: plain + "; lib system/libc.so -nostdlib; lib build/addon.so -nostdlib system/libc.so", robot: "rm system/libc.so", starts: true},
 	} {
@@ -113,6 +119,41 @@ func TestFilesThatWorkOnlyOnTheBuildMachineAreFound(t *testing.T) {
 			require.Len(t, in.Warnings, 1)
 			require.Equal(t, filepath.Join(dir, c.file), in.Warnings[0].Name)
 			require.Equal(t, c.fails, in.Warnings[0].Fails)
+		})
+	}
+}
+
+func TestBuildPathsInCompiledPrograms(t *testing.T) {
+	if _, err := exec.LookPath("gcc"); err != nil || runtime.GOOS != "linux" {
+		t.Skip("needs gcc on Linux")
+	}
+	for name, c := range map[string]struct {
+		constant string // DIR is the build directory
+		warns    bool
+	}{
+		"file":                {`DIR "/cert.pem"`, true},
+		"prefix":              {`DIR`, true},
+		"format":              {`DIR "/maps/%s.yaml"`, true},
+		"command":             {`"cat " DIR "/cert.pem"`, true},
+		"across two blocks":   {`(struct { char a[(1 << 20) - 40], b[999]; }){"", DIR "/cert.pem"}.b`, true},
+		"debug information":   {`""`, false},
+		"__FILE__":            {`__FILE__`, false},
+		"log message":         {`"at " __FILE__ ":12: no fix"`, false},
+		"unterminated string": {`DIR "/src/main.rsindex out of range"`, false},
+		"compiler flags":      {`"gcc -I" DIR "/include --prefix=" DIR`, false},
+		"other directory":     {`DIR "2/cert.pem"`, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			source := "const char *p = " + c.constant + "; int main(void) { return *p; }"
+			require.NoError(t, os.WriteFile(filepath.Join(dir, "main.c"), []byte(source), 0o644))
+			runShell(t, dir, `touch cert.pem; gcc -g -DDIR="\"$PWD\"" -o run "$PWD/main.c"`)
+			in, _ := inspectDirectory(t, dir)
+			require.Equal(t, c.warns, len(in.Warnings) > 0, "%v", in.Warnings)
+
+			quick, err := Inspect(t.Context(), &bundle.Spec{Variants: []bundle.VariantSpec{{Path: dir}}}, false)
+			require.NoError(t, err)
+			require.Empty(t, quick.Warnings, "a build does not search programs")
 		})
 	}
 }

@@ -31,13 +31,18 @@ type Uses struct {
 // Scan reads the ROS packages of a variant's image.
 func Scan(found *bundle.Found, v *bundle.VariantSpec, linkage bundle.Linkage) Uses {
 	u := Uses{libraries: map[string]bool{}, ros: readWorkspace(found), linkage: linkage}
+	var named []string // the directories of the libraries that are linked by their absolute paths
 	for i, l := range slices.Concat(linkage.Program, linkage.Others) {
-		if l.At == "" && syspkg.ValidLibrary(l.Name) {
-			u.libraries[l.Name] = i < len(linkage.Program)
+		name := l.Name
+		if path.IsAbs(name) && l.At == "" {
+			name, named = path.Base(name), lists.AppendNew(named, path.Dir(name))
+		}
+		if l.At == "" && syspkg.ValidLibrary(name) {
+			u.libraries[name] = u.libraries[name] || i < len(linkage.Program)
 		}
 	}
 	settings, _ := manifest.ParseSettings(v.Settings) // empty, or checked by the caller
-	dirs := slices.Concat(strings.Split(settings.Env["LD_LIBRARY_PATH"], ":"), found.LibraryDirs(), u.ros.libraryDirs())
+	dirs := slices.Concat(named, strings.Split(settings.Env["LD_LIBRARY_PATH"], ":"), found.LibraryDirs(), u.ros.libraryDirs())
 	u.dirs = slices.DeleteFunc(dirs, func(d string) bool { return !path.IsAbs(d) })
 	return u
 }

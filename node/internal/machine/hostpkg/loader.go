@@ -23,7 +23,7 @@ const thisPlatform = runtime.GOOS + "/" + runtime.GOARCH
 
 // FindLibraries returns the directories of those libraries that this machine has. Like the loader, it tries
 // the patterns in dirs, LD_LIBRARY_PATH, the loader's cache, and the default directories. If platform is that
-// of this machine, it skips the files of other platforms.
+// of this machine, it skips the files of other platforms. A library with an absolute path has the directory "/".
 func FindLibraries(ctx context.Context, libraries, dirs []string, platform string) map[string]string {
 	found := map[string]string{}
 	if len(libraries) == 0 {
@@ -35,7 +35,11 @@ func FindLibraries(ctx context.Context, libraries, dirs []string, platform strin
 	}
 	first, last := expand(slices.Concat(dirs, filepath.SplitList(os.Getenv("LD_LIBRARY_PATH")))), expand(defaults)
 	for _, name := range libraries {
-		for _, dir := range slices.Concat(first, cached[name], last) {
+		search := slices.Concat(first, cached[name], last)
+		if filepath.IsAbs(name) {
+			search = []string{"/"}
+		}
+		for _, dir := range search {
 			if isLoadable(filepath.Join(dir, name), platform) {
 				found[name] = dir
 				break
