@@ -2828,6 +2828,9 @@ components:
         page_bytes:
           type: integer
           description: '`page_bytes` is the approximate limit for the text in the response; zero means the maximum. Use a smaller value on slow links.'
+        release:
+          type: string
+          description: '`release`, if not zero, limits the log file of `component` to the latest run of the release with this digest. A journal and the log of an older member are not limited.'
     MemberCounts:
       type: object
       description: MemberCounts counts the unrevoked members of the roster by their gossip state on this node. `unheard` counts the members with which this node has had no contact since it started.

@@ -27,13 +27,14 @@ type LogsRequest struct {
 	Daemon    bool   `cbor:"3,keyasint" json:"daemon,omitempty"`
 	// Lines is how many trailing lines to return from a log that has no cursor.
 	Lines int `cbor:"4,keyasint" json:"lines"`
-	// Cursors holds the cursors of the previous response, by log name. The additional key
-	// "COMPONENT@release" with a release's digest limits a log file to the latest run of that release.
-	// Older members ignore it.
+	// Cursors holds the cursors of the previous response, by log name.
 	Cursors map[string]string `cbor:"5,keyasint" json:"cursors,omitempty"`
 	// PageBytes is the approximate limit for the text in the response; zero means the maximum. Use
 	// a smaller value on slow links.
 	PageBytes int `cbor:"6,keyasint" json:"page_bytes,omitempty"`
+	// Release, if not zero, limits the log file of Component to the latest run of the release with this
+	// digest. A journal and the log of an older member are not limited.
+	Release manifest.Digest `cbor:"-" json:"release,omitzero"`
 }
 
 // Check returns an error if q is invalid.

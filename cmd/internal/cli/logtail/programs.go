@@ -88,12 +88,11 @@ func ShowFailure(ctx context.Context, c *cli.Env, cl *api.Client, r *node.Rollou
 			if !n.Online() || rep.ResultValue() != member.Failed || rep.Release == nil || rep.Release.Digest != r.Release.Digest {
 				continue
 			}
-			q := node.LogsRequest{Node: string(n.ID), Component: r.Component, Lines: failureSearch}
+			q := node.LogsRequest{Node: string(n.ID), Component: r.Component, Lines: failureSearch, Release: r.Release.Digest}
 			if r.Component == fleetconfig.Component { // settings have no log of their own
 				q.Component, q.Program = "", true
 			}
 			reader := New(c, cl, q)
-			reader.limit = map[string]string{r.Component + "@release": r.Release.Digest.String()}
 			page, err := reader.tail(ctx, false)
 			if err != nil || !slices.ContainsFunc(page.Logs, func(l node.LogPage) bool { return len(l.Lines) > 0 }) {
 				return err

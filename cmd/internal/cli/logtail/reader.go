@@ -10,6 +10,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -31,7 +32,6 @@ type Reader struct {
 	c      *cli.Env
 	client *api.Client
 	q      node.LogsRequest  // the next request
-	limit  map[string]string // entries that every request adds to its cursors
 	prefix string            // starts each line
 	unread map[string]string // by log name, the last reported reason why it could not be read
 }
@@ -68,11 +68,11 @@ func (r *Reader) Run(ctx context.Context, follow bool) error {
 // fetchPage fetches the next page and adjusts the page size.
 func (r *Reader) fetchPage(ctx context.Context) (*node.Logs, error) {
 	asked := time.Now()
-	if r.q.Cursors == nil {
-		r.q.Cursors = map[string]string{}
-	}
-	maps.Copy(r.q.Cursors, r.limit)
 	page, err := r.client.Logs(ctx, &r.q)
+	if problem.HasCode(err, api.Usage) && !r.q.Release.IsZero() { // an older local node rejects the field
+		r.q.Release = manifest.Digest{}
+		page, err = r.client.Logs(ctx, &r.q)
+	}
 	if err != nil {
 		r.q.PageBytes = max(r.q.PageBytes/4, minPage)
 		return nil, err

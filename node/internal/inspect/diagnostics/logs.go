@@ -7,6 +7,8 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -17,7 +19,9 @@ import (
 const (
 	// LogsProtocol, on the bulk host, requests a page of a member's logs. The response is
 	// compressed.
-	LogsProtocol        = "/starling/logs/1"
+	LogsProtocol = "/starling/logs/1"
+	// releaseLogsProtocol is like LogsProtocol, but the request starts with the digest of LogsRequest.Release.
+	releaseLogsProtocol = "/starling/logs/2"
 	maxLogsRequestBytes = logs.MaxRequestBytes
 	// OperatorsOnly is the refusal that a member sends when a node other than an operator requests
 	// its logs.
@@ -40,9 +44,7 @@ func (rd *Records) Logs(ctx context.Context, q *model.LogsRequest) (*model.Logs,
 		a = rd.readLogs(ctx, q)
 	} else {
 		from = m.ID
-		request := *q
-		request.Format = logs.Format
-		data, err := rd.RPC.CallBulk(ctx, m, LogsProtocol, canonical.Encode(request), join.MaxPackedBytes(logs.MaxResponseBytes))
+		data, err := requestLogs(ctx, rd.RPC, m, *q)
 		if err != nil {
 			return nil, err
 		}
@@ -57,6 +59,24 @@ func (rd *Records) Logs(ctx context.Context, q *model.LogsRequest) (*model.Logs,
 	return a, nil
 }
 
+// bulkCaller sends requests to members.
+type bulkCaller interface {
+	CallBulk(ctx context.Context, m *member.Member, protocol string, request []byte, limit int) ([]byte, error)
+}
+
+// requestLogs returns a member's response to q. An older member responds with the output of all releases.
+func requestLogs(ctx context.Context, client bulkCaller, m *member.Member, q model.LogsRequest) ([]byte, error) {
+	q.Format = logs.Format
+	request, limit := canonical.Encode(q), join.MaxPackedBytes(logs.MaxResponseBytes)
+	if !q.Release.IsZero() {
+		data, err := client.CallBulk(ctx, m, releaseLogsProtocol, append(q.Release[:], request...), limit)
+		if !errors.Is(err, nodeerr.ErrNotSpoken) {
+			return data, err
+		}
+	}
+	return client.CallBulk(ctx, m, LogsProtocol, request, limit)
+}
+
 // unpackLogs decodes and sanitises a member's response. The member is not trusted to have sanitised
 // it.
 func unpackLogs(packer *join.Packer, answer []byte, a *model.Logs) error {
@@ -69,12 +89,22 @@ func unpackLogs(packer *join.Packer, answer []byte, a *model.Logs) error {
 
 // handleLogs responds with a page of logs, or with a refusal if the peer is not an operator.
 func (rd *Records) handleLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	return rd.handleReleaseLogs(ctx, peer, append(make([]byte, manifest.DigestBytes), request...))
+}
+
+// handleReleaseLogs is handleLogs for releaseLogsProtocol.
+func (rd *Records) handleReleaseLogs(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
+	if len(request) < manifest.DigestBytes {
+		return nil, errors.New("the request for logs lacks the release's digest")
+	}
+	release, request := manifest.Digest(request), request[manifest.DigestBytes:]
 	a := &model.Logs{Format: logs.Format, Refusal: OperatorsOnly}
 	if rd.Cluster.IsPerson(peer) {
 		var q model.LogsRequest
 		if err := errors.Join(canonical.DecodeFormat(request, logs.MaxRequestBytes, "logs", logs.Format, &q), q.Check()); err != nil {
 			return nil, err
 		}
+		q.Release = release
 		a = rd.readLogs(ctx, &q)
 	}
 	return rd.RPC.Packer.Pack(canonical.Encode(a))

@@ -43,6 +43,7 @@ type Records struct {
 func (rd *Records) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: LogsProtocol, Bulk: true, MaxRequest: maxLogsRequestBytes, Handler: rd.handleLogs},
+		{Name: releaseLogsProtocol, Bulk: true, MaxRequest: manifest.DigestBytes + maxLogsRequestBytes, Handler: rd.handleReleaseLogs},
 		evidenceProtocol.Serve(rd.handleEvidence),
 		auditProtocol.Serve(rd.handleAudit),
 	}

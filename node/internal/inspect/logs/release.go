@@ -13,9 +13,12 @@ import (
 // SourceFor returns the Source that q selects among a component's logs, of which there is at least one.
 // A journal cannot be limited to one release.
 func SourceFor(q *model.LogsRequest, component string, all []install.Log) Source {
-	release, err := manifest.ParseDigest(q.Cursors[component+"@release"])
+	release := q.Release
 	path := all[len(all)-1].File // a container's output moves there when the container is removed
-	if err != nil || path == "" || all[0].Container != "" && logruns.IsLatest(path, release) {
+	if release.IsZero() || q.Component != component || path == "" {
+		return NewSource(all[0])
+	}
+	if all[0].Container != "" && logruns.IsLatest(path, release) {
 		return NewSource(all[0])
 	}
 	return releaseFile{file(path), release}

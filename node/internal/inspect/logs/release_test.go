@@ -41,7 +41,7 @@ func TestALogIsLimitedToOneRelease(t *testing.T) {
 				require.NoError(t, logruns.Record(path, manifest.Sum([]byte(release)), int64(len(content))))
 			}
 		}
-		q := &model.LogsRequest{Cursors: map[string]string{"app@release": manifest.Sum([]byte("B")).String()}}
+		q := &model.LogsRequest{Component: "app", Release: manifest.Sum([]byte("B"))}
 		got := follow(t, SourceFor(q, "app", []install.Log{{File: path}}), 100).news()
 		require.Equal(t, want, strings.Join(got, " "), "%.40s", history)
 	}
@@ -52,7 +52,7 @@ func TestARunningContainerHasOnlyItsOwnRelease(t *testing.T) {
 	path, failed := filepath.Join(t.TempDir(), "log"), manifest.Digest{1}
 	require.NoError(t, os.WriteFile(path, nil, 0o600))
 	all := []install.Log{{Container: "app-a", Program: "podman"}, {File: path}}
-	q := &model.LogsRequest{Cursors: map[string]string{"app@release": failed.String()}}
+	q := &model.LogsRequest{Component: "app", Release: failed}
 	require.NoError(t, logruns.Record(path, failed, 0))
 	require.Equal(t, "podman logs app-a", SourceFor(q, "app", all).Where())
 	require.NoError(t, logruns.Record(path, manifest.Digest{2}, 0))
