@@ -85,11 +85,7 @@ func (t *tree) remove(p string) error {
 	if t.hasMountBelow(p) {
 		return t.empty(p)
 	}
-	root, err := t.stat(".")
-	if err != nil {
-		return err
-	}
-	r := remover{dev: root.dev, workers: make(chan struct{}, maxRemovers-1)}
+	r := remover{workers: make(chan struct{}, maxRemovers-1)}
 	return t.change("remove", p, r.remove)
 }
 
@@ -126,14 +122,13 @@ const (
 	namesPerWorker = 32
 )
 
-// A remover removes trees on one file system.
+// A remover removes trees without entering mount points.
 type remover struct {
-	dev     uint64
 	workers chan struct{} // semaphore for the goroutines other than the caller's
 }
 
-// remove removes base in dir recursively. It returns an error for a directory on another file
-// system, which scanMounts has missed, and leaves it untouched.
+// remove removes base in dir recursively. It returns an error for a mount point that scanMounts
+// has missed, and leaves it untouched.
 func (r *remover) remove(dir int, base string) error {
 	s, err := statAt(dir, base)
 	if err != nil {
@@ -142,8 +137,14 @@ func (r *remover) remove(dir int, base string) error {
 	if s.kind != manifest.Dir {
 		return unix.Unlinkat(dir, base, 0)
 	}
-	if s.dev != r.dev {
+	// rmdir refuses a mount point before it looks at the contents. Device numbers prove nothing: a bind
+	// mount has its parent's number, and a btrfs subvolume or a layer of overlayfs has another one.
+	switch err := unix.Unlinkat(dir, base, unix.AT_REMOVEDIR); err {
+	case unix.ENOTEMPTY, unix.EEXIST:
+	case unix.EBUSY:
 		return fmt.Errorf("%s is a mount point: unmount it", base)
+	default:
+		return err
 	}
 	if err := chmodAt(dir, base, 0o700); err != nil {
 		return err

@@ -2,6 +2,7 @@ package store
 
 import (
 	"os"
+	"os/exec"
 	"path/filepath"
 	"syscall"
 	"testing"
@@ -86,4 +87,27 @@ func TestFilesBelowAMountAreReadButNeverWritten(t *testing.T) {
 	require.NoError(t, img.t.syncFile(file.Path))
 	require.ErrorContains(t, img.t.writeAt(file.Path, int64(file.Bytes), data, 0), "is a mount point")
 	img.t.mounts.Store(&mountPoints{})
+}
+
+// The mount table can be outdated or unreadable.
+func TestRemovalStopsAtAnUnlistedMount(t *testing.T) {
+	dir := t.TempDir()
+	tree, err := openTree(dir, true, nil)
+	require.NoError(t, err)
+	defer tree.close()
+	require.NoError(t, tree.scanMounts())
+	unchanged := mountData(t, filepath.Join(dir, "lib/maps"))
+	require.ErrorContains(t, tree.remove("lib"), "maps is a mount point")
+	unchanged()
+}
+
+func TestASubvolumeIsRemoved(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "tree")
+	require.NoError(t, os.Mkdir(dir, 0o755))
+	if out, err := exec.CommandContext(t.Context(), "btrfs", "subvolume", "create", dir+"/db").CombinedOutput(); err != nil {
+		t.Skipf("needs btrfs (TMPDIR): %v: %s", err, out)
+	}
+	require.NoError(t, os.WriteFile(dir+"/db/rows", nil, 0o600))
+	require.NoError(t, Remove(dir))
+	require.NoDirExists(t, dir)
 }

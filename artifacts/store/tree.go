@@ -135,7 +135,6 @@ type status struct {
 	mode  uint32        // permission bits, set-id and sticky bits
 	size  int64
 	links uint64
-	dev   uint64
 	owner uint32
 	stamp fileindex.Stamp
 
@@ -143,7 +142,7 @@ type status struct {
 }
 
 func statusOf(st *unix.Stat_t) status {
-	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), dev: uint64(st.Dev), modified: filetime.Unix(st.Mtim.Unix())}
+	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), modified: filetime.Unix(st.Mtim.Unix())}
 	s.owner, s.stamp = st.Uid, fileindex.StampOf(st)
 	switch uint32(st.Mode) & unix.S_IFMT {
 	case unix.S_IFREG:
