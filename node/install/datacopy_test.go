@@ -19,10 +19,13 @@ func TestDataIsRestored(t *testing.T) {
 	d := r.driver()
 	d.cfg.RestoreData = true
 	db := func(folder string) string {
-		data, err := os.ReadFile(filepath.Join(r.root, "app", folder, "db"))
-		if os.IsNotExist(err) {
+		paths, err := filepath.Glob(filepath.Join(r.root, "app", folder, "db"))
+		require.NoError(t, err)
+		if len(paths) == 0 {
 			return "none"
 		}
+		require.Len(t, paths, 1)
+		data, err := os.ReadFile(paths[0])
 		require.NoError(t, err)
 		return string(data)
 	}
@@ -41,12 +44,12 @@ func TestDataIsRestored(t *testing.T) {
 	require.NoError(t, os.Symlink("db", filepath.Join(d.cfg.Data, "link")))
 	start(update.B, 2, false)
 	require.Equal(t, "1\n2\n", db("data"))
-	require.Equal(t, "1\n", db("data.of-a"))
+	require.Equal(t, "1\n", db("data.of-a-*"))
 
 	start(update.A, 1, true)
 	require.Equal(t, "1\n1\n", db("data"), "as release 1 had left it, and started once more")
-	require.Equal(t, "1\n2\n", db("data.of-b"), "nothing is lost")
-	require.Equal(t, "none", db("data.of-a"))
+	require.Equal(t, "1\n2\n", db("data.of-b-*"), "nothing is lost")
+	require.Equal(t, "none", db("data.of-a-*"))
 	to, err := os.Readlink(filepath.Join(d.cfg.Data, "link"))
 	require.NoError(t, err)
 	require.Equal(t, "db", to)
@@ -60,12 +63,13 @@ func TestDataIsRestored(t *testing.T) {
 
 	start(update.A, 3, false)
 	require.Equal(t, "1\n1\n2\n2\n3\n", db("data"))
-	require.Equal(t, "none", db("data.of-a"), "another release had left that")
-	require.NoError(t, d.Stop(bounded(t)))
-
+	require.Equal(t, "1\n1\n1\n", db("data.of-a-*"), "replaced data is kept until a commit")
+	require.NoError(t, d.Commit(bounded(t), Payload{Slot: update.A}))
+	require.Equal(t, "none", db("data.of-a-*"))
+	require.Empty(t, d.RestoreFailure())
 }
 
-// A downgrade loses power at each step of restoring the data. Whichever release starts next finds
+// An older build loses power at each step of restoring the data. Whichever release starts next finds
 // its own data, and so does the other one afterwards.
 func TestDataRestoreSurvivesAPowerCut(t *testing.T) {
 	for cut, steps := range []func(d *DirSlot) error{
@@ -130,9 +134,12 @@ func TestDataBackupUsesReflinks(t *testing.T) {
 	var disk unix.Statfs_t
 	require.NoError(t, unix.Statfs(d.cfg.Data, &disk))
 	require.NoError(t, os.Truncate(large, 2*int64(disk.Bavail)*int64(disk.Bsize))) // a sparse file, which takes no space
-	require.NoError(t, d.backups().CheckSpace(t.Context()))
-	require.NoError(t, d.backups().Save(t.Context(), update.A))
-	info, err := os.Stat(filepath.Join(d.cfg.Data+".of-a", "map"))
+	require.NoError(t, d.backups.CheckSpace(t.Context()))
+	require.NoError(t, d.backups.Save(t.Context(), update.A))
+	copies, err := filepath.Glob(d.cfg.Data + ".of-a-*/map")
+	require.NoError(t, err)
+	require.Len(t, copies, 1)
+	info, err := os.Stat(copies[0])
 	require.NoError(t, err)
 	require.Equal(t, 2*int64(disk.Bavail)*int64(disk.Bsize), info.Size())
 }
@@ -153,8 +160,31 @@ func TestDataBackupIsRestoredOnlyForItsRelease(t *testing.T) {
 	install(update.A, 2)
 	install(update.B, 3)
 	install(update.A, 1)
-	require.NoError(t, d.Stop(bounded(t)))
 	db, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
 	require.NoError(t, err)
 	require.Equal(t, "2\n3\n1\n", string(db))
+	left, err := filepath.Glob(d.cfg.Data + ".of-a*")
+	require.NoError(t, err)
+	require.Empty(t, left)
+}
+
+// A release that is committed in place has the image and the backup of the release before it.
+func TestDataBackupSurvivesACommitInPlace(t *testing.T) {
+	r := robot{t: t, root: t.TempDir()}
+	d := r.driver()
+	d.cfg.RestoreData = true
+	for _, release := range []struct {
+		slot    update.Slot
+		counter uint64
+	}{{update.A, 1}, {update.B, 3}, {update.A, 2}} {
+		p := r.write(release.slot, ready)
+		p.Release.Version, p.Release.Counter = strconv.FormatUint(release.counter, 10), release.counter
+		p.Manifest = manifest.Sum([]byte(release.slot.String()))
+		require.NoError(t, d.Install(bounded(t), p))
+		require.NoError(t, d.Activate(bounded(t), p, false))
+		r.up()
+	}
+	db, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
+	require.NoError(t, err)
+	require.Equal(t, "1\n2\n", string(db))
 }

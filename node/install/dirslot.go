@@ -15,7 +15,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/container"
-	"github.com/starling-swarm/starling/node/install/internal/fsutil"
+	"github.com/starling-swarm/starling/node/install/internal/databackup"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
@@ -82,6 +82,7 @@ type DirSlot struct {
 	toWatch chan *process // from Start and Find to Run; holds only the latest value
 
 	began      startTime
+	backups    *databackup.Backups
 	containers *container.Runtime
 	service    unit.Service // runs the payload if systemd is the launcher
 
@@ -121,11 +122,8 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 		Grace: cfg.Grace, Launcher: cfg.Launcher.impl, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
 		Describe: d.slotSpec, CurrentSlot: func() update.Slot { return d.links(d.log).Link }, Stopping: d.Stopping,
 	}
-	folders := []string{cfg.Cache, cfg.Data}
-	if fsutil.Missing(cfg.Data) && (d.backups().Has(update.A) || d.backups().Has(update.B)) {
-		folders = folders[:1] // Start restores the data from a backup
-	}
-	for _, dir := range folders {
+	d.backups = d.newBackups()
+	for _, dir := range []string{cfg.Cache, cfg.Data} {
 		if err := os.MkdirAll(dir, 0o755); err != nil { // on a full or read-only disk, the installed release may still run
 			cfg.Logger.Warn("cannot create the program's directory", "component", cfg.Component, "err", err)
 		}
@@ -170,6 +168,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	if p == nil {
 		p = d.findContainer(ctx, f.Link)
 	}
+	d.findBackups(ctx, p)
 	if p == nil {
 		if d.Stopping(ctx) {
 			f.Stopped = d.stopReason()
@@ -258,7 +257,7 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 		return err
 	}
 	d.hideComposeFiles()
-	if err := d.recordInstalled(p); err != nil {
+	if err := d.recordInstalled(ctx, p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
 	}
 	l.config = d.config.Plan(l.config, d.settingsReader(l))

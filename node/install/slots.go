@@ -182,6 +182,7 @@ func (d *DirSlot) Commit(ctx context.Context, p Payload) error {
 	if err := d.slots.Commit(ctx, p); err != nil {
 		return err
 	}
+	d.commitData(ctx, p.Slot)
 	d.containers.PruneImages(ctx, p.Slot)
 	if err := d.containers.PruneVolumes(ctx, p.Slot); err != nil {
 		d.log.Warn("unused volumes not removed; retrying at the next commit", "err", err)

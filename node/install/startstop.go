@@ -226,7 +226,7 @@ func (d *DirSlot) startBlueGreen(ctx context.Context, l *launch) error {
 	if err := d.containers.Stop(ctx, l.Slot); err != nil {
 		return err
 	}
-	if err := d.backups().Drop(update.A, update.B); err != nil {
+	if err := d.backups.Drop(ctx, update.A, update.B); err != nil {
 		return err
 	}
 	if err := d.Switch(l.Slot); err != nil {

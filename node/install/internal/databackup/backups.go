@@ -1,253 +1,324 @@
-// Package databackup keeps a copy of a program's data directory for each slot.
+// Package databackup backs up a program's data directory before an update, and restores it in the
+// rollback of that update.
 //
-//	data.of-a     the data as the release in slot a left it
-//	data.new      a copy in progress
-//	data.in-a     a backup whose entries are being moved into the directory
-//	data.out      the entries that have made room for them so far
-//	data.reserve  disk space for moving the entries, in case the release fills the disk
+// A record on the robot's own disk lists each copy: its unique name, its release, the directory that it
+// was made from, and its checksum. A copy that the record does not list is neither restored nor deleted.
+// A disk can therefore be removed, exchanged or moved to another robot at any time.
 //
 // A running slot never has a backup. Every start therefore first restores the slot's backup, if there is
-// one. This covers rollbacks, deliberate downgrades and a power cut at any step. The data of the other
-// release becomes that slot's backup in turn.
+// one. This covers rollbacks, deliberate downgrades and a power cut at any step. The replaced data becomes
+// the other slot's backup in turn, and is kept at least until that slot is committed. A backup that cannot
+// be restored leaves the record, and is reported as a Failure.
 //
 // An ordinary directory is renamed as a whole, which needs no disk space. If it is a symlink or a mount
-// involves it, its entries are renamed instead. The backups must then be on its mount, so they are inside a
-// symlinked or mounted directory. Mount points below the directory are neither copied nor moved.
+// involves it, its entries are renamed instead. Mount points below the directory are neither copied nor
+// moved. A rename needs the backup on the data's mount, so a backup is at one of these places:
+//
+//	DIR.of-a-ID                   beside the directory, or beside the target of the symlink
+//	DIR/.starling-backup.of-a-ID  inside it, if it is a mount point or nothing else is possible
+//
+// The program can reach a backup inside its directory, so small data gets a spare copy beside the
+// configured path.
 package databackup
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
-	"github.com/starling-swarm/starling/node/install/internal/fsutil"
-	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/update"
 )
 
 const (
-	// reflinkOption makes cp fail unless the file system can share blocks between files.
-	reflinkOption = "--reflink=always"
-	// namesPerCopy keeps the arguments of cp below the kernel's limit.
-	namesPerCopy = 1000
-	reserveBytes = 256 << 10
-	maxOutput    = 4 << 10
+	// reserveBytes is the disk space that a restore can free, in case the release fills a disk.
+	reserveBytes  = 256 << 10
+	reserveSuffix = ".reserve"
+	// probeName is the name of a temporary file that tests what a file system supports.
+	probeName = "starling-probe"
+	// A spare copy has at most maxSpareBytes, and takes at most one part in spareDivisor of the free space.
+	maxSpareBytes = 256 << 20
+	spareDivisor  = 10
+	// maxAbsent limits the record's entries for copies on absent disks. The oldest are forgotten, and
+	// their copies stay on those disks.
+	maxAbsent = 64
 )
 
 var slots = []update.Slot{update.A, update.B}
 
-// Backups manages the backups of one data directory.
-type Backups struct {
+// Config configures Backups. All fields except Launcher are required.
+type Config struct {
 	Data     string
-	Launcher command.Launcher // starts cp
-
-	beforeRename func() error // lets tests interrupt a restore; usually nil
+	Record   string                            // the path of the record, outside Data
+	Release  func(update.Slot) manifest.Digest // identifies the release in a slot; zero if unknown
+	Launcher command.Launcher                  // starts cp
+	Log      *slog.Logger
 }
 
-// Has reports whether there is a backup for a slot, or a restore is unfinished.
-func (b Backups) Has(s update.Slot) bool {
-	return slices.ContainsFunc(places(b.Data), func(p place) bool { return isDir(p.of(s)) || isDir(p.in(s)) || isDir(p.in(s.Other())) })
+// Backups manages the backups of one data directory. It is safe for concurrent use.
+type Backups struct {
+	cfg     Config
+	busy    chan struct{} // held during a transaction
+	failure atomic.Pointer[Failure]
+
+	beforeStep func() error // lets tests interrupt a rename or a change of the record; usually nil
+}
+
+// New returns the backups that cfg describes. It does not access the disk.
+func New(cfg Config) *Backups { return &Backups{cfg: cfg, busy: make(chan struct{}, 1)} }
+
+// Failure returns why the data was not restored, or nil. A failure ends with the next restore, or with
+// the commit of the other slot.
+func (b *Backups) Failure() *Failure { return b.failure.Load() }
+
+// Has reports whether a start of the slot would restore a backup. The backup is not checked.
+func (b *Backups) Has(ctx context.Context, s update.Slot) (has bool, err error) {
+	err = b.transact(ctx, func(t *transaction) error {
+		has = t.hasRestoreDue(s)
+		return nil
+	})
+	return has, err
 }
 
 // Save replaces all backups with a copy of the data for a slot. The program must not be running.
-func (b Backups) Save(ctx context.Context, s update.Slot) error {
-	l, err := b.open()
-	if err != nil {
-		return err
-	}
-	if l.isOrdinary() { // the data has moved, and its copy must not include earlier backups
-		if err := errors.Join(l.remove(places(b.Data)[1].of(update.A)), l.remove(places(b.Data)[1].of(update.B))); err != nil {
+func (b *Backups) Save(ctx context.Context, s update.Slot) error {
+	return b.transact(ctx, func(t *transaction) error {
+		if _, err := t.finishRestores(ctx); err != nil {
 			return err
 		}
-	}
-	if err := b.copyAside(ctx, l, l.root); err != nil {
-		return err
-	}
-	if err := b.Drop(slots...); err != nil {
-		return err
-	}
-	if !l.isOrdinary() {
-		if err := durable.WriteFile(l.reserve(), make([]byte, reserveBytes), 0o600); err != nil {
-			return errors.Join(err, l.remove(l.partial()))
+		l, err := examine(b.cfg.Data)
+		if err != nil {
+			return err
 		}
-	}
-	return b.commit(l.partial(), l.of(s))
+		l.addLabel()
+		e := &entry{Name: newName(s), State: obsolete, Slot: s, Release: b.cfg.Release(s), Source: l.identity}
+		t.Copies = append(t.Copies, e)
+		if err := t.write(); err != nil { // first, so that an interrupted copy is deleted later
+			return err
+		}
+		if err = t.makeBackup(ctx, l, e); err == nil {
+			t.retire(slots...)
+			e.State = saved
+		}
+		return errors.Join(err, t.collect())
+	})
 }
 
-// Drop removes the backups of the given slots.
-func (b Backups) Drop(of ...update.Slot) error {
-	if !slices.ContainsFunc(of, b.Has) {
+// Drop ensures that the backups of the given slots are never restored. It deletes them, unless they are
+// replaced data.
+func (b *Backups) Drop(ctx context.Context, of ...update.Slot) error {
+	return b.transact(ctx, func(t *transaction) error {
+		t.retire(of...)
+		return t.collect()
+	})
+}
+
+// Running records that the release in a slot is already running, so that its backup is outdated.
+func (b *Backups) Running(ctx context.Context, s update.Slot) error {
+	return b.transact(ctx, func(t *transaction) error {
+		t.running(s)
 		return nil
+	})
+}
+
+// Commit deletes the data that earlier releases in a slot have left. The commit of a rollback is a
+// commit of the other slot, so the data that the rollback has replaced stays.
+func (b *Backups) Commit(ctx context.Context, s update.Slot) error {
+	return b.transact(ctx, func(t *transaction) error {
+		if f := t.record.Failure; f != nil && f.Slot != s && f.Reason != RecordDamaged {
+			t.record.Failure = nil
+		}
+		if len(t.Copies) == 0 {
+			return nil
+		}
+		l, err := examine(b.cfg.Data)
+		if err != nil {
+			return err
+		}
+		for _, e := range t.Copies {
+			if e.State == kept && e.Slot == s && e.From == "" && !l.isAbsent(e) {
+				e.State = obsolete
+			}
+		}
+		return t.collect()
+	})
+}
+
+// A transaction has exclusive access to the record and the copies.
+type transaction struct {
+	*Backups
+	record
+	stored []byte // the encoding of the record on the disk
+	isNew  bool   // there is no record on the disk
+}
+
+// transact calls f, and then writes the record if f has changed it.
+func (b *Backups) transact(ctx context.Context, f func(*transaction) error) error {
+	select {
+	case b.busy <- struct{}{}:
+		defer func() { <-b.busy }()
+	case <-ctx.Done():
+		return ctx.Err()
 	}
-	l, err := b.open()
-	if err != nil {
+	t := &transaction{Backups: b}
+	if err := t.read(); err != nil {
+		return fmt.Errorf("read the list of data backups: %w", err)
+	}
+	b.failure.Store(t.record.Failure)
+	if err := f(t); err != nil {
 		return err
 	}
-	for _, s := range of {
-		for _, p := range places(b.Data) {
-			err = errors.Join(err, l.remove(p.of(s)))
+	return t.write()
+}
+
+func (t *transaction) read() error {
+	data, err := os.ReadFile(t.cfg.Record)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		t.record, t.isNew = record{Format: recordFormat}, true
+	case err != nil:
+		return err
+	default:
+		if t.record, err = parseRecord(data); err != nil { // must not keep the program from starting
+			t.cfg.Log.Error("the list of data backups is damaged; existing backups are neither restored nor deleted", "path", t.cfg.Record, "err", err)
+			t.record = record{Format: recordFormat, Failure: &Failure{Reason: RecordDamaged}}
 		}
 	}
+	t.stored, err = json.Marshal(t.record)
 	return err
 }
 
-// Restore exchanges the data with the backup of a slot, if there is one, and returns where the replaced
-// data is. The program must not be running. After an interruption, it can be called for either slot.
-func (b Backups) Restore(ctx context.Context, s update.Slot) (aside string, err error) {
-	if !b.Has(s) {
-		return "", nil
-	}
-	if _, err := os.Lstat(b.Data); errors.Is(err, os.ErrNotExist) { // interrupted between the two renames of an ordinary directory
-		return "", b.commit(place(b.Data).of(s), b.Data)
-	}
-	l, err := b.open()
-	if err != nil {
-		return "", err
-	}
-	for _, p := range places(b.Data) {
-		if err := b.fetch(ctx, l, p, s); err != nil {
-			return "", err
-		}
-	}
-	if !isDir(l.of(s)) {
-		return "", nil
-	}
-	if err := errors.Join(b.Drop(s.Other()), fsutil.Remove(l.reserve())); err != nil {
-		return "", err
-	}
-	if aside = l.of(s.Other()); l.isOrdinary() {
-		if err := b.rename(b.Data, aside); err != nil {
-			return "", err
-		}
-		return aside, b.commit(l.of(s), b.Data)
-	}
-	if err := b.commit(l.of(s), l.in(s)); err != nil {
-		return "", err
-	}
-	return aside, b.exchange(l, s)
-}
-
-// fetch moves a backup to the data's mount. An older build has stored it elsewhere, or the data has moved.
-func (b Backups) fetch(ctx context.Context, l *layout, from place, s update.Slot) error {
-	if from == l.place || !isDir(from.of(s)) {
-		return nil
-	}
-	if !isDir(l.of(s)) {
-		if err := b.copyAside(ctx, l, from.of(s)); err != nil {
-			return err
-		}
-		if err := b.commit(l.partial(), l.of(s)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(l.remove(from.of(s)), durable.SyncDir(filepath.Dir(from.of(s))))
-}
-
-// open examines the directory, and completes an interrupted restore.
-func (b Backups) open() (*layout, error) {
-	l, err := examine(b.Data)
-	for _, s := range slots {
-		if err == nil && isDir(l.in(s)) {
-			err = b.exchange(l, s)
-		}
-	}
-	return l, err
-}
-
-// exchange moves the data to the other slot's backup, and then the entries of l.in(s) into its place.
-func (b Backups) exchange(l *layout, s update.Slot) error {
-	if aside := l.of(s.Other()); fsutil.Missing(aside) {
-		if err := b.move(l, l.root, l.out()); err != nil {
-			return err
-		}
-		if err := b.commit(l.out(), aside); err != nil {
-			return err
-		}
-	}
-	if err := b.move(l, l.in(s), l.root); err != nil {
+// write stores the record durably, if it has changed.
+func (t *transaction) write() error {
+	data, err := json.Marshal(t.record)
+	if err != nil || bytes.Equal(data, t.stored) {
 		return err
 	}
-	return errors.Join(l.remove(l.in(s)), durable.SyncDir(filepath.Dir(l.in(s))))
+	if err := t.step(); err != nil {
+		return err
+	}
+	if err := durable.WriteVital(t.cfg.Record, append(data, '\n'), 0o600); err != nil {
+		return fmt.Errorf("save the list of data backups: %w", err)
+	}
+	t.stored, t.isNew = data, false
+	t.failure.Store(t.record.Failure)
+	return nil
 }
 
-// move renames the entries of one directory into another, durably.
-func (b Backups) move(l *layout, from, to string) error {
-	err := l.transfer(from, to, func(paths []string, into string) error {
-		for _, p := range paths {
-			if err := b.rename(p, filepath.Join(into, filepath.Base(p))); err != nil {
-				return err
-			}
-		}
+// writeIfPossible is for changes that must not keep the program from starting on a full or read-only disk.
+// It ends the transaction's changes.
+func (t *transaction) writeIfPossible() (err error) {
+	if err := t.write(); err != nil {
+		t.cfg.Log.Warn("cannot update the list of data backups", "err", err)
+	}
+	t.stored, err = json.Marshal(t.record)
+	return err
+}
+
+func (b *Backups) step() error {
+	if b.beforeStep == nil {
 		return nil
-	})
+	}
+	return b.beforeStep()
+}
+
+// makeBackup copies the data, and sets the checksum of e.
+func (t *transaction) makeBackup(ctx context.Context, l *layout, e *entry) error {
+	at, err := l.placeForBackup()
 	if err != nil {
 		return err
 	}
-	return syncDisk(to)
-}
-
-// copyAside copies the entries of a directory to l.partial, durably.
-func (b Backups) copyAside(ctx context.Context, l *layout, from string) (err error) {
-	for _, options := range [][]string{{reflinkOption}, nil} { // a reflink copy takes neither time nor disk space
-		if err := l.remove(l.partial()); err != nil {
+	dir := at.path(e.Name)
+	reserves := []string{t.cfg.Record}
+	if !l.isOrdinary() {
+		reserves = append(reserves, dir)
+	}
+	for _, path := range reserves { // the copy syncs the data's disk
+		if err := os.WriteFile(path+reserveSuffix, make([]byte, reserveBytes), 0o600); err != nil {
 			return err
 		}
-		if err = b.copyTree(ctx, l, from, options); err == nil {
-			return syncDisk(l.partial())
-		}
 	}
-	return errors.Join(err, l.remove(l.partial()))
-}
-
-func (b Backups) copyTree(ctx context.Context, l *layout, from string, options []string) error {
-	if l.isOrdinary() {
-		return b.copy(ctx, append(options, from, l.partial())...)
+	if err := t.copyDurably(ctx, l, l.root, dir); err != nil {
+		return err
 	}
-	return l.transfer(from, l.partial(), func(paths []string, into string) error {
-		for some := range slices.Chunk(paths, namesPerCopy) {
-			if err := b.copy(ctx, slices.Concat(options, some, []string{into})...); err != nil {
-				return err
-			}
+	if e.Checksum, err = checksumOf(ctx, dir, maxReadBytes); err != nil {
+		return err
+	}
+	if at == inside(l.root) {
+		if err := t.makeSpare(ctx, l, e.Name); err != nil {
+			t.cfg.Log.Warn("the data backup has no spare copy outside the program's directory", "err", err)
 		}
-		return nil
-	})
-}
-
-// copy runs cp, which preserves owners, links, holes and extended attributes.
-func (b Backups) copy(ctx context.Context, args ...string) error {
-	out := &command.Tail{Max: maxOutput}
-	if err := command.Run(ctx, b.Launcher, command.Job{Argv: append([]string{"cp", "-a"}, args...), Quiet: true, Stdout: out, Stderr: out}); err != nil {
-		return fmt.Errorf("cp: %w: %s", err, outcome.Printable(outcome.LastLine(string(out.Data))))
 	}
 	return nil
 }
 
-// commit renames a directory within its parent, durably.
-func (b Backups) commit(from, to string) error {
-	if err := b.rename(from, to); err != nil {
+// makeSpare copies the backup inside the directory to the place beside the configured path, if it is small.
+func (t *transaction) makeSpare(ctx context.Context, l *layout, name string) error {
+	at := beside(l.data)
+	if !l.isRecognizable() || l.canRename(at) { // placeForBackup has found the place unusable
+		return nil
+	}
+	u, err := l.measure()
+	if err != nil {
 		return err
 	}
-	return durable.SyncDir(filepath.Dir(to))
+	free, err := freeBytes(filepath.Dir(l.data))
+	if err != nil || u.bytes > min(maxSpareBytes, free/spareDivisor) {
+		return err
+	}
+	return t.copyDurably(ctx, l, inside(l.root).path(name), at.path(name))
 }
 
-func (b Backups) rename(from, to string) error {
-	if b.beforeRename != nil {
-		if err := b.beforeRename(); err != nil {
-			return err
-		}
-	}
-	err := os.Rename(from, to)
-	if !errors.Is(err, os.ErrPermission) {
+// isAbsent reports whether the copy that e describes may be on a disk that is not present.
+func (l *layout) isAbsent(e *entry) bool {
+	return !(e.Source.isRecognizable() && l.is(e.Source)) && !slices.ContainsFunc(l.find(e.Name), l.canRename)
+}
+
+// collect writes the record, and then deletes the obsolete copies. A copy that cannot be deleted does not
+// prevent an update; the next call tries again.
+func (t *transaction) collect() error {
+	if err := t.write(); err != nil || len(t.Copies) == 0 {
 		return err
 	}
-	// Without root, a directory must be writable to get another parent.
-	if info, failed := os.Lstat(from); failed == nil && info.IsDir() && os.Chmod(from, info.Mode()|0o200) == nil {
-		return errors.Join(os.Rename(from, to), os.Chmod(to, info.Mode()))
+	l, err := examine(t.cfg.Data)
+	if err != nil {
+		return err
+	}
+	var absent []*entry
+	for _, e := range slices.Clone(t.Copies) {
+		isAbsent := l.isAbsent(e)
+		if isAbsent && !e.isBackup() && e.From == "" {
+			absent = append(absent, e)
+		}
+		if e.State != obsolete {
+			continue
+		}
+		if err := l.removeCopies(e.Name, l.places()); err != nil {
+			t.cfg.Log.Warn("cannot delete an obsolete copy of the program's data", "err", err)
+		} else if !isAbsent {
+			t.forget(e)
+		}
+	}
+	for _, e := range absent[:max(0, len(absent)-maxAbsent)] {
+		t.forget(e)
+	}
+	return t.write()
+}
+
+// removeCopies removes the copies with the given name from some places.
+func (l *layout) removeCopies(name string, from []place) (err error) {
+	for _, p := range from {
+		err = errors.Join(err, l.remove(p.path(name)+reserveSuffix), l.remove(p.path(name)))
 	}
 	return err
 }

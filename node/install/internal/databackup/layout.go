@@ -15,22 +15,15 @@ import (
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
-	"github.com/starling-swarm/starling/node/update"
 )
 
-// A place is the common prefix of the paths of the backups.
+// A place is the common prefix of the paths of copies.
 type place string
 
-func (p place) of(s update.Slot) string { return string(p) + ".of-" + s.String() }
-func (p place) in(s update.Slot) string { return string(p) + ".in-" + s.String() }
-func (p place) out() string             { return string(p) + ".out" }
-func (p place) reserve() string         { return string(p) + ".reserve" }
-func (p place) partial() string         { return string(p) + ".new" }
+func (p place) path(name string) string { return string(p) + "." + name }
 
-// places returns the place beside a data directory, and the place inside it.
-func places(data string) []place {
-	return []place{place(filepath.Clean(data)), place(filepath.Join(data, fsutil.BackupPrefix))}
-}
+func beside(dir string) place { return place(filepath.Clean(dir)) }
+func inside(dir string) place { return place(filepath.Join(dir, fsutil.BackupPrefix)) }
 
 // isDir reports whether path is a directory, and not a symlink to one.
 func isDir(path string) bool {
@@ -38,30 +31,33 @@ func isDir(path string) bool {
 	return err == nil && info.IsDir()
 }
 
+// exists reports whether path exists. It does not follow a symlink.
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
+}
+
 // A layout describes how a data directory is mounted.
 type layout struct {
-	place          // for new backups
+	identity
+	data    string // the configured path, in which only the last element may be a symlink
 	root    string // the directory, without symlinks
 	mounts  []*mountinfo.Info
-	inside  bool     // the backups are inside the directory
 	sources []string // the paths at or below root that bind mounts show elsewhere
 }
 
 func examine(data string) (*layout, error) {
-	root, err := filepath.Abs(data)
+	data, err := filepath.Abs(data)
 	if err != nil {
 		return nil, err
 	}
-	l := &layout{place: places(data)[0], root: root}
-	if resolved, err := filepath.EvalSymlinks(root); err == nil { // otherwise reading it fails later
-		l.root = resolved
-	}
+	l := &layout{data: filepath.Join(resolve(filepath.Dir(data)), filepath.Base(data))}
+	l.root = resolve(l.data)
 	if l.mounts, err = mountinfo.GetMounts(nil); err != nil {
 		return nil, fmt.Errorf("list the mount points: %w", err)
 	}
-	if at, _ := l.mounted("."); at || !isDir(root) {
-		l.place, l.inside = places(data)[1], true
-	}
+	at, _ := l.mounted(".")
+	l.identity = identity{Label: readLabel(l.root), Plain: !at && (isDir(l.data) || !exists(l.data))}
 	disk := localfs.MountOf(l.mounts, l.root)
 	onDisk := filepath.Join(disk.Root, strings.TrimPrefix(l.root, disk.Mountpoint))
 	for _, m := range l.mounts {
@@ -72,10 +68,63 @@ func examine(data string) (*layout, error) {
 	return l, nil
 }
 
+// resolve returns path without symlinks, or unchanged if it leads nowhere.
+func resolve(path string) string {
+	if resolved, err := filepath.EvalSymlinks(path); err == nil {
+		return resolved
+	}
+	return path
+}
+
+// places returns the places at which a copy can be.
+func (l *layout) places() []place {
+	if l.root == l.data {
+		return []place{beside(l.root), inside(l.root)}
+	}
+	return []place{beside(l.root), inside(l.root), beside(l.data)}
+}
+
+// find returns the places that have a copy with the given name.
+func (l *layout) find(name string) []place {
+	return slices.DeleteFunc(l.places(), func(p place) bool { return !isDir(p.path(name)) })
+}
+
+// canRename reports whether renames can exchange the data with a copy at p.
+func (l *layout) canRename(p place) bool {
+	if l.isOrdinary() {
+		return p == beside(l.root)
+	}
+	at, _ := l.mounted(".")
+	return p == inside(l.root) || p == beside(l.root) && !at && sameDevice(l.root, filepath.Dir(l.root))
+}
+
+// owns reports whether a copy at p, which was made from the directory source, belongs to this directory.
+func (l *layout) owns(p place, source identity) bool { return p == inside(l.root) || l.is(source) }
+
+// placeForBackup returns the place beside the directory if possible, and otherwise the place inside it.
+func (l *layout) placeForBackup() (place, error) {
+	outside := beside(l.root)
+	if l.isOrdinary() {
+		return outside, nil
+	}
+	if !l.isRecognizable() || !l.canRename(outside) {
+		return inside(l.root), nil
+	}
+	// Permissions, quotas and encryption can also prevent a rename.
+	from, to := outside.path(probeName), inside(l.root).path(probeName)
+	if err := errors.Join(l.remove(from), l.remove(to)); err != nil {
+		return "", err
+	}
+	if os.Mkdir(from, 0o700) != nil || os.Rename(from, to) != nil {
+		return inside(l.root), l.remove(from)
+	}
+	return outside, l.remove(to)
+}
+
 // isOrdinary reports whether the directory can be renamed as a whole.
 func (l *layout) isOrdinary() bool {
 	_, fixed := l.mounted(".")
-	return !l.inside && !fixed
+	return l.Plain && !fixed
 }
 
 // mounted reports whether a path of the data is a mount point. A fixed path must stay in place, because it
@@ -123,7 +172,7 @@ func (l *layout) transfer(from, to string, f func(paths []string, into string) e
 			if err := os.Mkdir(into, 0o700); err != nil {
 				return err
 			}
-			if private := l.inside && rel == "."; !private {
+			if private := !l.isOrdinary() && rel == "."; !private {
 				if err := copyAccess(filepath.Join(from, rel), into); err != nil {
 					return err
 				}
@@ -150,8 +199,11 @@ func copyAccess(from, to string) error {
 
 // remove removes a backup, unless a bind mount still shows a file that a restore has moved there.
 func (l *layout) remove(dir string) error {
+	if !exists(dir) { // on a read-only disk, removing a missing file is an error
+		return nil
+	}
 	if !isDir(dir) {
-		return os.RemoveAll(dir)
+		return os.Remove(dir)
 	}
 	i := slices.IndexFunc(l.mounts, func(m *mountinfo.Info) bool {
 		_, rel, found := strings.Cut(m.Root+"/", "/"+filepath.Base(dir)+"/")
@@ -170,6 +222,12 @@ func sameFile(a, b string) bool {
 	x, errX := os.Stat(a)
 	y, errY := os.Stat(b)
 	return errX == nil && errY == nil && os.SameFile(x, y)
+}
+
+// sameDevice is false for a btrfs subvolume and its parent, between which files cannot be renamed.
+func sameDevice(a, b string) bool {
+	var x, y syscall.Stat_t
+	return syscall.Stat(a, &x) == nil && syscall.Stat(b, &y) == nil && x.Dev == y.Dev
 }
 
 // syncDisk flushes the file system that contains path. It has an effect only on Linux.

@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"strings"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
 
@@ -38,39 +40,81 @@ func (u *usage) add(path string, e fs.DirEntry, err error) error {
 	return nil
 }
 
-// CheckSpace returns an error if the data's disk has no room for a backup. It requires 1.5 times the size
-// of the data, unless the file system supports reflinks.
-func (b Backups) CheckSpace(ctx context.Context) error {
-	l, err := examine(b.Data)
-	if err != nil {
-		return err
-	}
-	var u usage
-	var disk unix.Statfs_t
+// measure sums up the files that a backup would have.
+func (l *layout) measure() (u usage, err error) {
 	err = l.walk(l.root, ".", func(_ string, paths []string) error {
 		for _, p := range paths {
 			if err := filepath.WalkDir(p, u.add); err != nil {
 				return err
 			}
 		}
-		return unix.Statfs(l.root, &disk)
+		return nil
 	})
 	if err != nil {
-		return fmt.Errorf("cannot read the data for its backup: %w", err)
+		return u, fmt.Errorf("cannot read the data for its backup: %w", err)
+	}
+	return u, nil
+}
+
+func freeBytes(dir string) (int64, error) {
+	var disk unix.Statfs_t
+	if err := unix.Statfs(dir, &disk); err != nil {
+		return 0, fmt.Errorf("determine the free space of %s: %w", dir, err)
+	}
+	return int64(disk.Bavail) * int64(disk.Bsize), nil //nolint:unconvert // its type differs by system
+}
+
+// CheckSpace returns an error if the data's disk has too little space for a backup. It requires 1.5 times
+// the size of the data, unless the file system supports reflinks.
+func (b *Backups) CheckSpace(ctx context.Context) error {
+	return b.transact(ctx, func(t *transaction) error {
+		if err := t.collect(); err != nil {
+			return err
+		}
+		return t.checkSpace(ctx)
+	})
+}
+
+func (t *transaction) checkSpace(ctx context.Context) error {
+	l, err := examine(t.cfg.Data)
+	if err != nil {
+		return err
+	}
+	u, err := l.measure()
+	if err != nil {
+		return err
 	}
 	if err := localfs.CheckMoreInodes(l.root, u.files); err != nil {
-		return fmt.Errorf("%w (for the data backup)", err)
+		return fmt.Errorf("%w (for the data backup)%s", err, t.spaceHint(l))
 	}
-	free := int64(disk.Bavail) * int64(disk.Bsize) //nolint:unconvert // its type differs by system
-	if free >= u.bytes+u.bytes/2 {
-		return nil
+	free, err := freeBytes(l.root)
+	if err != nil || free >= u.bytes+u.bytes/2 {
+		return err
 	}
-	if err := l.remove(l.partial()); err != nil {
+	probe := inside(l.root).path(probeName)
+	if l.isOrdinary() {
+		probe = beside(l.root).path(probeName)
+	}
+	if err := l.remove(probe); err != nil {
 		return err
 	}
 	// With --remove-destination, cp does not follow a symlink that the program creates meanwhile.
-	if b.copy(ctx, reflinkOption, "--remove-destination", "-T", u.largest, l.partial()) != nil {
-		err = fmt.Errorf("no disk space for the data backup: %d MiB of data, %d MiB free", u.bytes>>20, free>>20)
+	if t.copy(ctx, reflinkOption, "--remove-destination", "-T", u.largest, probe) != nil {
+		err = fmt.Errorf("no disk space for the data backup: %d MiB of data, %d MiB free%s", u.bytes>>20, free>>20, t.spaceHint(l))
 	}
-	return errors.Join(err, l.remove(l.partial()))
+	return errors.Join(err, l.remove(probe))
+}
+
+// spaceHint names the replaced data, which only a person may delete before the next commit.
+func (t *transaction) spaceHint(l *layout) string {
+	var paths []string
+	for _, e := range t.Copies {
+		if e.Replaced && e.From == "" {
+			paths = append(paths, lists.Map(l.find(e.Name), func(p place) string { return p.path(e.Name) })...)
+		}
+	}
+	if len(paths) == 0 {
+		return ""
+	}
+	return "; move or delete the data that a rollback has replaced: " + strings.Join(paths, ", ")
 }
