@@ -70,6 +70,9 @@ const (
 	// FilesModified and FilesAdded mean that the program writes into the directory of its release.
 	FilesModified Code = "files_modified"
 	FilesAdded    Code = "files_added"
+	// DataNotRestored means that a rollback has not restored the program's data. Detail ends with the
+	// cause of the rollback, if the robot still reports one.
+	DataNotRestored Code = "data_not_restored"
 	// FormerComponents means that the programs of Components still run, but are not configured any more.
 	FormerComponents Code = "former_components"
 )
@@ -126,6 +129,7 @@ var robotSentences = map[Code]string{
 	DiskUnwritable:            "cannot write to the disk: ",
 	FilesModified:             "the program modified files of its release: ",
 	FilesAdded:                "the program added files to its release directory: ",
+	DataNotRestored:           "data not restored: ",
 	FormerComponents:          "a former component still runs: ",
 }
 

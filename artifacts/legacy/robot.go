@@ -73,6 +73,7 @@ var reportTexts = []reportText{
 	{cause.FilesModified, "has changed its own image: ", "", ""},
 	{cause.FilesAdded, "keeps files in its release's folder: ", "", ""},
 	{cause.FormerComponents, "a former component still runs: ", "", ""},
+	{cause.DataNotRestored, "data not restored: ", "", ""},
 }
 
 var (

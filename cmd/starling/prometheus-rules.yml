@@ -411,6 +411,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A program has modified the files of its release, so other robots cannot download those files from this robot."
           next: "Change the program to write to $STARLING_DATA."
+      - alert: StarlingDataNotRestored
+        expr: max by (swarm, member, name) (starling_condition{code="data_not_restored"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot has rolled back without restoring its program's data, because the backup was missing or damaged. The condition ends when a later update is committed."
+          next: "Read the robot's log, and repair the data in $STARLING_DATA."
       - alert: StarlingStoreDamaged
         expr: max by (swarm, member, name) (starling_condition{code="store_damaged"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

@@ -261,6 +261,7 @@ var causeCodes = [...]cause.Code{
 	cause.ClockUnsynchronized, cause.ClockWrong,
 	cause.NoDiskSpace, cause.NoInodes, cause.DiskUnwritable, cause.FilesModified, cause.FilesAdded, cause.FormerComponents,
 	cause.AwaitsSettings, cause.AwaitsProgram, cause.AwaitsSecrets, cause.Inconclusive, cause.MissingPackages, cause.ManualRollback,
+	cause.DataNotRestored,
 }
 
 func isExtra(m Metric) bool { return m.Name == extraMetric }

@@ -538,6 +538,12 @@ var Conditions = []Condition{
 		Remedy: "Change the program to write to `$STARLING_DATA`.",
 	},
 	{
+		Code: "data_not_restored", Rule: "node", Severity: Warning, scope: robotReports,
+		Cause:  "A robot has rolled back without restoring its program's data, because the backup was missing or damaged. The condition ends when a later update is committed.",
+		Remedy: "Read the robot's log, and repair the data in `$STARLING_DATA`.",
+		warn:   func(c *localCheck) { c.warnNotRestored(c.View, c.warn) },
+	},
+	{
 		Code: "store_damaged", Rule: "node", Severity: Warning, For: linger,
 		Cause:  "An image in this machine's store is damaged or incomplete.",
 		Remedy: "Run `starling store verify`, and import the release again.",

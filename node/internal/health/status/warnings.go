@@ -160,6 +160,13 @@ func (sn *Snapshot) warnNoSpace(v *verified.View, warn warnFunc) {
 	warn(len(full) > 0, "robot_full", freeSpaceHint, "not enough disk space for a release on %s", human.WithCause(robotList(full), why)).about(full...)
 }
 
+// warnNotRestored warns about robots whose rollback has not restored the program's data.
+func (sn *Snapshot) warnNotRestored(v *verified.View, warn warnFunc) {
+	robots, why := sn.robotsReporting(v, cause.DataNotRestored, func(h *member.Health) bool { return h.Cause().Code == cause.DataNotRestored })
+	warn(len(robots) > 0, "data_not_restored", "repair the data in $STARLING_DATA; to see what remains of the backup, run on the robot: sudo starling logs --daemon",
+		"a rollback has not restored the program's data on %s", human.WithCause(robotList(robots), why)).about(robots...)
+}
+
 // warnImages warns about programs that add or modify files in their
 // release's directory.
 func (sn *Snapshot) warnImages(v *verified.View, m *Machine, warn warnFunc) {

@@ -154,7 +154,8 @@ func (r *Runner) note(kind, text string) {
 	r.node.History.RecordEvent(r.cfg.Name, kind, text)
 }
 
-// DetailedStatus is like Status, but its cause includes a blocked download and modified files.
+// DetailedStatus is like Status, but its cause includes a blocked download, modified files and data that
+// a rollback has not restored.
 func (r *Runner) DetailedStatus() Snapshot {
 	s := r.Status()
 	w := r.modificationsOf(s.Committed)
@@ -163,6 +164,9 @@ func (r *Runner) DetailedStatus() Snapshot {
 		s.Cause = *c
 	} else if s.Cause.Code == "" && s.Phase != member.Trial { // a trial runs the other slot
 		s.Cause = w.cause()
+	}
+	if d, ok := r.cfg.Installer.(dataRestorer); ok {
+		s.Cause = withRestoreFailure(s.Cause, s.Phase, d.RestoreFailure())
 	}
 	return s
 }
