@@ -154,6 +154,9 @@ func TestDataBackupIsRestoredOnlyForItsRelease(t *testing.T) {
 		p.Release.Version, p.Release.Counter = strconv.FormatUint(counter, 10), counter
 		p.Manifest = manifest.Sum([]byte(p.Release.Version))
 		require.NoError(t, d.Install(bounded(t), p))
+		stale, err := filepath.Glob(d.cfg.Data + ".of-" + slot.String() + "*")
+		require.NoError(t, err)
+		require.Empty(t, stale)
 		require.NoError(t, d.Activate(bounded(t), p, false))
 		r.up()
 	}
@@ -163,9 +166,6 @@ func TestDataBackupIsRestoredOnlyForItsRelease(t *testing.T) {
 	db, err := os.ReadFile(filepath.Join(d.cfg.Data, "db"))
 	require.NoError(t, err)
 	require.Equal(t, "2\n3\n1\n", string(db))
-	left, err := filepath.Glob(d.cfg.Data + ".of-a*")
-	require.NoError(t, err)
-	require.Empty(t, left)
 }
 
 // A release that is committed in place has the image and the backup of the release before it.
