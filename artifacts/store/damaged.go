@@ -3,19 +3,14 @@ package store
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
 	"path"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/internal/processors"
-	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/sums"
 )
@@ -95,74 +90,6 @@ func (c *checker) check(ctx context.Context, chunks []int) error {
 		}
 	}
 	return nil
-}
-
-// Altered returns the paths of a finished image's entries that no longer match the manifest in type,
-// size, mode, link target or content, and marks their corrupt chunks as missing. To save time, it reads
-// only files that differ otherwise, or were modified after the journal was last written. The journal is
-// written when the image is sealed and whenever damage is found. For damage that was found earlier,
-// Altered names the most recently modified file of each missing chunk.
-func (i *Image) Altered(ctx context.Context) ([]string, error) {
-	if err := i.acquire(); err != nil {
-		return nil, err
-	}
-	defer i.release()
-	var sealed time.Time
-	if i.journal != "" {
-		st, err := os.Stat(i.journal)
-		if err != nil {
-			return nil, fmt.Errorf("read the modification time of the image's journal: %w", err)
-		}
-		sealed = filetime.Modified(st)
-	}
-	t, done := i.t.withDirCache()
-	defer done()
-	if err := t.scanMounts(); err != nil {
-		return nil, err
-	}
-	var altered manifest.Bitmap
-	modified := make([]time.Time, len(i.m.Entries))
-	for e := range i.m.Entries {
-		differs := i.compareEntry(t, &i.m.Entries[e])
-		if ctx.Err() != nil || differs != nil && !errors.Is(differs, ErrDamaged) {
-			return nil, errors.Join(ctx.Err(), differs)
-		}
-		if s, err := t.stat(i.m.Entries[e].Path); err == nil {
-			modified[e] = s.modified
-		}
-		if differs == nil && !modified[e].After(sealed) {
-			continue
-		}
-		if whole, err := i.readEntry(e); err != nil {
-			return nil, err
-		} else if !whole || differs != nil {
-			altered = altered.With(e)
-		}
-	}
-	for n := range i.m.Chunks {
-		if i.HasChunk(n) {
-			continue
-		}
-		if in := i.layout.Extents(n); !slices.ContainsFunc(in, func(x manifest.Extent) bool { return altered.Has(x.Entry) }) {
-			altered = altered.With(slices.MaxFunc(in, func(a, b manifest.Extent) int { return modified[a.Entry].Compare(modified[b.Entry]) }).Entry)
-		}
-	}
-	return lists.Map(altered.All(), func(e int) string { return i.m.Entries[e].Path }), nil
-}
-
-// readEntry reads the chunks that overlap entry e, and reports whether all of them match the
-// manifest.
-func (i *Image) readEntry(e int) (whole bool, err error) {
-	whole = true
-	buf := make([]byte, manifest.MaxChunkBytes)
-	for n, end := i.chunksOf(e); n < end; n++ {
-		_, err := i.ReadChunk(n, buf)
-		if err != nil && !errors.Is(err, ErrDamaged) && !errors.Is(err, ErrNotHeld) {
-			return false, err
-		}
-		whole = whole && err == nil
-	}
-	return whole, nil
 }
 
 // maxAdded limits the number of paths that Added returns. A longer list would not be useful.

@@ -52,7 +52,7 @@ func (i *Image) inherit() error {
 		return err
 	}
 	h := &inheritance{stamps: i.stamps()}
-	if x.Boot != "" && x.Boot == bootID() {
+	if x.Boot != "" && x.Boot == bootID() && i.stampsShowWrites() {
 		h.hashed = x.Hashed
 	}
 	inPlace := func() *fileindex.Unchanged {

@@ -152,6 +152,7 @@ func corrupt(t *testing.T, s slot, m *manifest.Manifest, change func(*fileindex.
 }
 
 func TestSealFindsCorruptionAfterARebootOrAWeek(t *testing.T) {
+	assumeDisk(t)
 	old := storetest.NewSample(1)
 	for name, tt := range map[string]struct {
 		change func(*fileindex.Index)
@@ -269,4 +270,11 @@ func TestPoolHoldsOnlyWholeChunks(t *testing.T) {
 
 	require.NoError(t, os.Mkdir(p.path(chunks[2].Digest.String()), 0o700))
 	require.Error(t, p.Add(t.Context(), s.Manifest, []int{2}, func(n int) ([]byte, error) { return s.Chunk(n), nil }))
+}
+
+// assumeDisk makes the store trust the stamps of a slot in memory.
+func assumeDisk(t *testing.T) {
+	was := timesShowMappedWrites
+	timesShowMappedWrites = func(int) bool { return true }
+	t.Cleanup(func() { timesShowMappedWrites = was })
 }

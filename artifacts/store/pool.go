@@ -25,6 +25,14 @@ func PoolIn(images string) Pool { return Pool(filepath.Join(images, "chunks")) }
 
 func (p Pool) path(name string) string { return filepath.Join(string(p), name) }
 
+// markerSuffix ends the name of a marker.
+const markerSuffix = ".pooled"
+
+// Marker returns the path of the empty file, next to the pool, that marks an image as stored in the pool.
+func (p Pool) Marker(image manifest.Digest) string {
+	return filepath.Join(filepath.Dir(string(p)), image.String()+markerSuffix)
+}
+
 // Has reports whether the pool has a chunk, without reading it.
 func (p Pool) Has(c manifest.Chunk) bool {
 	info, err := os.Lstat(p.path(c.Digest.String()))
@@ -37,11 +45,11 @@ func (p Pool) Intact(c manifest.Chunk) bool {
 		return false
 	}
 	data, err := os.ReadFile(p.path(c.Digest.String()))
-	if err == nil && manifest.Sum(data) != c.Digest {
+	intact := err == nil && manifest.Sum(data) == c.Digest
+	if !intact && !transient(err) {
 		_ = os.Remove(p.path(c.Digest.String())) // otherwise the node removes it when it reads it
-		return false
 	}
-	return err == nil
+	return intact
 }
 
 // Missing returns the indexes and the total size of the distinct chunks of m that the pool lacks.

@@ -142,7 +142,8 @@ type Image struct {
 	log       *slog.Logger
 	faultHook faultHook
 
-	inherited atomic.Pointer[inheritance] // nil once the image is sealed or damaged
+	inherited atomic.Pointer[inheritance]  // nil once the image is sealed or damaged
+	verified  atomic.Pointer[verification] // nil before the first call of Altered
 
 	// flushing and shaping are semaphores of capacity 1. flushing serializes syncs and journal
 	// writes. shaping serializes creating and removing entries of the tree.

@@ -2,6 +2,7 @@ package store
 
 import (
 	"errors"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
 )
@@ -27,9 +28,57 @@ func isHole(fd int, off, n int64) bool {
 	return errors.Is(err, unix.ENXIO) || (err == nil && data >= off+n)
 }
 
-// isOnlyUser reports whether no process has the file open, mapped or running, apart from fd. Only then does
-// the kernel grant a write lease, which ends when fd is closed.
-func isOnlyUser(fd int) bool {
-	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK)
+// isOnlyUser reports whether it is certain that no process has the file open, mapped or running, apart
+// from fd.
+func isOnlyUser(fd int) bool { return getsLease(fd, unix.F_WRLCK) }
+
+// isUnwritten is like isOnlyUser, but ignores processes that only read.
+func isUnwritten(fd int) bool { return getsLease(fd, unix.F_RDLCK) }
+
+// ubifsMagic is the file system type of UBIFS.
+const ubifsMagic = 0x24051905
+
+// fileSystemOf returns the type of the file system of fd, or zero.
+func fileSystemOf(fd int) uint32 {
+	var st unix.Statfs_t
+	if unix.Fstatfs(fd, &st) != nil {
+		return 0
+	}
+	return uint32(st.Type)
+}
+
+// getsLease reports whether the kernel grants a lease, which ends when fd is closed. It requests one only
+// where a lease covers all users of a file. On overlayfs, for example, a mapping refers to the underlying
+// file, and does not prevent a lease.
+func getsLease(fd, kind int) bool {
+	switch fileSystemOf(fd) {
+	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC, ubifsMagic:
+	default:
+		return false
+	}
+	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, kind)
 	return err == nil
+}
+
+// timesShowMappedWrites reports whether the first write through a shared mapping changes the times of the
+// file fd. File systems in memory do not notice that write. Tests replace this function.
+var timesShowMappedWrites = func(fd int) bool {
+	switch fileSystemOf(fd) {
+	case 0, unix.TMPFS_MAGIC, unix.RAMFS_MAGIC, unix.HUGETLBFS_MAGIC:
+		return false
+	case unix.OVERLAYFS_SUPER_MAGIC: // it hides the type of the underlying file system
+		return hasExtents(fd)
+	}
+	return true
+}
+
+// hasExtents reports whether the file fd is on a block device, by counting the extents of its first byte.
+func hasExtents(fd int) bool {
+	const fsIocFiemap = 0xC020660B
+	request := struct {
+		start, length uint64
+		_             [4]uint32
+	}{length: 1}
+	_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), fsIocFiemap, uintptr(unsafe.Pointer(&request)))
+	return errno == 0
 }

@@ -15,3 +15,7 @@ func preallocate(int, int64, int64) {}
 func isHole(int, int64, int64) bool { return false }
 
 func isOnlyUser(int) bool { return false }
+
+func isUnwritten(int) bool { return false }
+
+var timesShowMappedWrites = func(int) bool { return false }

@@ -138,12 +138,12 @@ type status struct {
 	owner uint32
 	stamp fileindex.Stamp
 
-	modified time.Time
+	modified, changed time.Time // mtime and ctime
 }
 
 func statusOf(st *unix.Stat_t) status {
 	s := status{mode: uint32(st.Mode) & 0o7777, size: st.Size, links: uint64(st.Nlink), modified: filetime.Unix(st.Mtim.Unix())}
-	s.owner, s.stamp = st.Uid, fileindex.StampOf(st)
+	s.owner, s.stamp, s.changed = st.Uid, fileindex.StampOf(st), filetime.Unix(st.Ctim.Unix())
 	switch uint32(st.Mode) & unix.S_IFMT {
 	case unix.S_IFREG:
 		s.kind = manifest.File
