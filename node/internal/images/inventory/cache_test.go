@@ -302,3 +302,42 @@ func TestPackIsVerifiedOnExportAndImport(t *testing.T) {
 	require.Len(t, held.Packs, bundle.MaxPacks)
 	require.NoError(t, held.Close())
 }
+
+func TestImportRepairsDamageThatNoReadHasFound(t *testing.T) {
+	s := newSample(t, "1", noise(1))
+	for _, pooled := range []bool{true, false} {
+		r := newRig(t, t.TempDir(), 0)
+		if pooled {
+			require.NoError(t, r.add(s))
+			damage(t, r.chunkFile(s))
+		} else {
+			require.NoError(t, r.download(s).Commit(t.Context()))
+			damage(t, filepath.Join(r.At(s.digest).Dir(), "data"))
+		}
+		require.NoError(t, r.add(s))
+		got, err := r.read(s)
+		require.NoError(t, err)
+		require.Equal(t, noise(1), got)
+	}
+}
+
+func TestAReservedImageIsNotRemoved(t *testing.T) {
+	r, kept, other := newRig(t, t.TempDir(), 0), newSample(t, "1", noise(1)), newSample(t, "2", noise(2))
+	require.NoError(t, r.add(kept))
+	require.NoError(t, r.add(other))
+	removes := func(s sample) bool {
+		gone, err := r.RemoveIfUnused(s.digest)
+		require.NoError(t, err)
+		require.Equal(t, gone, !r.pool().Has(s.m.Chunks[0]))
+		return gone
+	}
+	reservation, err := r.pool().Reserve()
+	require.NoError(t, err)
+	require.False(t, removes(other))
+	reservation.Release(kept.digest)
+	require.True(t, removes(other))
+	require.False(t, removes(kept))
+	require.True(t, r.IsReserved(kept.digest))
+	reservation.Release()
+	require.True(t, removes(kept))
+}

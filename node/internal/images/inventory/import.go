@@ -18,18 +18,28 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-// Import copies the missing chunks of an image from a bundle into the cache, and serves the image.
-// The callback progress receives the number of bytes that are present. The caller must hold the
-// lock.
+// Import copies the missing and the damaged chunks of an image from a bundle into the cache, and serves the
+// image. The callback progress receives the number of bytes that are present. The caller must hold the lock.
 func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done int64)) error {
+	for _, c := range from.Manifest().Chunks {
+		if err := ctx.Err(); err != nil {
+			return err
+		}
+		s.pool().Intact(c) // removes a damaged chunk
+	}
+	return s.ImportThin(ctx, from, progress)
+}
+
+// ImportThin is like Import, but does not read the pooled chunks. The build of a thin bundle has checked them.
+func (s *Cache) ImportThin(ctx context.Context, from bundle.Held, progress func(done int64)) error {
 	m := from.Manifest()
 	d, err := s.docs.Put(join.ManifestDocument, m.Encode())
 	if err != nil {
 		return err
 	}
 	missing, bytes := s.pool().Missing(m)
-	if s.servesTree(d) || len(missing) == 0 && s.IsPooled(d) && s.At(d) != nil && s.At(d).Sealed() {
-		return nil // a damaged chunk would have cleared the seal
+	if s.servesTree(d) && readsWhole(ctx, s.At(d)) || len(missing) == 0 && s.IsPooled(d) && s.Complete(d) {
+		return nil
 	}
 	err = cmp.Or(os.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(missing)), store.Admit(s.dir, store.WithHeadroom(bytes), s.reserve))
 	if err != nil {
@@ -57,6 +67,17 @@ func (s *Cache) Import(ctx context.Context, from bundle.Held, progress func(done
 		return err
 	}
 	return errors.Join(s.removeTree(d), s.serveRestored())
+}
+
+// readsWhole reports whether every chunk of an image can be read and is intact.
+func readsWhole(ctx context.Context, img *store.Image) bool {
+	buf := make([]byte, manifest.MaxChunkBytes)
+	for n := range img.Manifest().Chunks {
+		if _, err := img.ReadChunk(n, buf); err != nil || ctx.Err() != nil {
+			return false
+		}
+	}
+	return true
 }
 
 // servesTree reports whether a cached image is served from a sealed tree.

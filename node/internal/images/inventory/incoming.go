@@ -1,6 +1,7 @@
 package inventory
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,27 @@ func (s *Cache) ReadFile(image manifest.Digest, name string, limit uint64) ([]by
 
 // Download adds a small image to the cache. The function fetch fills a temporary copy, so the cache
 // is not locked while members are slow to respond.
-func (s *Cache) Download(ctx context.Context, m *manifest.Manifest, fetch func(*store.Image) error) (err error) {
+func (s *Cache) Download(ctx context.Context, m *manifest.Manifest, fetch func(*store.Image) error) error {
+	return s.WithTemporary(m, func(img *store.Image) error {
+		if err := fetch(img); err != nil {
+			return err
+		}
+		done, err := s.Lock(ctx)
+		if err != nil {
+			return err
+		}
+		defer done()
+		return s.Import(ctx, img, func(int64) {})
+	})
+}
+
+// CheckSpace returns a *store.SpaceError unless the cache's disk has space for a copy of the image m.
+func (s *Cache) CheckSpace(m *manifest.Manifest) error {
+	return cmp.Or(os.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(m.Entries)), store.Admit(s.dir, store.WithHeadroom(m.Bytes()), s.reserve))
+}
+
+// WithTemporary calls use with an empty copy of the image m, which is not served, and then removes it.
+func (s *Cache) WithTemporary(m *manifest.Manifest, use func(*store.Image) error) (err error) {
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
@@ -141,13 +162,5 @@ func (s *Cache) Download(ctx context.Context, m *manifest.Manifest, fetch func(*
 		return err
 	}
 	defer func() { err = errors.Join(err, img.Close()) }()
-	if err := fetch(img); err != nil {
-		return err
-	}
-	done, err := s.Lock(ctx)
-	if err != nil {
-		return err
-	}
-	defer done()
-	return s.Import(ctx, img, func(int64) {})
+	return use(img)
 }

@@ -3,7 +3,6 @@ package inventory
 import (
 	"errors"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/filetime"
@@ -20,8 +19,22 @@ const pooledSuffix = ".pooled"
 
 func (s *Cache) pool() store.Pool { return store.PoolIn(s.dir) }
 
-func (s *Cache) marker(d manifest.Digest) string {
-	return filepath.Join(s.dir, d.String()+pooledSuffix)
+func (s *Cache) marker(d manifest.Digest) string { return s.pool().Marker(d) }
+
+// IsReserved reports whether a running command needs the chunks of an image; see store.Reservation.
+func (s *Cache) IsReserved(d manifest.Digest) bool {
+	free, _ := s.pool().IfUnreserved(d, func() error { return nil })
+	return !free
+}
+
+// RemoveIfUnused is like Remove, but keeps an image that is being read or is reserved. It reports whether it
+// has removed the image.
+func (s *Cache) RemoveIfUnused(d manifest.Digest) (gone bool, err error) {
+	_, err = s.pool().IfUnreserved(d, func() (err error) {
+		gone, err = s.Refs.RemoveIfUnused(d, func() error { return s.Remove(d) })
+		return err
+	})
+	return gone, err
 }
 
 // IsPooled reports whether a cached image is in the pool.

@@ -27,9 +27,9 @@ func addPacks(i *model.Import) {
 }
 
 // Import stores the images of a .star file and serves them to other members. It also adopts the
-// file's trust metadata if that is newer than this node's. Data that the node already has is not
-// read again. Import works on every node, and nearby robots then download the release from that
-// node.
+// file's trust metadata if that is newer than this node's. Data that the node already has is
+// verified, and replaced if it is damaged. Import works on every node, and nearby robots then download the
+// release from that node.
 //
 // Delta packs are imported before the images, so that robots find them as soon as they can
 // download. If disk space may be too short for the images, the packs are imported afterwards. Packs
@@ -59,10 +59,14 @@ func (im *Images) Import(ctx context.Context, path string) (*model.Import, error
 	} else if store.Admit(im.Cluster.Dir.Path("images"), room, im.ReserveBytes) == nil {
 		im.Cache.ImportPacks(ctx, im.Cluster.View(), b)
 	}
+	importImage := im.Cache.Import
+	if b.Thin() {
+		importImage = im.Cache.ImportThin
+	}
 	for _, v := range rel.Variants {
 		img, err := b.Image(v.Manifest)
 		if err == nil {
-			err = im.Cache.Import(ctx, img, func(done int64) { progress(before+done, total) })
+			err = importImage(ctx, img, func(done int64) { progress(before+done, total) })
 			before += int64(v.Bytes)
 		}
 		if err != nil {

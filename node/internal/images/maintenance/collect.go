@@ -60,6 +60,9 @@ func (im *Images) RemoveRelease(ctx context.Context, component, version string) 
 	}
 	if len(out.Removed) == 0 {
 		for _, v := range rel.Variants {
+			if im.Cache.IsReserved(v.Manifest) {
+				return nil, fmt.Errorf("%w: a running command, such as starling ship, uses the images of %s; try again when it has ended", nodeerr.ErrNeeded, releaseName(rel))
+			}
 			if im.Cache.InSlot(v.Manifest) {
 				return nil, fmt.Errorf("%w: %s is installed in a slot of this robot, and stays until the next release replaces it", nodeerr.ErrNeeded, releaseName(rel))
 			}
@@ -94,11 +97,11 @@ func (im *Images) collect(ctx context.Context, dryRun bool, pick func(v listing,
 			continue
 		}
 		if !dryRun {
-			gone, err := im.Cache.Refs.RemoveIfUnused(s.Image, func() error { return im.Cache.Remove(s.Image) })
+			gone, err := im.Cache.RemoveIfUnused(s.Image)
 			if err != nil {
 				return nil, fmt.Errorf("remove image %s: %w", s.Image.Short(), err)
 			}
-			if !gone { // an export has started since the image was listed
+			if !gone { // an export or a command has started since the image was listed
 				continue
 			}
 		}
@@ -174,7 +177,12 @@ func (im *Images) CollectPeriodically(ctx context.Context) error {
 		case <-tick.C:
 			if v := im.Cluster.ReadyView(); v != nil && v.Trust != listed && im.Cache.Len() > 0 {
 				listed = v.Trust
-				obsolete := func(v listing, s *model.StoredImage, _ int64) bool { return v.obsolete[s.Image] && s.Needed == "" }
+				obsolete := func(v listing, s *model.StoredImage, _ int64) bool {
+					if v.obsolete[s.Image] && v.reserved[s.Image] {
+						listed = nil // try again at the next tick
+					}
+					return v.obsolete[s.Image] && s.Needed == ""
+				}
 				if _, err := im.collect(ctx, false, obsolete); err != nil && ctx.Err() == nil {
 					im.Log.Warn("cannot remove unused images", "err", err)
 				}

@@ -20,11 +20,11 @@ func imageName(s *model.StoredImage) string {
 	return human.ImageNames(s.Releases, " and ")
 }
 
-// A listing adds to a StoreView which images may not be removed manually either, and which are obsolete;
-// see inventory.Use.
+// A listing adds to a StoreView which images may not be removed manually either, which are obsolete
+// (see inventory.Use), and which are kept only for a running command.
 type listing struct {
 	*model.StoreView
-	required, obsolete map[manifest.Digest]bool
+	required, obsolete, reserved map[manifest.Digest]bool
 }
 
 func (v listing) bytes() int64 {
@@ -42,7 +42,7 @@ func (im *Images) list() (listing, error) {
 	if v == nil {
 		return listing{}, nodeerr.ErrNotReady
 	}
-	out := listing{&model.StoreView{Schema: model.StoreSchema, Images: []model.StoredImage{}}, map[manifest.Digest]bool{}, map[manifest.Digest]bool{}}
+	out := listing{&model.StoreView{Schema: model.StoreSchema, Images: []model.StoredImage{}}, map[manifest.Digest]bool{}, map[manifest.Digest]bool{}, map[manifest.Digest]bool{}}
 	var err error
 	if out.Free, out.Disk, err = store.Disk(string(im.Cluster.Dir)); err != nil {
 		return listing{}, err
@@ -59,6 +59,9 @@ func (im *Images) list() (listing, error) {
 		}
 		if im.Cache.Refs.InUse(d) && !out.required[d] {
 			s.Needed, out.required[d] = "in use by an export or a delta pack build", true
+		}
+		if s.Needed == "" && im.Cache.IsReserved(d) {
+			s.Needed, out.reserved[d] = "in use by a running command", true
 		}
 		if s.Since, err = im.Cache.Since(d); err != nil {
 			return listing{}, fmt.Errorf("inspect image %s: %w", d.Short(), err)
