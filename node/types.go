@@ -207,6 +207,7 @@ const (
 	ProgramTicketSchema   = model.ProgramTicketSchema
 	ReachSchema           = model.ReachSchema
 	ReleasesSchema        = model.ReleasesSchema
+	RepairPhase           = model.RepairPhase
 	ReplacementSchema     = model.ReplacementSchema
 	RetryCurrent          = model.RetryCurrent
 	RetryFailed           = model.RetryFailed

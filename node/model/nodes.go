@@ -131,6 +131,8 @@ type ReportView struct {
 	// Shortened reports that Reason or ProgramCause is incomplete, because this node could not fetch the
 	// full text from the robot.
 	Shortened bool `json:"shortened,omitempty"`
+	// Modified reports that files of the release Running no longer match it. Older agents do not send it.
+	Modified bool `json:"modified,omitempty"`
 	// Stale reports that the robot is offline, so the report shows its last known state.
 	Stale bool `json:"stale,omitempty"`
 	// Announced reports that this is not a signed report, but the release that the robot announces to its
@@ -168,6 +170,12 @@ func (w *NodeView) Runs(component string, release manifest.Digest) bool {
 	return slices.ContainsFunc(w.Reports, func(r ReportView) bool {
 		return r.Component == component && r.Running != nil && r.Running.Digest == release
 	})
+}
+
+// HasModifiedFiles reports whether the member has reported modified or damaged files of a component.
+func (w *NodeView) HasModifiedFiles(component string) bool {
+	r := w.ReportOf(component)
+	return r != nil && (r.Modified || r.Cause().Code == cause.FilesModified)
 }
 
 // LacksNeed reports whether the robot defers its update because a required component is missing or

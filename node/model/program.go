@@ -111,6 +111,10 @@ const (
 	RetryRefused  RetryState = "refused"  // the robot may not switch to the release
 )
 
+// RepairPhase replaces the Phase of a RetryComponent whose installed files are modified or damaged. A retry
+// then restores them, and restarts the program.
+const RepairPhase = "repair"
+
 // A RetryStatus lists the components of a robot, each with the state of a retry of its active release.
 type RetryStatus struct {
 	Schema     string           `json:"schema"`

@@ -143,7 +143,7 @@ type Progress struct {
 // StageDone signals that the slot is verified, synced and ready to run.
 type StageDone struct{ Op uint32 }
 
-// StageFailed signals that the slot could not be prepared.
+// StageFailed signals that the slot could not be prepared. With Damaged, it is also a response to Arm.
 type StageFailed struct {
 	Op      uint32
 	Err     string

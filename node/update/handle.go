@@ -113,7 +113,7 @@ func (u *Updater) onPrepared(e Event) {
 			u.move(member.Staged, cause.Cause{})
 		}
 	case StageFailed:
-		if answers(prepStage, e.Op) {
+		if answers(prepStage, e.Op) || e.Damaged && answers(prepArm, e.Op) {
 			u.stageFailed(e)
 		}
 	case Granted:

@@ -95,6 +95,7 @@ type retryResult struct {
 	Next      string          `json:"next"`
 
 	phase    string
+	repair   bool      // the retry restores modified files
 	answered time.Time // when the robot last responded
 }
 
@@ -146,7 +147,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 		r := &retryResult{Node: robot}
 		r.update(sc)
 		switch {
-		case sc.Accepted:
+		case sc.Accepted, r.repair:
 			concerned = append(concerned, r)
 		case sc.State == node.RetryCurrent && sc.Component == fleetconfig.Component && component == "": // the results of the programs suffice
 		case sc.State == node.RetryCurrent:
@@ -167,7 +168,14 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 
 // update sets the result from the robot's response.
 func (r *retryResult) update(s node.RetryComponent) {
-	r.Component, r.Release, r.State, r.Next, r.phase, r.answered = s.Component, s.Release, s.State, s.Next, s.Phase, time.Now()
+	if !r.repair { // after a repair, the response is about the active release, which may be another one
+		r.Release = s.Release
+	}
+	r.Component, r.State, r.Next, r.phase, r.answered = s.Component, s.State, s.Next, s.Phase, time.Now()
+	if r.repair = r.repair || s.Phase == node.RepairPhase; r.repair {
+		r.updateRepair(s)
+		return
+	}
 	release, reason := strings.TrimSpace(s.Component+" "+s.Release), s.Reason
 	switch s.State {
 	case node.RetryUpdating:
@@ -180,6 +188,21 @@ func (r *retryResult) update(s node.RetryComponent) {
 		r.Code, r.Text = api.Failed, fmt.Sprintf("%s failed again on %s: %s", release, r.Node, reason)
 	default:
 		r.Code, r.Text = api.Refused, fmt.Sprintf("cannot retry %s on %s: %s", release, r.Node, reason)
+	}
+}
+
+// updateRepair is the part of update for a robot that restores modified files.
+func (r *retryResult) updateRepair(s node.RetryComponent) {
+	release := r.Component + " " + r.Release
+	switch {
+	case s.Phase != node.RepairPhase:
+		r.State, r.Code, r.Text, r.Next = node.RetryCurrent, api.Done, fmt.Sprintf("%s has restored the files of %s", r.Node, release), ""
+	case s.State == node.RetryUpdating:
+		r.Code, r.Text, r.Next = api.Done, fmt.Sprintf("%s is restoring the files of %s", r.Node, release), "starling node show "+r.Node
+	case s.State == node.RetryFailed:
+		r.Code, r.Text = api.Failed, fmt.Sprintf("the repair of %s on %s has failed: %s", release, r.Node, s.Reason)
+	default:
+		r.Code, r.Text = api.Refused, fmt.Sprintf("cannot repair %s on %s: %s", release, r.Node, s.Reason)
 	}
 }
 

@@ -28,6 +28,9 @@ lock and for the voters' permission. It is refused while updates are frozen, for
 a pinned robot, and for a release that is blocked or still rolling out. The
 command waits for the result.
 
+If files of a robot's installed release are modified or damaged, the command
+restores them and restarts the program.
+
 Run it on an operator's laptop, or without ROBOT on the robot itself.`,
 		Example: `  starling node retry r07
   starling node retry r07 r11 --component maps

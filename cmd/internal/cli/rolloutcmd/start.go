@@ -91,7 +91,7 @@ func retryActive(ctx context.Context, c *cli.Env, v *operator.Operator, name str
 	}
 	var robots []string
 	for i := range all.Nodes {
-		if n := &all.Nodes[i]; selected.Has(int(n.Index)) && !n.Runs(component, l.Ref.Digest) {
+		if n := &all.Nodes[i]; selected.Has(int(n.Index)) && (!n.Runs(component, l.Ref.Digest) || n.HasModifiedFiles(component)) {
 			robots = append(robots, string(n.ID))
 		}
 	}

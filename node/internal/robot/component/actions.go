@@ -267,6 +267,7 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	if err := r.cfg.Installer.Install(ctx, p); err != nil {
 		return fail(err, shouldDefer(err), false)
 	}
+	r.staged.at.Store(time.Now().UnixNano())
 	return update.StageDone{Op: a.Op}
 }
 
@@ -320,11 +321,18 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	}
 	err := r.node.Permits.Arm(ctx, r.cfg.Name, a.Release, r.Status().Committed.IsZero())
 	if err == nil {
+		err = r.staged.check(ctx, r.images, a)
+	}
+	if err == nil {
 		err = r.ConfirmWindow()
 	}
 	if err != nil {
 		if e := r.hook(ctx, install.PostRevert, a.Slot, a.Release); e != nil {
 			r.log.Warn("a hook failed after the switch was refused", "err", e)
+		}
+		if errors.Is(err, store.ErrDamaged) {
+			code, text := classify(err)
+			return update.StageFailed{Op: a.Op, Code: code, Err: text, Damaged: true}
 		}
 		if d, ok := errors.AsType[*Denial](err); ok {
 			return update.Refused{Op: a.Op, Code: d.Cause.Code, Reason: d.Cause.Detail, Turn: d.Turn, Queued: d.Queued}
@@ -361,6 +369,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 
 // prepareStart returns nil if the program may start, and otherwise the event that defers the start.
 func (r *Runner) prepareStart(ctx context.Context, op uint32, slot update.Slot, c update.SlotRecord) update.Event {
+	r.repairer.beforeStart(ctx, slot, c)
 	r.repair(ctx, slot, c)
 	if r.env.BeforeStart == nil {
 		return nil

@@ -100,6 +100,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		probes: probes, images: env.Cache.Slots(c.Installer.SlotDir, env.Dir), events: make(chan update.Event), reconcileNow: make(chan struct{}, 1), committed: make(chan struct{}, 1),
 		checking: make(chan struct{}, 1), shutdown: make(chan struct{}), ready: make(chan struct{}), started: make(chan struct{}),
 	}
+	r.repairer = &Repairer{r: r, requested: make(chan struct{}, 1)}
 	rec, err := r.record.Load()
 	if err != nil { // the state machine recovers from what the driver finds on disk
 		r.recordLost = errors.Is(err, recordfile.ErrLost)

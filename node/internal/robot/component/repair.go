@@ -44,7 +44,7 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	defer cancel()
 	files, err := os.ReadDir(r.cfg.Installer.SlotDir(slot))
 	isNew := len(files) == 0 && (err == nil || errors.Is(err, fs.ErrNotExist)) // the component has another directory
-	damaged, err := r.restore(ctx, slot, c)
+	damaged, err := r.restore(ctx, slot, c, nil)
 	async.Signal(r.committed)
 	what := fmt.Sprintf("the files of %s %s in slot %s were corrupted on disk", r.cfg.Name, c.Release.Version, slot)
 	switch {
@@ -63,8 +63,9 @@ func (r *Runner) repair(ctx context.Context, slot update.Slot, c update.SlotReco
 	}
 }
 
-// restore makes the image in a slot match its manifest, and reports whether it was damaged.
-func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRecord) (damaged bool, err error) {
+// restore makes the image in a slot match its manifest, and reports whether it was damaged. It prefers the
+// chunks of intact, which may be nil.
+func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRecord, intact *store.Image) (damaged bool, err error) {
 	m, err := r.node.Documents.Manifest(ctx, c.Manifest)
 	if err != nil {
 		return false, err
@@ -80,6 +81,11 @@ func (r *Runner) restore(ctx context.Context, slot update.Slot, c update.SlotRec
 		}
 		if _, err := img.ReadChunk(i, buf); err != nil {
 			damaged = true
+		}
+	}
+	if intact != nil {
+		if _, _, err := img.CopyFrom(intact); err != nil {
+			return damaged, err
 		}
 	}
 	if !img.Complete() {
@@ -158,7 +164,7 @@ func (r *Runner) CheckImage(ctx context.Context) {
 		changed = old.changed
 	}
 	added, listing := r.images.Added(ctx, now.record.Committed)
-	if err = errors.Join(err, listing); err != nil && !errors.Is(err, context.Canceled) {
+	if err = errors.Join(err, listing); err != nil && ctx.Err() == nil {
 		r.log.Warn("cannot check the running release for modified files", "err", err)
 	}
 	r.noteModified(now.Committed.Version, old.changed, changed, "image-changed", "modified files of its release", "other members cannot download these files from this robot, and the next update discards the changes")

@@ -47,3 +47,23 @@ func TestAnOverwrittenSealedSlotIsNotStaged(t *testing.T) {
 	failed, _ := r.stage(t.Context(), a).(update.StageFailed)
 	require.True(t, failed.Damaged, failed.Err)
 }
+
+// willingVoter permits each switch.
+type willingVoter struct{ *loneNode }
+
+func (willingVoter) Arm(context.Context, string, manifest.Ref, bool) error { return nil }
+
+func TestASlotThatChangesAfterStagingIsNotActivated(t *testing.T) {
+	r, n := newLone(t)
+	r.node.Permits = willingVoter{n}
+	require.IsType(t, update.StageDone{}, r.stage(t.Context(), downloaded(t, r, n, "run", []byte("right"))))
+	r.staged.at.Add(-int64(recheckAfter))
+	require.IsType(t, update.Granted{}, r.arm(t.Context(), update.Arm{Slot: update.A}))
+
+	file := filepath.Join(r.cfg.Installer.SlotDir(update.A), "run")
+	require.NoError(t, os.Chmod(file, 0o644))
+	require.NoError(t, os.WriteFile(file, []byte("wrong"), 0o644))
+	failed, _ := r.arm(t.Context(), update.Arm{Slot: update.A}).(update.StageFailed)
+	require.True(t, failed.Damaged)
+	require.IsType(t, update.Granted{}, r.arm(t.Context(), update.Arm{Slot: update.A}), "a hook may edit the slot each time")
+}

@@ -29,6 +29,8 @@ type Runner struct {
 	record     *recordfile.File
 	probes     *install.Probes
 	images     *inventory.Slots
+	repairer   *Repairer
+	staged     stagedSlot
 	recordLost bool
 	current    atomic.Pointer[Snapshot]
 	exit       atomic.Pointer[install.Exit]  // the last unexpected exit, or nil
@@ -211,6 +213,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	g.Go(func() error { return r.cfg.Installer.Run(ctx) })
 	g.Go(func() error { return r.eventLoop(ctx, g, found) })
 	g.Go(func() error { return r.watchImage(ctx) })
+	g.Go(func() error { return r.repairer.run(ctx) })
 	g.Go(func() error { r.cfg.Gate.Run(ctx, r.log); return nil })
 	return g.Wait()
 }

@@ -153,15 +153,22 @@ func (rt *Retrier) respond(ctx context.Context, name, reason string) *retryRespo
 	ho := rt.Host
 	ctx, cancel := context.WithTimeout(ctx, ho.Cluster.Timing.Call*2/3) // shorter than the request, so that errors arrive
 	defer cancel()
+	checking, stop := context.WithTimeout(ctx, ho.Cluster.Timing.Call/3) // after that, the previous result counts
+	defer stop()
 	a := &retryResponse{Format: retryFormat}
 	var names []string
 	for _, r := range ho.Programs.Visible() {
 		if names = append(names, r.Name()); name != "" && name != r.Name() {
 			continue
 		}
+		if phase := r.Status().Phase; !r.Repairer().Running() && (phase == member.Committed || phase == member.Reverted) {
+			r.CheckImage(checking)
+		}
 		c, release := ho.retryState(ctx, r)
 		if reason != "" && c.State == model.RetryFailed {
-			if err := r.Dispatch(ctx, update.Retry{Release: release, Reason: reason}); err != nil {
+			if c.Phase == model.RepairPhase {
+				r.Repairer().Start()
+			} else if err := r.Dispatch(ctx, update.Retry{Release: release, Reason: reason}); err != nil {
 				return &retryResponse{Format: retryFormat, Refusal: fmt.Sprintf("component %s did not respond: %v", r.Name(), err)}
 			}
 			ho.RecordEvent(r.Name(), "retry", fmt.Sprintf("%s %s: %s", r.Name(), c.Release, reason))
@@ -198,8 +205,12 @@ func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.Retr
 		q.target.Reason = u.Reason
 	}
 	c := q.state()
-	c.Component, c.Phase = r.Name(), s.Phase.String()
-	w, _ := q.target.Event.(update.Wanted)
+	c.Phase = s.Phase.String()
+	w, wanted := q.target.Event.(update.Wanted)
+	if stays := !wanted || w.Release == s.Committed; stays && r.Name() != fleetconfig.Component { // settings are downloaded again without a request
+		c = withRepair(c, r, v.ID)
+	}
+	c.Component = r.Name()
 	return c, w.Release.Digest
 }
 
