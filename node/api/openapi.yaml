@@ -3888,6 +3888,9 @@ components:
         shortened:
           type: boolean
           description: '`shortened` reports that `reason` or `program_cause` is incomplete, because this node could not fetch the full text from the robot.'
+        modified:
+          type: boolean
+          description: '`modified` reports that files of the release `running` no longer match it. Older agents do not send it.'
         stale:
           type: boolean
           description: '`stale` reports that the robot is offline, so the report shows its last known state.'

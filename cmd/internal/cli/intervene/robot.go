@@ -232,7 +232,11 @@ func awaitRetries(ctx context.Context, c *cli.Env, cl *api.Client, results []*re
 		for _, r := range pending {
 			if shown[r] != r.phase && !c.JSON {
 				shown[r] = r.phase
-				c.Note("%s: %s", r.Text, r.phase)
+				if r.repair {
+					c.Note("%s", r.Text)
+				} else {
+					c.Note("%s: %s", r.Text, r.phase)
+				}
 			}
 		}
 		async.Sleep(ctx, retryPollInterval) // poll records an interrupt

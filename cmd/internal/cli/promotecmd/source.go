@@ -7,6 +7,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -18,11 +19,12 @@ import (
 
 // A source is a signed release of the swarm that it is promoted from.
 type source struct {
-	swarm   string // the name that selects the swarm on this laptop
-	v       *operator.Operator
-	release *manifest.Release
-	build   *buildverify.Build // verified
-	images  []*store.Image     // by variant
+	swarm    string // the name that selects the swarm on this laptop
+	v        *operator.Operator
+	release  *manifest.Release
+	build    *buildverify.Build // verified
+	images   []*store.Image     // by variant
+	reserved *store.Reservation // nil before openImages
 }
 
 // openSource finds a release in the swarm of c. An empty version selects the active release.
@@ -64,7 +66,13 @@ func (s *source) notStored(component, version, why string) error {
 }
 
 // openImages opens the release's images, which stay open until close.
-func (s *source) openImages(ctx context.Context) error {
+func (s *source) openImages(ctx context.Context) (err error) {
+	if s.v.Images != "" {
+		if s.reserved, err = store.PoolIn(s.v.Images).Reserve(); err != nil {
+			return err
+		}
+		s.reserved.Release(lists.Map(s.release.Variants, func(v manifest.Variant) manifest.Digest { return v.Manifest })...)
+	}
 	for _, v := range s.release.Variants {
 		img, err := s.v.OpenImage(ctx, v.Manifest)
 		if err != nil {
@@ -76,6 +84,9 @@ func (s *source) openImages(ctx context.Context) error {
 }
 
 func (s *source) close() {
+	if s.reserved != nil {
+		s.reserved.Release()
+	}
 	for _, i := range s.images {
 		i.Close() //nolint:errcheck // open for reading only
 	}

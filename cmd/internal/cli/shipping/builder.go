@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
@@ -79,13 +78,18 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 	if err != nil {
 		return err
 	}
+	defer b.pooled.release()
 	s, err := b.build(ctx, v)
 	if err != nil {
 		return err
 	}
+	if b.pooled != nil {
+		b.protectThin(ctx, v, s)
+	}
 	s.Detach, s.settings = opts.Detach, carried
 	defer s.File.removeThin(false)
 	ship := func() error {
+		defer b.pooled.release() // before the logs are followed
 		if generated && carried == nil {
 			if same, err := s.reportUnchanged(ctx, c, v); same || err != nil {
 				return err
@@ -109,6 +113,8 @@ type builder struct {
 	// prepare sets these.
 	file      Output
 	requested *rollout.Plan
+
+	pooled *pooledChunks // nil unless the build is incremental
 }
 
 // prepare stages the input and validates it, without contacting the swarm. The caller must call
@@ -158,30 +164,40 @@ func (b *builder) useCache(ctx context.Context, v *operator.Operator) error {
 		return nil //nolint:nilerr // signing reports the error
 	}
 	images, err := filepath.Abs(v.Images)
-	pool, running := store.PoolIn(images), activeChunks(ctx, v, b.flags.Component)
-	has := func(c manifest.Chunk) bool { // for any other chunk, the pool may have the only copy
-		return running[c.Digest] && pool.Has(c) || !running[c.Digest] && pool.Intact(c)
+	if err != nil {
+		return err
 	}
-	b.flags.Cache = &bundle.Cache{Pool: string(pool), Has: has, Indexes: b.file.home.Path(indexesDir)}
-	return err
+	indexes := b.file.home.Path(indexesDir)
+	if b.pooled, err = reservePool(ctx, v, images, b.flags.Component, filepath.Join(indexes, b.flags.Component+".chunks")); err != nil {
+		return err
+	}
+	b.flags.Cache = &bundle.Cache{Pool: string(b.pooled.pool), Has: b.pooled.has, Indexes: indexes}
+	return nil
 }
 
-// activeChunks returns the chunks of a component's active release, as far as the node has its manifests.
-func activeChunks(ctx context.Context, v *operator.Operator, component string) map[manifest.Digest]bool {
-	all, active := map[manifest.Digest]bool{}, v.Swarm().Active(component)
-	if active.IsZero() {
-		return all
+// protectThin keeps the chunks that the shipment's file omits available until the file is imported.
+func (b *builder) protectThin(ctx context.Context, v *operator.Operator, s *Shipment) {
+	if err := b.pooled.check.Save(); err != nil {
+		b.c.Warn("the next build will read the stored data again: %v", err)
 	}
-	rel, _, err := v.FetchRelease(ctx, active)
-	for i := 0; err == nil && i < len(rel.Variants); i++ {
-		var m *manifest.Manifest
-		if m, err = v.Manifest(ctx, rel.Variants[i].Manifest); err == nil {
-			for _, c := range m.Chunks {
-				all[c.Digest] = true
-			}
+	b.pooled.narrow(ctx, v)
+	s.pooled = b.pooled
+	s.complete = func(ctx context.Context) error {
+		if !b.pooled.forgetLost() { // an older agent ignores the reservation, and any agent removes a damaged chunk
+			return nil
 		}
+		b.c.Note("Building %s again, because the store has lost some of its data", s.Release.Describe())
+		again := *b.flags
+		again.Counter = s.Release.Counter
+		rel, _, err := releasebuild.Build(ctx, b.c, b.args, &again)
+		if err != nil {
+			return err
+		}
+		if b.file.Written(); rel.Ref() != s.Release.Ref() {
+			return problem.New(api.Refused, "run the command again", "%s is not signed, because its files have changed since the first build", s.Release.Describe())
+		}
+		return nil
 	}
-	return all
 }
 
 // build checks that the swarm can roll out the release, and then builds it.
@@ -256,7 +272,7 @@ func checkCanShip(ctx context.Context, v *operator.Operator, o *releasebuild.Fla
 	}
 	active := v.Swarm().Active(o.Component)
 	if active == l.Ref {
-		return before, problem.New(api.Refused, "use a new --version; robots that missed this release catch up automatically", "%s %s is already the active release", o.Component, o.Version)
+		return before, problem.New(api.Refused, "use a new --version, which also repairs damaged files; robots that missed this release catch up automatically", "%s %s is already the active release", o.Component, o.Version)
 	}
 	tried, err := v.IsBlocked(ctx, l.Ref.Digest)
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -192,6 +193,14 @@ func (j *job) resume(ctx context.Context, v *operator.Operator, signed manifest.
 		return releasebuild.AlreadySigned(o, signed)
 	}
 	if open == nil {
+		robots, err := selectedRobots(ctx, v, j.plan.Only)
+		if err != nil {
+			return err
+		}
+		if damaged := lists.Filter(robots, func(n *node.NodeView) bool { return n.HasModifiedFiles(o.Component) }); len(damaged) > 0 {
+			return problem.New(api.Refused, "ship the files with a new --version, or run on an operator's laptop: starling node retry "+string(damaged[0].ID),
+				"%s %s is already the active release, but %s has modified or damaged files", o.Component, o.Version, damaged[0].ID)
+		}
 		out := &JobResult{Schema: JobSchema, Safe: true, Text: fmt.Sprintf("%s %s is already the active release", o.Component, o.Version)}
 		return c.Result(out, func() { c.Print("Nothing to do: %s", out.Text) })
 	}

@@ -41,9 +41,12 @@ type Shipment struct {
 	// the release is out of date. It may be nil.
 	Verify func(context.Context) error
 
-	settings *Shipment // the settings that the rollout carries, or nil
-	prebuilt bool      // the user has supplied the file, which may be signed already
-	noPacks  bool      // the node lacks the active release
+	settings *Shipment     // the settings that the rollout carries, or nil
+	prebuilt bool          // the user has supplied the file, which may be signed already
+	noPacks  bool          // the node lacks the active release
+	pooled   *pooledChunks // the chunks that the file omits, or nil
+	// complete is called before signing, and adds the chunks to a thin file that the store has lost. It may be nil.
+	complete func(context.Context) error
 	// starting is called after the last prompt, before the rollout starts. It may be nil.
 	starting func()
 	// follow replaces everything after the start of the rollout. It may be nil.
@@ -75,7 +78,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 		} else if w != "" {
 			c.Warn("%s", w)
 		}
-		return shipFirst(ctx, c, rel, file)
+		return s.shipFirst(ctx, c)
 	}
 	plan, err := k.PlanFor(c, v)
 	if err != nil {
@@ -132,6 +135,7 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 // await follows the shipment's rollout unless Detach is set, and prints the command's result.
 func (s *Shipment) await(ctx context.Context, c *cli.Env, v *operator.Operator, r *node.RolloutView) (err error) {
 	file, k := s.File, s.Plan
+	s.pooled.release()
 	if s.Detach {
 		follow.NoteIfNeeded(ctx, c, v.Client)
 		return c.Result(follow.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
@@ -152,11 +156,12 @@ func (s *Shipment) await(ctx context.Context, c *cli.Env, v *operator.Operator, 
 }
 
 // shipFirst signs and imports the initial release of a swarm that has not been bootstrapped.
-func shipFirst(ctx context.Context, c *cli.Env, rel *manifest.Release, file Output) error {
+func (s *Shipment) shipFirst(ctx context.Context, c *cli.Env) error {
+	rel, file := s.Release, s.File
 	if err := c.Confirm(fmt.Sprintf("Sign %s %s as the swarm's initial release?", rel.Component, rel.Version)); err != nil {
 		return err
 	}
-	out, err := file.sign(ctx)
+	out, err := s.sign(ctx)
 	if err != nil {
 		return err
 	}
@@ -189,7 +194,7 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 	if err := s.verify(ctx); err != nil {
 		return err
 	}
-	out, err := file.sign(ctx)
+	out, err := s.sign(ctx)
 	if err != nil {
 		return err
 	}
@@ -202,6 +207,15 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 	}
 	c.Note("Signed and published %s %s", rel.Component, rel.Version)
 	return importFile(ctx, c, file.Path)
+}
+
+func (s *Shipment) sign(ctx context.Context) (*SignResult, error) {
+	if s.complete != nil {
+		if err := s.complete(ctx); err != nil {
+			return nil, err
+		}
+	}
+	return s.File.sign(ctx)
 }
 
 func (s *Shipment) verify(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
@@ -22,18 +23,18 @@ type UnchangedResult struct {
 }
 
 // reportUnchanged reports whether the selected robots are already meant to run a release with the
-// shipment's content. If so, it prints the command's result.
+// shipment's content, and no copy of it is known to be damaged. If so, it prints the command's result.
 func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.Operator) (bool, error) {
 	component := s.Release.Component
 	if v.Status.Order == nil {
 		return false, nil
 	}
-	if open := v.Swarm().OpenRollout(component); open != nil {
-		return s.rejoin(ctx, c, v, open)
-	}
 	robots, err := selectedRobots(ctx, v, s.Plan.Only)
 	if err != nil {
 		return false, err
+	}
+	if open := v.Swarm().OpenRollout(component); open != nil {
+		return s.rejoin(ctx, c, v, open, robots)
 	}
 	out := UnchangedResult{Schema: "starling.unchanged/v1", Pending: []string{}}
 	active, compared := v.Swarm().Active(component), map[manifest.Ref]bool{}
@@ -65,6 +66,9 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 	if len(compared) == 0 {
 		return false, nil
 	}
+	if repairs, err := s.repairs(ctx, c, v, robots); repairs || err != nil {
+		return false, err
+	}
 	return true, c.Result(out, func() {
 		c.Print("Nothing to ship: the files are the same as in %s %s", component, out.Release.Version)
 		if len(out.Pending) > 0 {
@@ -75,7 +79,7 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 
 // rejoin follows an open rollout instead of replacing it, if it has the shipment's content and robots. It
 // reports whether that is so.
-func (s *Shipment) rejoin(ctx context.Context, c *cli.Env, v *operator.Operator, open *node.RolloutView) (bool, error) {
+func (s *Shipment) rejoin(ctx context.Context, c *cli.Env, v *operator.Operator, open *node.RolloutView, robots []*node.NodeView) (bool, error) {
 	only, err := v.Swarm().Select("--only", s.Plan.Only)
 	if err != nil || !s.Plan.Replace || open.StatusValue() != order.Running {
 		return false, err
@@ -88,11 +92,26 @@ func (s *Shipment) rejoin(ctx context.Context, c *cli.Env, v *operator.Operator,
 	if err != nil || !sameContent(*s.Release, old) {
 		return false, err
 	}
+	updated := lists.Filter(robots, func(n *node.NodeView) bool { return n.Runs(old.Component, open.Release.Digest) }) // the rollout repairs the others
+	if repairs, err := s.repairs(ctx, c, v, updated); repairs || err != nil {
+		return false, err
+	}
 	c.Note("Nothing new to ship: rollout %d (%s) has the same files", open.ID, open.Subject())
 	if s.starting != nil {
 		s.starting()
 	}
 	return true, s.await(ctx, c, v, open)
+}
+
+// repairs reports whether the shipment is needed although its content is not new, and prints the reason.
+func (s *Shipment) repairs(ctx context.Context, c *cli.Env, v *operator.Operator, robots []*node.NodeView) (bool, error) {
+	damage, err := findDamage(ctx, v, s.Release, robots)
+	if damage != "" {
+		c.Note("Shipping the same files again: %s", damage)
+	} else if err == nil && v.Status.Warns(storeDamaged) {
+		c.Warn("this machine's store has a damaged image that these files cannot repair; to list it, run: starling store verify")
+	}
+	return damage != "", err
 }
 
 // sameContent reports whether two releases differ at most in their names, notes and provenance.
