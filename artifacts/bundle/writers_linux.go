@@ -4,16 +4,9 @@ import (
 	"errors"
 
 	"golang.org/x/sys/unix"
-)
 
-// fileSystemOf returns the magic number of the file system that holds fd, or zero.
-func fileSystemOf(fd int) uint32 {
-	var st unix.Statfs_t
-	if unix.Fstatfs(fd, &st) != nil {
-		return 0
-	}
-	return uint32(st.Type)
-}
+	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
+)
 
 // timesMappedWrites reports whether a file system sets a file's times when a clean page of a shared mapping
 // is written to. tmpfs does not, and overlayfs may be based on it.
@@ -28,7 +21,7 @@ func timesMappedWrites(fileSystem uint32) bool {
 // writerOf requests a read lease, which the kernel refuses while a file is open for writing. Only a file's
 // owner may request one, and network file systems refuse it for other reasons too.
 func writerOf(fd int) writerState {
-	if in := fileSystemOf(fd); !timesMappedWrites(in) && in != unix.TMPFS_MAGIC && in != unix.OVERLAYFS_SUPER_MAGIC {
+	if in := fileindex.FileSystemOf(fd); !timesMappedWrites(in) && in != unix.TMPFS_MAGIC && in != unix.OVERLAYFS_SUPER_MAGIC {
 		return writerUnknown
 	}
 	switch _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_RDLCK); {
@@ -45,5 +38,5 @@ func writerOf(fd int) writerState {
 // A write to a dirty page of a shared mapping sets no time, so such pages are written to the disk first.
 func armChangeTime(fd int) bool {
 	const writeAndWait = unix.SYNC_FILE_RANGE_WAIT_BEFORE | unix.SYNC_FILE_RANGE_WRITE | unix.SYNC_FILE_RANGE_WAIT_AFTER
-	return timesMappedWrites(fileSystemOf(fd)) && (writerOf(fd) == noWriter || unix.SyncFileRange(fd, 0, 0, writeAndWait) == nil)
+	return timesMappedWrites(fileindex.FileSystemOf(fd)) && (writerOf(fd) == noWriter || unix.SyncFileRange(fd, 0, 0, writeAndWait) == nil)
 }

@@ -108,7 +108,7 @@ func newAlterationCheck(i *Image, t *tree) (*alterationCheck, error) {
 		c.next = verification{slices.Clone(last.stamps), last.hashed}
 	}
 	c.loadIndex()
-	if time.Since(c.next.hashed).Abs() >= rehashAfter {
+	if time.Since(c.next.hashed).Abs() >= fileindex.MaxAge {
 		c.readAll, c.next.hashed = true, time.Now()
 	}
 	c.readAll = c.readAll || !i.stampsShowWrites()
@@ -123,7 +123,7 @@ func (c *alterationCheck) loadIndex() {
 		return
 	}
 	c.indexed, c.indexedAt = x.Stamps, filetime.Modified(info)
-	sameBoot := x.Boot != "" && x.Boot == bootID()
+	sameBoot := x.Boot != "" && x.Boot == fileindex.BootID()
 	if hashed := time.Unix(x.Hashed, 0); sameBoot && hashed.After(c.next.hashed) {
 		c.next.hashed = hashed
 	}

@@ -120,7 +120,7 @@ func TestAlteredFindsCorruptionAfterARebootOrAWeek(t *testing.T) {
 	for name, change := range map[string]func(*fileindex.Index){
 		"neither":       func(*fileindex.Index) {},
 		"reboot":        func(x *fileindex.Index) { x.Boot = "another" },
-		"week":          func(x *fileindex.Index) { x.Hashed -= int64(rehashAfter.Seconds()) },
+		"week":          func(x *fileindex.Index) { x.Hashed -= int64(fileindex.MaxAge.Seconds()) },
 		"another image": func(x *fileindex.Index) { x.Manifest = edited(sample, "lib/a.so", 0).Manifest },
 		"same tick":     func(*fileindex.Index) {},
 	} {

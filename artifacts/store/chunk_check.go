@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
@@ -33,8 +34,8 @@ type ChunkCheck struct {
 
 // NewChunkCheck returns a ChunkCheck that remembers stamps in the file at path, which need not exist.
 func (p Pool) NewChunkCheck(path string) *ChunkCheck {
-	week := time.Now().Unix() / int64(rehashAfter/time.Second)
-	k := &ChunkCheck{pool: p, path: path, period: fmt.Append(nil, bootID(), week), known: map[uint64]bool{}, next: map[uint64]bool{}}
+	week := time.Now().Unix() / int64(fileindex.MaxAge/time.Second)
+	k := &ChunkCheck{pool: p, path: path, period: fmt.Append(nil, fileindex.BootID(), week), known: map[uint64]bool{}, next: map[uint64]bool{}}
 	data, _ := os.ReadFile(path) // without it, all chunks are read
 	for ; len(data) >= 8; data = data[8:] {
 		k.known[binary.BigEndian.Uint64(data)] = true

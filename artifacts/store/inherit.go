@@ -7,7 +7,6 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -16,16 +15,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
-
-// rehashAfter limits how long Seal relies on the index, because a disk can corrupt data at any time.
-const rehashAfter = 7 * 24 * time.Hour
-
-// bootID identifies the running system, or is empty. Seal does not rely on an index from an earlier boot,
-// because a power cut can keep a change of a file and lose its new change time.
-var bootID = sync.OnceValue(func() string {
-	id, _ := os.ReadFile("/proc/sys/kernel/random/boot_id") // without it, Seal reads all files
-	return string(id)
-})
 
 // An inheritance is what an image has kept of the previous image in its directory. It is immutable and not
 // stored, so Seal reads all files after a restart.
@@ -52,7 +41,7 @@ func (i *Image) inherit() error {
 		return err
 	}
 	h := &inheritance{stamps: i.stamps()}
-	if x.Boot != "" && x.Boot == bootID() && i.stampsShowWrites() {
+	if x.Boot != "" && x.Boot == fileindex.BootID() && i.stampsShowWrites() {
 		h.hashed = x.Hashed
 	}
 	inPlace := func() *fileindex.Unchanged {
@@ -147,12 +136,12 @@ func (t *tree) isOwnDir(p string) bool {
 // unverified returns the index of the tree as it is now, and the chunks to verify before that index is valid.
 // Those are all but the inherited chunks in files that have not changed since.
 func (i *Image) unverified() (x fileindex.Index, chunks []int) {
-	x = fileindex.Index{Manifest: i.m, Hashed: time.Now().Unix(), Boot: bootID()}
+	x = fileindex.Index{Manifest: i.m, Hashed: time.Now().Unix(), Boot: fileindex.BootID()}
 	if i.index != "" {
 		x.Stamps = i.stamps()
 	}
 	h := i.inherited.Load()
-	if h == nil || h.hashed == 0 || time.Since(time.Unix(h.hashed, 0)).Abs() >= rehashAfter {
+	if h == nil || h.hashed == 0 || time.Since(time.Unix(h.hashed, 0)).Abs() >= fileindex.MaxAge {
 		h = &inheritance{hashed: x.Hashed}
 	}
 	x.Hashed = h.hashed

@@ -34,7 +34,7 @@ func edited(from *storetest.Sample, path string, offset int64) *storetest.Sample
 
 // installed returns a slot with a sealed sample, after the file system's clock has advanced.
 func installed(t *testing.T, sample *storetest.Sample) slot {
-	if bootID() == "" {
+	if fileindex.BootID() == "" {
 		t.Skip("needs Linux")
 	}
 	s := memorySlot(t)
@@ -160,8 +160,8 @@ func TestSealFindsCorruptionAfterARebootOrAWeek(t *testing.T) {
 	}{
 		"neither":       {func(*fileindex.Index) {}, nil},
 		"reboot":        {func(x *fileindex.Index) { x.Boot = "another" }, ErrDamaged},
-		"week":          {func(x *fileindex.Index) { x.Hashed -= int64(rehashAfter.Seconds()) }, ErrDamaged},
-		"clock was off": {func(x *fileindex.Index) { x.Hashed += 2 * int64(rehashAfter.Seconds()) }, ErrDamaged},
+		"week":          {func(x *fileindex.Index) { x.Hashed -= int64(fileindex.MaxAge.Seconds()) }, ErrDamaged},
+		"clock was off": {func(x *fileindex.Index) { x.Hashed += 2 * int64(fileindex.MaxAge.Seconds()) }, ErrDamaged},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s, next := installed(t, old), edited(old, "bin/app", 0)

@@ -5,6 +5,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 )
 
 // dropPageCache advises the kernel to evict the file fd from the page cache, so that the next read
@@ -38,20 +40,11 @@ func isUnwritten(fd int) bool { return getsLease(fd, unix.F_RDLCK) }
 // ubifsMagic is the file system type of UBIFS.
 const ubifsMagic = 0x24051905
 
-// fileSystemOf returns the type of the file system of fd, or zero.
-func fileSystemOf(fd int) uint32 {
-	var st unix.Statfs_t
-	if unix.Fstatfs(fd, &st) != nil {
-		return 0
-	}
-	return uint32(st.Type)
-}
-
 // getsLease reports whether the kernel grants a lease, which ends when fd is closed. It requests one only
 // where a lease covers all users of a file. On overlayfs, for example, a mapping refers to the underlying
 // file, and does not prevent a lease.
 func getsLease(fd, kind int) bool {
-	switch fileSystemOf(fd) {
+	switch fileindex.FileSystemOf(fd) {
 	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC, unix.F2FS_SUPER_MAGIC, unix.TMPFS_MAGIC, ubifsMagic:
 	default:
 		return false
@@ -63,7 +56,7 @@ func getsLease(fd, kind int) bool {
 // timesShowMappedWrites reports whether the first write through a shared mapping changes the times of the
 // file fd. File systems in memory do not notice that write. Tests replace this function.
 var timesShowMappedWrites = func(fd int) bool {
-	switch fileSystemOf(fd) {
+	switch fileindex.FileSystemOf(fd) {
 	case 0, unix.TMPFS_MAGIC, unix.RAMFS_MAGIC, unix.HUGETLBFS_MAGIC:
 		return false
 	case unix.OVERLAYFS_SUPER_MAGIC: // it hides the type of the underlying file system
