@@ -33,10 +33,12 @@ func TestNodesWriteTheirStateDurably(t *testing.T) {
 	}
 	require.Equal(t, []string{
 		"node/install/internal/command/account.go",
+		"node/install/internal/databackup/backups.go",
 		"node/install/internal/unit/service.go",
 		"node/install/internal/unit/supervisor.go",
 		"node/install/logs.go",
 		"node/install/process.go",
+		"node/internal/inspect/logruns/logruns.go",
 		"node/internal/inspect/logtimes/logtimes.go",
 		"node/internal/machine/systemd/files.go",
 		"node/operator/fleetconfig.go",

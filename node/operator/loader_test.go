@@ -65,7 +65,7 @@ func TestLibrariesAreJudgedAsTheLoaderDoes(t *testing.T) {
 		"already loaded":         {build: "nested -Wl,--enable-new-dtags build/lib/libinner.so", starts: true},
 		"library named by path":  {build: "lib build/lib/libnav.so -Wl,-soname,lib/libnav.so; program build/lib/libnav.so", starts: true},
 		"absolute path":          {build: absolute, starts: true},
-		"missing absolute path": {build: absolute, robot: "rm vendor/*"},
+		"missing absolute path":  {build: absolute, robot: "rm vendor/*"},
 		"build path":             {build: "lib build/lib/libnav.so -Wl,-soname,$PWD/build/lib/libnav.so; program build/lib/libnav.so", robot: moved},
 		"build path in RUNPATH":  {build: "lib build/lib/libnav.so; program build/lib/libnav.so -Wl,-rpath,$PWD/build/lib", robot: moved},
 		"addon of another CPU":   {build: plain + "; lib system/libx.so; lib build/addon.so system/libx.so; foreign build/addon.so", robot: "rm system/libx.so", starts: true},
