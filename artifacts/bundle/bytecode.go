@@ -97,8 +97,9 @@ func (t *tree) matchesSource(e *manifest.Entry, c compiledFile) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	// Python compares whole seconds, so it misses an edit in the second of the previous edit.
-	edited := source.modified.After(compiled.modified)
+	// Python compares whole seconds, so it misses an edit in the second of the previous edit. Equal times,
+	// as in an archive that keeps only seconds, do not show which file was written first.
+	edited := !source.modified.Before(compiled.modified)
 	// It also misses an edit that keeps the time. The change times show that, unless the files are copies.
 	if compiledHere := compiled.changed.Sub(compiled.modified).Abs() < settleTime; compiledHere {
 		edited = edited || source.changed.After(compiled.changed)

@@ -77,6 +77,7 @@ func TestBuildShipsOnlyBytecodeThatMatchesItsSource(t *testing.T) {
 		"edited later":              {saved.Add(time.Hour), timedPyc(saved, len(pySource)), ""},
 		"replaced by an older file": {saved.Add(-time.Hour), timedPyc(saved, len(pySource)), ""},
 		"edited in the same second": {compiled.Add(time.Millisecond), timedPyc(saved, len(pySource)), ""},
+		"as old as its bytecode":    {compiled, timedPyc(compiled, len(pySource)), ""},
 		"another size":              {saved, timedPyc(saved, len(pySource)+1), ""},
 		"checked hash":              {saved.Add(time.Hour), checkedPyc, checkedPyc},
 		"unchecked hash":            {saved.Add(time.Hour), pycMagic + "\x01\x00\x00\x00" + pycHash + pycCode, checkedPyc},
@@ -113,7 +114,7 @@ func TestBytecodeOfALinkedSource(t *testing.T) {
 	saved := time.Unix(1_700_000_000, 0)
 	dir := writeTree(t, map[string]string{"m.py": "->src/real.py"})
 	writeAt(t, filepath.Join(dir, "src/real.py"), pySource, saved)
-	writeAt(t, filepath.Join(dir, pycPath), timedPyc(saved, len(pySource)), saved)
+	writeAt(t, filepath.Join(dir, pycPath), timedPyc(saved, len(pySource)), saved.Add(time.Second))
 	require.Equal(t, checkedPyc, shippedFiles(t, spec(dir))[pycPath])
 	writeAt(t, filepath.Join(dir, "src/real.py"), "x = 2\n", saved.Add(time.Hour))
 	require.NotContains(t, shippedFiles(t, spec(dir)), pycPath)
@@ -132,7 +133,7 @@ func TestAnEditThatKeepsTheTimeMakesBytecodeStale(t *testing.T) {
 // The bytecode file is unchanged, but its header in the image depends on the source.
 func TestCachedBuildFollowsTheSourceOfBytecode(t *testing.T) {
 	w, saved := newWorkspace(t), time.Unix(1_700_000_000, 0)
-	writeAt(t, filepath.Join(w.dir, pycPath), timedPyc(saved, len(pySource))+string(noise(99, 1<<20)), saved)
+	writeAt(t, filepath.Join(w.dir, pycPath), timedPyc(saved, len(pySource))+string(noise(99, 1<<20)), saved.Add(time.Second))
 	for _, source := range []string{pySource, "x = 2\n"} {
 		writeAt(t, filepath.Join(w.dir, "m.py"), source, saved)
 		w.ship("")

@@ -162,7 +162,11 @@ func TestZipKeepsOnlyCurrentBytecode(t *testing.T) {
 		var b bytes.Buffer
 		w := zip.NewWriter(&b)
 		for name, body := range map[string]string{"m.py": "x = 1\n", "__pycache__/m.cpython-311.pyc": bytecode} {
-			f, err := w.CreateHeader(&zip.FileHeader{Name: name, Modified: modified})
+			h := &zip.FileHeader{Name: name, Modified: saved.Add(time.Minute)}
+			if name == "m.py" {
+				h.Modified = modified
+			}
+			f, err := w.CreateHeader(h)
 			require.NoError(t, err)
 			_, err = f.Write([]byte(body))
 			require.NoError(t, err)
