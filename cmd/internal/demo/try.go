@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -222,32 +221,13 @@ func (t *trial) ship(ctx context.Context, path, version string) error {
 // program if its image is unchanged.
 const trialMark = ".starling-try"
 
-// includeMark replaces the copy of an ignore file with one that does not exclude trialMark.
-func includeMark(copied, original string) error {
-	rules, err := os.ReadFile(original)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil
-	}
-	if err = errors.Join(err, os.Remove(copied)); err != nil { // it may be a link
-		return err
-	}
-	return os.WriteFile(copied, []byte(human.ExactText(rules)+"\n!/"+trialMark+"\n"), 0o644)
-}
-
 // update ships a copy of the program with one more file in it.
 func (t *trial) update(ctx context.Context, path string) error {
 	changed := filepath.Join(t.dir, "changed")
-	options := []string{"-R"}
-	if t.o.FollowLinks { // copied relative links would point elsewhere
-		options = []string{"-RL"}
-	}
-	if out, err := exec.CommandContext(ctx, "cp", append(options, path, changed)...).CombinedOutput(); err != nil {
-		return fmt.Errorf("copy %s: %w: %s", path, err, out)
+	if err := copyImage(ctx, path, changed, bundle.Reading{FollowLinks: t.o.FollowLinks}); err != nil {
+		return fmt.Errorf("copy %s: %w", path, err)
 	}
 	if err := os.WriteFile(filepath.Join(changed, trialMark), []byte("2\n"), 0o644); err != nil {
-		return err
-	}
-	if err := includeMark(filepath.Join(changed, bundle.IgnoreFile), filepath.Join(path, bundle.IgnoreFile)); err != nil {
 		return err
 	}
 	if err := t.ship(ctx, changed, "2"); err != nil {
