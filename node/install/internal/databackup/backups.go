@@ -77,8 +77,8 @@ type Backups struct {
 // New returns the backups that cfg describes. It does not access the disk.
 func New(cfg Config) *Backups { return &Backups{cfg: cfg, busy: make(chan struct{}, 1)} }
 
-// Failure returns why the data was not restored, or nil. A failure ends with the next restore, or with
-// the commit of the other slot.
+// Failure returns why the data was not restored, or nil. A failure ends with a restore or a
+// commit of the other slot.
 func (b *Backups) Failure() *Failure { return b.failure.Load() }
 
 // Has reports whether a start of the slot would restore a backup. The backup is not checked.
@@ -132,7 +132,8 @@ func (b *Backups) Running(ctx context.Context, s update.Slot) error {
 }
 
 // Commit deletes the data that earlier releases in a slot have left. The commit of a rollback is a
-// commit of the other slot, so the data that the rollback has replaced stays.
+// commit of the other slot, so the data that the rollback has replaced stays. It also stays if the same
+// release is installed again, because users take that for an undo of the rollback.
 func (b *Backups) Commit(ctx context.Context, s update.Slot) error {
 	return b.transact(ctx, func(t *transaction) error {
 		if f := t.record.Failure; f != nil && f.Slot != s && f.Reason != RecordDamaged {
@@ -146,7 +147,9 @@ func (b *Backups) Commit(ctx context.Context, s update.Slot) error {
 			return err
 		}
 		for _, e := range t.Copies {
-			if e.State == kept && e.Slot == s && e.From == "" && !l.isAbsent(e) {
+			isOfEarlierRelease := e.Slot == s && (e.Release.IsZero() || e.Release != b.cfg.Release(s))
+			if e.State == kept && isOfEarlierRelease && e.From == "" && !l.isAbsent(e) {
+				b.cfg.Log.Info("deleting the data that an earlier rollback has replaced", "name", e.Name)
 				e.State = obsolete
 			}
 		}

@@ -402,10 +402,26 @@ func TestReplacedDataIsKeptUntilALaterCommit(t *testing.T) {
 		require.Len(t, r.copies(update.B), n+1)
 	}
 	r.update()
-	require.Len(t, r.copies(update.B), 2)
+	require.NoError(t, r.Commit(t.Context(), update.B))
+	require.Len(t, r.copies(update.B), 2, "the same release was installed again")
+	r.releases[update.B] = "1.2"
 	require.NoError(t, r.Commit(t.Context(), update.B))
 	require.Empty(t, r.copies(update.B))
 	require.Len(t, r.copies(update.A), 1)
+}
+
+func TestAFailedUpdateDoesNotEndTheFailureOfARestore(t *testing.T) {
+	r := newRobot(t)
+	r.update()
+	require.NoError(t, os.RemoveAll(r.copies(update.A)[0]))
+	r.requireRefusal(Missing)
+	r.update()
+	require.True(t, r.start(update.A))
+	require.NoError(t, r.Commit(t.Context(), update.A))
+	require.NotNil(t, r.Failure())
+	r.update()
+	require.NoError(t, r.Commit(t.Context(), update.B))
+	require.Nil(t, r.Failure())
 }
 
 func TestTheSpaceErrorNamesReplacedData(t *testing.T) {

@@ -78,8 +78,8 @@ func (t *transaction) beginRestore(ctx context.Context, e *entry) error {
 	if ctx.Err() != nil { // the check was cancelled, and has no result
 		return ctx.Err()
 	}
-	t.record.Failure = failure
 	if failure != nil {
+		t.record.Failure = failure
 		t.cfg.Log.Error("cannot restore the program's data; the release starts with the current data",
 			"slot", e.Slot, "reason", failure.String(), "path", failure.Path, "err", why)
 		if e.retire(); e.From == "" { // what remains of the backup may be the only copy of some files
@@ -161,7 +161,11 @@ func (t *transaction) finishRestores(ctx context.Context) (restored bool, err er
 		} else if err != nil { // the checksum then fails, should this data ever be due
 			t.cfg.Log.Warn("cannot read the replaced data", "aside", aside, "err", err)
 		}
-		e.From, t.record.Failure, restored = "", nil, true
+		// A backup that was made after a failure holds the unrestored data, so restoring it mends nothing.
+		if f := t.record.Failure; f != nil && (f.Slot == e.Slot || !e.isBackup()) {
+			t.record.Failure = nil
+		}
+		e.From, restored = "", true
 		if err := t.write(); err != nil {
 			return restored, err
 		}
