@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -165,6 +166,21 @@ func noteDelivery(c *cli.Env, d *node.RollbackDelivery) {
 	}
 }
 
+// warnUnrestoredData repeats the status warning about robots that have rolled back without their data.
+func warnUnrestoredData(ctx context.Context, c *cli.Env, cl *api.Client) {
+	s, err := cl.Status(ctx)
+	if err != nil {
+		c.Warn("cannot check whether the robots have restored their data: %s", problem.Of(err).Reason)
+		return
+	}
+	for _, w := range s.Warnings {
+		if w.Code == string(cause.DataNotRestored) {
+			c.Warn("%s", w.Text)
+			c.Hint("%s", w.Next)
+		}
+	}
+}
+
 // awaitRollback shows the progress of a rollback until all robots that can roll back automatically
 // have done so. It lists the robots that may still run a release that is rolled back.
 func awaitRollback(ctx context.Context, c *cli.Env, cl *api.Client, back *operator.RollbackResult) error {
@@ -189,6 +205,7 @@ func awaitRollback(ctx context.Context, c *cli.Env, cl *api.Client, back *operat
 	if stop(); err != nil || len(releases) == 0 {
 		return err
 	}
+	defer warnUnrestoredData(ctx, c, cl)
 	versions := lists.Map(releases, func(r manifest.Ref) string {
 		return new(node.ReleaseName{Version: r.Version, Digest: r.Digest}).Describe(component)
 	})

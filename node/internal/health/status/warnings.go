@@ -174,7 +174,7 @@ func (sn *Snapshot) warnImages(v *verified.View, m *Machine, warn warnFunc) {
 	warn(len(keeps) > 0, "image_added", "change the program to write to $STARLING_DATA, which is kept across releases",
 		"a program on %s writes files into its release directory (%s); the next release discards these files, and a rollback may not restore them", robotList(keeps), which).about(keeps...)
 	changed, what := sn.robotsReporting(v, cause.FilesModified, (*member.Health).Modified)
-	warn(len(changed) > 0, "image_changed", "change the program to write to $STARLING_DATA; until the next release, keep a machine with an unmodified copy online, such as this laptop",
+	warn(len(changed) > 0, "image_changed", "change the program to write to $STARLING_DATA; to restore the files, keep a machine with an unmodified copy online, such as this laptop, and run: starling node retry ROBOT",
 		"a program on %s has modified files of its release (%s), so other robots cannot download these files from that robot", robotList(changed), cmp.Or(what, "to list them, run there: starling store verify")).about(changed...)
 	for _, c := range m.Components {
 		warn(len(c.Modified) > 0, "image_changed", "change the program to write to $STARLING_DATA; the next release replaces these files",
