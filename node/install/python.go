@@ -102,6 +102,20 @@ func (c pythonCache) prepare(ctx context.Context, p Payload, slotDir string) err
 	return err
 }
 
+// isOfOlderVersion reports whether an older version of Starling has prepared the slot's directory, which may
+// then link to stale bytecode. Such a directory lacks the link for the path through "current".
+func (c pythonCache) isOfOlderVersion(slot update.Slot, slotDir string) bool {
+	dir := c.dir(slot)
+	if dir == "" {
+		return false
+	}
+	_, err := os.Lstat(filepath.Join(dir, currentLink(slotDir)))
+	return err != nil
+}
+
+// currentLink returns the path of the slots' link "current" within a bytecode directory.
+func currentLink(slotDir string) string { return path.Join(path.Dir(slotDir[1:]), linkCurrent) }
+
 // link makes links the only content of the slot's directory, and renames it to into. It adds the links
 // that do not depend on the release. slotDir has no symlinks.
 func (c pythonCache) link(cache *os.Root, slot update.Slot, into, slotDir string, links symlinks) error {
@@ -116,7 +130,7 @@ func (c pythonCache) link(cache *os.Root, slot update.Slot, into, slotDir string
 		links[top] = filepath.Join(string(c), shared)
 	}
 	// A unit's PYTHONPATH names the slot through its link.
-	links[path.Join(path.Dir(slotDir[1:]), linkCurrent)] = path.Base(slotDir)
+	links[currentLink(slotDir)] = path.Base(slotDir)
 	at := path.Join(pythonFolder, filepath.Base(cmp.Or(c.dir(slot), into)))
 	if err := cache.MkdirAll(at, 0o755); err != nil {
 		return err

@@ -77,6 +77,22 @@ func TestPythonRunsNoStaleBytecode(t *testing.T) {
 	}
 }
 
+// An older version has linked to stale bytecode, and has given its source the recorded time.
+func TestPythonCacheOfAnOlderVersionIsReplaced(t *testing.T) {
+	python := needsPython(t)
+	r := robot{t: t, root: t.TempDir()}
+	d := r.driver()
+	defer r.run(d)()
+	p, slot := r.pythonSlot(python, "1", "unchecked-hash"), d.SlotDir(update.A)
+	require.NoError(t, os.WriteFile(filepath.Join(slot, "old.py"), []byte("x = '2'\n"), 0o644))
+	stale, err := filepath.Glob(filepath.Join(slot, pycache, "old.*"))
+	require.NoError(t, err)
+	linked := filepath.Join(d.cfg.Cache, pythonFolder, "a-"+p.Manifest.Short(), slot)
+	require.NoError(t, os.MkdirAll(linked, 0o755))
+	require.NoError(t, os.Symlink(stale[0], filepath.Join(linked, filepath.Base(stale[0]))))
+	require.Contains(t, pythonOutput(t, d, p), "\n21\n")
+}
+
 // A unit gets the same cache, also if it names the slot through the link "current".
 func TestUnitFindsItsBytecode(t *testing.T) {
 	python := needsPython(t)

@@ -87,6 +87,11 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 			return err
 		}
 	}
+	if python := pythonCache(d.cfg.Cache); python.isOfOlderVersion(l.Slot, l.dir) {
+		if err := python.prepare(ctx, l.Payload, l.dir); err != nil {
+			d.log.Warn(noPythonCache, "slot", l.Slot, "err", err)
+		}
+	}
 	d.markLog(l.Release.Digest)
 	d.prepareDirs(l)
 	d.hideFiles(d.log) // a repair of the image resets the modes
