@@ -21,6 +21,26 @@ type workspace struct {
 	cache *bundle.Cache
 }
 
+// dirWithStamps returns a new directory in which a build can skip files. The usual one may be on tmpfs.
+func dirWithStamps(t *testing.T) string {
+	for _, parent := range []string{os.TempDir(), "/var/tmp"} {
+		dir, err := os.MkdirTemp(parent, "workspace")
+		if err != nil {
+			continue
+		}
+		t.Cleanup(func() { require.NoError(t, os.RemoveAll(dir)) })
+		probe, err := os.Open(dir)
+		require.NoError(t, err)
+		armed := bundle.ArmChangeTime(int(probe.Fd()))
+		require.NoError(t, probe.Close())
+		if armed {
+			return dir
+		}
+	}
+	t.Skip("needs a temporary directory on ext4, XFS, btrfs or F2FS")
+	return ""
+}
+
 func newWorkspace(t *testing.T) *workspace {
 	files := map[string]string{"big": string(noise(1, 2<<20)), "empty": ""}
 	for i := range 60 {
@@ -31,7 +51,9 @@ func newWorkspace(t *testing.T) *workspace {
 		_, err := os.Stat(filepath.Join(pool, c.Digest.String()))
 		return err == nil
 	}
-	return &workspace{t, writeTree(t, files), &bundle.Cache{Pool: pool, Has: has, Indexes: filepath.Join(t.TempDir(), "indexes")}}
+	dir := dirWithStamps(t)
+	require.NoError(t, os.CopyFS(dir, os.DirFS(writeTree(t, files))))
+	return &workspace{t, dir, &bundle.Cache{Pool: pool, Has: has, Indexes: filepath.Join(t.TempDir(), "indexes")}}
 }
 
 // ship builds the tree with the cache, compares the result with a fresh build, and fills the pool.

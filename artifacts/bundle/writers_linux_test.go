@@ -47,7 +47,7 @@ func TestFileThatIsStillWrittenIsNotShipped(t *testing.T) {
 
 // A write through a shared mapping sets no time on tmpfs, and elsewhere only if the page was clean.
 func TestCachedBuildSeesWritesThroughAMapping(t *testing.T) {
-	for name, parent := range map[string]string{"default": "", "tmpfs": "/dev/shm"} {
+	for name, parent := range map[string]string{"default": "", "disk": "/var/tmp", "tmpfs": "/dev/shm"} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorkspace(t)
 			dir, err := os.MkdirTemp(parent, "mapped")

@@ -1,0 +1,4 @@
+package bundle
+
+// ArmChangeTime lets tests find a file system on which builds record stamps.
+var ArmChangeTime = armChangeTime
