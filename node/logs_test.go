@@ -26,7 +26,7 @@ func TestLogsBetweenMembers(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, canonical.Encode(EvidencePiece{Format: 1, Refusal: diagnostics.OperatorsOnly}), data)
 
-	_, err = s.op.rpc.CallBulk(s.ctx, r01, "/starling/logs/2", nil, 1<<20)
+	_, err = s.op.rpc.CallBulk(s.ctx, r01, "/starling/logs/999", nil, 1<<20)
 	require.ErrorContains(t, err, "r01 runs an older version of Starling")
 
 	page, err := s.op.Logs(s.ctx, &LogsRequest{Node: "r01"})
