@@ -13,13 +13,8 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 )
 
-const (
-	// restampBytes is the size of the touched files from which the index gets their new stamps. Copying smaller
-	// files again in the next update costs less than writing the index.
-	restampBytes = 1 << 20
-	// maxLinkSteps bounds the links that are followed, as the kernel does.
-	maxLinkSteps = 40
-)
+// maxLinkSteps bounds the links that are followed, as the kernel does.
+const maxLinkSteps = 40
 
 // TouchChanged sets the modification time of each entry that differs from the image old to the present. Call it
 // when this image replaces old, because programs such as make compare a file's time with that of a result
@@ -119,24 +114,12 @@ func (b *contents) sameBytes(e int, old *contents, o int) bool {
 func (i *Image) touch(paths map[string]bool) error {
 	t, done := i.t.withDirCache()
 	defer done()
-	var total int64
-	for _, entry := range i.m.Entries {
-		if paths[entry.Path] {
-			total += int64(entry.Bytes)
-		}
-	}
-	var x *fileindex.Index
-	if total >= restampBytes {
-		x = fileindex.Load(i.index)
-	}
-	if x != nil && x.Manifest.Digest() != i.digest {
-		x = nil
-	}
 	err := t.scanMounts()
 	if paths["."] {
 		err = errors.Join(err, t.touch("."))
 	}
-	for e, entry := range i.m.Entries {
+	stamps := map[fileindex.Stamp]fileindex.Stamp{}
+	for _, entry := range i.m.Entries {
 		if !paths[entry.Path] || t.mountOver(entry.Path) != "" {
 			continue
 		}
@@ -144,16 +127,13 @@ func (i *Image) touch(paths map[string]bool) error {
 		if failed := t.touch(entry.Path); err == nil {
 			err = failed
 		}
-		if now, _ := t.stat(entry.Path); x != nil && x.Stamps[e] == was.stamp {
-			x.Stamps[e] = now.stamp
-		}
+		now, _ := t.stat(entry.Path) // a zero stamp matches no file
+		stamps[was.stamp] = now.stamp
 	}
-	if x != nil && i.Sealed() {
-		if i.saveIndex(*x); !i.Sealed() { // a read has found damage meanwhile
-			i.distrustIndex()
-		}
+	if i.index == "" || len(stamps) == 0 {
+		return err
 	}
-	return err
+	return errors.Join(err, fileindex.Restamp(i.index, stamps))
 }
 
 // touch sets the access and modification times of p to the present.

@@ -76,11 +76,26 @@ func TestOnlyChangedFilesLookNew(t *testing.T) {
 	require.NotContains(t, other, "/lib/deep/zero", "it has only moved in the stream")
 }
 
+func TestATouchedFileIsNotBlamedForItsNeighbour(t *testing.T) {
+	sample := storetest.NewSample(1)
+	s := installed(t, sample)
+	img := openReadOnly(t, s, sample)
+	old := edited(sample, "bin/helper", 2999)
+	require.NoError(t, img.TouchChanged(t.Context(), openReadOnly(t, installed(t, old), old)))
+	overwrite(t, s.dir+"/etc/conf")
+	altered, err := img.Altered(t.Context())
+	require.NoError(t, err)
+	require.Equal(t, []string{"etc/conf"}, altered)
+}
+
 func TestTouchedFilesAreKeptUnlessTheyWereModified(t *testing.T) {
 	sample := storetest.NewSample(1)
 	s := installed(t, sample)
 	overwrite(t, s.dir+"/lib/a.so")
-	require.NoError(t, openReadOnly(t, s, sample).TouchChanged(t.Context(), nil))
+	for range 2 {
+		require.NoError(t, openReadOnly(t, s, sample).TouchChanged(t.Context(), nil))
+		time.Sleep(20 * time.Millisecond) // a kernel tick, which cannot be awaited
+	}
 	_, written := update(t, s, edited(sample, "etc/conf", 0))
 	require.Contains(t, written, "lib/a.so")
 	require.NotContains(t, written, "bin/app")

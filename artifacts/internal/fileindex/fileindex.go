@@ -94,11 +94,18 @@ func Load(path string) *Index {
 	if canonical.DecodeFormat(data[:end], maxBytes, "file index", format, &x) != nil || x.Manifest == nil || len(x.Stamps) != len(x.Manifest.Entries) {
 		return nil
 	}
+	touched := loadRestamps(path)
+	for e, s := range x.Stamps {
+		x.Stamps[e] = cmp.Or(touched[s], s)
+	}
 	return &x
 }
 
 // Save replaces the file at path with x.
 func (x Index) Save(path string) error {
+	if err := os.RemoveAll(path + restampSuffix); err != nil {
+		return err
+	}
 	x.Format = format
 	data := canonical.Encode(x)
 	sum := manifest.Sum(data)
