@@ -9,9 +9,12 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
+	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/operator"
@@ -22,6 +25,10 @@ const (
 	storeDamaged = "store_damaged"
 	// robotCheckTimeout limits the wait for all robots to check their files.
 	robotCheckTimeout = 3 * time.Second
+	// healthTimeout limits the wait of a CI job's new node for the robots' first reports.
+	healthTimeout = 10 * time.Second
+	// healthPoll is the interval of that wait.
+	healthPoll = 200 * time.Millisecond
 	// maxRobotChecks limits the concurrent requests to robots.
 	maxRobotChecks = 16
 )
@@ -56,6 +63,22 @@ func isDamagedInStore(ctx context.Context, v *operator.Operator, image manifest.
 	}
 	missing, _ := pool.Missing(m) // a read removes a damaged chunk
 	return len(missing) > 0, nil
+}
+
+// awaitHealth returns the selected robots when all have reported on a component. A CI job may not request a
+// check, and its node starts without reports. After healthTimeout, it names the robots whose state is unknown.
+func awaitHealth(ctx context.Context, c *cli.Env, v *operator.Operator, only operator.Selector, component string) ([]*node.NodeView, error) {
+	for deadline := time.Now().Add(healthTimeout); ; async.Sleep(ctx, healthPoll) { // the next request reports an interrupt
+		robots, err := selectedRobots(ctx, v, only)
+		silent := lists.Filter(robots, func(n *node.NodeView) bool { return n.ReportOf(component) == nil })
+		if err != nil || len(silent) == 0 {
+			return robots, err
+		}
+		if time.Now().After(deadline) {
+			c.Note("No report on the files of %s from: %s", component, human.JoinFirst(lists.Map(silent, func(n *node.NodeView) string { return string(n.ID) }), 4, ", "))
+			return robots, nil
+		}
+	}
 }
 
 // modifiedRobots returns the robots with modified files of a component. Robots check their files hourly, so

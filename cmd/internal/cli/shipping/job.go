@@ -193,7 +193,7 @@ func (j *job) resume(ctx context.Context, v *operator.Operator, signed manifest.
 		return releasebuild.AlreadySigned(o, signed)
 	}
 	if open == nil {
-		robots, err := selectedRobots(ctx, v, j.plan.Only)
+		robots, err := awaitHealth(ctx, c, v, j.plan.Only, o.Component)
 		if err != nil {
 			return err
 		}
