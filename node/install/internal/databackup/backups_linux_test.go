@@ -537,6 +537,7 @@ func TestSubvolumesAreRestored(t *testing.T) {
 		require.True(t, r.start(update.A))
 		requireDataOf(t, r.data, update.A)
 		r.update()
+		r.releases[update.B] = "1.2"
 		require.NoError(t, r.Commit(t.Context(), update.B))
 		require.Empty(t, r.copies(update.B))
 	}
