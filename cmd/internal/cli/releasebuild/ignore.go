@@ -2,10 +2,10 @@ package releasebuild
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/node/operator"
@@ -56,7 +56,7 @@ func offer(c *cli.Env, draft *bundle.IgnoreDraft) (written bool, err error) {
 		c.Hint("to ship all files without this question, create an empty file: touch %s", human.ShellQuote(draft.File))
 		return false, nil
 	}
-	if err := os.WriteFile(draft.File, []byte(draft.Text), 0o644); err != nil {
+	if err := durable.WriteFile(draft.File, []byte(draft.Text), 0o644); err != nil {
 		return false, fmt.Errorf("%w; nothing was shipped, so make the directory writable or ship a copy of it", err)
 	}
 	c.Note("Wrote %s; add it to your repository", draft.File)
