@@ -249,9 +249,9 @@ func levelReport() (*member.Health, component.Snapshot) {
 	return &member.Health{Format: member.HealthFormat, Component: LevelComponent}, component.Snapshot{}
 }
 
-// deferUnable marks a report as deferred if its batch is open but a pin or a block keeps the robot from the
-// release, or if it can never install its target because it lacks a component. Otherwise the batch would wait for
-// the robot, and the cause would not be recorded. It returns the report's cause.
+// deferUnable marks a report as deferred if its batch is open but a pin, a block or the upgrade path keeps the
+// robot from the release, or if it can never install its target because it lacks a component. Otherwise the batch
+// would wait for the robot, and the cause would not be recorded. It returns the report's cause.
 func (rs *Service) deferUnable(v *verified.View, h *member.Health, s *component.Snapshot) cause.Cause {
 	swarm := plans.SwarmOf(v, rs.Selections())
 	c := swarm.Course(plans.StandingOf(v, v.Me(), h.Component, s.Running, plans.Reverted(h.Phase, h.Result, h.Release)))
@@ -260,8 +260,12 @@ func (rs *Service) deferUnable(v *verified.View, h *member.Health, s *component.
 	case c.May != rollout.MayArm || c.Cause == rollout.GoingBack:
 	case (c.Rule == assign.Pinned || c.Rule == assign.Blocked) && c.Cause == rollout.InRollout && (!failed || h.RolledBackBefore(v.Order.Rollout.ID)):
 		why = cause.Text(c.Reason)
-	case c.Moves() && !failed && h.Release != c.Release.Digest:
-		if rel := rs.Cluster.Releases.Get(c.Release.Digest); rel != nil {
+	case c.Moves() && h.Release != c.Release.Digest:
+		switch rel := rs.Cluster.Releases.Get(c.Release.Digest); {
+		case rel == nil:
+		case c.Cause == rollout.InRollout && !rel.MayReplace(s.Released()) && !s.Switching():
+			why = cause.Text(assign.DescribeUpgradePath(rel, s.Released()))
+		case !failed:
 			why = swarm.MissingComponent(rel, func(name string) bool { return rs.Programs.Named(name) != nil })
 		}
 	}

@@ -135,7 +135,8 @@ func withObstacle(c *Component, a Assignment) Assignment {
 }
 
 // withWindow adds the window of the order's rollout, if that rollout concerns the switch. A robot that
-// catches up during a rollout keeps to its window too. A rollback has no window.
+// catches up during a rollout keeps to its window too, unless the rollout is only for other robots. A
+// rollback has no window.
 func (f *Facts) withWindow(c *Component, a Assignment) Assignment {
 	w, ok := a.Event.(update.Wanted)
 	if !ok || w.Kind == update.Revert || f.Order.Level < feature.UpdateWindows {
@@ -145,12 +146,18 @@ func (f *Facts) withWindow(c *Component, a Assignment) Assignment {
 	if r == nil || r.Component != c.Name || r.Status.Final() && r.Release.Digest != w.Release.Digest {
 		return a
 	}
-	if p := f.Plans[r.Plan]; p != nil {
-		a.Window = &p.Window
-	} else if !f.doesWithout(r.Plan) {
+	switch p := f.Plans[r.Plan]; {
+	case p == nil && !f.doesWithout(r.Plan):
 		return missing(Document{Plan: r.Plan})
+	case p != nil && includes(p, c.Robot):
+		a.Window = &p.Window
 	}
 	return a
+}
+
+// includes reports whether a plan is for a robot, and not only for other robots.
+func includes(p *rollout.Plan, robot member.Index) bool {
+	return len(p.Choice.Only) == 0 || p.Choice.Only.Has(int(robot))
 }
 
 // doesWithout reports whether the robot uses the defaults in place of a plan. An outdated build may be

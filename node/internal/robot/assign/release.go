@@ -42,12 +42,12 @@ func (f *Facts) towards(c *Component, rule Rule, t rollout.Target, settings uint
 	if rel == nil {
 		return missing(Document{Release: t.Release})
 	}
-	if t.Cause == rollout.CatchingUp && !rel.MayReplace(c.Runs) {
+	if t.Cause != rollout.GoingBack && !rel.MayReplace(c.Runs) {
 		var failure Assignment
 		if t.Release, failure = f.NextIntermediate(t.Release, c.Runs, f.MaxIntermediate, func(d manifest.Digest) *manifest.Release { return f.Releases[d] }); failure.Undecided() {
 			return failure
 		}
-		rule, rel = Intermediate, f.Releases[t.Release.Digest]
+		rule, rel, t.Cause = Intermediate, f.Releases[t.Release.Digest], rollout.CatchingUp
 	}
 	back := t.Cause == rollout.GoingBack
 	w := update.Wanted{Release: t.Release, MayArm: t.May == rollout.MayArm && (!f.Halted || back) && f.Alarm == ""}
@@ -89,9 +89,10 @@ func (f *Facts) addRollout(w *update.Wanted, c *Component, t rollout.Target) boo
 	case p == nil:
 		return f.doesWithout(r.Plan)
 	default:
+		w.Unrelated = !includes(p, c.Robot) && w.Kind != update.Revert
 		w.MinHealthy = time.Duration(p.MinHealthySeconds) * time.Second
 		w.HealthyDeadline = time.Duration(p.HealthyDeadlineSeconds) * time.Second
-		if !f.Halted && f.Alarm == "" && f.Releases[w.Release.Digest].MayReplace(c.Runs) {
+		if !f.Halted && f.Alarm == "" {
 			w.Replaces = p.Choice.Replaces
 		}
 	}
@@ -188,6 +189,10 @@ func (s *Swarm) NextIntermediate(to, running manifest.Ref, steps int, release fu
 			return next, failure
 		}
 	}
-	reason := fmt.Sprintf("%s %s can only be installed over %s, but this robot runs %s", rel.Component, rel.Version, strings.Join(rel.From, ", "), running.Version)
-	return to, Assignment{Rule: NoUpgradePath, Reason: reason}
+	return to, Assignment{Rule: NoUpgradePath, Reason: DescribeUpgradePath(rel, running)}
+}
+
+// DescribeUpgradePath explains why a release cannot replace the running release directly.
+func DescribeUpgradePath(rel *manifest.Release, running manifest.Ref) string {
+	return fmt.Sprintf("%s %s can only be installed over %s, but this robot runs %s", rel.Component, rel.Version, strings.Join(rel.From, ", "), running.Version)
 }

@@ -41,6 +41,7 @@ func TestWhichRolloutIsRelatedToATarget(t *testing.T) {
 		"order app active=1 \n rollout app release=2 from=1 open \n robot app runs=1":                    true,
 		"order app active=1 \n rollout app release=2 from=1 rolling-back \n robot app runs=2":            true,
 		"order app active=1 selected=3 \n rollout app release=2 from=1 \n robot app runs=2":              false,
+		"order app active=1 selected=3 \n rollout app release=3 from=1 only=others \n robot app runs=2":  false,
 		"order app active=1 blocked=2 \n rollout app release=3 from=1 \n robot app runs=2":               false,
 		"order app active=2 \n order maps active=1 \n rollout maps release=2 from=1 \n robot app runs=1": false,
 	} {
@@ -58,6 +59,9 @@ func TestWhichPlanSetsTheUpdateWindow(t *testing.T) {
 	}{
 		{"in the rollout", "order app active=1 \n rollout app release=2 from=1 open \n robot app runs=1", order.Running, true},
 		{"catch-up during a rollout", "order app active=2 \n rollout app release=3 from=2 \n robot app runs=1", order.Held, true},
+		{"catch-up during a rollout for this robot", "order app active=2 \n rollout app release=3 from=2 only=me \n robot app runs=1", order.Running, true},
+		{"catch-up during a rollout for others", "order app active=2 \n rollout app release=3 from=2 only=others \n robot app runs=1", order.Running, false},
+		{"its selection, rolled out to others", "order app active=1 selected=3 \n rollout app release=3 from=1 only=others \n robot app runs=1", order.Finished, false},
 		{"catch-up after its rollout", "order app active=2 \n rollout app release=2 from=1 \n robot app runs=1", order.Finished, true},
 		{"catch-up after a failed rollout", "order app active=2 \n rollout app release=3 from=2 \n robot app runs=1", order.Reverted, false},
 		{"other component", "order app active=2 \n order maps active=1 \n rollout maps release=2 from=1 \n robot app runs=1", order.Running, false},

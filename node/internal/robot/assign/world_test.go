@@ -26,6 +26,7 @@ import (
 //	swarm [frozen] [alarm] [outdated] [unwritable] [no-order]
 //	order COMPONENT [active=V] [blocked=V,V] [selected=V]
 //	rollout COMPONENT release=V from=V [open] [held] [rolling-back] [carries=V] [unavailable]
+//	        [only=me|others]
 //	release COMPONENT version=V [over=V,V] [needs=COMPONENT/V] [withdrawn] [no-variant] [unavailable]
 //	robot COMPONENT [runs=V] [phase=P release=V] [pinned] [failed=V] [by-hand] [before=V] [staged=V]
 //	      [with=V] [secret=NAME]
@@ -165,6 +166,13 @@ func (w *world) readRollout(l line) {
 	}
 	w.Order.Rollout, w.Order.Rollouts = r, r.ID
 	w.plan = &rollout.Plan{MinHealthySeconds: 60, Settings: ref(fleetconfig.Component, l.args["carries"])}
+	switch l.args["only"] {
+	case "me":
+		w.plan.Choice.Only = r.Fetch
+	case "others":
+		r.Fetch = member.Set{}.With(int(me) + 1)
+		w.plan.Choice.Only = r.Fetch
+	}
 }
 
 func (w *world) readRelease(l line) {
