@@ -69,7 +69,7 @@ type Pairing struct {
 	Values map[manifest.Ref]Values
 	// Restartable is false if a switch of the settings does not restart the program.
 	Restartable bool
-	// Testing is true while new settings are on trial with the program.
+	// Testing is true while new settings are on trial with the installed program, or are being rolled back.
 	Testing bool
 	// Cleared is true if the last settings were rolled back although this program had not failed with them.
 	Cleared bool
@@ -78,7 +78,7 @@ type Pairing struct {
 // Values identifies a program's values in one release of the settings.
 type Values struct {
 	pair.Settings
-	// MissingSecrets lists the secrets that the robot cannot decrypt. It matters only before the first install.
+	// MissingSecrets lists the secrets that the robot cannot decrypt. It is empty after the first install.
 	MissingSecrets []string
 }
 

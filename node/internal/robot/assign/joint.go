@@ -1,7 +1,6 @@
 package assign
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -10,137 +9,177 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
-// maxFailedValues bounds pair.State.Failed. A release is tried once more with older values.
-const maxFailedValues = 8
-
-// A joint combines the targets of one program and of the settings, so that a program whose release and values
-// both change restarts once. See package pair.
+// A joint combines the targets of one program and of the settings, so that a program whose release
+// and values both change restarts once. See package pair. The script testdata/settings has a case
+// for each condition in this file.
 type joint struct {
+	facts   *Facts
+	program *Component
+
 	Assignment // of the program
 	goal       goal
 	awaited    string // the release for which the settings wait, if they must not switch by themselves
 }
 
-func describe(c *Component, release manifest.Ref) string { return c.Name + " " + release.Version }
-
-// join combines a program's target with the given event for the settings.
-func (f *Facts) join(c *Component, settings update.Event) (j joint) {
-	s := f.Settings
-	j.goal = s.goalOf(settings)
-	if j.Assignment = f.alone(c, j.goal.release.Counter); j.Undecided() {
+// join combines a program's target with the given event for the settings. It starts with the targets
+// that each would have alone, and then adapts both to what the program is about to do.
+func (f *Facts) join(c *Component, settings update.Event) joint {
+	j := joint{facts: f, program: c, goal: f.Settings.goalOf(settings)}
+	j.Assignment = f.alone(c, j.goal.release.Counter)
+	if j.Undecided() {
 		return j
 	}
-	w, wanted := j.Event.(update.Wanted)
-	due := wanted && w.Variant != nil && !w.Unconfigured && w.Release != c.Committed
-	if due && w.Kind == update.Rollout {
-		carried := f.carried(w.Release)
-		if due = w.MayArm; !carried.IsZero() && (w.MayArm || !j.goal.due) {
-			j.goal, due = goal{release: carried, due: carried != s.Committed, allowed: true, carried: true}, true
-		}
-		w.Unconfigured = !due && !carried.IsZero()
-		j.Event = w
-	}
-	overtakes := w.Kind == update.Revert && j.goal.due && j.goal.kind != update.Revert && !(s.isStaged(j.goal.release) && j.goal.allowed) // a rollback is urgent
-	independent := !j.goal.carried && !c.Restartable && c.Installed
-	if due && (overtakes || independent) {
-		j.goal = goal{release: s.Runs}
-	}
-	_, back := j.Event.(update.Back)
+	w, due := j.nextRelease()
 	switch {
-	case c.switching(): // its values must not change now
-		_, w.Paired = c.Pairs.Overrides.Lookup(c.Release.Digest, s.Linked)
-		if w.Paired && c.Installed || !c.Installed && j.goal.rollingOut() {
-			j.awaited = describe(c, c.Release)
-		}
-		if wanted {
-			j.Event = w
-		}
-	case !due && (back || c.RolledBackByHand && !j.goal.due):
+	case c.switching():
+		j.finishSwitch()
 	case !due:
-		f.keepRelease(c, &j)
-	case c.RolledBackByHand && c.hasFailed(w.Release.Digest) && w.Kind != update.Rollout: // the technician's choice stays, and new settings apply to it
-	case !j.goal.due && f.retriesWith(c, w.Release, settings):
-		j.Event = awaitingSettings(w)
+		j.keepRelease()
+	case c.refusesByHand(w): // the technician's choice stays, and new settings apply to it
 	default:
-		f.changeRelease(c, w, &j)
-		if overtakes && !independent { // the next decision pairs them, once they are staged
-			j.awaited = describe(c, w.Release)
-		}
+		j.changeRelease(w, settings)
 	}
 	return j
 }
 
-// retriesWith reports whether a release has failed with the present values, and its ban was lifted for the settings
-// in the event e. Their batch may close before the program's turn, which must not lead to the failed pair again.
-func (f *Facts) retriesWith(c *Component, release manifest.Ref, e update.Event) bool {
-	w, wanted := e.(update.Wanted)
-	offered, failed := c.Pairs.Offered, c.Pairs.Failed
-	return wanted && offered.Release == release.Digest && offered.Settings.Release == w.Release && !c.hasFailed(release.Digest) &&
-		slices.Contains(failed, c.Values[f.Settings.Runs].Values) && !slices.Contains(failed, offered.Settings.Values)
+// nextRelease returns the program's target, and whether it is due to be paired with settings. If the
+// target's rollout carries settings, those become the goal.
+func (j *joint) nextRelease() (w update.Wanted, due bool) {
+	w, _ = j.Event.(update.Wanted)
+	installable := w.Variant != nil && !w.Unconfigured
+	if !installable || w.Kind != update.Rollout {
+		return w, installable
+	}
+	carried := j.facts.carried(w.Release)
+	if carried.IsZero() {
+		return w, w.MayArm
+	}
+	if j.goal.due && !w.MayArm { // until the batch opens, other settings may use the spare slot
+		w.Unconfigured = true
+		j.Event = w
+		return w, false
+	}
+	j.goal = goal{release: carried, due: carried != j.facts.Settings.Committed, allowed: true, carried: true}
+	return w, true
 }
 
-// keepRelease removes an override that would keep a program that stays on its release from getting its
-// target settings. It also keeps the offered pair up to date.
-func (f *Facts) keepRelease(c *Component, j *joint) {
-	to, known := c.Values[j.goal.release]
-	if !known {
+// refusesByHand reports whether a technician has rolled back the target, and no rollout lifts its ban.
+func (c *Component) refusesByHand(w update.Wanted) bool {
+	return c.RolledBackByHand && c.hasFailed(w.Release.Digest) && w.Kind != update.Rollout
+}
+
+// finishSwitch leaves the stored pairs alone, because a program's values must not change in a switch.
+func (j *joint) finishSwitch() {
+	c := j.program
+	_, paired := c.Pairs.Overrides.Lookup(c.Release.Digest, j.facts.Settings.Linked)
+	if j.programLeads(paired) {
+		j.holdSettings(c.Release)
+	}
+	if w, ok := j.Event.(update.Wanted); ok {
+		w.Paired = paired
+		j.Event = w
+	}
+}
+
+// keepRelease removes an override that would keep a program that stays on its release from getting
+// its target settings. It also keeps the offered pair up to date.
+func (j *joint) keepRelease() {
+	c := j.program
+	_, leaves := j.Event.(update.Back)
+	keepsValues := c.RolledBackByHand && !j.goal.due // until the next settings
+	to, staged := c.Values[j.goal.release]
+	if leaves || keepsValues || !staged {
 		return
 	}
+
 	p, target := c.Pairs, pair.Pair{Release: c.Committed.Digest, Settings: to.Settings}
 	_, masked := p.Overrides.Lookup(target.Release, to.Document)
-	linked := to.Document == f.Settings.Linked
-	if linked && p.Offered.Release == target.Release && p.Offered.Settings.Values != to.Values { // a later failure is one with these values
-		p.Offered, p.Failed = target, nil
+	linked := to.Document == j.facts.Settings.Linked
+	if linked {
+		p = runningWith(p, target)
 	}
 	p.Overrides, _ = p.Overrides.Prepare(target, target)
 	switch {
 	case p.Equal(c.Pairs):
-	case !f.Unwritable:
+	case !j.facts.Unwritable:
 		j.Prepare = &Preparation{Program: c.Name, Pairs: p, Unmasks: masked, Restart: masked && linked}
 	case masked: // otherwise it costs at most one retry, so it must not block a rollback on a full disk
 		j.Assignment = Assignment{Rule: PairsUnwritable}
 	}
 }
 
-// changeRelease prepares a program's switch to w with the settings j.goal.
-func (f *Facts) changeRelease(c *Component, w update.Wanted, j *joint) {
-	s, g := f.Settings, j.goal
-	has, readable := c.Values[s.Runs]
-	gets, staged := c.Values[g.release]
-	leads := false // the settings wait for this program
-	switch {
-	case !readable && (!g.due || w.Kind == update.Revert): // the driver keeps the values of the last start
-	case !readable:
-		w = awaitingSettings(w)
-	case !staged && s.hasFailed(g.release.Digest):
-		w.Unconfigured, w.WaitsCode, w.Waits = true, cause.AwaitsComponent, "settings version "+g.release.Version+", which did not install"
-	case !staged:
-		w, leads = awaitingSettings(w), true
-	case s.switching() && c.Installed && c.Testing: // the result of that trial decides
-		w = awaitingSettings(w)
-	case !c.Installed && len(gets.MissingSecrets) > 0:
-		w.Unconfigured, w.WaitsCode, w.Waits = true, cause.AwaitsSecrets, strings.Join(gets.MissingSecrets, ", ")
-		leads = g.rollingOut()
-	default:
-		f.switchPair(c, w, j, pair.Pair{Release: c.Committed.Digest, Settings: has.Settings}, pair.Pair{Release: w.Release.Digest, Settings: gets.Settings})
+// changeRelease chooses the settings with which the program switches to w.
+func (j *joint) changeRelease(w update.Wanted, settings update.Event) {
+	s := j.facts.Settings
+	independent := j.independentOfSettings()
+	overtakes := j.overtakesSettings(w)
+	if independent || overtakes {
+		j.goal = goal{release: s.Runs}
+	}
+	if !j.goal.due && s.awaitedForRetry(j.program, w.Release, settings) {
+		j.Event = awaitingSettings(w)
 		return
 	}
-	if j.Event = w; leads {
-		j.awaited = describe(c, w.Release)
+	if overtakes && !independent { // the next decision pairs them, once they are staged
+		j.holdSettings(w.Release)
+	}
+	j.pairOrWait(w)
+}
+
+// independentOfSettings reports whether the program and the settings may switch in any order. A
+// system image gets new values only with its next boot.
+func (j *joint) independentOfSettings() bool {
+	return j.program.Installed && !j.program.Restartable && !j.goal.carried
+}
+
+// overtakesSettings reports whether w is a rollback that would have to wait for newer settings. It is
+// too urgent for that.
+func (j *joint) overtakesSettings(w update.Wanted) bool {
+	newer := j.goal.due && j.goal.kind != update.Revert
+	ready := j.facts.Settings.isStaged(j.goal.release) && j.goal.allowed
+	return w.Kind == update.Revert && newer && !ready
+}
+
+// pairOrWait prepares the switch to w and the goal, or else names what the program waits for.
+func (j *joint) pairOrWait(w update.Wanted) {
+	c, s := j.program, j.facts.Settings
+	has, readable := c.Values[s.Runs]
+	gets, staged := c.Values[j.goal.release]
+	awaitsRepair := j.goal.due && w.Kind != update.Revert
+	switch {
+	case !readable && awaitsRepair:
+		j.Event = awaitingSettings(w)
+	case !readable: // the driver keeps the values of the last start
+	case !staged && s.hasFailed(j.goal.release.Digest):
+		j.Event = unconfigured(w, cause.AwaitsComponent, "settings version "+j.goal.release.Version+", which did not install")
+	case !staged:
+		j.Event = awaitingSettings(w)
+		j.holdSettings(w.Release)
+	case c.Testing: // the result of that trial decides
+		j.Event = awaitingSettings(w)
+	case len(gets.MissingSecrets) > 0:
+		j.Event = unconfigured(w, cause.AwaitsSecrets, strings.Join(gets.MissingSecrets, ", "))
+		if j.goal.rollingOut() {
+			j.holdSettings(w.Release)
+		}
+	default:
+		from := pair.Pair{Release: c.Committed.Digest, Settings: has.Settings}
+		j.switchPair(w, from, pair.Pair{Release: w.Release.Digest, Settings: gets.Settings})
 	}
 }
 
 // switchPair prepares a switch between two pairs whose values are on the robot.
-func (f *Facts) switchPair(c *Component, w update.Wanted, j *joint, from, to pair.Pair) {
+func (j *joint) switchPair(w update.Wanted, from, to pair.Pair) {
+	c := j.program
 	p := &Preparation{Program: c.Name, Pairs: c.Pairs}
 	p.Pairs.Overrides, w.Paired = c.Pairs.Overrides.Prepare(from, to)
 	if p.Pairs.Equal(c.Pairs) && w.MayArm { // a retry may start a switch, so the overrides are stored first
-		f.offer(c, p, from, to)
+		p.Pairs, p.Retries = j.facts.Settings.offer(c, from, to)
 	}
 	j.Event = w
 	switch {
-	case p.Pairs.Equal(c.Pairs) && len(p.Retries) == 0:
-	case !f.Unwritable:
+	case p.Pairs.Equal(c.Pairs):
+	case !j.facts.Unwritable:
 		j.Prepare = p
 	case w.Kind == update.Revert: // a rollback proceeds on a full disk
 		return
@@ -148,37 +187,41 @@ func (f *Facts) switchPair(c *Component, w update.Wanted, j *joint, from, to pai
 		j.Assignment = Assignment{Rule: PairsUnwritable}
 		return
 	}
-	failed := c.hasFailed(to.Release)
+	j.orderSwitches(w)
+}
+
+// orderSwitches decides whether the program, the settings or neither must wait for the other.
+func (j *joint) orderSwitches(w update.Wanted) {
+	failed := j.program.hasFailed(w.Release.Digest)
 	switch {
 	case w.Paired && !j.goal.allowed:
-		j.Event, j.awaited = awaitingSettings(w), describe(c, w.Release)
-	case failed && f.Settings.Restarts: // other programs need the settings
-	case c.Installed && w.Paired, !c.Installed && j.goal.rollingOut(): // settings that are still rolling out must be tried with a program
-		if j.awaited = describe(c, w.Release); failed {
+		j.Event = awaitingSettings(w)
+		j.holdSettings(w.Release)
+	case failed && j.facts.Settings.Restarts: // other programs need the settings
+	case j.programLeads(w.Paired):
+		j.holdSettings(w.Release)
+		if failed {
 			j.awaited += ", which failed here with these values"
 		}
 	}
 }
 
-// offer records in p that a program may switch to a pair. A failure of only its release, or only its settings,
-// is no reason to refuse a pair that has not been tried, so offer adds retries. Settings that have failed with
-// another program would fail again.
-func (f *Facts) offer(c *Component, p *Preparation, from, to pair.Pair) {
-	s, state := f.Settings, &p.Pairs
-	tried, another := state.Offered.Settings, state.Offered.Release != to.Release
-	if another { // unknown, so assume that the release ran with the present values
-		tried, state.Failed = state.Overrides.Effective(from), nil
+// programLeads reports whether the settings must wait for the trial of the program's next release.
+// The argument is true if that release gets other values.
+func (j *joint) programLeads(paired bool) bool {
+	if j.program.Installed {
+		return paired
 	}
-	if c.hasFailed(to.Release) {
-		if !slices.Contains(state.Failed, tried.Values) {
-			state.Failed = append(slices.Clone(state.Failed[max(0, len(state.Failed)+1-maxFailedValues):]), tried.Values)
-		}
-		if !slices.Contains(state.Failed, to.Settings.Values) {
-			p.Retries = append(p.Retries, Retry{c.Name, update.Retry{Release: to.Release, Reason: "retry with new settings"}})
-		}
-	}
-	if settings := to.Settings.Release.Digest; another && (s.hasFailed(settings) || s.Inconclusive) && !c.Cleared {
-		p.Retries = append(p.Retries, Retry{s.Name, update.Retry{Release: settings, Reason: "retry with a new release"}})
-	}
-	state.Offered = to
+	return j.goal.rollingOut() // or else the robot would pass as a canary without running a program
+}
+
+// holdSettings makes the settings wait until the program has switched to a release.
+func (j *joint) holdSettings(release manifest.Ref) {
+	j.awaited = j.program.Name + " " + release.Version
+}
+
+// unconfigured keeps a release from being staged, and gives the cause.
+func unconfigured(w update.Wanted, code cause.Code, detail string) update.Wanted {
+	w.Unconfigured, w.WaitsCode, w.Waits = true, code, detail
+	return w
 }

@@ -17,6 +17,7 @@ import (
 )
 
 // Each case of the scripts describes a world, and shows the driver's steps and each component's rule and event.
+// With the argument "pairs", it also shows what the first program has stored about its last offer.
 func TestScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
@@ -29,6 +30,9 @@ func TestScripts(t *testing.T) {
 				}
 				w.steps = nil
 				fmt.Fprintf(&out, "%s: %s: %s\n", c.Name, a.Rule, describeEvent(a))
+			}
+			if d.HasArg("pairs") {
+				out.WriteString(describePairs(w.Programs[0]))
 			}
 			return out.String()
 		})
@@ -89,6 +93,9 @@ func describeEvent(a Assignment) string {
 			text = "switch to " + e.Release.Version
 		} else if e.Variant == nil {
 			text = "cannot install " + e.Release.Version
+		}
+		if e.Unconfigured && e.Waits == "" {
+			text += " without staging it"
 		}
 		if e.Paired {
 			text += " with other values"

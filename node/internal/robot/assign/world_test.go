@@ -16,7 +16,6 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/robot/pair"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -29,9 +28,8 @@ import (
 //	        [only=me|others]
 //	release COMPONENT version=V [over=V,V] [needs=COMPONENT/V] [withdrawn] [no-variant] [unavailable]
 //	robot COMPONENT [runs=V] [phase=P release=V] [pinned] [failed=V] [by-hand] [before=V] [staged=V]
-//	      [with=V] [secret=NAME]
 //
-// with=V means that the program has committed its release with other settings than the committed ones.
+// readPairing lists more keys for a robot with settings.
 type world struct {
 	Facts
 	t         *testing.T
@@ -221,28 +219,9 @@ func (w *world) readRobot(l line) {
 		w.Agent = c
 	case fleetconfig.Component:
 		w.Settings = &Settings{Component: *c, Linked: runs.Digest, Staged: []manifest.Ref{runs}}
-		if l.has("staged") {
-			w.Settings.Staged = append(w.Settings.Staged, l.ref("staged"))
-		}
+		w.readSettings(l)
 	default:
 		w.Programs = append(w.Programs, c)
-	}
-}
-
-// settingsOf returns a program's values, which differ in each release of the settings.
-func settingsOf(r manifest.Ref) pair.Settings {
-	return pair.Settings{Release: r, Document: r.Digest, Values: r.Version}
-}
-
-func (w *world) readPairing(c *Component, l line) {
-	s := w.Settings
-	c.Pairing = Pairing{Restartable: true, Values: map[manifest.Ref]Values{{}: {}}}
-	for _, r := range s.Staged {
-		c.Values[r] = Values{Settings: settingsOf(r), MissingSecrets: l.list("secret")}
-	}
-	if with := ref(s.Name, l.args["with"]); !with.IsZero() {
-		c.Pairs.Overrides = pair.Table{{Pair: pair.Pair{Release: c.Committed.Digest, Settings: settingsOf(with)}, Linked: s.Linked}}
-		s.Ahead = append(s.Ahead, with)
 	}
 }
 
