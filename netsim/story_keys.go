@@ -18,6 +18,9 @@ import (
 
 // changeKeys signs a change and applies it. newKeys are the operator keys that it gives to this laptop.
 func (c *command) changeKeys(ctx context.Context, change trust.Change, now time.Time, stolen bool, newKeys ...ed25519.PrivateKey) (*planning.KeyChangeEffects, error) {
+	if !change.Merged {
+		change.RecordRemovals(c.Trust.Keyring(), stolen)
+	}
 	k := &planning.KeyChange{Operator: c.Operator, Keyring: change.Keyring, Withdraw: change.Withdraw, Stolen: stolen}
 	if me := c.node.View().Me(); me != nil {
 		k.OwnNode = me.Key

@@ -85,7 +85,7 @@ func (p *parts) change(set *Set, c Change, at time.Time) error {
 	if len(set.releaseKeys) == 0 && len(c.Release) > 0 && !c.unrecorded { // the owners have signed all releases so far
 		recordSigner(p.targets, byOwner, set.releases)
 	}
-	setHolders(p.targets, c.Holders)
+	setHolders(p.targets, c.holderEntries())
 	return setDelegated(p.targets, c.Roles)
 }
 
@@ -179,7 +179,8 @@ func ChangeOf(base *Set, draft *Bundle) (c Change, needs []Need, err error) {
 	if err != nil {
 		return c, nil, err
 	}
-	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles, Holders: holdersOf(theirs.targets)}
+	c.Keyring = Keyring{Owner: v.Owner, Release: v.Release, Operator: v.Operator.Keys, Roles: v.Roles}
+	c.Holders, c.Retired = splitRetired(holdersOf(theirs.targets))
 	c.Remove, c.Counters = removedBy(base, theirs.targets, v.Releases)
 	c.Releases = slices.DeleteFunc(v.Releases, base.lists)
 	c.Merged = slices.ContainsFunc(c.Releases, func(l Listed) bool {

@@ -28,11 +28,13 @@ type Keyring struct {
 	// Holders maps keys to people's names. It includes removed keys, so that their past signatures
 	// can still be attributed. A name is only a label that the owners have signed.
 	Holders map[envelope.Key]string
+	// Retired lists the removed keys that were not stolen; see RecordRemovals.
+	Retired map[envelope.Key]Retirement
 }
 
 // Keyring returns a copy of the keys.
 func (s *Set) Keyring() Keyring {
-	return Keyring{Owner: s.Owner(), Release: s.ReleaseKeys(), Operator: s.Operator().Keys, Roles: s.Roles(), Holders: maps.Clone(s.holders)}
+	return Keyring{Owner: s.Owner(), Release: s.ReleaseKeys(), Operator: s.Operator().Keys, Roles: s.Roles(), Holders: maps.Clone(s.holders), Retired: maps.Clone(s.retired)}
 }
 
 // Holder returns the name of a key's current or former holder, or "" if the owners recorded none.

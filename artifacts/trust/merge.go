@@ -30,7 +30,7 @@ type Preference struct {
 func (s *Set) Supersedes(old *Set, p Preference) bool {
 	switch {
 	case s.forksRoot(old):
-		revives := slices.ContainsFunc(s.activeKeys(), old.retired)
+		revives := slices.ContainsFunc(s.activeKeys(), old.isRemoved)
 		newer := cmp.Or(s.rootDate().Compare(old.rootDate()), bytes.Compare(s.newestRoot(), old.newestRoot())) > 0
 		return old.CheckOwners(s) == nil && old.trustsSigners(s) && (newer && !revives || !s.trustsSigners(old))
 	case s.ref.Root != old.ref.Root:
@@ -72,7 +72,7 @@ func (s *Set) mayFollowUnchecked(old *Set) bool {
 		}
 		return label != "" && !s.hasReleaseKey(label)
 	}
-	return bytes.Equal(canonical.Encode(s.roles), canonical.Encode(old.roles)) && maps.Equal(s.holders, old.holders) &&
+	return bytes.Equal(canonical.Encode(s.roles), canonical.Encode(old.roles)) && maps.Equal(s.holders, old.holders) && maps.Equal(s.retired, old.retired) &&
 		!slices.ContainsFunc(s.withdrawn, func(l Listed) bool { return !old.Withdrawn(l.Ref.Digest) }) && !slices.ContainsFunc(s.releases, misattributed)
 }
 
@@ -135,15 +135,21 @@ func (s *Set) knownKeys(p *parts) map[envelope.Key]bool {
 	return known
 }
 
-func (s *Set) activeKeys() (all []envelope.Key) {
-	k := s.Keyring()
+func (s *Set) activeKeys() []envelope.Key {
+	k := Keyring{Owner: s.owner, Release: s.releaseKeys, Operator: s.operator.Keys, Roles: s.roles}
+	return k.activeKeys()
+}
+
+func (k *Keyring) activeKeys() (all []envelope.Key) {
 	for _, keys := range k.keyLists() {
 		all = append(all, *keys...)
 	}
 	return all
 }
 
-func (s *Set) retired(k envelope.Key) bool { return s.known[k] && !slices.Contains(s.activeKeys(), k) }
+func (s *Set) isRemoved(k envelope.Key) bool {
+	return s.known[k] && !slices.Contains(s.activeKeys(), k)
+}
 
 // keyLists returns the keys of every role, for modification in place.
 func (k *Keyring) keyLists() []*[]envelope.Key {
@@ -229,7 +235,7 @@ func (s *Set) mergeKeys(k *Keyring, b *Set) (changed bool) {
 	for i, keys := range k.keyLists() {
 		theirs, before := *other.keyLists()[i], slices.Clone(*keys)
 		*keys = slices.DeleteFunc(*keys, func(key envelope.Key) bool {
-			return b.known[key] && !slices.Contains(theirs, key) && (forked || b.retired(key))
+			return b.known[key] && !slices.Contains(theirs, key) && (forked || b.isRemoved(key))
 		})
 		for _, key := range theirs {
 			if forked && !s.known[key] && !slices.Contains(*keys, key) {
@@ -253,6 +259,7 @@ func (s *Set) mergeKeys(k *Keyring, b *Set) (changed bool) {
 	if forked {
 		maps.Copy(other.Holders, k.Holders)
 		k.Holders = other.Holders
+		changed = s.mergeRetired(k, b) || changed
 	}
 	return changed
 }

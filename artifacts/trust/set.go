@@ -36,32 +36,34 @@ type releaseName struct{ component, version string }
 
 // A Set is a verified bundle. It is immutable and safe for concurrent use.
 type Set struct {
-	bundle       *Bundle
-	parsed       *atomic.Pointer[parts] // see parts
-	ref          order.TrustRef
-	pin          manifest.Digest
-	roles        order.Roles
-	owner        envelope.Keys  // keys of role root
-	releaseKeys  []envelope.Key // keys of role targets that are not owners
-	operator     envelope.Keys  // keys of role timestamp
-	holders      map[envelope.Key]string
-	publisher    envelope.Key        // signer of the timestamp
-	releases     []Listed            // sorted by byCounter
-	byName       map[releaseName]int // indexes of releases
-	byDigest     map[manifest.Digest]int
-	removed      removals
-	withdrawn    []Listed
-	signers      map[string]string // see signersField
-	promoted     []envelope.Key
-	known        map[envelope.Key]bool // the keys that have or had a role
-	targetsDate  time.Time
-	files        map[string]*metadata.TargetFiles
-	rootDates    []time.Time // signing times, oldest first
-	ownerDates   []time.Time // signing times of the roots that change the owners
-	signedAt     time.Time
-	expires      time.Time
-	ownerExpires time.Time // earliest expiry of the parts that owners sign
-	floor        time.Time
+	bundle        *Bundle
+	parsed        *atomic.Pointer[parts] // see parts
+	ref           order.TrustRef
+	pin           manifest.Digest
+	roles         order.Roles
+	owner         envelope.Keys  // keys of role root
+	releaseKeys   []envelope.Key // keys of role targets that are not owners
+	operator      envelope.Keys  // keys of role timestamp
+	holders       map[envelope.Key]string
+	retired       map[envelope.Key]Retirement
+	stolenSigners []envelope.Key
+	publisher     envelope.Key        // signer of the timestamp
+	releases      []Listed            // sorted by byCounter
+	byName        map[releaseName]int // indexes of releases
+	byDigest      map[manifest.Digest]int
+	removed       removals
+	withdrawn     []Listed
+	signers       map[string]string // see signersField
+	promoted      []envelope.Key
+	known         map[envelope.Key]bool // the keys that have or had a role
+	targetsDate   time.Time
+	files         map[string]*metadata.TargetFiles
+	rootDates     []time.Time // signing times, oldest first
+	ownerDates    []time.Time // signing times of the roots that change the owners
+	signedAt      time.Time
+	expires       time.Time
+	ownerExpires  time.Time // earliest expiry of the parts that owners sign
+	floor         time.Time
 }
 
 // newSet builds the Set for a verified bundle.
@@ -84,7 +86,7 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	}
 	s.owner, s.releaseKeys = ownerKeys(p.root())
 	s.operator = rootRole(p.root(), metadata.TIMESTAMP)
-	if s.holders = holdersOf(p.targets); len(s.holders) > 0 {
+	if s.holders, s.retired = splitRetired(holdersOf(p.targets)); len(s.holders) > 0 {
 		if s.publisher, err = p.publisher(); err != nil {
 			return nil, err
 		}
@@ -98,6 +100,7 @@ func newSet(pin manifest.Digest, b *Bundle, p *parts, floor time.Time) (*Set, er
 	}
 	s.withdrawn, s.signers, s.promoted = withdrawnOf(p.targets), signersOf(p.targets), p.promotedKeys(s.owner.Keys)
 	s.signedAt, s.known = p.signedAt(), s.knownKeys(p)
+	s.stolenSigners = s.findStolenSigners(p)
 	s.targetsDate, _ = signedAt(p.targets) // parse has validated the time
 	s.ownerExpires = earlier(p.root().Signed.Expires, p.targets.Signed.Expires).UTC()
 	s.expires = earlier(s.ownerExpires, earlier(p.snapshot.Signed.Expires, p.timestamp.Signed.Expires)).UTC()

@@ -281,7 +281,26 @@ func DescribeChange(before *People, c trust.Change) (lines []string) {
 		}
 	}
 	slices.Sort(renamed)
-	return append(lines, renamed...)
+	return slices.Concat(lines, renamed, retirementLines(before, after))
+}
+
+// retirementLines describes the changes of the retired keys, apart from those that an ordinary removal implies.
+func retirementLines(before, after *People) (lines []string) {
+	implied := after.Keyring
+	implied.Retired = before.Retired
+	implied.RecordRemovals(before.Keyring, false)
+	for k := range before.Retired {
+		if after.Retired[k] == "" {
+			lines = append(lines, "treat "+before.describeKey(k)+", which was removed earlier, as stolen")
+		}
+	}
+	for k, r := range after.Retired {
+		if implied.Retired[k] != r {
+			lines = append(lines, "keep the revocations and rollbacks of "+after.describeKey(k)+" in force")
+		}
+	}
+	slices.Sort(lines)
+	return lines
 }
 
 // describeRemovals returns one line for each component of the given releases, which must be sorted.
@@ -328,6 +347,7 @@ func keyLines(before, after *People, role string, was, is *envelope.Keys, skip f
 // in saved, and a key that is not an operator's stays only if saved has it too.
 func (p *People) RestoreRoles(saved *People, jobs []string, own envelope.Key) {
 	maps.Copy(p.Holders, saved.Holders)
+	maps.DeleteFunc(p.Retired, func(k envelope.Key, r trust.Retirement) bool { return saved.Retired[k] != r })
 	persons := slices.DeleteFunc(slices.Clone(p.Operator), func(k envelope.Key) bool {
 		known := p
 		if slices.Contains(saved.Operator, k) {

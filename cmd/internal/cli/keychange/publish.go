@@ -41,6 +41,10 @@ func Publish(ctx context.Context, c *cli.Env, file string, stolen bool) error {
 	if lacks := r.Missing(); lacks != "" {
 		return problem.New(api.BadSignature, "send the draft to the next signer, who runs: starling key cosign "+human.ShellQuote(file), "nothing was changed: %s has only %s", file, lacks)
 	}
+	if stolen && len(r.People.Retired) > len(a.people.Retired) {
+		c.Warn("the draft was made without --stolen, so revocations and rollbacks by the removed key stay in force")
+		c.Hint("to end them, repeat the command that made the draft with --stolen")
+	}
 	if err := a.confirm(r); err != nil {
 		return err
 	}

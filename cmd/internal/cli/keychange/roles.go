@@ -72,7 +72,15 @@ func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool, 
 				return err
 			}
 		}
-		return p.Remove(r, name)
+		if _, has := p.Find(p.Operator, name); stolen && role == trust.RoleOperator && !has && p.Distrust(name) {
+			a.renewRoot = true // like every removal of a key
+			return nil
+		}
+		if err := p.Remove(r, name); err != nil {
+			return err
+		}
+		p.RecordRemovals(a.Operator.Trust.Keyring(), stolen)
+		return nil
 	})
 }
 
@@ -105,6 +113,7 @@ func Rotate(ctx context.Context, c *cli.Env, roles []string, of string, stolen b
 		}
 		a.people.Replace(old, next)
 	}
+	a.people.RecordRemovals(a.Operator.Trust.Keyring(), stolen)
 	return a.proposeWithKeys(ctx, fresh)
 }
 

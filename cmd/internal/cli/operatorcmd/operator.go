@@ -234,7 +234,8 @@ func operatorRm(c *cli.Env) *cobra.Command {
 		Short: "Remove an operator and revoke their laptops",
 		Long: `Remove an operator's key from every role, and revoke that person's laptops and
 spare nodes. Their invites stop working. The swarm is re-bootstrapped with the
-same voters.
+same voters. Their revocations and rollbacks stay in force. With --stolen, those
+that this laptop does not know are discarded; that also works after the removal.
 
 This also revokes the CI credential named NAME. An owner key or a release key of
 that name stays valid. To remove it, run "starling key rm ROLE NAME".` + keychange.DraftHelp,
