@@ -188,6 +188,23 @@ func TestApartADiscardedRollbackIsRepeated(t *testing.T) {
 	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
 }
 
+func TestApartALaptopMergesItsRollback(t *testing.T) {
+	s := newTeamToday(t)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+	s.apart(func() {}, func() { s.run(s.lee, "rollback") })
+	s.r1.until("rolls back", runs("app", "1.0"))
+	s.ana.until("has no warning", func(s *node.Status) bool { return len(s.Warnings) == 0 })
+	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
+}
+
+func TestApartARevocationOutlastsTheOperator(t *testing.T) {
+	s := newTeamToday(t)
+	s.apart(func() { s.run(s.ana, "node revoke r2") }, func() { s.run(s.lee, "operator rm ana") })
+	s.lee.until("merges the revocation", func(*node.Status) bool { return s.view(s.lee).Roster.ByID("r2") == nil })
+	s.agree(s.lee, s.r1)
+	require.Contains(t, s.run(s.lee, "operator rm ana --stolen"), "which was removed earlier, as stolen")
+}
+
 func TestApartLaptopsExchangeTheLastReportsOfOfflineRobots(t *testing.T) {
 	s := newTeamToday(t)
 	s.off(s.ana)

@@ -41,6 +41,7 @@ var (
 //	trust, roster, genesis, orders   the latest verified documents
 //	certified-state   a copy of the voters' state; carry: that state, until new voters have it
 //	trust-base  the last decided trust metadata, while the file trust is undecided
+//	refusals    blocked and disowned releases that those documents do not list
 //	halt        the newest halt token; freeze: the freeze service's copy
 //	boots       the node's boot counter
 //	peers       the last known member addresses; ports: the last listen ports

@@ -15,7 +15,7 @@ import (
 
 // identityFiles lists the files that make up the machine's membership. The other files stay with
 // the machine: releases, update records, the halt token, the alarm and the history.
-var identityFiles = []string{"membership", "raft", "orders", "chain", "certified-state", "carry", "genesis", "roster", "trust", "trust-base", "peers", "addresses", "absences", "relays", "reports", "key", "membership" + copySuffix, "key" + copySuffix, "genesis" + copySuffix}
+var identityFiles = []string{"membership", "raft", "orders", "chain", "certified-state", "carry", "genesis", "roster", "trust", "trust-base", "refusals", "peers", "addresses", "absences", "relays", "reports", "key", "membership" + copySuffix, "key" + copySuffix, "genesis" + copySuffix}
 
 // leavingFile exists while identityFiles are being moved, and names the target directory.
 const leavingFile = "leaving"

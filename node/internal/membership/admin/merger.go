@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -41,7 +40,7 @@ func (mg *merger) run(ctx context.Context) {
 	if v := c.View(); v.Me() == nil || !mg.ad.KeyIsValid(v) || time.Since(mg.failedAt) < c.Timing.Call {
 		return
 	}
-	for _, step := range []func(context.Context, *verified.View) error{mg.mergeRosters, mg.leaveWithdrawn, mg.outdateRivals, mg.restart} {
+	for _, step := range []func(context.Context, *verified.View) error{mg.mergeRosters, refusalMerger{mg.ad}.run, mg.outdateRivals, mg.restart} {
 		if err := step(ctx, c.View()); err != nil && ctx.Err() == nil && !errors.Is(err, verified.ErrOvertaken) {
 			mg.failedAt = time.Now()
 			mg.ad.Log.Warn("cannot merge the changes of another operator yet; retrying", "err", err)
@@ -70,7 +69,11 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 	var events []model.Event
 	var conflicts []string
 	for _, b := range v.Split.Rosters {
-		out := rostermerge.Merge(next, b.Roster, rostermerge.Base(next, b.Roster, stored))
+		var base *member.Roster
+		if !b.Retired {
+			base = rostermerge.Base(next, b.Roster, stored)
+		}
+		out := rostermerge.Merge(next, b.Roster, base)
 		next, epoch, gossipKey = out.Roster, max(epoch, b.Epoch), max(gossipKey, b.GossipKey)
 		rekey = rekey || len(out.Revoked) > 0 || b.GossipKey >= current.GossipKey && b.GossipProof != current.GossipProof
 		events, conflicts = append(events, mergeEvent(out)), append(conflicts, out.Conflicts...)
@@ -106,31 +109,6 @@ func mergeEvent(r *rostermerge.Result) model.Event {
 		}
 	}
 	return model.Event{Kind: "merged", Text: text}
-}
-
-// leaveWithdrawn rolls back a release that the order uses although the owners have withdrawn it in
-// another history.
-func (mg *merger) leaveWithdrawn(ctx context.Context, v *verified.View) error {
-	o := v.Order
-	if o == nil || o.Level < feature.SignedRollbacks {
-		return nil
-	}
-	for _, c := range o.Components {
-		from, to := c.Active, c.Previous
-		if r := o.Rollout; r != nil && r.Component == c.Name && r.Status < order.RollingOff && v.Withdrawn(r.Release.Digest) {
-			from, to = r.Release, c.Active
-		} else if to.IsZero() || v.Withdrawn(to.Digest) {
-			continue // only a new release helps
-		}
-		if v.Withdrawn(from.Digest) && !slices.Contains(o.Quarantine, from.Digest) {
-			w := rollout.Withdrawal{
-				Format: rollout.WithdrawalFormat, Swarm: v.Swarm, Component: c.Name, Releases: []manifest.Ref{from}, To: to, Rollouts: o.Rollouts,
-				Reason: "the owners have withdrawn the release",
-			}
-			return mg.ad.Cluster.Keeper.OfferRollback(ctx, w.Seal().Sign(mg.ad.Signer()).Encode())
-		}
-	}
-	return nil
 }
 
 // outdateRivals renews the trust metadata above the versions that have lost, if an older build is online.

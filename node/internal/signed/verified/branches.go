@@ -35,6 +35,8 @@ type SignedRoster struct {
 	*member.Roster
 	Ref    order.RosterRef
 	Sealed []byte
+	// Retired is true for a branch whose key is retired. Roster then has only the revocations of Sealed.
+	Retired bool
 }
 
 // A Split holds what remains of other histories of the swarm; see ../DESIGN.md. Its slices are never
@@ -171,7 +173,7 @@ func (t *splitTable) keepTrust(s, winner *trust.Set, p trust.Preference) error {
 		if !needed {
 			return nil
 		}
-		return canonical.Encode([]any{c.Owner, c.Release, c.Operator, c.Roles, c.Releases, c.Withdraw})
+		return canonical.Encode([]any{c.Owner, c.Release, c.Operator, c.Roles, c.Releases, c.Withdraw, len(c.Retired)})
 	}
 	if slices.ContainsFunc(t.Trusts, func(have *trust.Set) bool { return have.Ref() == s.Ref() }) { // every pull offers it again
 		return t.save()
@@ -182,7 +184,7 @@ func (t *splitTable) keepTrust(s, winner *trust.Set, p trust.Preference) error {
 	return addBranch(t, &t.Trusts, s, func(a, b *trust.Set) bool { return bytes.Equal(merged(a), merged(a, b)) })
 }
 
-// prune drops the branches that are merged, or whose key was removed.
+// prune drops the branches that are merged, or whose key was stolen.
 func (t *splitTable) prune(v *View, o *order.Order, docs Documents) {
 	if t.Ordered != nil && (o == nil || t.Ordered.Ref() != o.Trust || v.Trust.Ref() == o.Trust) {
 		t.Ordered = nil
@@ -192,13 +194,13 @@ func (t *splitTable) prune(v *View, o *order.Order, docs Documents) {
 		return
 	}
 	t.checked = now
-	drop(t, &t.Rosters, func(r SignedRoster) bool {
+	t.Rosters = slices.Clone(t.Rosters)
+	for i, r := range t.Rosters {
 		if _, err := v.OpenRoster(r.Sealed); err != nil {
-			t.discard(v, discardedRevocations(r.Roster, v.Roster)...)
-			return true
+			t.Rosters[i] = t.lastingFacts(v, r, v.Roster)
 		}
-		return !rostermerge.Lacks(v.Roster, r.Roster)
-	})
+	}
+	drop(t, &t.Rosters, func(r SignedRoster) bool { return !rostermerge.Lacks(v.Roster, r.Roster) })
 	if v.undecided {
 		return // a merge that is signed here may still lose
 	}
@@ -208,34 +210,13 @@ func (t *splitTable) prune(v *View, o *order.Order, docs Documents) {
 	})
 }
 
-// enforce adds the revocations and withdrawals of the branches to v, and the rollbacks that this node
-// has seen in a discarded history.
+// enforce adds the branches to v, with their revocations.
 func (t *splitTable) enforce(v *View) {
 	v.Split, v.signedRoster = t.Split, v.Roster
 	for _, b := range t.Rosters {
 		if v.Roster != nil {
 			v.Roster = rostermerge.WithRevocations(v.Roster, b.Roster)
 		}
-	}
-	if v.Order == nil {
-		return
-	}
-	// Robots leave older releases in an ordinary update, which respects upgrade paths, windows and pins.
-	var blocked []manifest.Digest
-	for _, set := range append([]*trust.Set{v.Trust}, t.Trusts...) {
-		for _, l := range set.WithdrawnReleases() {
-			if c := v.Order.Component(l.Component); c == nil || l.Ref.Counter >= c.Active.Counter {
-				blocked = append(blocked, l.Ref.Digest)
-			}
-		}
-	}
-	for _, d := range t.Discarded {
-		if d.Enforced {
-			blocked = append(blocked, d.Release.Digest)
-		}
-	}
-	if len(blocked) > 0 {
-		v.Order = v.Order.WithBlocked(blocked)
 	}
 }
 
@@ -292,16 +273,18 @@ func (k *Keeper) settleSplit() error {
 	v := k.state
 	v.undecided = k.undecided
 	k.split.prune(&v, k.newestOrder(), k.docs)
-	if k.ledger != nil && len(k.split.Discarded) > 0 {
+	v.Split = k.split.Split
+	k.settleThefts(&v)
+	if k.ledger != nil && len(k.split.Discarded)+len(k.refusals.set.Blocks) > 0 {
 		v.SignedRollbacks, v.Order = k.rollbacks.amend(k.newestOrder(), k.docs)
-		for _, d := range k.split.reviewDiscarded(&v) {
+		for _, d := range k.split.reviewDiscarded(&v, k.settleBlocks(&v)) {
 			k.log.Warn("a decision was discarded, because the swarm follows another history", "kind", d.Kind, "release", d.Release.Version)
 			if k.OnDiscarded != nil {
 				k.OnDiscarded(d)
 			}
 		}
 	}
-	if err := errors.Join(err, k.split.save()); err != nil {
+	if err := errors.Join(err, k.refusals.save(), k.split.save()); err != nil {
 		return fmt.Errorf("store the changes of another history: %w", err)
 	}
 	return nil
@@ -313,4 +296,15 @@ func (k *Keeper) newestOrder() *order.Order {
 		return nil
 	}
 	return k.ledger.Newest().Order
+}
+
+// storedOrder returns the newest certified order if it is on disk, and otherwise nil.
+func (k *Keeper) storedOrder() *order.Order {
+	if k.ledger == nil {
+		return nil
+	}
+	if newest := k.ledger.Newest(); newest.Certificate == nil || k.saved == newest.Order.Pointer() {
+		return newest.Order
+	}
+	return nil
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -50,7 +49,7 @@ type Discarded struct {
 	Members []member.ID `cbor:"3,keyasint"`
 	// Rollouts is the highest rollout ID of the discarded history.
 	Rollouts uint64 `cbor:"4,keyasint"`
-	// Enforced is true if this node has verified the rollback itself, and keeps refusing the release.
+	// Enforced is true if the entry reports one of this node's own blocks. It lasts as long as the block.
 	Enforced bool `cbor:"5,keyasint"`
 	// Noticed is when this node learnt of the loss, in Unix seconds.
 	Noticed int64 `cbor:"6,keyasint"`
@@ -103,9 +102,9 @@ func (k *Keeper) OfferDiscarded(ctx context.Context, genesis manifest.Digest, al
 	return k.put(ctx, offer{reply: &join.MetaReply{}, discarded: all})
 }
 
-// discardedBy returns the decisions that v shows and that the genesis g lacks. It compares their contents,
-// because the node may have missed generations in between.
-func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all []Discarded) {
+// discardedBy returns the rollouts, pauses and voters that v shows and that the genesis g lacks. It compares
+// their contents, because the node may have missed generations in between. The result is only displayed.
+func discardedBy(g *order.Genesis, v *View, was *order.Order, trusted bool) (all []Discarded) {
 	now, unaware := &g.Order, g.After.Before(was.Pointer())
 	add := func(kind DecisionKind, component string, release manifest.Ref) {
 		members := []member.ID{v.name()}
@@ -116,7 +115,7 @@ func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all
 				}
 			}
 		}
-		all = append(all, Discarded{Kind: kind, Component: component, Release: release, Members: members, Rollouts: was.Rollouts, Enforced: enforce && kind == RollbackDecision})
+		all = append(all, Discarded{Kind: kind, Component: component, Release: release, Members: members, Rollouts: was.Rollouts})
 	}
 	for _, c := range was.Components {
 		is := cmp.Or(now.Component(c.Name), &order.Component{})
@@ -125,14 +124,8 @@ func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all
 		if lost && !c.Active.IsZero() && c.Active != is.Previous {
 			add(RolloutDecision, c.Name, c.Active)
 		}
-		if !is.Active.IsZero() && was.Quarantined(is.Active.Digest) {
-			add(RollbackDecision, c.Name, is.Active)
-		}
 	}
 	shown := cmp.Or(now.Rollout, &order.Rollout{})
-	if shown.ID > 0 && was.Quarantined(shown.Release.Digest) {
-		add(RollbackDecision, shown.Component, shown.Release)
-	}
 	switch r := was.Rollout; {
 	case r == nil || r.Status == order.RollingOff || r.Status > order.Finished:
 	case r.Plan == shown.Plan:
@@ -142,7 +135,7 @@ func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all
 	case now.Rollouts < r.ID || shown.ID == r.ID || unaware && now.Rollout == nil && now.Rollouts == r.ID:
 		add(RolloutDecision, r.Component, r.Release)
 	}
-	if now.Generation <= was.Generation && enforce && !slices.Equal(now.Electorate.Voters, was.Electorate.Voters) {
+	if now.Generation <= was.Generation && trusted && !slices.Equal(now.Electorate.Voters, was.Electorate.Voters) {
 		d := Discarded{Kind: VotersDecision, Rollouts: was.Rollouts}
 		for _, seat := range was.Electorate.Voters {
 			d.Members = append(d.Members, member.ID(v.NameOf(seat.Member)))
@@ -150,14 +143,6 @@ func discardedBy(g *order.Genesis, v *View, was *order.Order, enforce bool) (all
 		all = append(all, d)
 	}
 	return all
-}
-
-// discardedRevocations returns the revocations of a roster whose key was removed.
-func discardedRevocations(lost, current *member.Roster) []Discarded {
-	if names := rostermerge.Merge(current, lost, nil).Revoked; len(names) > 0 {
-		return []Discarded{{Kind: RevocationDecision, Members: names}}
-	}
-	return nil
 }
 
 // discard adds decisions to the table.
@@ -179,7 +164,7 @@ func (t *splitTable) discard(v *View, all ...Discarded) {
 		}
 		have := &list[i]
 		members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(have.Members, d.Members))))
-		if members = members[:min(len(members), MaxDiscarded)]; have.fresh || len(members) > len(have.Members) || d.Enforced {
+		if members = members[:min(len(members), MaxDiscarded)]; have.fresh || len(members) > len(have.Members) || d.Enforced && (!have.Enforced || have.Rollouts != d.Rollouts) {
 			if have.Members = members; d.Enforced {
 				have.Enforced, have.Rollouts = true, d.Rollouts
 			}
@@ -188,8 +173,13 @@ func (t *splitTable) discard(v *View, all ...Discarded) {
 	}
 }
 
-// reviewDiscarded drops the decisions that need no attention any more, and returns the new ones.
-func (t *splitTable) reviewDiscarded(v *View) (fresh []Discarded) {
+// reviewDiscarded adds the reports of this node's blocks, and drops the decisions that need no attention any
+// more. It returns the new ones.
+func (t *splitTable) reviewDiscarded(v *View, blocks []Discarded) (fresh []Discarded) {
+	drop(t, &t.Discarded, func(d Discarded) bool {
+		return d.Enforced && !slices.ContainsFunc(blocks, func(b Discarded) bool { return b.Enforced && b.Release == d.Release })
+	})
+	t.discard(v, blocks...)
 	drop(t, &t.Discarded, func(d Discarded) bool { return d.isRepeated(v) })
 	t.Discarded = slices.Clone(t.Discarded)
 	for i, d := range t.Discarded {
@@ -210,9 +200,7 @@ func (d Discarded) isRepeated(v *View) bool {
 	case RolloutDecision:
 		return blocked || shown || c.Active == d.Release || v.Trust.Withdrawn(d.Release.Digest)
 	case RollbackDecision:
-		return blocked || shown && r.ID > d.Rollouts || slices.ContainsFunc(v.SignedRollbacks.all, func(w SignedRollback) bool {
-			return w.Reinstate && w.Lists(d.Release.Digest) && w.Rollouts > d.Rollouts
-		})
+		return blocked || v.isReinstated(d.Release.Digest, d.Rollouts)
 	case RosterDecision:
 		return false
 	case PauseDecision:
@@ -229,6 +217,8 @@ func (d Discarded) isRepeated(v *View) bool {
 func (d Discarded) isObsolete(v *View) bool {
 	c := v.Order.Component(d.Component)
 	switch {
+	case d.Enforced:
+		return false
 	case d.Kind != OutdatedRollback && c != nil && c.Active.Counter > d.Release.Counter:
 		return true
 	case d.Kind == VotersDecision && v.Order.Rollouts > d.Rollouts+1:
@@ -238,7 +228,7 @@ func (d Discarded) isObsolete(v *View) bool {
 			return false
 		}
 	}
-	return d.Kind != RolloutDecision && !d.Enforced && !d.IsRecent(v.Now())
+	return d.Kind != RolloutDecision && !d.IsRecent(v.Now())
 }
 
 // IsRecent reports whether d was noticed within DiscardedShownFor.

@@ -100,7 +100,7 @@ func decodeRoster(sealed []byte) (SignedRoster, error) {
 	if err != nil {
 		return SignedRoster{}, err
 	}
-	return SignedRoster{&r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, sealed}, nil
+	return SignedRoster{Roster: &r, Ref: order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, Sealed: sealed}, nil
 }
 
 // Rosters returns the readable rosters in the store, newest first. Their signatures are not verified.

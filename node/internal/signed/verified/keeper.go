@@ -48,6 +48,7 @@ type Keeper struct {
 	halt          *halt.File
 	rollbacks     rollbackTable
 	split         splitTable
+	refusals      refusalTable
 	checkedRoster order.RosterRef // the last roster of an order that was compared with the current roster
 	decided       bool            // the offer being processed came through OfferDecided
 	own           bool            // the offer being processed was created locally
@@ -70,6 +71,9 @@ type offer struct {
 	rollbacks [][]byte
 	decided   bool // see OfferDecided
 	discarded []Discarded
+	// blocked is a release that the voters have blocked as of the order blockedAt; see OfferBlock.
+	blocked   manifest.Digest
+	blockedAt *order.Order
 }
 
 // alarm is the content of the file "alarm": why this robot has suspended updates, and in which
@@ -118,6 +122,10 @@ func Open(d statedir.Dir, m statedir.Membership, key envelope.Key, log *slog.Log
 	k.split.path = d.Path(branchesFile)
 	if err := k.split.load(&k.state); err != nil {
 		log.Error("cannot read the changes that are waiting for a merge; waiting for other members to send them", "err", err)
+	}
+	k.refusals.path = d.Path(refusalsFile)
+	if err := k.refusals.load(k.split.Discarded, reply.Genesis); err != nil {
+		log.Error("cannot read the refused releases; only the blocks of the current swarm state apply", "err", err)
 	}
 	if err := k.Apply(reply, false); err != nil {
 		log.Error("the stored documents are invalid; requesting them from other members", "err", err)
@@ -171,6 +179,12 @@ func (k *Keeper) process(o offer) error {
 	defer k.publish()
 	k.own, k.decided = o.own, o.decided
 	k.split.discard(&k.state, o.discarded...)
+	if o.blockedAt != nil {
+		if o.blockedAt != k.newestOrder() {
+			return ErrOvertaken
+		}
+		k.keepBlock(o.blocked, o.blockedAt.Rollouts)
+	}
 	err := errors.Join(k.Apply(o.reply, true), k.acceptRollbacks(o.rollbacks))
 	k.own = false
 	return errors.Join(err, k.settleSplit())
@@ -234,6 +248,7 @@ func (k *Keeper) publish() {
 		v.SignedRollbacks, v.Order = k.rollbacks.amend(v.Order, k.docs)
 	}
 	k.split.enforce(&v)
+	enforceRefusals(&v, k.refusals.set)
 	v.KeysInUse = k.rotation.ring(v.GossipKeys)
 	old := k.view.Load()
 	if old != nil && old.same(&v) {
@@ -262,7 +277,7 @@ func (k *Keeper) SetView(v View) {
 func (v *View) same(w *View) bool {
 	return v.Trust == w.Trust && v.undecided == w.undecided && v.base == w.base && v.RosterRef == w.RosterRef && v.GenesisRef == w.GenesisRef && v.Pointer() == w.Pointer() &&
 		v.Split.Digest == w.Split.Digest && v.Split.Ordered == w.Split.Ordered && v.Split.RivalVersion == w.Split.RivalVersion &&
-		v.Split.RosterUnchecked == w.Split.RosterUnchecked && v.Split.Tied == w.Split.Tied &&
+		v.Split.RosterUnchecked == w.Split.RosterUnchecked && v.Split.Tied == w.Split.Tied && v.Refusals == w.Refusals &&
 		v.SignedRollbacks.Digest == w.SignedRollbacks.Digest && v.Halted == w.Halted && v.HaltCounter == w.HaltCounter && v.Alarm == w.Alarm && v.GossipKey == w.GossipKey && slices.EqualFunc(v.KeysInUse, w.KeysInUse, bytes.Equal) && len(v.Chain) == len(w.Chain)
 }
 

@@ -91,7 +91,7 @@ func (k *Keeper) leaveGeneration(g *order.Genesis) error {
 	next := k.state
 	next.Order = &g.Order
 	k.split.discard(&k.state, slices.DeleteFunc(lost, func(d Discarded) bool { return d.isRepeated(&next) })...)
-	if err := k.split.save(); err != nil || g.Order.Generation > was.Generation {
+	if err := errors.Join(k.carryBlocks(g), k.split.save()); err != nil || g.Order.Generation > was.Generation {
 		return err
 	}
 	k.saved = order.Pointer{}
@@ -118,11 +118,15 @@ func (k *Keeper) acceptOrders(r *join.MetaReply, keep bool) error {
 	if k.ledger == nil || k.hasOtherGenesis(r) {
 		return nil
 	}
+	was := k.newestOrder()
 	refused := k.acceptProofs(append(append([]join.Proof(nil), r.Chain...), r.Order...))
-	if !keep {
-		k.saved = k.ledger.Newest().Order.Pointer()
-	}
 	newest := k.ledger.Newest()
+	if keep {
+		k.keepBlocks(was, newest.Order, true)
+		refused = errors.Join(refused, k.refusals.save())
+	} else {
+		k.saved = newest.Order.Pointer()
+	}
 	if k.saved == newest.Order.Pointer() || newest.Certificate == nil { // the genesis order has no certificate and is stored with the genesis
 		return refused
 	}

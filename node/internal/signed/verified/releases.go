@@ -173,7 +173,12 @@ func (r *Releases) Intermediates(v *View, active manifest.Ref, want func(join.Do
 	}
 }
 
-// Withdrawn reports whether the owners have withdrawn the release with digest d, in any history.
+// Withdrawn reports whether the owners have withdrawn or disowned the release with digest d.
 func (v *View) Withdrawn(d manifest.Digest) bool {
+	return v.Refusals.Disowns(d) || v.WithdrawnByName(d)
+}
+
+// WithdrawnByName reports whether the trust metadata of any history lists the release as withdrawn.
+func (v *View) WithdrawnByName(d manifest.Digest) bool {
 	return v.Trust != nil && v.Trust.Withdrawn(d) || slices.ContainsFunc(v.Split.Trusts, func(s *trust.Set) bool { return s.Withdrawn(d) })
 }

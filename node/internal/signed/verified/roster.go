@@ -20,12 +20,12 @@ func (v *View) OpenRoster(sealed []byte) (SignedRoster, error) {
 	if err != nil {
 		return SignedRoster{}, fmt.Errorf("member list rejected: %w", err)
 	}
-	return SignedRoster{r, order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, sealed}, nil
+	return SignedRoster{Roster: r, Ref: order.RosterRef{Epoch: r.Epoch, Digest: e.Digest()}, Sealed: sealed}, nil
 }
 
 // SignedRoster returns the current roster as it was signed, without the revocations of branches.
 func (v *View) SignedRoster() SignedRoster {
-	return SignedRoster{cmp.Or(v.signedRoster, v.Roster), v.RosterRef, v.SealedRoster}
+	return SignedRoster{Roster: cmp.Or(v.signedRoster, v.Roster), Ref: v.RosterRef, Sealed: v.SealedRoster}
 }
 
 // IsAdmittedBy reports whether the documents in r prove that a key belongs to a member, other than a CI job.
@@ -56,8 +56,10 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	next, err := k.state.OpenRoster(r.Roster)
 	was := k.state.SignedRoster()
 	switch {
-	case err != nil || next.Ref == was.Ref:
-		return err
+	case err != nil:
+		return k.acceptRetiredRoster(r.Roster, err)
+	case next.Ref == was.Ref:
+		return nil
 	case k.wantsRoster(next, was):
 	case k.own:
 		return nil // the signer repeats its change
@@ -77,11 +79,10 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 }
 
 func (k *Keeper) saveRoster(r *join.MetaReply, next, was SignedRoster) error {
-	switch {
-	case was.Roster == nil || next.Previous == was.Ref.Digest:
-	case !k.rosterValid():
-		k.split.discard(&k.state, discardedRevocations(was.Roster, next.Roster)...)
-	default:
+	if was.Roster != nil && next.Previous != was.Ref.Digest {
+		if !k.rosterValid() {
+			was = k.split.lastingFacts(&k.state, was, next.Roster)
+		}
 		if err := k.split.keepRoster(was, next.Roster); err != nil {
 			return err
 		}

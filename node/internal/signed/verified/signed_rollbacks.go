@@ -53,6 +53,16 @@ func (ws *SignedRollbacks) Of(release manifest.Digest) *SignedRollback {
 	return lists.FirstPointer(ws.Pending, func(w SignedRollback) bool { return w.Lists(release) })
 }
 
+// reinstatedAt returns the ID of the last rollout that an operator has allowed to override a release's block, or 0.
+func (ws *SignedRollbacks) reinstatedAt(release manifest.Digest) (id uint64) {
+	for _, w := range ws.all {
+		if w.Reinstate && w.Lists(release) {
+			id = max(id, w.Rollouts)
+		}
+	}
+	return id
+}
+
 // Encode returns all documents, for OfferRollbacks on another member.
 func (ws *SignedRollbacks) Encode() []byte {
 	list := rollbackList{Format: 1}
@@ -120,10 +130,12 @@ func (k *Keeper) acceptRollbacks(sealed [][]byte) error {
 	}
 	all, keys := slices.Clone(t.all), k.state.Trust.Roles().Plan
 	if t.keys != k.state.Trust {
+		signers := t.keys
 		t.keys, all = k.state.Trust, slices.DeleteFunc(all, func(w SignedRollback) bool {
 			_, err := rollout.OpenWithdrawal(w.Sealed, k.state.Swarm, keys)
 			if err != nil && !w.Reinstate {
 				k.log.Warn("a rollback that the voters have not recorded is cancelled, because its key was removed", "release", w.Releases[0].Version, "err", err)
+				k.keepRollback(w, signers.Roles().Plan.Keys)
 				k.split.discard(&k.state, w.discarded(RollbackDecision, &k.state))
 			}
 			return err != nil
@@ -172,7 +184,10 @@ func (k *Keeper) acceptRollbacks(sealed [][]byte) error {
 		t.Digest = manifest.Sum(data)
 	}
 	if t.saved != t.Digest {
-		err := k.saveRollbacks(data)
+		err := k.refusals.save() // it may have taken over the blocks of a dropped document
+		if err == nil {
+			err = k.saveRollbacks(data)
+		}
 		if errs = append(errs, err); err == nil { // otherwise retried with the next offer
 			t.saved = t.Digest
 		}
@@ -193,12 +208,7 @@ func (k *Keeper) prune(all []SignedRollback) []SignedRollback {
 	slices.SortFunc(all, func(a, b SignedRollback) int {
 		return cmp.Or(cmp.Compare(a.Rollouts, b.Rollouts), cmp.Compare(b.Releases[0].Counter, a.Releases[0].Counter), bytes.Compare(a.Sealed, b.Sealed))
 	})
-	var o *order.Order // only an order on disk may replace a rollback on disk
-	if k.ledger != nil {
-		if newest := k.ledger.Newest(); newest.Certificate == nil || k.saved == newest.Order.Pointer() {
-			o = newest.Order
-		}
-	}
+	o := k.storedOrder() // only an order on disk may replace a rollback on disk
 	return slices.DeleteFunc(slices.Clone(all), func(w SignedRollback) bool {
 		return !w.Reinstate && o != nil && w.Settled(o) || slices.ContainsFunc(all, func(x SignedRollback) bool {
 			return x.Reinstate && x.Releases[0].Digest == w.Releases[0].Digest && x.Rollouts > w.Rollouts

@@ -13,6 +13,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/signed/refusal"
 )
 
 // View is an immutable snapshot of a node's verified knowledge of its swarm.
@@ -29,8 +30,8 @@ type View struct {
 	// Genesis and Order are nil until the generation has started.
 	Genesis    *order.Genesis
 	GenesisRef manifest.Digest
-	// Order is the newest certified order, as amended by the pending withdrawals and by the releases
-	// that the owners have withdrawn. Its digest is meaningless to other members; see Certified.
+	// Order is the newest certified order, as amended by the pending withdrawals, by the releases that
+	// the owners have withdrawn, and by Refusals. Its digest is meaningless to other members; see Certified.
 	Order      *order.Order
 	Electorate *order.Electorate
 	// Halted is true if updates are frozen or the halt file is unreadable. Alarm is set if this
@@ -41,6 +42,8 @@ type View struct {
 	// SignedRollbacks holds the rollbacks that were signed without a quorum.
 	SignedRollbacks SignedRollbacks
 	Split           Split
+	// Refusals holds the releases that this node refuses on its own evidence. Order blocks them.
+	Refusals *refusal.Set
 
 	Key           envelope.Key // this node's public key
 	Proven        order.Proven

@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/feature"
+	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/node/internal/signed/verified"
+)
+
+// A refusalMerger brings the releases that this node refuses into the swarm's current history; see
+// ../../signed/DESIGN.md#refusals.
+type refusalMerger struct{ ad *Service }
+
+// run signs the next document that is due.
+func (rm refusalMerger) run(ctx context.Context, v *verified.View) error {
+	if v.Order == nil || v.Order.Level < feature.SignedRollbacks {
+		return nil
+	}
+	var state *rollout.State
+	if s := rm.ad.StateCopy.State(); s != nil && len(v.Split.Discarded) > 0 {
+		state = s.Follow(v.Certified())
+	}
+	w := repeatReinstatement(v, state)
+	if w == nil {
+		w = leaveRefused(v.Order, rm.refusals(v, state != nil))
+	}
+	if w == nil {
+		return nil
+	}
+	w.Format, w.Swarm = rollout.WithdrawalFormat, v.Swarm
+	return rm.ad.Cluster.Keeper.OfferRollback(ctx, w.Seal().Sign(rm.ad.Signer()).Encode())
+}
+
+// refusals returns a function that gives the reason to refuse a release, or "". A block counts only if the
+// replicated state has shown that no operator has overridden it.
+func (rm refusalMerger) refusals(v *verified.View, blocksHold bool) func(string, manifest.Ref) string {
+	disowns := v.Disowner(rm.ad.Cluster.Docs.Preference(v.Order))
+	return func(component string, r manifest.Ref) string {
+		switch _, blocked := v.Refusals.BlockOf(r.Digest); {
+		case v.WithdrawnByName(r.Digest):
+			return "the owners have withdrawn the release"
+		case disowns(component, r) && isCurrent(v):
+			return "only a stolen key has signed the release"
+		case blocked && blocksHold:
+			return "the release was rolled back while the operators were apart"
+		}
+		return ""
+	}
+}
+
+// repeatReinstatement returns the document that lifts a block for a member that has missed its override, or
+// nil. The first such document is gone if its key was removed. state may be nil.
+func repeatReinstatement(v *verified.View, state *rollout.State) *rollout.Withdrawal {
+	if state == nil {
+		return nil
+	}
+	for _, d := range v.Split.Discarded {
+		for _, r := range state.Reinstated {
+			if d.Kind == verified.RollbackDecision && r.Digest == d.Release.Digest && r.Rollout > d.Rollouts {
+				return &rollout.Withdrawal{Component: d.Component, Releases: []manifest.Ref{d.Release}, Rollouts: r.Rollout, Reinstate: true}
+			}
+		}
+	}
+	return nil
+}
+
+// leaveRefused returns the rollback of a refused release that o uses, or nil.
+func leaveRefused(o *order.Order, why func(component string, r manifest.Ref) string) *rollout.Withdrawal {
+	for _, c := range o.Components {
+		from, to := c.Active, c.Previous
+		r := o.Rollout
+		offered := r != nil && r.Component == c.Name && r.Release != c.Active && r.Status != order.RollingOff && r.Status <= order.Finished
+		if offered && why(c.Name, r.Release) != "" {
+			from, to = r.Release, c.Active
+		} else if to.IsZero() || why(c.Name, to) != "" {
+			continue // only a new release helps
+		}
+		if reason := why(c.Name, from); reason != "" && !slices.Contains(o.Quarantine, from.Digest) {
+			return &rollout.Withdrawal{Component: c.Name, Releases: []manifest.Ref{from}, To: to, Rollouts: o.Rollouts, Reason: reason}
+		}
+	}
+	return nil
+}
