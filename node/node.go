@@ -227,6 +227,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 	n.archive.Load(c.View())
 	c.MarkReady()
 
+	blocks := &statecopy.BlockCheck{Copy: n.stateCopy, Running: n.programs.Running}
 	start(
 		n.records.Recorder.Run, c.Gossip.Run, n.joiner.MeetFounder,
 		n.discovery.TrackMembers, n.discovery.WatchInterfaces, n.discovery.AnnounceAddress, n.discovery.AdvertiseNearby, n.discovery.SeekVoters,
@@ -234,7 +235,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		n.syncer.AnnounceViews, n.syncer.PullAnnounced, n.syncer.PullPeriodically, n.syncer.PullWhileAlone, n.syncer.PushOrders,
 		n.documents.PrefetchManifests,
 		func(ctx context.Context) error { return n.history.NotifyViews(ctx, k) },
-		n.voter.Run, n.stateCopy.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
+		n.voter.Run, n.stateCopy.Run, blocks.Run, n.reports.Send, n.reports.Forward, n.reports.Causes.Run, n.archive.Run, n.documents.FetchWanted, n.reports.Advertise,
 		func(ctx context.Context) error {
 			return n.history.RecordOrders(ctx, k, stored, n.transfer.Plans.Plan, n.transfer.ApplyLimits)
 		},

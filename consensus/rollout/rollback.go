@@ -295,8 +295,7 @@ func (s *State) quarantined(d manifest.Digest) bool {
 // blockedDigests returns the digests of the blocked releases to list in an order. If not all of
 // them fit, the most recently blocked are listed. Releases newer than the active release have
 // priority, because robots switch away from older releases anyway. If even the newer releases do
-// not all fit, the list starts with a zero digest. That digest makes robots switch away from every
-// release that is newer than the active release.
+// not all fit, the list starts with a zero digest. See OmitsBlocks.
 func (s *State) blockedDigests() []manifest.Digest {
 	if len(s.Blocked) == 0 {
 		return s.Quarantine

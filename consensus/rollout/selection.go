@@ -89,6 +89,15 @@ func (s *State) Deselect(robots member.Set) *State {
 	return s
 }
 
+// Keeps reports whether robots may keep a release that is newer than the active one. The list of blocks is
+// bounded, so it looks for a rollout of the release that was not rolled back.
+func (s *State) Keeps(release manifest.Digest) bool {
+	offers := func(r *Rollout) bool { return r.Plan.Release.Digest == release || r.Plan.Settings.Digest == release }
+	return !s.quarantined(release) && (slices.ContainsFunc(s.openRollouts(), offers) ||
+		slices.ContainsFunc(s.Kept, func(k Kept) bool { return k.Digest == release }) ||
+		slices.ContainsFunc(s.Selections, func(e Selection) bool { return e.Release.Digest == release }))
+}
+
 // Includes reports whether robot i is selected for any release.
 func (all Selections) Includes(i member.Index) bool {
 	return slices.ContainsFunc(all, func(e Selection) bool { return e.Robots.Has(int(i)) })
@@ -107,7 +116,7 @@ func (all Selections) For(o *order.Order, i member.Index, component string) (rel
 		all = append(slices.Clip(all), Selection{Component: r.Component, Release: r.Release, Robots: r.Opened})
 	}
 	c := o.Component(component)
-	if c == nil || o.Quarantined(manifest.Digest{}) {
+	if c == nil || blocksAllNewer(o) {
 		return release, false
 	}
 	for _, e := range all {

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -68,4 +69,28 @@ func TestOnlyTheNewestSelectionAfterTheActiveReleaseCounts(t *testing.T) {
 	o.Components[0].Active = ref("4", 4)
 	_, selected := selections.For(o, 4, "app")
 	require.False(t, selected)
+}
+
+func TestFailedTriesEndNoOtherSelection(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.at(ApartLevel)
+	for i, version := range []string{"all", "north", "south"} {
+		g.release(version, uint64(i+1))
+		if g.plan.Choose(Choice{}); i > 0 {
+			g.plan.Choose(Choice{Generation: 1, Only: setOf(member.Index(4 + i))})
+		}
+		require.NoError(t, g.apply(g.startOf(version)))
+		g.finish()
+	}
+	require.NoError(t, g.apply(&Decision{Kind: KindIntent, Intent: g.intent(Intent{Verb: VerbRollback, Rollout: g.state.Rollouts})}))
+	north, south := g.releases["north"].Ref(), g.releases["south"].Ref()
+	for n := range uint64(maxBlocked + 1) {
+		g.state.quarantine("app", ref(fmt.Sprint("try", n), 10+n))
+		o := g.state.Order()
+		require.Equal(t, Stay, g.state.Selections.Target(o, 5, "app", north).Cause)
+		require.Equal(t, north, g.state.Selections.Target(o, 5, "app", g.releases["all"].Ref()).Release)
+		require.True(t, g.state.Keeps(north.Digest))
+		require.False(t, g.state.Keeps(south.Digest), "even if the voters have forgotten its block")
+		require.True(t, o.Quarantined(south.Digest) || OmitsBlocks(o))
+	}
 }

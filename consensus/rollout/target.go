@@ -71,7 +71,9 @@ func TargetOf(o *order.Order, me member.Index, component string, running manifes
 func TargetFor(o *order.Order, me member.Index, component string, runs manifest.Ref) Target {
 	running := runs.Digest
 	c := o.Component(component)
-	if c == nil {
+	if c == nil && !running.IsZero() && o.Quarantined(running) { // a thief has shipped its first release
+		return Target{Cause: GoingBack, May: MayArm, Reason: "the release was rolled back"}
+	} else if c == nil {
 		return Target{Reason: fmt.Sprintf("the swarm has no component %s", component)}
 	}
 	r := o.Rollout
@@ -101,7 +103,7 @@ func TargetFor(o *order.Order, me member.Index, component string, runs manifest.
 		return Target{Reason: "no release is active"}
 	case c.Active.Digest == running:
 		return Target{Reason: "the active release is installed"}
-	case o.Level >= feature.KeptReleases && runs.Counter > c.Active.Counter && !o.Quarantined(manifest.Digest{}):
+	case o.Level >= feature.KeptReleases && runs.Counter > c.Active.Counter && !blocksAllNewer(o):
 		if o.Level >= feature.ExtraTurns && r != nil && r.Opened.Has(int(me)) { // deferred, so it must be able to report that it is ready
 			if t, decided := inRollout(r, me, r.From.Digest); decided {
 				return t
@@ -133,8 +135,15 @@ func Turn(o *order.Order, me member.Index, component string) (Target, bool) {
 func GoesOn(o *order.Order, component string, to manifest.Ref) bool {
 	c := o.Component(component)
 	return o.Level >= feature.ConcurrentRollouts && c != nil && o.Rollout != nil && o.Rollout.Component != component &&
-		to.Counter > c.Active.Counter && !o.Quarantined(to.Digest) && !o.Quarantined(manifest.Digest{})
+		to.Counter > c.Active.Counter && !o.Quarantined(to.Digest) && !blocksAllNewer(o)
 }
+
+// OmitsBlocks reports whether o has no space for all blocked releases that are newer than the active ones.
+func OmitsBlocks(o *order.Order) bool { return o.Quarantined(manifest.Digest{}) }
+
+// blocksAllNewer reports whether robots must assume that every release above the active one is blocked. If
+// they can get a copy of the state, they check their release with State.Keeps instead.
+func blocksAllNewer(o *order.Order) bool { return o.Level < feature.CarriedState && OmitsBlocks(o) }
 
 // inRollout returns the target that a rollout sets, and whether it sets one.
 func inRollout(r *order.Rollout, me member.Index, running manifest.Digest) (Target, bool) {

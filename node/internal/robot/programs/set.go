@@ -113,6 +113,17 @@ func (ps *Set) Visible() []*component.Runner {
 	return ps.withBuiltIn(ps.Config.Load())
 }
 
+// Running returns the committed release of each component that has one.
+func (ps *Set) Running() map[string]manifest.Ref {
+	running := map[string]manifest.Ref{}
+	for _, r := range ps.All() {
+		if release := r.Status().Released(); !release.IsZero() {
+			running[r.Name()] = release
+		}
+	}
+	return running
+}
+
 func (ps *Set) Ping(ctx context.Context) error {
 	for _, r := range ps.All() {
 		if err := r.Ping(ctx); err != nil {

@@ -5,6 +5,7 @@
 //   - A voter stores each certified state. After a restart without a quorum, Raft cannot rebuild it.
 //   - An operator's node needs it to continue rollouts under new voters.
 //   - A robot that has missed a partial rollout finds its selection there.
+//   - A robot checks its release there if the order has no space for all blocked releases.
 //   - In a small swarm with few or fixed voters, robots keep it for an operator who takes over.
 //
 // Nothing is copied below rollout.IntermittentLevel.
@@ -164,6 +165,24 @@ func (c *Copy) Search(ctx context.Context, v *verified.View) error {
 	}))
 }
 
+// stateOf returns the complete state of v's order, and does not store it.
+func (c *Copy) stateOf(ctx context.Context, v *verified.View) (*rollout.State, error) {
+	if v.Proven.Certificate == nil {
+		return nil, errMissing
+	}
+	s := c.State()
+	var err error
+	if !isAt(s, v.Pointer()) || s.Parent != v.Order.Parent {
+		if s, err = c.fromReplica(v.Pointer()); err != nil {
+			s, _, err = c.download(ctx, v, false)
+		}
+	}
+	if err == nil && s.Inheritance != nil {
+		return nil, errMissing
+	}
+	return s, err
+}
+
 func (c *Copy) fromReplica(at order.Pointer) (*rollout.State, error) {
 	if r := c.Replica(); r != nil {
 		if s := r.CertifiedState(); isAt(s, at) {
@@ -210,12 +229,17 @@ type progress struct {
 	ended          bool
 }
 
+func progressOf(o *order.Order) progress {
+	p := progress{generation: o.Generation, started: o.Rollouts}
+	if r := o.Rollout; r != nil {
+		p.shown, p.ended = r.ID, r.Status.Final()
+	}
+	return p
+}
+
 // run updates c's copy, if the selections may have changed since the last call.
 func (sc *selectionCheck) run(ctx context.Context, c *Copy, v *verified.View) error {
-	now := progress{generation: v.Order.Generation, started: v.Order.Rollouts}
-	if r := v.Order.Rollout; r != nil {
-		now.shown, now.ended = r.ID, r.Status.Final()
-	}
+	now := progressOf(v.Order)
 	if me := v.Me(); me == nil || me.Role != member.Robot || now == sc.checked && !sc.pending {
 		return nil
 	}
