@@ -32,7 +32,8 @@ func (s *Set) Supersedes(old *Set, p Preference) bool {
 	case s.forksRoot(old):
 		revives := slices.ContainsFunc(s.activeKeys(), old.isRemoved)
 		newer := cmp.Or(s.rootDate().Compare(old.rootDate()), bytes.Compare(s.newestRoot(), old.newestRoot())) > 0
-		return old.CheckOwners(s) == nil && old.trustsSigners(s) && (newer && !revives || !s.trustsSigners(old))
+		void := !s.trustsSigners(old) && !(revives && s.heedsRefusals(old))
+		return old.CheckOwners(s) == nil && old.trustsSigners(s) && (newer && !revives || void)
 	case s.ref.Root != old.ref.Root:
 		// An operator key could attach targets from before the new root.
 		fresh := s.ref.Targets >= old.ref.Targets || !s.targetsDate.Before(s.rootDate()) && !s.targetsDate.Equal(old.targetsDate)
@@ -105,9 +106,16 @@ func (s *Set) forksRoot(t *Set) bool {
 
 // trustsSigners reports whether the targets of t, and its roots from the first that s lacks, have enough
 // signatures without the keys that s has removed.
-func (s *Set) trustsSigners(t *Set) bool {
+func (s *Set) trustsSigners(t *Set) bool { return s.acceptsSigners(t, nil) }
+
+// heedsRefusals is like trustsSigners, but retired keys count unless t removes an owner of s.
+func (s *Set) heedsRefusals(t *Set) bool {
+	return !slices.ContainsFunc(s.owner.Keys, t.isRemoved) && s.acceptsSigners(t, s.retired)
+}
+
+func (s *Set) acceptsSigners(t *Set, retired map[envelope.Key]Retirement) bool {
 	enough := func(signers, ours []envelope.Key, threshold int) bool {
-		signers = slices.DeleteFunc(signers, func(k envelope.Key) bool { return s.known[k] && !slices.Contains(ours, k) })
+		signers = slices.DeleteFunc(signers, func(k envelope.Key) bool { return s.known[k] && !slices.Contains(ours, k) && retired[k] == "" })
 		return len(signers) >= max(threshold, int(s.owner.Threshold))
 	}
 	ours, theirs, forked := s.parts(), t.parts(), false
@@ -161,16 +169,24 @@ func (k *Keyring) keyLists() []*[]envelope.Key {
 }
 
 // Merge returns the change that adds the facts of other metadata to s: withdrawals, changes of keys, and
-// releases. It reports false if s lacks none. It ignores metadata that a removed key has signed. If the
-// change is drafted after the branches' SignedAt, its result supersedes them.
+// releases. It reports false if s lacks none. It ignores metadata that a stolen key has signed, and takes
+// only the withdrawals and removals of a retired key. If the change is drafted after the branches' SignedAt,
+// its result supersedes them.
 func (s *Set) Merge(branches []*Set, p Preference) (c Change, needed bool) {
 	c = Change{Keyring: s.Keyring(), Merged: true}
 	for _, b := range branches {
 		// The signatures are verified last, because nearly all branches are ancestors.
-		if trial := (Change{Keyring: s.Keyring()}); s.mergeInto(&trial, b, p) && s.trustsSigners(b) {
+		switch {
+		case !s.mergeInto(&Change{Keyring: s.Keyring()}, b, p):
+			continue
+		case s.trustsSigners(b):
 			s.mergeInto(&c, b, p)
-			c.RenewRoot, needed = c.RenewRoot || s.forksRoot(b) || b.ref.Root == s.ref.Root && b.ref.Targets > s.ref.Targets, true
+		case s.mergeRefusals(&Change{Keyring: s.Keyring()}, b) && s.heedsRefusals(b):
+			s.mergeRefusals(&c, b)
+		default:
+			continue
 		}
+		c.RenewRoot, needed = c.RenewRoot || s.forksRoot(b) || b.ref.Root == s.ref.Root && b.ref.Targets > s.ref.Targets, true
 	}
 	c.Releases = slices.DeleteFunc(c.Releases, func(l Listed) bool { return slices.ContainsFunc(c.Withdraw, l.sameRelease) })
 	for _, l := range s.releases {
@@ -194,18 +210,35 @@ func (s *Set) mergeInto(c *Change, b *Set, p Preference) (changed bool) {
 		return false // b replaces s, and a new root after that of s would fork the chain
 	}
 	changed = s.mergeKeys(&c.Keyring, b)
-	for _, l := range b.withdrawn {
-		_, listed := s.byDigest[l.Ref.Digest]
-		mayBeForgotten := !listed && len(s.withdrawn) == maxWithdrawn
-		if !s.Withdrawn(l.Ref.Digest) && !mayBeForgotten && !slices.ContainsFunc(c.Withdraw, l.sameRelease) {
-			c.Withdraw, changed = append(c.Withdraw, l), true
-		}
-	}
+	changed = s.mergeWithdrawals(c, b) || changed
 	for _, l := range b.releases {
 		label := b.signers[l.path()]
 		signerStays := label == "" || label == byOwner || slices.ContainsFunc(c.Release, func(k envelope.Key) bool { return labelOf(k) == label })
 		if signerStays && s.needs(l, p) && !slices.ContainsFunc(c.Releases, l.conflictsWith) {
 			c.Releases, changed = append(c.Releases, l), true
+		}
+	}
+	return changed
+}
+
+// mergeRefusals is like mergeInto, for the withdrawals and the removed keys alone.
+func (s *Set) mergeRefusals(c *Change, b *Set) (changed bool) {
+	for _, keys := range c.keyLists() {
+		changed = changed || slices.ContainsFunc(*keys, b.isRemoved)
+		*keys = slices.DeleteFunc(*keys, b.isRemoved)
+	}
+	for _, role := range c.Delegated() {
+		role.Threshold = min(role.Threshold, uint(len(role.Keys)))
+	}
+	return s.mergeWithdrawals(c, b) || changed
+}
+
+func (s *Set) mergeWithdrawals(c *Change, b *Set) (changed bool) {
+	for _, l := range b.withdrawn {
+		_, listed := s.byDigest[l.Ref.Digest]
+		mayBeForgotten := !listed && len(s.withdrawn) == maxWithdrawn
+		if !s.Withdrawn(l.Ref.Digest) && !mayBeForgotten && !slices.ContainsFunc(c.Withdraw, l.sameRelease) {
+			c.Withdraw, changed = append(c.Withdraw, l), true
 		}
 	}
 	return changed

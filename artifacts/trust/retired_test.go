@@ -50,3 +50,34 @@ func TestATheftPrevailsInAMerge(t *testing.T) {
 	c, _ := stolen.Merge([]*Set{retired}, Preference{})
 	require.Empty(t, c.Retired)
 }
+
+func TestARetiredOwnersRefusalsAreMergedButNotHerGrants(t *testing.T) {
+	base := withKeys(t, withJob(t), ownerAndPerson, today, func(k *Keyring) { k.Owner.Keys = pubs("a", "former") })
+	former := Signers{Owner: privs("former"), Operator: privs("op")}
+	without := func(stolen bool) *Set {
+		return withKeys(t, base, ownerAndPerson, nextWeek, func(k *Keyring) {
+			k.Owner.Keys = pubs("a")
+			k.RecordRemovals(base.Keyring(), stolen)
+		})
+	}
+	bad := base.Releases()[1]
+	withdrawn := shipped(t, amended(t, base, base.Withdrawal([]Listed{bad}, false), former, tomorrow), former, tomorrow, release("app", "1.2", 3))
+	fork := withKeys(t, withdrawn, former, tomorrow, func(k *Keyring) { k.Release, k.Operator = nil, pubs("op", "job", "friend") })
+	retired := without(false)
+	require.True(t, retired.Supersedes(withdrawn, Preference{}))
+	require.False(t, retired.Supersedes(fork, Preference{}), "it would revive the release key")
+	require.False(t, fork.Supersedes(retired, Preference{}))
+	for branch, releaseKeys := range map[*Set]int{withdrawn: 1, fork: 0} {
+		out := merged(t, retired, branch, Preference{})
+		require.True(t, out.Withdrawn(bad.Ref.Digest))
+		require.Len(t, out.ReleaseKeys(), releaseKeys)
+		require.Equal(t, []string{"1.0"}, versionsOf(out))
+		require.ElementsMatch(t, pubs("op", "job"), out.Operator().Keys)
+		_, needed := without(true).Merge([]*Set{branch}, Preference{})
+		require.False(t, needed, "a thief's refusals do not count")
+	}
+
+	takeover := withKeys(t, withdrawn, former, tomorrow, func(k *Keyring) { k.Owner.Keys = pubs("former") })
+	_, needed := retired.Merge([]*Set{takeover}, Preference{})
+	require.False(t, needed)
+}

@@ -72,7 +72,10 @@ func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool, 
 				return err
 			}
 		}
-		if _, has := p.Find(p.Operator, name); stolen && role == trust.RoleOperator && !has && p.Distrust(name) {
+		if _, has := p.Find(r.Keys(&p.Keyring).Keys, name); stolen && !has && p.Distrust(name) {
+			if theft {
+				c.Warn("the key was removed earlier, so its releases are not withdrawn; review them with: starling release ls")
+			}
 			a.renewRoot = true // like every removal of a key
 			return nil
 		}
