@@ -2,6 +2,7 @@ package main_test
 
 import (
 	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -303,4 +304,40 @@ func TestReleasedSwarmHealsASplitOfKeys(t *testing.T) {
 	s.on(s.r1)
 	s.agree(s.lee, s.r1)
 	s.lee.until("has no warning about it", func(s *node.Status) bool { return !s.Warns("trust_rejected") })
+}
+
+// A robot keeps the block that a released build has stored, and a released laptop signs the removal of a key.
+func TestReleasedSwarmKeepsItsRefusals(t *testing.T) {
+	s := newReleasedTeam(t)
+	released, today := s.build, buildToday(t)
+	s.ship(s.lee, "1.1", s.r1, s.r2)
+	s.apart(func() {}, func() {
+		s.run(s.lee, "rollback")
+		s.off(s.lee)
+	})
+	s.ana.until("is told", discarded("rollback", "1.1", "r2"))
+	s.build = today
+	s.off(s.r2)
+	s.on(s.r2)
+	s.r2.until("still refuses the release", discarded("rollback", "1.1", "r2"))
+	s.on(s.lee)
+	s.r1.until("follows the merged rollback", runs("app", "1.0"))
+	s.agree(s.lee, s.ana, s.r1, s.r2)
+	require.Equal(t, []string{"1.0", "1.1", "1.0"}, s.r2.started())
+
+	cosigned := func(command string) {
+		s.build = today
+		_, code := s.try(s.lee, command)
+		require.Equal(t, 8, code, "a signature is missing")
+		draft := filepath.Join(s.dir, "keys.draft")
+		s.build = released
+		s.run(s.ana, "key cosign "+draft)
+		s.build = today
+		s.run(s.lee, "key publish "+draft)
+		require.NoError(t, os.Remove(draft))
+		s.agree(s.lee, s.ana, s.r1, s.r2)
+	}
+	cosigned("key threshold owner 2-of-2")
+	cosigned("key rotate operator")
+	require.Len(t, s.view(s.r1).Trust.RetiredOperators(), 1)
 }
