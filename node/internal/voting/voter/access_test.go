@@ -107,19 +107,29 @@ func TestAVoterConfirmsOneOperatorsRebootstrapAtATime(t *testing.T) {
 }
 
 func TestInvalidInvitationsAreRefused(t *testing.T) {
+	replaced := func(v *verified.View, server string) { // its successor cannot win an election without it
+		v.Me().NoVote, v.Genesis = true, &order.Genesis{}
+		v.Genesis.Order.Electorate.Voters = []order.Voter{{Member: v.Self, Key: v.Key, Server: server}}
+	}
 	for name, c := range map[string]struct {
 		change  func(*verified.View, *electorate.Request)
 		refusal string
 	}{
-		"valid":            {func(*verified.View, *electorate.Request) {}, ""},
-		"no voters":        {func(v *verified.View, _ *electorate.Request) { v.Electorate = nil }, "voter lists differ"},
-		"other generation": {func(_ *verified.View, q *electorate.Request) { q.Generation++ }, "voter lists differ"},
-		"older voters":     {func(_ *verified.View, q *electorate.Request) { q.Version-- }, "voter lists differ"},
-		"not from a voter": {func(v *verified.View, _ *electorate.Request) { v.Electorate.Voters[0].Key = clustertest.Base }, "not sent by a voter"},
-		"empty server ID":  {func(_ *verified.View, q *electorate.Request) { q.Server = "" }, "invalid Raft server ID"},
-		"long server ID":   {func(_ *verified.View, q *electorate.Request) { q.Server = strings.Repeat("x", 49) }, "invalid Raft server ID"},
-		"may not vote":     {func(v *verified.View, _ *electorate.Request) { v.Me().NoVote = true }, "cannot become a voter"},
-		"conflict":         {func(v *verified.View, _ *electorate.Request) { v.Alarm = "two states" }, "cannot become a voter"},
+		"valid":                         {func(*verified.View, *electorate.Request) {}, ""},
+		"no voters":                     {func(v *verified.View, _ *electorate.Request) { v.Electorate = nil }, "voter lists differ"},
+		"other generation":              {func(_ *verified.View, q *electorate.Request) { q.Generation++ }, "voter lists differ"},
+		"older voters":                  {func(_ *verified.View, q *electorate.Request) { q.Version-- }, "voter lists differ"},
+		"not from a voter":              {func(v *verified.View, _ *electorate.Request) { v.Electorate.Voters[0].Key = clustertest.Base }, "not sent by a voter"},
+		"empty server ID":               {func(_ *verified.View, q *electorate.Request) { q.Server = "" }, "invalid Raft server ID"},
+		"long server ID":                {func(_ *verified.View, q *electorate.Request) { q.Server = strings.Repeat("x", 49) }, "invalid Raft server ID"},
+		"may not vote":                  {func(v *verified.View, _ *electorate.Request) { v.Me().NoVote = true }, "cannot become a voter"},
+		"a replaced laptop is recalled": {func(v *verified.View, q *electorate.Request) { replaced(v, q.Server) }, ""},
+		"a laptop that was added and replaced": {func(v *verified.View, q *electorate.Request) {
+			replaced(v, q.Server)
+			v.Chain, v.Genesis = []order.Proven{{Order: &v.Genesis.Order}}, &order.Genesis{}
+		}, ""},
+		"a replaced laptop under a new ID": {func(v *verified.View, _ *electorate.Request) { replaced(v, "self") }, "cannot become a voter"},
+		"conflict":                         {func(v *verified.View, _ *electorate.Request) { v.Alarm = "two states" }, "cannot become a voter"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			vt, v, q := newVoter(t), *clustertest.Mixed(t).View(), &electorate.Request{Version: 1, Server: "self-v2"}

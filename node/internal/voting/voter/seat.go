@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -119,7 +120,7 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 		return errors.New("the request to become a voter was not sent by a voter")
 	case q.Server == "" || len(q.Server) > 48:
 		return errors.New("invalid Raft server ID")
-	case !vt.seatStatus(v, q.Generation).Ready:
+	case !vt.seatStatus(v, q.Generation).Ready && !wasSeated(v, q.Server):
 		return errors.New("the member cannot become a voter now")
 	}
 	vt.seating.mu.Lock()
@@ -137,6 +138,14 @@ func (vt *Voter) acceptInvitation(ctx context.Context, peer envelope.Key, q *ele
 			return errors.New("the Raft replica has not started yet")
 		}
 	}
+}
+
+// wasSeated reports whether this node has been a voter of the generation under the given server ID. Its
+// successor may need its Raft vote (see recallUnseated), even if it cannot become a voter again.
+func wasSeated(v *verified.View, server string) bool {
+	seat := order.Voter{Member: v.Self, Key: v.Key, Server: server}
+	lists := func(p order.Proven) bool { return slices.Contains(p.Order.Electorate.Voters, seat) }
+	return v.Genesis != nil && lists(order.Proven{Order: &v.Genesis.Order}) || slices.ContainsFunc(v.Chain, lists)
 }
 
 // watchSeat blocks until this node should stop running a replica under the given Raft server ID.
