@@ -93,6 +93,11 @@ func (p *Monitor) alwaysHealthy(ctx context.Context) error {
 	return nil
 }
 
+// An alarming Prober signals when it has probably begun to fail, so that it is checked at once.
+type alarming interface {
+	Alarm() <-chan struct{}
+}
+
 // poll runs one watch repeatedly and counts its consecutive failures. While the payload is starting,
 // it checks at least every DefaultProbeEvery, so that a long interval does not delay the first
 // success. Failures of these extra checks do not count.
@@ -101,6 +106,10 @@ func poll(ctx context.Context, i int, w *installtypes.Watch, out chan<- result) 
 	tick := time.NewTicker(w.Every)
 	defer tick.Stop()
 	failures, up, extra := 0, false, false
+	var alarm <-chan struct{}
+	if p, ok := w.Prober.(alarming); ok {
+		alarm = p.Alarm()
+	}
 	for {
 		err := check(ctx, w)
 		if ctx.Err() != nil {
@@ -128,6 +137,8 @@ func poll(ctx context.Context, i int, w *installtypes.Watch, out chan<- result) 
 		}
 		select {
 		case <-tick.C:
+			extra = false
+		case <-alarm:
 			extra = false
 		case <-soon:
 			extra = true

@@ -124,6 +124,32 @@ func TestLongIntervalDoesNotDelayFirstSuccess(t *testing.T) {
 	}
 }
 
+type withAlarm struct {
+	installtypes.Prober
+	alarm chan struct{}
+}
+
+func (w withAlarm) Alarm() <-chan struct{} { return w.alarm }
+
+func TestAnAlarmCausesACheckAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		begin := time.Now()
+		fails := scripted(func(d time.Duration) error { return map[bool]error{true: errors.New("refused")}[d > 0] })
+		prober := withAlarm{fails.at(begin), make(chan struct{})}
+		p, err := NewMonitor([]installtypes.Watch{{Name: "app", Prober: prober, FailAfter: 1}})
+		require.NoError(t, err)
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		go func() { done <- p.Run(ctx, nil, nil) }()
+		require.True(t, (<-p.Results()).OK)
+		time.AfterFunc(time.Second, func() { prober.alarm <- struct{}{} })
+		require.False(t, (<-p.Results()).OK)
+		require.Equal(t, time.Second, time.Since(begin))
+		cancel()
+		require.NoError(t, <-done)
+	})
+}
+
 func TestProbeTimesOut(t *testing.T) {
 	killed := Func(func(ctx context.Context) error { <-ctx.Done(); return errors.New("signal: killed") })
 	require.EqualError(t, check(t.Context(), &installtypes.Watch{Prober: killed, Timeout: 50 * time.Millisecond}), "timed out after 50ms")

@@ -3,6 +3,7 @@ package component
 import (
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/update"
@@ -66,11 +67,17 @@ func (r *Runner) trackHealth(e update.Event) {
 		how = " is unhealthy: " + is.cause.Detail
 	}
 	r.failure.Store(is)
+	if !p.OK && (was == nil || was.passing) {
+		async.Signal(r.probeFailed)
+	}
 	if is.unhealthy() != was.unhealthy() {
 		r.note("payload-health", r.cfg.Name+how)
 		r.node.Reporter.SendReport()
 	}
 }
+
+// ProbeFailed signals its one receiver that the program has begun to fail its probes.
+func (r *Runner) ProbeFailed() <-chan struct{} { return r.probeFailed }
 
 // Status returns the component's current state.
 //

@@ -49,6 +49,7 @@ type Runner struct {
 	events       chan update.Event
 	reconcileNow chan struct{} // capacity 1; wakes reconcile after this or another component changed
 	committed    chan struct{} // capacity 1; signals that the committed slot has other content
+	probeFailed  chan struct{} // capacity 1; see ProbeFailed
 	checking     chan struct{} // capacity 1; a semaphore for CheckImage
 	shutdown     chan struct{} // closed by Shutdown at a clean shutdown
 	ready        chan struct{} // closed when the event loop starts to accept events

@@ -188,6 +188,9 @@ func (p programProbe) Probe(context.Context) error {
 	return err
 }
 
+// Alarm passes on a failure at once. The trial could otherwise commit before its next check.
+func (p programProbe) Alarm() <-chan struct{} { return p.program.ProbeFailed() }
+
 // Exited reports the exits of the programs that the last switch restarted.
 func (d *driver) Exited() <-chan install.Exit { return d.sv.exited }
 
