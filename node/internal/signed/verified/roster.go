@@ -67,6 +67,9 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 		return k.split.keepRoster(next, was.Roster)
 	}
 	if keep {
+		if err := k.keepValidPredecessors(was, next); err != nil {
+			return err
+		}
 		if err := k.saveRoster(r, next, was); err != nil {
 			return err
 		}
