@@ -25,7 +25,7 @@ func TestOnlyVotersAndOperatorsMayPush(t *testing.T) {
 	}, clustertest.Person, clustertest.Job, clustertest.Robot)
 }
 
-func TestOnlyALaptopWithANewerGenerationCausesAPull(t *testing.T) {
+func TestANewerGenerationOrALaptopsRivalGenesisCausesAPull(t *testing.T) {
 	c := clustertest.Mixed(t)
 	pullsAfter := func(generation uint32, genesis manifest.Digest) func(envelope.Key) bool {
 		return func(peer envelope.Key) bool {
@@ -36,5 +36,5 @@ func TestOnlyALaptopWithANewerGenerationCausesAPull(t *testing.T) {
 	}
 	clustertest.RequireOnly(t, pullsAfter(c.View().Generation(), c.View().GenesisRef))
 	clustertest.RequireOnly(t, pullsAfter(c.View().Generation(), manifest.Digest{1}), clustertest.Person)
-	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()+1, manifest.Digest{1}), clustertest.Person)
+	clustertest.RequireOnly(t, pullsAfter(c.View().Generation()+1, manifest.Digest{1}), clustertest.Person, clustertest.Base, clustertest.Robot)
 }

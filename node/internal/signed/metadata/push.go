@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -70,6 +71,7 @@ func (sy *Syncer) PushOrders(ctx context.Context) error {
 				sy.announceGeneration(ctx, sy.otherVoters(v), &pushes)
 			}
 		}
+		sy.announceGeneration(ctx, sy.leftBehind(before, v), &pushes)
 		if !sy.Cluster.IsEager(v) {
 			continue
 		}
@@ -112,6 +114,20 @@ func (sy *Syncer) otherVoters(v *verified.View) (keys []envelope.Key) {
 		}
 	}
 	return keys
+}
+
+// maxLeftBehind bounds the members that a node informs when it leaves their gossip. Each informs as many again.
+const maxLeftBehind = 8
+
+// leftBehind returns nearby members that cannot read this node's announcement of a new generation, because
+// that came with a gossip key that is already in use.
+func (sy *Syncer) leftBehind(before, v *verified.View) []envelope.Key {
+	switched := len(before.KeysInUse) > 0 && !bytes.Equal(v.KeysInUse[0], before.KeysInUse[0])
+	if before.Order == nil || v.Generation() <= before.Generation() || !switched {
+		return nil
+	}
+	online := sy.Cluster.Candidates()
+	return online[:min(len(online), maxLeftBehind)]
 }
 
 // announceGeneration pulls from members that gossip does not inform. The request names the new
