@@ -89,6 +89,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 	}
 	m.Relay = n.relay.State()
 	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.RecentClones()
+	m.Omitted = n.discovery.Clones.Omitted()
 	if c.OperatorNode && m.Alone {
 		m.OutdatedSince = n.admin.OutdatedSince(v)
 	}

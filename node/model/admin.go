@@ -4,6 +4,7 @@ import (
 	"crypto/ed25519"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -81,6 +82,8 @@ type Successors struct {
 	// block the swarm are then reset. If no voter would remain, the first eligible robots become
 	// voters.
 	Stolen bool
+	// Node is the key of the signer's own operator's node. It may be zero.
+	Node envelope.Key
 }
 
 // MaxPublicationBytes limits the size of an encoded Publication, Handover or Succession.

@@ -24,18 +24,14 @@ func (v *Operator) EnrollJob(ctx context.Context, name string, key envelope.Key)
 	m := next.ByKey(key)
 	m.NoVote, m.Labels = true, map[string]string{node.SpareLabel: node.SpareCI, PersonLabel: name}
 	m.ID = rostermerge.FreeName(v.Roster, member.ID(name))
-	if err := cmp.Or(next.Check(), envelope.Fits(envelope.Roster, next), v.AwaitQuorum(ctx)); err != nil {
+	if err := cmp.Or(next.Check(), v.AwaitQuorum(ctx)); err != nil {
 		return err
 	}
 	signer, err := v.signer()
 	if err != nil {
 		return err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), next)
-	if err := e.SignWith(signer); err != nil {
-		return err
-	}
-	if err := v.PublishChange(ctx, signer, nil, e, next.Epoch); err != nil {
+	if err := v.publishRoster(ctx, signer, nil, next, v.ownNode()); err != nil {
 		return fmt.Errorf("add member %s: %w", m.ID, err)
 	}
 	return v.Refresh(ctx)

@@ -112,7 +112,7 @@ func (c *KeyChange) Apply(ctx context.Context, draft *trust.Bundle, keys []ed255
 	}
 	effects, current := c.effects(), among(v.Trust.Operator().Keys)
 	if effects.Rebootstrap = effects.Rebootstrap || current < 0; effects.Rebootstrap {
-		err = v.Rebootstrap(ctx, node.Successors{Trust: set, Members: c.updateMembers, Reason: "keys have changed", Keys: keys, Stolen: c.Stolen}, needsQuorum)
+		err = v.Rebootstrap(ctx, node.Successors{Trust: set, Members: c.updateMembers, Reason: "keys have changed", Keys: keys, Stolen: c.Stolen, Node: c.OwnNode}, needsQuorum)
 	} else {
 		err = c.publish(ctx, b, keys[current])
 	}
@@ -132,8 +132,7 @@ func (c *KeyChange) publish(ctx context.Context, b *trust.Bundle, key ed25519.Pr
 		_, err := v.Publish(ctx, b) // the node continues when there is a quorum
 		return err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), &next).Sign(key)
-	return v.PublishChange(ctx, key, b, e, next.Epoch)
+	return v.publishRoster(ctx, key, b, &next, cmp.Or(c.OwnNode, v.ownNode()))
 }
 
 func (c *KeyChange) effects() *KeyChangeEffects {
@@ -213,6 +212,7 @@ const rebootstrapAttempts = 4
 // [node.Succession].
 func (v *Operator) Rebootstrap(ctx context.Context, next node.Successors, confirm bool) error {
 	was := v.Trust.Ref()
+	next.Node = cmp.Or(next.Node, v.ownNode())
 	for try := 1; ; try++ {
 		err := v.rebootstrapOnce(ctx, next, confirm)
 		if err == nil || try == rebootstrapAttempts || !errors.Is(err, node.ErrOvertaken) {

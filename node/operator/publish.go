@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 )
 
 // Publish sends new trust metadata, such as the result of [trust.Publish], to the voters. If the
@@ -122,6 +123,27 @@ func (v *Operator) PublishChange(ctx context.Context, signer crypto.Signer, b *t
 	}
 }
 
+// publishRoster is like PublishChange, but also signs next, the successor of the snapshot's roster. own is
+// the key of the signer's node, or zero.
+func (v *Operator) publishRoster(ctx context.Context, signer crypto.Signer, b *trust.Bundle, next *member.Roster, own envelope.Key) error {
+	e, err := rostermerge.Seal(next, v.Roster, own, rostermerge.Command)
+	if err != nil {
+		return err
+	}
+	if err := e.SignWith(signer); err != nil {
+		return err
+	}
+	return v.PublishChange(ctx, signer, b, e, next.Epoch)
+}
+
+// ownNode returns the key of the agent if that is an operator's node, and otherwise zero.
+func (v *Operator) ownNode() envelope.Key {
+	if v.Status.Self.Operator {
+		return v.Status.Self.Key
+	}
+	return envelope.Key{}
+}
+
 // expectInstead returns the digest of the roster on which to base a retry after the voters have
 // rejected a change. The argument identifies the roster on which the rejected change was based.
 // Normally the result is the roster that the local node believes to be committed. If the rejected
@@ -160,11 +182,7 @@ func (v *Operator) Enroll(ctx context.Context, signer crypto.Signer, key envelop
 		if name := v.Trust.Holder(signerKey); name != "" {
 			next.ByKey(key).Labels[PersonLabel] = name
 		}
-		e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Status.Swarm), next)
-		if err := e.SignWith(signer); err != nil {
-			return nil, err
-		}
-		err = v.PublishChange(ctx, signer, nil, e, next.Epoch)
+		err = v.publishRoster(ctx, signer, nil, next, cmp.Or(v.ownNode(), key))
 		if err != nil && (try == publishTries || !v.Overtaken(ctx, err)) {
 			return nil, err
 		}

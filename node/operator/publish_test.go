@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 )
 
 // A lateAgent is a fake agent that returns a newly committed roster only after several more
@@ -158,4 +159,39 @@ func newTestKey(seed byte) ed25519.PrivateKey {
 	s := make([]byte, ed25519.SeedSize)
 	s[0] = seed
 	return ed25519.NewKeyFromSeed(s)
+}
+
+// A merge omits the other side's new robot if rosters without a stamp may have reused its slot.
+func TestAnAdmissionOutlastsTheRostersOfCommands(t *testing.T) {
+	operator := newTestKey(1)
+	keys, public := []ed25519.PrivateKey{operator}, []envelope.Key{envelope.KeyOf(operator)}
+	b, err := trust.Init(public, 1, public, trust.Signers{Owner: keys, Operator: keys}, time.Now())
+	require.NoError(t, err)
+	first := &member.Roster{Format: member.RosterFormat, Swarm: "orchard", Epoch: 1, Members: []member.Member{
+		{ID: "operator", Key: envelope.KeyOf(newTestKey(2)), Role: member.Operator, JoinedAt: 1},
+	}}
+	theirs := *first
+	theirs.Epoch, theirs.Members = 2, append(first.Members[:1:1], member.Member{Index: 1, ID: "r2", Key: envelope.Key{2}, JoinedAt: 2})
+	changeKeys := func(v *Operator) error {
+		c := &KeyChange{Operator: v}
+		c.Keyring = c.currentKeyring()
+		return c.publish(t.Context(), nil, operator)
+	}
+	enroll := func(v *Operator) error {
+		_, err := v.Enroll(t.Context(), operator, envelope.Key{3}, false)
+		return err
+	}
+	roster := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope("orchard"), first).Sign(operator).Encode()
+	agent := &lateAgent{t: t, metadata: b.Encode(), decided: roster, shown: roster, status: node.Status{
+		Swarm: "orchard", Joined: true, TrustRoot: manifest.Sum(b.Roots[0]), Order: &node.OrderView{},
+	}}
+	v := &Operator{Client: api.Dial(agentServing(t, agent.ServeHTTP))}
+	defer v.Client.Close()
+	require.NoError(t, v.Refresh(t.Context()))
+	for _, command := range []func(*Operator) error{changeKeys, changeKeys, changeKeys, enroll} {
+		require.NoError(t, command(v))
+		agent.shown = agent.decided
+		require.NoError(t, v.Refresh(t.Context()))
+	}
+	require.Equal(t, []member.ID{"r2"}, rostermerge.Merge(v.Roster, &theirs, nil).Admitted)
 }

@@ -116,7 +116,7 @@ func runRecover(ctx context.Context, c *cli.Env, o recoverOptions) error {
 		return err
 	}
 	own := a.OwnNodeKey()
-	next := node.Successors{Trust: v.Trust, Voters: r.voters, Reason: "recovered by the operator", Keys: []ed25519.PrivateKey{key}, Members: func(all []member.Member) {
+	next := node.Successors{Trust: v.Trust, Voters: r.voters, Reason: "recovered by the operator", Keys: []ed25519.PrivateKey{key}, Node: own, Members: func(all []member.Member) {
 		for i, m := range all {
 			all[i].Revoked = m.Revoked || r.Revoked && slices.Contains(r.Away, m.ID) && m.Key != own
 		}

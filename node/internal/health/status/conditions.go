@@ -427,6 +427,12 @@ var Conditions = []Condition{
 		track:  func(c *check) { c.fromWarning("", "clone", 0, "no two machines share an identity any more") },
 	},
 	{
+		Code: "omitted", Rule: "lies", Severity: Warning, Prometheus: "StarlingMemberAlert",
+		Cause:  "A merge of two member lists has omitted a running machine, because it may have been revoked.",
+		Remedy: "Unless it was revoked, run `sudo starling join INVITE --service --rejoin` on that machine.",
+		track:  func(c *check) { c.fromWarning("", "omitted", 0, "no omitted machine is running any more") },
+	},
+	{
 		Code: "trust_expired", Rule: "trust", Severity: Warning, Prometheus: "StarlingTrustAges",
 		Cause:  "The trust metadata has expired.",
 		Remedy: "Run `starling key renew` on the operator's laptop.",

@@ -97,7 +97,8 @@ type Machine struct {
 	Unreachable []string
 	RefusedBy   []member.Index // members that persistently treat this node as a stranger
 	Clones      []gossip.Conflict
-	Leaderless  time.Duration // see LeaderlessTimer
+	Omitted     map[member.Index]member.ID // machines that a merge has omitted, by the index that they still use
+	Leaderless  time.Duration              // see LeaderlessTimer
 	Relay       network.RelayState
 
 	FeatureLevel       *model.LevelView

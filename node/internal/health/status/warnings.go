@@ -61,8 +61,15 @@ func warnEquivocations(c *localCheck) {
 
 func warnClones(c *localCheck) {
 	for _, x := range c.machine.Clones {
-		c.warn(true, "clone", "give one of the two machines a new identity: create an invite with starling invite, then run on that machine: sudo starling join INVITE --service --rejoin",
-			"two machines use the identity of %s (at %s and %s), probably because a disk or SD card was cloned", c.View.NameOf(x.Index), x.HostA, x.HostB)
+		name, omitted := c.machine.Omitted[x.Index]
+		c.warn(omitted, "omitted", "unless it was revoked, create an invite with starling invite, then run on that machine: sudo starling join INVITE --service --rejoin",
+			"%s is running but is no longer a member: a merge of two member lists has given its place to %s", name, c.View.NameOf(x.Index))
+		why := "probably because a disk or SD card was cloned"
+		if x.Index == c.View.Self && !c.OperatorNode { // an omitted machine does not know the member that has its index
+			why = "because a disk or SD card was cloned, or because a merge has omitted one of them; an operator's laptop shows which"
+		}
+		c.warn(!omitted, "clone", "give one of the two machines a new identity: create an invite with starling invite, then run on that machine: sudo starling join INVITE --service --rejoin",
+			"two machines use the identity of %s (at %s and %s), %s", c.View.NameOf(x.Index), x.HostA, x.HostB, why)
 	}
 }
 

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -50,7 +49,10 @@ func NewSuccession(swarm string, h *model.Handover, next model.Successors) (*mod
 	if err != nil {
 		return nil, err
 	}
-	e := envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(swarm), roster)
+	e, err := rostermerge.Seal(roster, v.Roster, next.Node, rostermerge.Command)
+	if err != nil {
+		return nil, err
+	}
 	docs.Roster = sign(e)
 	v.RosterRef = order.RosterRef{Epoch: roster.Epoch, Digest: e.Digest()}
 	if t, err := halt.Open(v.SealedHalt, swarm, was); err == nil { // an error means that there is no token
@@ -106,7 +108,6 @@ func rotatedRoster(v *verified.View, to model.Successors, docs *join.MetaReply) 
 		return nil, err
 	}
 	next.Epoch, next.Previous = epoch, v.RosterRef.Digest
-	rostermerge.Clamp(next)
 	if to.Members != nil {
 		to.Members(next.Members)
 	}
@@ -125,7 +126,7 @@ func rotatedRoster(v *verified.View, to model.Successors, docs *join.MetaReply) 
 			return nil, err
 		}
 	}
-	return next, errors.Join(next.Check(), envelope.Fits(envelope.Roster, next))
+	return next, nil
 }
 
 func rotatedGenesis(v *verified.View, roster *member.Roster, next model.Successors) (*order.Genesis, error) {

@@ -12,8 +12,10 @@ import (
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/order/ordertest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
+	"github.com/starling-swarm/starling/node/internal/membership/rostermerge"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/model"
@@ -63,4 +65,23 @@ func TestNextFreezeCounterIsResetOnlyIfItIsImplausible(t *testing.T) {
 	require.Equal(t, far+1, nextHaltCounter(v, far, false))
 	require.Less(t, nextHaltCounter(v, far, true), soon)
 	require.Less(t, nextHaltCounter(v, math.MaxUint64, false), soon)
+}
+
+func TestAnAdmissionOutlastsKeyRotations(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ad := runLaptop(t)
+		ad.Cluster.MarkReady()
+		theirs := nextRoster(ad.Cluster.View().Roster)
+		theirs.Epoch++
+		theirs.Members = append(theirs.Members, member.Member{Index: 1, ID: "theirs", Key: clustertest.Stranger, JoinedAt: theirs.Epoch})
+		for range 3 {
+			v := ad.Cluster.View()
+			h := &model.Handover{Documents: canonical.Encode(join.MetaReply{Format: join.MetaFormat, Trust: v.Trust.Bundle().Encode(), Roster: v.SealedRoster})}
+			s, err := NewSuccession(v.Swarm, h, model.Successors{Trust: v.Trust, Keys: []ed25519.PrivateKey{ad.Signer()}})
+			require.NoError(t, err)
+			require.NoError(t, ad.Succeed(t.Context(), canonical.Encode(s)))
+		}
+		admitRobots(t, ad, clustertest.Robot)
+		require.Equal(t, []member.ID{"theirs"}, rostermerge.Merge(ad.Cluster.View().Roster, theirs, nil).Admitted)
+	})
 }

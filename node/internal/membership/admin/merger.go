@@ -76,7 +76,7 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 		out := rostermerge.Merge(next, b.Roster, base)
 		next, epoch, gossipKey = out.Roster, max(epoch, b.Epoch), max(gossipKey, b.GossipKey)
 		rekey = rekey || len(out.Revoked) > 0 || b.GossipKey >= current.GossipKey && b.GossipProof != current.GossipProof
-		events, conflicts = append(events, mergeEvent(out)), append(conflicts, out.Conflicts...)
+		events, conflicts = append(events, mergeEvent(out)), append(conflicts, out.Losses(stored)...)
 	}
 	docs := &join.MetaReply{Format: join.MetaFormat}
 	if rekey {
@@ -84,7 +84,7 @@ func (mg *merger) mergeRosters(ctx context.Context, v *verified.View) error {
 			return err
 		}
 	}
-	e, err := mg.ad.sealRosterAt(v, next, epoch+1, true)
+	e, err := mg.ad.sealRosterAt(v, next, epoch+1, rostermerge.NodeMerge)
 	if err != nil {
 		return err
 	}

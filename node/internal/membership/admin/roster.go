@@ -101,18 +101,18 @@ func (ad *Service) SignRoster(ctx context.Context, v *verified.View, next *membe
 
 // sealRoster makes the roster given as next the successor of the roster in v, and signs it.
 func (ad *Service) sealRoster(v *verified.View, next *member.Roster) (*envelope.Envelope, error) {
-	return ad.sealRosterAt(v, next, v.RosterRef.Epoch+1, false)
+	return ad.sealRosterAt(v, next, v.RosterRef.Epoch+1, rostermerge.NodeChange)
 }
 
-func (ad *Service) sealRosterAt(v *verified.View, next *member.Roster, epoch uint64, isMerge bool) (*envelope.Envelope, error) {
+func (ad *Service) sealRosterAt(v *verified.View, next *member.Roster, epoch uint64, origin rostermerge.Origin) (*envelope.Envelope, error) {
 	if next.Epoch, next.Previous = epoch, v.RosterRef.Digest; epoch == 0 {
 		return nil, errCounterExhausted
 	}
-	rostermerge.Stamp(next, v.Roster, v.Self, isMerge)
-	if err := errors.Join(next.Check(), envelope.Fits(envelope.Roster, next)); err != nil {
+	e, err := rostermerge.Seal(next, v.Roster, v.Key, origin)
+	if err != nil {
 		return nil, err
 	}
-	return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(v.Swarm), next).Sign(ad.Signer()), nil
+	return e.Sign(ad.Signer()), nil
 }
 
 // storeRoster stores the roster e, which this node has just signed, with the gossip keys in docs. It

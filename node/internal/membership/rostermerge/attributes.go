@@ -92,7 +92,7 @@ func (out *Result) mergeEntry(m, theirs, was *member.Member) {
 		switch {
 		case name == policy.SpareLabel && m.Role == member.Operator: // one side has restored a backup
 			setLabel(m, name, "", false)
-		case name == policy.PersonLabel && m.Role == member.Operator: // a change of keys adds it without a stamp
+		case name == policy.PersonLabel && m.Role == member.Operator: // a change of keys adds it, which counts as no edit
 			setLabel(m, name, cmp.Or(ours, value), false)
 		case value == was.Labels[name]:
 		case ours != was.Labels[name] || !setLabel(m, name, value, extraPins):

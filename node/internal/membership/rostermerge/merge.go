@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
 )
@@ -20,6 +21,8 @@ type Result struct {
 	Revoked, Admitted []member.ID
 	// Conflicts describes the changes of the branch that were not applied.
 	Conflicts []string
+	// Omitted holds the members of the branch that the winning roster may have revoked and erased.
+	Omitted []member.Member
 	// Changed is false if the winning roster has all facts of the branch.
 	Changed bool
 }
@@ -46,6 +49,21 @@ func Merge(current, branch, base *member.Roster) *Result {
 		}
 	}
 	return out
+}
+
+// Losses describes the conflicts, and the omitted members that none of the stored rosters has revoked.
+func (out *Result) Losses(stored map[manifest.Digest]*member.Roster) (losses []string) {
+	for _, m := range out.Omitted {
+		revoked := false
+		for _, r := range stored {
+			e := entry(r, &m)
+			revoked = revoked || e != nil && e.Revoked
+		}
+		if !revoked {
+			losses = append(losses, "the admission of "+string(m.ID)+" (it may have been revoked; if not, it must join again)")
+		}
+	}
+	return append(losses, out.Conflicts...)
 }
 
 // Lacks reports whether branch has facts that current lacks.
@@ -128,7 +146,14 @@ func (out *Result) admit(current, branch *member.Roster) {
 	next, horizon := out.Roster, summary(current).horizon
 	shared := min(len(current.Members), len(branch.Members))
 	for _, m := range slices.Concat(branch.Members[shared:], branch.Members[:shared]) {
-		if IsFree(m) || entry(current, &m) != nil || mayHaveReplaced(current, &m, horizon) {
+		if IsFree(m) || entry(current, &m) != nil {
+			continue
+		}
+		if mayHaveReplaced(current, &m, horizon) {
+			if !m.Revoked {
+				// Unless branch may be an ancestor, an operator's node must merge it, to report the omission.
+				out.Omitted, out.Changed = append(out.Omitted, m), out.Changed || len(ahead(branch, current, signed)) > 0
+			}
 			continue
 		}
 		slot := int(m.Index)

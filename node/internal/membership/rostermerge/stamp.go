@@ -36,7 +36,7 @@ func (s stamp) max(t stamp) stamp {
 	return stamp{max(s.signed, t.signed), max(s.edited, t.edited), max(s.freed, t.freed), max(s.horizon, t.horizon)}
 }
 
-// store writes s into m. If the label does not fit, the node signs like an older build.
+// store writes s into m, if the label fits.
 func (s stamp) store(m *member.Member) {
 	if text := fmt.Sprintf(stampFormat, s.signed, s.edited, s.freed, s.horizon); s != (stamp{}) && len(text) <= 64 {
 		setLabel(m, policy.EpochsLabel, text, false)
@@ -73,9 +73,9 @@ func summary(r *member.Roster) (s stamp) {
 	return s
 }
 
-// Stamp records that the node with index self signs next, the successor of prev. The changes of a merge
-// do not count as that node's edits, so that two merges of the same rosters need no third.
-func Stamp(next, prev *member.Roster, self member.Index, isMerge bool) {
+// Stamp records that the node with index self signs next, the successor of prev. With noEdits, changed
+// labels and names do not count as that node's edits, so that two merges of the same rosters need no third.
+func Stamp(next, prev *member.Roster, self member.Index, noEdits bool) {
 	before, s := summary(prev), stampOf(&next.Members[self])
 	s.signed, s.freed, s.horizon = next.Epoch, max(s.freed, before.freed), max(s.horizon, before.horizon)
 	for i, was := range prev.Members {
@@ -83,7 +83,7 @@ func Stamp(next, prev *member.Roster, self member.Index, isMerge bool) {
 		if IsFree(is) && !IsFree(was) {
 			s.freed, s.horizon = next.Epoch, next.Epoch
 		}
-		if !isMerge && is.Key == was.Key && !sameAttributes(&is, &was) {
+		if !noEdits && is.Key == was.Key && !sameAttributes(&is, &was) {
 			s.edited = next.Epoch
 		}
 	}
@@ -115,7 +115,7 @@ func Entry(r *member.Roster, key envelope.Key) *member.Member {
 func ahead(a, b *member.Roster, epoch func(stamp) uint64) (nodes []*member.Member) {
 	for i := range a.Members {
 		if n := epoch(stampOf(&a.Members[i])); n > 0 {
-			if m := entry(b, &a.Members[i]); m != nil && epoch(stampOf(m)) < n && (m.Labels[policy.EpochsLabel] != "" || len(m.Labels) < member.MaxLabels) {
+			if m := entry(b, &a.Members[i]); m != nil && epoch(stampOf(m)) < n && hasRoomForStamp(m) {
 				nodes = append(nodes, m)
 			}
 		}
@@ -131,8 +131,8 @@ func ChangedByRevoked(current, branch *member.Roster) bool {
 	return slices.ContainsFunc(ahead(branch, current, signed), func(m *member.Member) bool { return m.Revoked })
 }
 
-// Clamp lowers the stamps of r to its epoch. A stolen key may have signed any value.
-func Clamp(r *member.Roster) {
+// clamp lowers the stamps of r to its epoch. A stolen key may have signed any value.
+func clamp(r *member.Roster) {
 	for i := range r.Members {
 		s := stampOf(&r.Members[i])
 		stamp{min(s.signed, r.Epoch), min(s.edited, r.Epoch), min(s.freed, r.Epoch), min(s.horizon, r.Epoch)}.store(&r.Members[i])

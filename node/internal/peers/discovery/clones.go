@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/model"
 )
 
@@ -26,8 +27,39 @@ type clone struct {
 
 // Clones records members whose identity is in use on two machines.
 type Clones struct {
-	mu  sync.Mutex // guards all; never held across I/O
+	mu  sync.Mutex // guards the fields; never held across I/O
 	all []clone
+	// omitted holds the last sign of each member that a merge has omitted, by its former index.
+	omitted map[member.Index]omission
+}
+
+type omission struct {
+	name member.ID
+	at   time.Time
+}
+
+// NoteOmitted records that a machine still uses the index of m, although the roster has given it to
+// another member. A conflict about that index is then no sign of a clone.
+func (c *Clones) NoteOmitted(m *member.Member) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.omitted == nil {
+		c.omitted = map[member.Index]omission{}
+	}
+	c.omitted[m.Index] = omission{m.ID, time.Now()}
+}
+
+// Omitted returns the names that NoteOmitted has recorded within cloneWarningTime, by index.
+func (c *Clones) Omitted() map[member.Index]member.ID {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := map[member.Index]member.ID{}
+	for i, o := range c.omitted {
+		if time.Since(o.at) <= cloneWarningTime {
+			names[i] = o.name
+		}
+	}
+	return names
 }
 
 // add stores a conflict and reports whether it is new.

@@ -59,7 +59,13 @@ func (sy *Syncer) introduce(ctx context.Context, to envelope.Key, addr string) b
 // handleIntroduction accepts documents that admit the peer, and then pulls the rest from it.
 func (sy *Syncer) handleIntroduction(ctx context.Context, peer envelope.Key, request []byte) ([]byte, error) {
 	r, err := join.DecodeMetaReply(request)
-	if err != nil || !sy.Cluster.View().IsAdmittedBy(peer, r) {
+	if err != nil {
+		return nil, nodeerr.ErrStranger
+	}
+	if v := sy.Cluster.View(); !v.IsAdmittedBy(peer, r) {
+		if m := v.Omitted(peer, r.Roster); m != nil {
+			sy.Discovery.Clones.NoteOmitted(m)
+		}
 		return nil, nodeerr.ErrStranger
 	}
 	if err := sy.Cluster.Keeper.OfferDecided(ctx, &join.MetaReply{Format: join.MetaFormat, Trust: r.Trust, Roster: r.Roster, Genesis: r.Genesis}); err != nil {

@@ -248,3 +248,55 @@ func TestALaptopNoticesRobotsFromAnotherHistory(t *testing.T) {
 		}
 	}
 }
+
+// Without the announcement, the other robots find the generation only with a random pull.
+func TestANodeThatLeavesTheGossipAnnouncesItsGeneration(t *testing.T) {
+	c := founder(t)
+	withOnline(t, c, 1)
+	pulled := make(chan struct{})
+	notify := sync.OnceFunc(func() { close(pulled) })
+	sy := connectedToPerson(t, c, rpc.Protocol{Name: join.MetaProtocol, MaxRequest: join.MaxMetaRequestBytes,
+		Handler: func(context.Context, envelope.Key, []byte) ([]byte, error) { notify(); return nil, nil }})
+	sy.IsLeader = func() bool { return false }
+	view := func(generation uint32, key byte) *verified.View {
+		v, o := *c.View(), order.Order{Generation: generation}
+		v.Order, v.Genesis, v.KeysInUse = &o, &order.Genesis{Order: o}, [][]byte{{key}}
+		return &v
+	}
+	require.Empty(t, sy.leftBehind(view(1, 1), view(2, 1)), "gossip announces it")
+	require.Empty(t, sy.leftBehind(view(1, 1), view(1, 2)))
+
+	background(t, sy.PushOrders)
+	generation := uint32(0)
+	require.Eventually(t, func() bool { // the loop may not have read its first view yet
+		generation++
+		c.Keeper.SetView(*view(generation, byte(generation)))
+		select {
+		case <-pulled:
+			return true
+		default:
+			return false
+		}
+	}, time.Minute, 10*time.Millisecond)
+}
+
+// The machine also appears in gossip, under the index of another member.
+func TestAnOmittedMemberThatIntroducesItselfIsNoted(t *testing.T) {
+	c := founder(t)
+	sy := NewSyncer(Config{Cluster: c, Discovery: &discovery.Service{}})
+	base := c.View().Roster
+	admit := func(name member.ID, key envelope.Key, epoch uint64, by ed25519.PrivateKey) []byte {
+		r := *base
+		r.Epoch, r.Members = epoch, append(slices.Clone(r.Members), member.Member{Index: 2, ID: name, Key: key, JoinedAt: epoch})
+		return envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(r.Swarm), &r).Sign(by).Encode()
+	}
+	require.NoError(t, c.Keeper.OfferLocal(t.Context(), &join.MetaReply{Roster: admit("r3", clustertest.Robot, 9, operatorKey)}))
+	introduce := func(by ed25519.PrivateKey) map[member.Index]member.ID {
+		docs := join.MetaReply{Format: join.MetaFormat, Roster: admit("r2", clustertest.Stranger, 3, by)}
+		_, err := sy.handleIntroduction(t.Context(), clustertest.Stranger, canonical.Encode(docs))
+		require.ErrorIs(t, err, nodeerr.ErrStranger)
+		return sy.Discovery.Clones.Omitted()
+	}
+	require.Empty(t, introduce(personKey), "no operator has signed it")
+	require.Equal(t, map[member.Index]member.ID{2: "r2"}, introduce(operatorKey))
+}
