@@ -37,7 +37,13 @@ func (t *splitTable) lastingFacts(v *View, r SignedRoster, winner *member.Roster
 	if signed, _, ok := v.openRetired(r.Sealed); ok {
 		facts.Roster = rostermerge.RevocationsOf(winner, signed.Roster)
 	}
-	t.discard(v, lostFacts(v, r.Roster, facts.Roster)...)
+	kept := facts.Roster
+	for _, b := range t.Rosters {
+		if _, err := v.OpenRoster(b.Sealed); err == nil { // another operator has signed some of the facts
+			kept = rostermerge.Merge(kept, b.Roster, nil).Roster
+		}
+	}
+	t.discard(v, lostFacts(v, r.Roster, kept)...)
 	return facts
 }
 

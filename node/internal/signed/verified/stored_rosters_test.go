@@ -19,7 +19,7 @@ func TestARevocationOutlastsAStolenKeyThatHasSignedALaterRoster(t *testing.T) {
 		}
 	}
 	revoked, thiefs, unpublished := envelope.Key{1}, envelope.Key{2}, envelope.Key{3}
-	honest := x.successor(x.View().SignedRoster(), add(revoked, true))
+	honest := x.successor(x.successor(x.View().SignedRoster(), add(envelope.Key{4}, false)), add(revoked, true))
 	_, err := x.docs.Put(join.RosterDocument, x.successor(honest, add(unpublished, false)).Sealed)
 	require.NoError(t, err)
 	later := (&laptop{t: t, key: x.thief}).successor(honest, add(thiefs, false))
@@ -31,4 +31,6 @@ func TestARevocationOutlastsAStolenKeyThatHasSignedALaterRoster(t *testing.T) {
 	x.goesBy(x.without)
 	require.Len(t, x.View().Split.Rosters, 1)
 	require.Equal(t, honest.Ref, x.View().Split.Rosters[0].Ref)
+	require.Len(t, x.View().Split.Discarded, 1)
+	require.Contains(t, x.View().Split.Discarded[0].Detail, "the admission of "+thiefs.Short()+", because", "only the thief's change is lost")
 }
