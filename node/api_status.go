@@ -29,7 +29,7 @@ func (n *Node) Changed() <-chan struct{} { return n.history.Changed() }
 func (n *Node) Explain(node string) (*Explanation, error) {
 	if !n.cluster.IsReady() {
 		s := n.Status()
-		return &Explanation{Schema: ExplainSchema, Time: s.Time, Code: "not_joined", Text: s.Text, Details: []string{}, Next: "starling status"}, nil
+		return &Explanation{Schema: ExplainSchema, Time: s.Time, Code: string(ExplainNotJoined), Text: s.Text, Details: []string{}, Next: "starling status"}, nil
 	}
 	return n.rolloutSnapshot().Explain(node)
 }

@@ -52,6 +52,13 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 	for _, r := range n.programs.Visible() {
 		s.Gates[r.Name()] = r.Lock()
 	}
+	if v.Order != nil && n.cluster.OperatorNode {
+		for _, c := range v.Order.Components {
+			if !c.Active.IsZero() && s.Release(c.Active.Digest) == nil {
+				n.documents.Want(join.ReleaseDocument, c.Active.Digest) // its variants show which robots should run it
+			}
+		}
+	}
 	s.Plans = map[manifest.Digest]*rollout.Plan{}
 	for _, v := range append([]*verified.View{v}, s.Concurrent...) {
 		if v.Order == nil || v.Order.Rollout == nil {

@@ -141,6 +141,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}Other members reject this machine, probably because it was revoked."
           next: "Join again with a new invite."
+      - alert: StarlingRobotFrozen
+        expr: max by (swarm, member, name) (starling_condition{code="robot_frozen"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot enforces a freeze that this node does not have, for example because its signer's key was removed."
+          next: "When it is safe, run starling freeze --clear."
       - alert: StarlingPortTaken
         expr: max by (swarm, member, name) (starling_condition{code="port_taken"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
@@ -261,6 +267,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot is still on the release of a rollout that was replaced or has expired."
           next: "Run the starling rollback command that starling status suggests, or ship a newer release."
+      - alert: StarlingReleaseUnknown
+        expr: max by (swarm, member, name) (starling_condition{code="release_unknown"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot runs a release that is not in this node's list of signed releases."
+          next: "If another operator has shipped it, switch on that laptop. Otherwise ship a release, and check whether a key was stolen."
       - alert: StarlingStateVolatile
         expr: max by (swarm, member, name) (starling_condition{code="state_volatile"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}

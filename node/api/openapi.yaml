@@ -2394,6 +2394,9 @@ components:
         until:
           type: string
           description: '`until` is the condition that ends the node''s wait. It is absent if the node is not waiting.'
+        target:
+          $ref: '#/components/schemas/Target'
+          description: '`target` names the rule that has decided what the robot runs, for the component that `text` describes. It is absent without a report on that component, and on older agents.'
     Facts:
       type: object
       description: Facts holds the system information that each robot reports. See MetricsView.
@@ -3031,6 +3034,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReportView'
+        targets:
+          type: array
+          items:
+            $ref: '#/components/schemas/Target'
+          description: '`targets` holds what a robot should run, by component. Older agents do not send it.'
         no_components:
           type: boolean
           description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
@@ -3096,6 +3104,11 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/ReportView'
+        targets:
+          type: array
+          items:
+            $ref: '#/components/schemas/Target'
+          description: '`targets` holds what a robot should run, by component. Older agents do not send it.'
         no_components:
           type: boolean
           description: '`no_components` reports that `reports` is empty because the member has no component to report on.'
@@ -3891,6 +3904,9 @@ components:
         modified:
           type: boolean
           description: '`modified` reports that files of the release `running` no longer match it. Older agents do not send it.'
+        unlisted:
+          type: boolean
+          description: '`unlisted` reports that the observing node''s trust metadata lacks the release `running`. Older agents do not send it.'
         stale:
           type: boolean
           description: '`stale` reports that the robot is offline, so the report shows its last known state.'
@@ -4670,6 +4686,25 @@ components:
             items:
               type: string
           description: '`offers` maps packages to the versions that apt can install, newest first. It is empty if no package is lacking, or if apt has no package lists.'
+    Target:
+      type: object
+      description: A Target is the release that the swarm assigns to one component of a robot. The observing node derives it with the rules that the robot applies, from its own state and the robot's last report.
+      required: [component, rule]
+      properties:
+        component:
+          type: string
+        release:
+          $ref: '#/components/schemas/ReleaseName'
+          description: '`release` is absent if there is none that the robot may run. A rule such as "pinned" keeps the robot from it.'
+        rule:
+          type: string
+          description: '`rule` is the code of the rule that has decided, such as "stays", "rollout", "catch_up" or "pinned".'
+        pending:
+          type: boolean
+          description: '`pending` reports that the robot is not known to have reached its target. It is false if an open rollout has assigned the release, if the robot is pinned, and if the release has no variant for it.'
+        tentative:
+          type: boolean
+          description: '`tentative` reports that the observing node may have missed a partial rollout of a newer release.'
     TicketRequest:
       type: object
       description: A TicketRequest requests the ticket for a remote restart, stop or start.

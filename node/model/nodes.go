@@ -47,6 +47,8 @@ type NodeView struct {
 	Halted       bool              `json:"halted"`
 	Leaving      bool              `json:"leaving"`
 	Reports      []ReportView      `json:"reports"`
+	// Targets holds what a robot should run, by component. Older agents do not send it.
+	Targets []Target `json:"targets,omitempty"`
 	// NoComponents reports that Reports is empty because the member has no component to report on.
 	NoComponents bool `json:"no_components,omitempty"`
 	// Goodbye reports that an offline member announced its shutdown, to this node or to another.
@@ -133,6 +135,8 @@ type ReportView struct {
 	Shortened bool `json:"shortened,omitempty"`
 	// Modified reports that files of the release Running no longer match it. Older agents do not send it.
 	Modified bool `json:"modified,omitempty"`
+	// Unlisted reports that the observing node's trust metadata lacks the release Running. Older agents do not send it.
+	Unlisted bool `json:"unlisted,omitempty"`
 	// Stale reports that the robot is offline, so the report shows its last known state.
 	Stale bool `json:"stale,omitempty"`
 	// Announced reports that this is not a signed report, but the release that the robot announces to its

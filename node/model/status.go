@@ -302,35 +302,6 @@ func (s *Status) Open() []*RolloutView {
 	return out
 }
 
-// An Explanation gives the reason for the state of a rollout or a node, and the recommended next
-// step.
-type Explanation struct {
-	Schema  string    `json:"schema"`
-	Time    time.Time `json:"time"`
-	SeenBy  member.ID `json:"seen_by"`
-	Node    member.ID `json:"node,omitempty"` // empty if the explanation is about the rollout
-	Rollout uint64    `json:"rollout,omitempty"`
-	// Code is the machine-readable reason. For a rollout it is "running", "held", "halted",
-	// "no_quorum", …; for a node it is "gate_closed", "fetching", "out_of_reach", "no_variant", …
-	Code    string   `json:"code"`
-	Text    string   `json:"text"`
-	Details []string `json:"details"`
-	Next    string   `json:"next"`
-	// Until is the condition that ends the node's wait. It is absent if the node is not waiting.
-	Until string `json:"until,omitempty"`
-}
-
-// NoNextStep is the value of Explanation.Next if no action is needed.
-const NoNextStep = "nothing"
-
-// NextStep returns Next, or "" if no action is needed.
-func (x *Explanation) NextStep() string {
-	if x.Next == NoNextStep {
-		return ""
-	}
-	return x.Next
-}
-
 // The schema names of a node's JSON documents. The version increases when a key is removed or
 // changes its meaning. New keys may be added at any time.
 const (

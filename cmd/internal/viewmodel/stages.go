@@ -38,7 +38,7 @@ func (l *Responses) rollout(r *node.RolloutView, members map[string]*Member, bef
 	case was == nil && out.Started.IsZero() && !before.Time.IsZero() && before.Head.StaleReason == "":
 		out.Started = l.Status.Time.UTC().Truncate(time.Millisecond) // it started since the previous frame
 	}
-	if x := l.Explain; x != nil && x.Rollout == r.ID && (l.explained == "" || l.explained == out.Step || x.Code == "alarm") { // otherwise the explanation is stale
+	if x := l.Explain; x != nil && x.Rollout == r.ID && (l.explained == "" || l.explained == out.Step || x.CodeValue() == node.ExplainAlarm) { // otherwise the explanation is stale
 		out.Details, out.Next = nonNil(x.Details), x.Next
 		if x.Code == order.Running.String() && r.StageValue() != order.Sim && r.StageValue() != order.HIL {
 			out.Next = "" // the only step is to watch, which the viewer does

@@ -136,6 +136,11 @@ func NoteFrozen(c *cli.Env, v *operator.Operator) {
 	if v.Status.Halted {
 		c.Warn("updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
 	}
+	for _, w := range v.Status.Warnings {
+		if w.Code == "robot_frozen" {
+			c.Warn("%s; %s", w.Text, w.Next)
+		}
+	}
 }
 
 // ConfirmAndStart calls the function draft to get a plan. It shows the plan, asks for confirmation,

@@ -192,6 +192,9 @@ func rolloutExplain(c *cli.Env) *cobra.Command {
 				if x.Until != "" {
 					c.Print("  waiting until %s", x.Until)
 				}
+				if t := x.Target; t != nil {
+					c.Print("  target: %s %s, by rule %s", t.Component, t.Release, t.Rule)
+				}
 				for _, d := range x.Details {
 					c.Print("  %s", d)
 				}

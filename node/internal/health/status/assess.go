@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/model"
 )
 
@@ -251,7 +252,7 @@ func assessMember(s *model.Status, w *model.NodeView, warning *model.Warning) as
 		if state := failingState(r); state != "" {
 			m.failures = append(m.failures, failure{r.Component, state, r.ProgramCause})
 		}
-		if health, state, caveat := assessReport(s, r); moreUrgent(health, m.Health) {
+		if health, state, caveat := assessReport(s, r, w.TargetOf(r.Component)); moreUrgent(health, m.Health) {
 			m.Health, m.State, m.caveat, m.Component = health, state, caveat, r.Component
 		}
 	}
@@ -298,8 +299,8 @@ func failingState(r *model.ReportView) member.ProgramState {
 	return ""
 }
 
-// assessReport assesses one component of a robot that is online.
-func assessReport(s *model.Status, r *model.ReportView) (health model.Health, state, caveat string) {
+// assessReport assesses one component of a robot that is online. target is nil if it is unknown.
+func assessReport(s *model.Status, r *model.ReportView, target *model.Target) (health model.Health, state, caveat string) {
 	active := lists.First(s.Components, func(c model.SwarmComponent) bool { return c.Name == r.Component }).Active
 	blocked := func(q model.ReleaseName) bool { return q.Digest == r.Release.Digest }
 	switch phase, failing := r.PhaseValue(), failingState(r); {
@@ -318,10 +319,15 @@ func assessReport(s *model.Status, r *model.ReportView) (health model.Health, st
 		return model.HealthUpdating, string(model.HealthUpdating), "update in progress on"
 	case r.Program == member.ProgramStarting:
 		return model.HealthUpdating, string(r.Program), "program starting on"
-	case r.Component == fleetconfig.Component, r.Program == member.ProgramRunning, r.Program == member.ProgramNone && active == nil:
-		return model.HealthHealthy, string(model.HealthHealthy), ""
-	case r.Program == member.ProgramNone:
+	case r.Program == member.ProgramNone && r.Component != fleetconfig.Component && active != nil:
 		return model.HealthWarning, "no release", "no release of " + r.Component + " is installed on"
+	case target != nil && target.Pending:
+		return model.HealthWarning, "update pending", "update pending on"
+	case r.Component == fleetconfig.Component, r.Program == member.ProgramRunning, r.Program == member.ProgramNone:
+		if target != nil && assign.Rule(target.Rule) == assign.Pinned {
+			return model.HealthHealthy, "pinned", ""
+		}
+		return model.HealthHealthy, string(model.HealthHealthy), ""
 	}
 	return model.HealthUnknown, string(model.HealthUnknown), "program state unknown on" // or a state of a newer build
 }

@@ -122,6 +122,12 @@ var Conditions = []Condition{
 		},
 	},
 	{
+		Code: "robot_frozen", Rule: "frozen", Severity: Warning, For: settle, scope: robotReports,
+		Cause:  "A robot enforces a freeze that this node does not have, for example because its signer's key was removed.",
+		Remedy: "When it is safe, run `starling freeze --clear`.",
+		warn:   warnFrozenRobots,
+	},
+	{
 		Code: "alarm", Rule: "lies", Severity: Critical, Prometheus: "StarlingMemberAlert", scope: wholeSwarm,
 		Cause:  "The voters have signed conflicting versions of the swarm state, so updates are suspended.",
 		Remedy: "Run `starling recover` on the operator's laptop.",
@@ -327,6 +333,12 @@ var Conditions = []Condition{
 		Cause:  "A robot is still on the release of a rollout that was replaced or has expired.",
 		Remedy: "Run the `starling rollback` command that `starling status` suggests, or ship a newer release.",
 		find:   findAbandonedRelease,
+	},
+	{
+		Code: "release_unknown", Rule: "withdrawn", Severity: Warning, For: linger / 2,
+		Cause:  "A robot runs a release that is not in this node's list of signed releases.",
+		Remedy: "If another operator has shipped it, switch on that laptop. Otherwise ship a release, and check whether a key was stolen.",
+		find:   findUnknownRelease,
 	},
 	{
 		Code: "state_volatile", Rule: "node", Severity: Warning,

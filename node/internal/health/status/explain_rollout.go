@@ -145,7 +145,7 @@ func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollo
 		x := model.Explanation{SeenBy: v.ID}
 		sn.explainNode(v, w, &x)
 		switch {
-		case x.Code == "stays" && !reportsProblem(w, r.Component):
+		case x.CodeValue() == model.ExplainStays && !reportsProblem(w, r.Component):
 			continue
 		case r.Status == order.Running && p != nil && silentInUpdate(w, r, p):
 			x.Text += sn.describeSilenceDeadline(v, r, p, all)
@@ -163,7 +163,7 @@ func (sn *Snapshot) explainBlockers(v *verified.View, r *order.Rollout, p *rollo
 // stallsBatch reports whether x describes a robot that cannot make progress, so that its batch
 // waits for a timeout.
 func stallsBatch(x *model.Explanation) bool {
-	return x.Code == "off" || x.Code == "out_of_reach" || x.Code == "no_component"
+	return x.CodeValue() == model.ExplainShutDown || x.CodeValue() == model.ExplainUnreachable || x.CodeValue() == model.ExplainNoComponent
 }
 
 // reportsProblem reports whether a robot's report for the component names a problem.

@@ -60,6 +60,7 @@ func (sn *Snapshot) Nodes() *model.Nodes {
 			sn.addCauses(&w, &r.Health, &view)
 			addReport(&w, view)
 		}
+		w.Targets = sn.targets(v, &w)
 		w.NoComponents = len(w.Reports) == 0 && empty.Has(int(m.Index))
 		w.Goodbye = w.StateValue() == gossip.Left || w.StateValue() == gossip.Dead && w.Leaving || sn.LeftUnheard(m.Index)
 		if !w.Revoked && !w.Self && w.Presence() != model.PresenceShutDown {
@@ -107,6 +108,7 @@ func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportVi
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
 		Held: r.Held, Leaving: r.Leaving, Program: r.Program(), Modified: r.Modified(),
 	}
+	view.Unlisted = v.Trust != nil && view.Running != nil && view.Running.Version == ""
 	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
 		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
 	}

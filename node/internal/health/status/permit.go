@@ -71,7 +71,7 @@ func warnPermits(c *localCheck) {
 // explainPermit extends the explanation of a failing or locked robot if one of its programs needs a
 // permit. The permit comes first among the next steps, because a fix and a rollback both depend on it.
 func (sn *Snapshot) explainPermit(w *model.NodeView, x *model.Explanation) {
-	if x.Code != "ill" && x.Code != "failed" && x.Code != "gate_closed" {
+	if x.CodeValue() != model.ExplainUnhealthy && x.CodeValue() != model.ExplainFailed && x.CodeValue() != model.ExplainLocked {
 		return
 	}
 	for i := range w.Reports {
@@ -84,7 +84,7 @@ func (sn *Snapshot) explainPermit(w *model.NodeView, x *model.Explanation) {
 		if x.Node == "" { // the explanation of a rollout shows only the text
 			x.Text += "; " + hint
 		}
-		if x.Code != "gate_closed" { // its advice is to wait
+		if x.CodeValue() != model.ExplainLocked { // its advice is to wait
 			hint = "to let a fix or a rollback arrive, " + hint + "; " + x.Next
 		}
 		x.Next, x.Until = hint, "a person grants a permit, or the program recovers"

@@ -87,9 +87,39 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 	case r.Reason != "": // the order names the robots and the end of the wait
 		return model.Wait{Reason: "no robot of this stage has updated yet", Until: "a deferred robot is ready, the plan expires, or an operator runs: starling rollout skip ROBOT"}
 	case r.Opened.Count() == 0:
-		return model.Wait{Reason: "no batch has started yet", Until: "robots are available, and no other rollout is updating robots"}
+		return cmp.Or(sn.earlierUpdateWait(v, r, p), model.Wait{Reason: "no batch has started yet", Until: "robots are available, and no other rollout is updating robots"})
 	}
-	return sn.stageWait(v, r, p)
+	return cmp.Or(sn.stageWait(v, r, p), sn.earlierUpdateWait(v, r, p))
+}
+
+// earlierUpdateWait describes the robots that are still switching to or from another release than that of r, or
+// returns the zero value. They count against the size of r's next batch, even if they take no part in r.
+func (sn *Snapshot) earlierUpdateWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
+	var robots []string
+	for _, h := range sn.Health.All() {
+		inFlight := h.Phase == member.Armed || h.Phase == member.Trial || h.Phase == member.Reverting
+		if !inFlight || h.Health.Release == r.Release.Digest || h.Leaving || h.Result == member.Failed || h.Result == member.Deferred {
+			continue
+		}
+		why := "its health check is in progress"
+		switch _, at := sn.Health.LastHeard(h.Robot); {
+		case sn.Now.Sub(at) >= time.Duration(p.SilenceDeadlineSeconds)*time.Second && !sn.isOnline(v, h.Robot):
+			continue
+		case !sn.isOnline(v, h.Robot):
+			why = "it is offline"
+		case h.Held:
+			why = "its update lock is locked"
+		case h.Phase == member.Armed:
+			why = "it is about to activate it"
+		case h.Phase == member.Reverting:
+			why = "it is rolling back"
+		}
+		robots = append(robots, fmt.Sprintf("%s (%s %s: %s)", v.NameOf(h.Robot), h.Component, releaseOf(v, h.Component, h.Health.Release), why))
+	}
+	if len(robots) == 0 {
+		return model.Wait{}
+	}
+	return model.Wait{Reason: "an earlier update has not ended on " + nameList(robots), Until: "it ends, or the --silence-deadline of its rollout has passed"}
 }
 
 func batchWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait {
@@ -274,39 +304,39 @@ func (sn *Snapshot) robotWaitEnd(v *verified.View, w *model.NodeView, x *model.E
 	if r := plans.OpenRollout(v); r != nil {
 		p = sn.Plans[r.Plan]
 	}
-	switch x.Code {
-	case "off", "out_of_reach":
+	switch x.CodeValue() {
+	case model.ExplainShutDown, model.ExplainUnreachable:
 		return "the robot is online again"
-	case "halted":
+	case model.ExplainFrozen:
 		return untilUnfrozen
-	case "pinned":
+	case model.ExplainPinned:
 		return "the pin is cleared or expires"
-	case "gate_closed":
+	case model.ExplainLocked:
 		return "the update lock is unlocked"
-	case "stopped":
+	case model.ExplainStopped:
 		return "the program is started, or the robot reboots"
-	case "deferred", "window_unusable":
+	case model.ExplainDeferred, model.ExplainWindowUnusable:
 		return "this cause is resolved (the robot then continues automatically)"
-	case "fetch_waits":
+	case model.ExplainDownloadPaused:
 		return "this cause is resolved (the download then continues automatically)"
-	case "gathering":
+	case model.ExplainGathering:
 		return "the other robots are ready, or are deferred"
-	case "armed":
+	case model.ExplainArmed:
 		return "a voter grants permission (the robot retries at least once a minute)"
-	case "batch_not_open":
+	case model.ExplainBatchNotOpen:
 		if r := plans.OpenRollout(v); r != nil {
 			if wait := sn.rolloutWait(v, r); wait.Reason != "" {
 				return "its batch starts. State of the rollout: " + wait.String()
 			}
 		}
 		return "its batch starts"
-	case "trial":
+	case model.ExplainTrial:
 		if p != nil && w.Runs(p.Component, p.Release.Digest) {
 			return fmt.Sprintf("the program has been healthy for %s (otherwise the robot rolls back within %s)",
 				duration(uint64(p.MinHealthySeconds)), duration(uint64(p.HealthyDeadlineSeconds)))
 		}
 		return "the program has passed or failed its health check"
-	case "moving":
+	case model.ExplainUpdating:
 		if other := sn.switchingVoter(v, w.Index); other != "" && takesTurns(v, w.Index) {
 			return other + " has passed or failed its health check"
 		}

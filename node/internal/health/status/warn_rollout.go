@@ -92,9 +92,9 @@ func (sn *Snapshot) warnPending(v *verified.View, all func() *model.Nodes, warn 
 	var why, robots []string
 	next := ""
 	for _, x := range sn.explainBlockers(v, r, nil, all().Nodes, suspects(v, r, all().Nodes, missing)) {
-		switch x.Code {
-		case "off", "out_of_reach", "fetching", "trial", "reverting", "window":
-		case "failed", "window_unusable": // these have a warning of their own
+		switch x.CodeValue() {
+		case model.ExplainShutDown, model.ExplainUnreachable, model.ExplainDownloading, model.ExplainTrial, model.ExplainRollingBack, model.ExplainWindow:
+		case model.ExplainFailed, model.ExplainRolledBack, model.ExplainUnknownRelease, model.ExplainWindowUnusable: // these have a warning of their own
 		default:
 			if why, robots = append(why, x.Text), append(robots, string(x.Node)); next == "" {
 				next = x.Next
@@ -148,10 +148,11 @@ func warnSoakStalled(r *order.Rollout, p *rollout.Plan, all func() *model.Nodes,
 func stallReason(r *order.Rollout, way []model.Explanation, soak string) (next, why string) {
 	next = rolloutHint(r)
 	for i, x := range way {
-		switch {
-		case x.Code == "fetching" || x.Code == "trial" || x.Code == "reverting" || x.Code == "window":
+		switch x.CodeValue() {
+		case model.ExplainDownloading, model.ExplainTrial, model.ExplainRollingBack, model.ExplainWindow:
 			return "", ""
-		case i == 0:
+		}
+		if i == 0 {
 			next = x.Next
 		}
 		if i < wording.MaxNamed {

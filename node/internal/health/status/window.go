@@ -77,10 +77,10 @@ func windowWait(v *verified.View, r *order.Rollout, p *rollout.Plan) model.Wait 
 func explainWindow(x *model.Explanation, robot member.ID, rep *model.ReportView) {
 	if code := rep.Cause().Code; code.UnusableWindow() {
 		_, hint := windowProblem(robot, code)
-		explainAs(x, "window_unusable", hint, "%s", describeUnusableWindow(robot, rep))
+		explainAs(x, model.ExplainWindowUnusable, hint, "%s", describeUnusableWindow(robot, rep))
 		return
 	}
-	explainAs(x, "window", model.NoNextStep, "%s is ready to activate %s and is %s", robot, rep.Release, rep.Why())
+	explainAs(x, model.ExplainWindow, model.NoNextStep, "%s is ready to activate %s and is %s", robot, rep.Release, rep.Why())
 }
 
 func describeUnusableWindow(robot member.ID, rep *model.ReportView) string {

@@ -109,6 +109,7 @@ export interface Explanation {
   details: string[];
   next: string;
   until?: string;
+  target?: Target;
 }
 
 export interface MetricsView {
@@ -210,6 +211,14 @@ export interface Cause {
   shortened?: boolean;
   counter?: number;
   detail?: string;
+}
+
+export interface Target {
+  component: string;
+  release?: ReleaseName;
+  rule: string;
+  pending?: boolean;
+  tentative?: boolean;
 }
 
 export interface MetricView {
@@ -329,6 +338,13 @@ export interface Variable {
   name: string;
   origins: Origin[];
   unsealed: boolean;
+}
+
+export interface ReleaseName {
+  component?: string;
+  version?: string;
+  counter?: number;
+  digest: number;
 }
 
 export interface MetricDay {
