@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
@@ -193,6 +194,9 @@ func (j *job) resume(ctx context.Context, v *operator.Operator, signed manifest.
 		return releasebuild.AlreadySigned(o, signed)
 	}
 	if open == nil {
+		if _, _, err := v.FetchRelease(ctx, signed); err != nil { // the node needs its variants to find the pending robots
+			return err
+		}
 		robots, err := awaitHealth(ctx, c, v, j.plan.Only, o.Component)
 		if err != nil {
 			return err
@@ -202,7 +206,14 @@ func (j *job) resume(ctx context.Context, v *operator.Operator, signed manifest.
 				"%s %s is already the active release, but %s has modified or damaged files", o.Component, o.Version, damaged[0].ID)
 		}
 		out := &JobResult{Schema: JobSchema, Safe: true, Text: fmt.Sprintf("%s %s is already the active release", o.Component, o.Version)}
-		return c.Result(out, func() { c.Print("Nothing to do: %s", out.Text) })
+		pending := pendingRobots(robots, o.Component)
+		if len(pending) > 0 {
+			out.Text += "; pending: " + human.JoinFirst(pending, 4, ", ")
+		}
+		if err := c.Result(out, func() { c.Print("Nothing to do: %s", out.Text) }); err != nil || len(pending) == 0 || !j.Wait {
+			return err
+		}
+		return problem.Outcome{Code: api.Missing}
 	}
 	c.Note("Rollout %d is already rolling out %s %s; continuing", open.ID, o.Component, o.Version)
 	if err := importFile(ctx, c, o.Out); err != nil {

@@ -9,9 +9,11 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -24,6 +26,7 @@ type UnchangedResult struct {
 
 // reportUnchanged reports whether the selected robots are already meant to run a release with the
 // shipment's content, and no copy of it is known to be damaged. If so, it prints the command's result.
+// Pending robots set the same exit code as after a rollout.
 func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.Operator) (bool, error) {
 	component := s.Release.Component
 	if v.Status.Order == nil {
@@ -36,18 +39,14 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 	if open := v.Swarm().OpenRollout(component); open != nil {
 		return s.rejoin(ctx, c, v, open, robots)
 	}
-	out := UnchangedResult{Schema: "starling.unchanged/v1", Pending: []string{}}
-	active, compared := v.Swarm().Active(component), map[manifest.Ref]bool{}
+	out := UnchangedResult{Schema: "starling.unchanged/v1"}
+	compared := map[manifest.Ref]bool{}
 	for _, n := range robots {
-		target := active
-		for _, rep := range n.Reports {
-			if rep.Component == component && rep.Running != nil && rep.Running.Counter > active.Counter {
-				target = rep.Running.Ref() // from a partial rollout
-			}
+		t := n.TargetOf(component)
+		if t == nil || t.Tentative { // a new release is right in any case
+			return false, nil
 		}
-		if !n.Runs(component, target.Digest) {
-			out.Pending = append(out.Pending, string(n.ID))
-		}
+		target := t.Release.Ref()
 		if compared[target] {
 			continue
 		}
@@ -69,12 +68,31 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 	if repairs, err := s.repairs(ctx, c, v, robots); repairs || err != nil {
 		return false, err
 	}
-	return true, c.Result(out, func() {
+	if robots, err = selectedRobots(ctx, v, s.Plan.Only); err != nil { // the node now knows the release's variants
+		return false, err
+	}
+	out.Pending = pendingRobots(robots, component)
+	err = c.Result(out, func() {
 		c.Print("Nothing to ship: the files are the same as in %s %s", component, out.Release.Version)
 		if len(out.Pending) > 0 {
 			c.Hint("that release does not run on %s; to see why, run: starling rollout explain %s", human.JoinFirst(out.Pending, 4, ", "), out.Pending[0])
 		}
 	})
+	if err == nil && len(out.Pending) > 0 && !s.Detach {
+		err = problem.Outcome{Code: api.Missing}
+	}
+	return true, err
+}
+
+// pendingRobots returns the names of the robots that are not known to have reached their target.
+func pendingRobots(robots []*node.NodeView, component string) []string {
+	names := []string{}
+	for _, n := range robots {
+		if t := n.TargetOf(component); t != nil && t.Pending {
+			names = append(names, string(n.ID))
+		}
+	}
+	return names
 }
 
 // rejoin follows an open rollout instead of replacing it, if it has the shipment's content and robots. It
