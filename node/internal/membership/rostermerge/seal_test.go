@@ -41,7 +41,11 @@ func TestAnAdmissionOutlastsChangesOfKeys(t *testing.T) {
 	} {
 		h := history{}
 		base := h.start(lee)
-		ours := h.sign(h.command(t, h.command(t, base, c.node, c.change), c.node, unchanged), lee, admit("r3"))
+		ours := h.command(t, base, c.node, c.change)
+		for range 2 { // enough epochs to revoke a member and to free its slot
+			ours = h.command(t, ours, c.node, unchanged)
+		}
+		ours = h.sign(ours, lee, admit("r3"))
 		require.Equal(t, []string{"r1", "r2", "r3", "new"}, robots(Merge(ours, h.sign(base, ana, admit("new")), nil).Roster), name)
 	}
 }
