@@ -15,7 +15,8 @@ func (n *Node) Gate(component string) (*GateView, error) { return n.programs.Gat
 func (n *Node) SetGate(q GateRequest) (*GateView, error) { return n.programs.SetGate(q) }
 
 // Rollback manually rolls a component of this robot back by one release. It needs no key, quorum or
-// network. It returns the state of the component once the updater has received the request. It
+// network. It returns the state of the component once the previous release has passed its trial, and an
+// error if that fails. It does not wait if the program is stopped, or if the rollback has no trial. It
 // returns ErrNotReady while the robot belongs to no swarm, because nothing is installed then.
 func (n *Node) Rollback(ctx context.Context, component, reason string) (*ComponentView, error) {
 	return n.programs.Rollback(ctx, component, reason)

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/slowtest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/update"
 )
 
 // writeHooks creates a hook for each point. Each hook appends its input to the file into.
@@ -78,7 +79,7 @@ func TestHooksReceiveSlotsPlanAndAttempts(t *testing.T) {
 			require.True(t, h.Plan.IsZero())
 		}
 		line := fmt.Sprintf("%s %s %s>%s %d", h.Point, h.Version, h.From, h.To, h.Attempts)
-		refused := h.Point == install.PostRevert && h.Attempts > 0 // retries are irrelevant here
+		refused := h.Point == install.PostRevert && h.Attempts == update.MaxAttempts // retries are irrelevant here
 		if !refused && !slices.Contains(got, line) {
 			got = append(got, line)
 		}
@@ -86,7 +87,7 @@ func TestHooksReceiveSlotsPlanAndAttempts(t *testing.T) {
 	require.Equal(t, []string{
 		"precheck 1.0.0 >a 3", "quiesce 1.0.0 >a 3", "pre-activate 1.0.0 >a 3", "commit 1.0.0 >a 0",
 		"precheck 1.1.0 a>b 3", "quiesce 1.1.0 a>b 3", "pre-activate 1.1.0 a>b 3", "commit 1.1.0 a>b 0",
-		"pre-revert 1.0.0 b>a 0", "post-revert 1.0.0 b>a 0", "commit 1.0.0 b>a 0",
+		"pre-revert 1.0.0 b>a 2", "post-revert 1.0.0 b>a 2", "commit 1.0.0 b>a 0",
 	}, got)
 }
 

@@ -107,7 +107,7 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	r.until("the reason after a restart", func(s component.Snapshot) bool { return s.Stopped == why })
 	_, err = r.node.Rollback(t.Context(), "", "it drifts")
 	require.NoError(t, err)
-	r.until("back", func(s component.Snapshot) bool { return s.Phase == member.Reverted && s.Committed.Version == "1.0.0" })
+	r.until("back", func(s component.Snapshot) bool { return s.Phase == member.Trial && s.Running.Version == "1.0.0" })
 	require.Len(t, d.Starts(), 1, "something started it")
 
 	d.ByHand(t.Context(), true)

@@ -16,12 +16,14 @@ import (
 func TestLocalRollbackWithoutATargetIsReported(t *testing.T) {
 	view := node.ComponentView{Name: "app", Phase: "committed", Running: &node.ReleaseName{Version: "1.1"}, Reason: "nothing to go back to: rolled back by hand"}
 	path := cmdtest.AgentReturning(t, func(*http.Request) any { return view })
-	says := func() string {
+	says := func(code int) string {
 		var out, errOut bytes.Buffer
-		require.Zero(t, run(t.Context(), []string{"rollback", "--local", "--addr", path}, strings.NewReader(""), &out, &errOut), errOut.String())
+		require.Equal(t, code, run(t.Context(), []string{"rollback", "--local", "--addr", path}, strings.NewReader(""), &out, &errOut), errOut.String())
 		return out.String()
 	}
-	require.Contains(t, says(), "app stays on 1.1: this robot has no other healthy release")
+	require.Contains(t, says(9), "app stays on 1.1: this robot has no other healthy release")
 	view.Phase, view.Reason = "reverting", "rolled back by hand"
-	require.Contains(t, says(), "Rolling back app (phase reverting): runs 1.1")
+	require.Contains(t, says(0), "Rolling back app (phase reverting): runs 1.1")
+	view.Phase, view.Stopped = "trial", "stopped by hand"
+	require.Contains(t, says(13), "Its trial begins when you start the program")
 }

@@ -66,6 +66,8 @@ const (
 	LockReceipt Kind = 21
 	// RollbackReceipt is like LockReceipt, for a rollback of one robot.
 	RollbackReceipt Kind = 22
+	// RollbackToReceipt is like LockReceipt, for a rollback of one robot that names its target.
+	RollbackToReceipt Kind = 23
 )
 
 // A Record is one event in the audit log.

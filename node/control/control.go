@@ -21,6 +21,7 @@ const (
 	format         = 1
 	lockFormat     = 2 // of a Command for the update lock
 	rollbackFormat = 3 // of a Command with the action Rollback
+	targetFormat   = 4 // of a Rollback that names its target
 	// maxText bounds the texts of a Receipt, in bytes.
 	maxText = 512
 	// maxTicket bounds a ticket, in bytes.
@@ -60,11 +61,13 @@ func (a Action) Verb() string {
 // OnLock reports whether a is Permit or Release. Older builds cannot read such commands.
 func (a Action) OnLock() bool { return a == Permit || a == Release }
 
-func (a Action) format() uint {
+func (c *Command) format() uint {
 	switch {
-	case a.OnLock():
+	case c.Action.OnLock():
 		return lockFormat
-	case a == Rollback:
+	case c.To != "":
+		return targetFormat
+	case c.Action == Rollback:
 		return rollbackFormat
 	}
 	return format
@@ -82,6 +85,9 @@ type Command struct {
 	// Other actions have neither.
 	Seconds uint32 `cbor:"5,keyasint,omitempty"`
 	Reason  string `cbor:"6,keyasint,omitempty"`
+	// To is the version that a Rollback returns to: the robot's previous release, or the active release. Empty
+	// means the previous release. Older builds cannot read a command that has it.
+	To string `cbor:"7,keyasint,omitempty" json:",omitempty"`
 }
 
 // Duration returns how long a Permit lasts.
@@ -95,9 +101,14 @@ func (c *Command) Describe() string {
 	case Release:
 		return "release of the operator's permit on the update lock of " + c.Component
 	case Rollback:
-		if c.Reason != "" {
-			return fmt.Sprintf("rollback of %s (reason: %s)", c.Component, c.Reason)
+		text := "rollback of " + c.Component
+		if c.To != "" {
+			text += " to " + c.To
 		}
+		if c.Reason != "" {
+			text += " (reason: " + c.Reason + ")"
+		}
+		return text
 	}
 	return fmt.Sprintf("%s of %s", c.Action, c.Component)
 }
@@ -110,6 +121,8 @@ func (c *Command) check() error {
 		return fmt.Errorf("%q is not a valid component name", c.Component)
 	case len(c.Ticket) > maxTicket:
 		return errors.New("the ticket is too long")
+	case c.To != "" && (c.Action != Rollback || !manifest.ValidVersion(c.To)):
+		return fmt.Errorf("%q is not a valid target of a %s", c.To, c.Action)
 	case c.Action == Rollback:
 		if c.Seconds != 0 || human.OneLine(c.Reason, MaxReasonBytes) != c.Reason {
 			return fmt.Errorf("a rollback has no duration, and its reason is one line of printable text, of up to %d bytes", MaxReasonBytes)
@@ -131,18 +144,18 @@ func (c *Command) Seal(swarm string) (*envelope.Envelope, error) {
 	if err := c.check(); err != nil {
 		return nil, err
 	}
-	return envelope.New(envelope.Command, c.Action.format(), envelope.SwarmScope(swarm), c), nil
+	return envelope.New(envelope.Command, c.format(), envelope.SwarmScope(swarm), c), nil
 }
 
 // OpenCommand verifies a command against the keys of the role plan. The caller must check its robot
 // and its ticket.
 func OpenCommand(data []byte, swarm string, plan envelope.Keys) (*Command, *envelope.Envelope, error) {
 	var c Command
-	e, err := open(data, envelope.Command, rollbackFormat, swarm, plan, &c)
+	e, err := open(data, envelope.Command, targetFormat, swarm, plan, &c)
 	if err == nil {
 		err = c.check()
 	}
-	if err == nil && e.Format != c.Action.format() {
+	if err == nil && e.Format != c.format() {
 		err = fmt.Errorf("a %s cannot have format %d", c.Action, e.Format)
 	}
 	if err != nil {

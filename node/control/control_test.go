@@ -47,6 +47,16 @@ func TestRollbackHasAFormatThatOlderBuildsRefuse(t *testing.T) {
 	require.NoError(t, err)
 }
 
+func TestARollbackWithATargetHasAFormatOfItsOwn(t *testing.T) {
+	c := Command{Action: Rollback, Component: strings.Repeat("a", 32), Ticket: strings.Repeat("T", maxTicket), Reason: strings.Repeat("x", MaxReasonBytes), To: strings.Repeat("1", 32)}
+	e, err := c.Seal("orchard")
+	require.NoError(t, err)
+	require.Error(t, e.Open(rollbackFormat, new(Command)))
+	opened, _, err := OpenCommand(e.Sign(key).Encode(), "orchard", envelope.Only(public))
+	require.NoError(t, err)
+	require.Equal(t, c, *opened)
+}
+
 func TestInvalidCommandsAreNotSealed(t *testing.T) {
 	permit := func(seconds uint32, reason string) Command {
 		return Command{Action: Permit, Component: strings.Repeat("a", 32), Ticket: strings.Repeat("T", maxTicket), Seconds: seconds, Reason: reason}
@@ -57,6 +67,7 @@ func TestInvalidCommandsAreNotSealed(t *testing.T) {
 		{Action: "reboot", Component: "app"}, {Action: Stop}, {Action: Stop, Component: "app", Ticket: strings.Repeat("T", 256)},
 		{Action: Stop, Component: "app", Reason: "x"}, {Action: Release, Component: "app", Seconds: 1},
 		{Action: Rollback, Component: "app", Reason: "a\nb"}, {Action: Rollback, Component: "app", Seconds: 1},
+		{Action: Rollback, Component: "app", To: "a b"}, {Action: Stop, Component: "app", To: "1.0"},
 		permit(0, "x"), permit(86401, "x"), permit(1, " "), permit(1, "a\nb"), permit(1, "\x1b[2J"), permit(1, strings.Repeat("x", MaxReasonBytes+1)),
 	} {
 		_, err := c.Seal("orchard")

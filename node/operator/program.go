@@ -21,12 +21,15 @@ type ProgramRequest struct {
 	// Seconds and Reason are required for control.Permit. control.Rollback may have a Reason.
 	Seconds uint32
 	Reason  string
+	// To is the version for control.Rollback: the robot's previous release, or the active release. Empty means
+	// the previous release.
+	To string
 }
 
 // ControlProgram restarts, stops, starts or rolls back the program of one robot. It needs no quorum. It
-// returns when the program has exited, or when it runs and passes its probes. If the robot refuses or the
-// program fails, the error is an *api.Problem with the reason. It also grants and releases an
-// operator's permit on the program's update lock.
+// returns when the program has exited, when it runs and passes its probes, or when a rollback has passed
+// its trial. If the robot refuses or the program fails, the error is an *api.Problem with the reason. It
+// also grants and releases an operator's permit on the program's update lock.
 func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.ProgramResult, error) {
 	robot := v.Roster.ByID(q.Robot)
 	if robot == nil {
@@ -40,7 +43,7 @@ func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.
 	if err != nil {
 		return nil, err
 	}
-	command := control.Command{Action: q.Action, Robot: robot.Key, Component: ticket.Component, Ticket: ticket.Ticket, Created: time.Now().Unix(), Seconds: q.Seconds, Reason: q.Reason}
+	command := control.Command{Action: q.Action, Robot: robot.Key, Component: ticket.Component, Ticket: ticket.Ticket, Created: time.Now().Unix(), Seconds: q.Seconds, Reason: q.Reason, To: q.To}
 	sealed, err := command.Seal(v.Status.Swarm)
 	if err != nil {
 		return nil, problem(api.Usage, "", "nothing was changed: %v", err)
@@ -57,6 +60,8 @@ func (v *Operator) ControlProgram(ctx context.Context, q ProgramRequest) (*node.
 		return nil, err
 	case result.Outcome == control.Refused:
 		return nil, problem(api.Refused, result.Next, "%s", result.Text)
+	case result.Outcome == control.Pending:
+		return nil, problem(api.Missing, result.Next, "%s", result.Text)
 	case result.Outcome != control.Done:
 		return nil, problem(api.Failed, result.Next, "%s", result.Text)
 	}

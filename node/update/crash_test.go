@@ -112,10 +112,30 @@ var scenes = []scene{
 		back.Kind, back.KnownGood = Revert, true
 		w.withBaseline().order = func() []Event { return []Event{back} }
 	}},
+	{name: "manual rollback", clean: "v2", ends: []string{"v1", "v2"}, setup: (*world).withManualRollback},
+	{name: "manual rollback that fails", clean: "v1", ends: []string{"v1"}, setup: func(w *world) {
+		w.withManualRollback()
+		w.behaves[variant("v2").Manifest] = behaviour{exits: true}
+	}},
 	{name: "crash loop after the commit", clean: "v1", ends: []string{"v1", "v2"}, setup: func(w *world) {
 		w.withBaseline().order = func() []Event { return []Event{wants("v2", 2, 1)} }
 		w.behaves[variant("v2").Manifest] = behaviour{later: 30 * time.Second}
 	}},
+}
+
+// withManualRollback requests a manual rollback from the active release v1 to v2. After a restart, only the record
+// knows of it.
+func (w *world) withManualRollback() {
+	requested := true
+	w.withBaseline().order = func() []Event {
+		if rec := w.u.Record(); !requested && !rec.OnManualTrial() {
+			return []Event{activeNow("v1", 1, 1)}
+		}
+		requested = false
+		back := wants("v2", 2, 1)
+		back.Kind, back.ByHand = Revert, true
+		return []Event{back}
+	}
 }
 
 // TestCrashAtEveryEffect interrupts each scenario before every effect of every action, once by a

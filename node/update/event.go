@@ -94,6 +94,12 @@ type Wanted struct {
 	// since. The trial of a rollback (Kind Revert) to it then ends at the first healthy probe, but see
 	// Updater.SetUntested.
 	KnownGood bool
+	// ByHand makes the switch a manual rollback of this robot, for the given Reason. Its Kind must be Revert.
+	// It has one trial, even if the release has failed before, and does not wait for a stopped payload. If the
+	// trial passes, the release that it leaves counts as failed, as after Back. If it fails, nothing does.
+	// IgnoreGate lets it proceed while the gate is closed.
+	ByHand, IgnoreGate bool
+	Reason             string
 }
 
 // WaitCause returns Waits as a cause.

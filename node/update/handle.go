@@ -195,10 +195,11 @@ func (u *Updater) onSaveFailed(e SaveFailed) {
 	u.saveAt, u.prepAt, u.unsaved = u.saveRetryAt, u.saveRetryAt, true
 	reason := cause.Text("cannot write the record: " + e.Err)
 	was, disk := u.rec.Phase, u.durable.Phase
+	committed := was == member.Committed || was == member.Reverted && u.durable.OnManualTrial()
 	switch {
 	case was == member.Trial && disk == member.Trial && u.rec.Attempts < u.durable.Attempts:
 		u.revert(reason, member.Deferred) // an unrecorded attempt must not start
-	case was == member.Committed && disk == member.Trial && u.rec.Committed == u.durable.Into: // the commit was not saved
+	case committed && disk == member.Trial && u.rec.Committed == u.durable.Into: // the commit was not saved
 		u.rec, u.lateEnd, u.unsaved = u.durable, noTime, false // still healthy; retry the commit
 		u.healthyAt = u.now.Add(-u.minHealthy())
 	case preparing(was) || (was == member.Trial && disk != member.Trial):

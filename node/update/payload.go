@@ -66,7 +66,7 @@ func (u *Updater) onActivated(e Activated) {
 	u.act, u.up, u.upAt, u.healthyAt, u.healthyFor, u.blocked = actNone, !u.stopped(), u.now, noTime, 0, cause.Cause{}
 	if u.rec.Phase == member.Reverting && u.rec.HasCommitted && u.actTo == u.rec.Committed {
 		u.actTries = 0
-		u.move(member.Reverted, u.RecordCause())
+		u.finishRollback()
 	}
 	if early := u.earlyExit; early != nil {
 		u.earlyExit = nil
@@ -83,6 +83,10 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 	if u.rec.Phase == member.Trial {
 		if e.Later && was == actSwitch && u.rec.Current != u.rec.Into {
 			u.refund() // the new slot never started
+			if u.rec.OnManualTrial() {
+				u.abandon(u.failManualTrial(eventCause(e.Code, e.Err)))
+				return
+			}
 			u.move(member.Staged, cause.Cause{})
 			u.deferPrep(eventCause(e.Code, e.Err))
 			return

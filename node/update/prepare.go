@@ -15,6 +15,9 @@ import (
 func (u *Updater) onWanted(w Wanted) {
 	w.MinHealthy = cmp.Or(w.MinHealthy, DefaultMinHealthy)
 	w.HealthyDeadline = cmp.Or(w.HealthyDeadline, DefaultHealthyDeadline)
+	if w.ByHand { // the release that it leaves must not seem to have failed before the rollout that installed it
+		w.Rollout = max(w.Rollout, u.rec.Rollout)
+	}
 	if u.wanted && (w.Release.Digest != u.want.Release.Digest || w.Paired && !u.want.Paired) {
 		u.prepTries, u.prepAt = 0, u.saveRetryAt
 	}
@@ -56,6 +59,10 @@ func (u *Updater) maybeBegin() {
 	if w.Variant == nil {
 		return
 	}
+	if w.ByHand {
+		u.beginManual(w)
+		return
+	}
 	if u.unchanged(w.Variant) && !w.Paired && !w.Unconfigured && !w.Modified {
 		if w.MayArm {
 			u.commitInPlace(w)
@@ -65,7 +72,7 @@ func (u *Updater) maybeBegin() {
 	if u.failedBefore(w.Release.Digest, u.assignedBy(w)) && !u.retries(w) || u.doubted.delays(u.now, w.Release.Digest) {
 		return
 	}
-	if w.Release.Digest != u.rec.Target.Digest || w.Rollout != u.rec.Rollout {
+	if w.Release.Digest != u.rec.Target.Digest || w.Rollout != u.rec.Rollout || u.rec.RolledBackByHand() {
 		u.rec.Attempts, u.rec.Transitions, u.rec.Retries = MaxAttempts, 0, 0
 	}
 	u.begin(w)
@@ -181,7 +188,7 @@ func (u *Updater) prepare() {
 // mayArm reports whether the order, the dependencies, the update window, the gate and a manual stop
 // all allow a switch.
 func (u *Updater) mayArm(w *Wanted) bool {
-	return w.MayArm && w.Waits == "" && !w.Unconfigured && w.Window == "" && !u.closed && !u.stopped()
+	return w.MayArm && w.Waits == "" && !w.Unconfigured && w.Window == "" && (!u.closed && !u.stopped() || u.isExempt(w))
 }
 
 func (u *Updater) idlePrep() bool { return u.prep == prepNone && !u.now.Before(u.prepAt) }

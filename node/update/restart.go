@@ -38,7 +38,7 @@ func (u *Updater) restarted(e Restarted) {
 	case r.Phase == member.Trial:
 		u.resumeTrial(e)
 	case r.Phase == member.Reverting && u.up && r.HasCommitted && r.Current == r.Committed:
-		u.move(member.Reverted, u.RecordCause())
+		u.finishRollback()
 	}
 	u.restoreCommitted(e)
 }

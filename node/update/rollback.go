@@ -9,6 +9,9 @@ import (
 // revert starts a rollback to the committed slot. Every rollback starts here, whether its cause is
 // a failed probe, an order, a manual request, a crash loop or a restart.
 func (u *Updater) revert(reason cause.Cause, result member.Result) {
+	if u.rec.OnManualTrial() {
+		reason, result = u.failManualTrial(reason), member.Unknown
+	}
 	if result == member.Failed && u.doubt && !u.forced {
 		result, reason = member.Deferred, u.excuse(reason)
 	}
@@ -27,7 +30,7 @@ func (u *Updater) onBack(e Back) {
 	reason, result := cause.Text(e.Reason), member.Unknown
 	if e.ByHand {
 		reason, result, u.forced = cause.Cause{Code: cause.ManualRollback, Detail: e.Reason}, member.Failed, true
-		u.rec.Retries, u.retryAt = retriesOver, noTime
+		defer func() { u.rec.Retries, u.retryAt = retriesOver, noTime }() // afterwards, or the trial would look manual
 	} else { // the rollback order supersedes what was wanted
 		u.want, u.wanted, u.retryAt = Wanted{}, false, noTime
 	}

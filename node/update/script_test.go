@@ -95,10 +95,13 @@ func (s *script) line(f []string) {
 		}
 		s.out.Reset()
 		s.out.WriteString(said)
-	case "wanted": // wanted v2 rollout=1 arm waits never back known active healthy=20s within=5m image=v1
+	case "wanted": // wanted v2 rollout=1 arm waits never back hand local known active healthy=20s within=5m image=v1
 		n, _ := strconv.ParseUint(f[1][1:], 10, 64)
 		w := Wanted{Release: release(f[1], n), Variant: variant(f[1]), MayArm: has("arm"), KnownGood: has("known"), MinHealthy: time.Minute, HealthyDeadline: 10 * time.Minute}
 		w.Unrelated, w.Paired, w.Unconfigured = has("unrelated"), has("paired"), has("unconfigured")
+		if w.ByHand, w.IgnoreGate = has("hand"), has("local"); w.ByHand {
+			w.Kind, w.Reason = Revert, "drifts"
+		}
 		if has("back") {
 			w.Kind = Revert
 		}

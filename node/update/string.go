@@ -29,7 +29,7 @@ func (e Restarted) String() string {
 // String is "wanted 1.4.2 (9f86d081884c) rollout 3 may arm".
 func (e Wanted) String() string {
 	return words("wanted", e.Release.String(), when(e.Variant == nil, "with no variant for this robot"),
-		fmt.Sprintf("%s %d", e.Kind, e.Rollout), when(e.MayArm, "may arm"), when(e.KnownGood, "known good"), e.Waits)
+		fmt.Sprintf("%s %d", e.Kind, e.Rollout), when(e.MayArm, "may arm"), when(e.KnownGood, "known good"), when(e.ByHand, "by hand"), e.Waits)
 }
 
 // String is "unwanted: the reason".

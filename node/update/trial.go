@@ -17,6 +17,9 @@ func (u *Updater) beginTrial() {
 	u.rec.Attempts--
 	u.charged, u.bootSteps, u.crashed = bootCharge{attempts: 1}, 0, false
 	u.move(member.Trial, cause.Cause{})
+	if u.want.ByHand {
+		u.markManualTrial()
+	}
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
 	u.restarts, u.resumed, u.healthyAt, u.watch = 0, false, noTime, failureWatch{}
 	u.switchTo(u.rec.Into, false)
@@ -79,6 +82,7 @@ func (u *Updater) restartTrial() {
 // commit makes the target the committed release, which later updates roll back to.
 func (u *Updater) commit() {
 	r := &u.rec
+	from, manual, reason := r.Committed, r.OnManualTrial(), u.RecordCause()
 	r.Committed, r.HasCommitted, r.Current = r.Into, true, r.Into
 	r.Slots[r.Into].Good = true
 	r.Attempts, r.Transitions, r.Retries, r.Boots, r.Result = 0, 0, 0, 0, member.Good
@@ -91,6 +95,9 @@ func (u *Updater) commit() {
 	u.upAt, u.healthyAt, u.exits, u.actTries, u.retry = u.now, u.now, nil, 0, Retry{}
 	u.unmark()
 	u.move(member.Committed, cause.Cause{})
+	if manual {
+		u.passManualTrial(from, reason)
+	}
 }
 
 // onProbe tracks healthy time, and rolls back a trial on a failed probe.

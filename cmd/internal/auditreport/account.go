@@ -230,6 +230,8 @@ type remoteCommand struct {
 	outcome control.Outcome
 }
 
+var receiptKinds = []audit.Kind{audit.Receipt, audit.LockReceipt, audit.RollbackReceipt, audit.RollbackToReceipt}
+
 // remoteCommands lists the commands that the robot had received by shortly after the queried time. It
 // merges all recorders, because a receipt reaches only those that are online.
 func remoteCommands(all []*account, m *member.Member, at time.Time) []Line {
@@ -237,7 +239,7 @@ func remoteCommands(all []*account, m *member.Member, at time.Time) []Line {
 	byDigest := map[manifest.Digest]*remoteCommand{}
 	for _, h := range all {
 		for _, e := range slices.Concat(h.before, h.after) {
-			if e.Kind != audit.Receipt && e.Kind != audit.LockReceipt && e.Kind != audit.RollbackReceipt || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
+			if !slices.Contains(receiptKinds, e.Kind) || e.Name != strconv.Itoa(int(m.Index)) || e.roster == nil || memberWith(e.roster, m.Key) == nil {
 				continue
 			}
 			c, err := h.remoteCommand(e, m, at)

@@ -60,6 +60,8 @@ func sendCommand(ctx context.Context, v *operator.Operator, q operator.ProgramRe
 	switch {
 	case q.Action.OnLock():
 		p.Next = fmt.Sprintf("an older version accepts permits only locally; log in to %s and run: sudo starling lock %s", q.Robot, q.Action)
+	case q.To != "":
+		p.Next = fmt.Sprintf("nothing has changed; update Starling on %[1]s, or return it to its previous release: starling rollback --only %[1]s", q.Robot)
 	case q.Action == control.Rollback:
 		p.Next = fmt.Sprintf("nothing has changed; log in to %s and run: sudo starling rollback --local", q.Robot)
 	}
@@ -80,7 +82,7 @@ type ProgramResults struct {
 type programResult struct {
 	Node      member.ID       `json:"node"`
 	Component string          `json:"component"` // empty if it was not named and the command was not carried out
-	Outcome   control.Outcome `json:"outcome"`   // done, refused, failed, unreachable or skipped
+	Outcome   control.Outcome `json:"outcome"`   // done, refused, failed, pending, unreachable or skipped
 	Code      api.Code        `json:"code"`
 	Text      string          `json:"text"`
 	Next      string          `json:"next"`
@@ -104,7 +106,7 @@ func ControlPrograms(ctx context.Context, c *cli.Env, q operator.ProgramRequest,
 	if err != nil {
 		return err
 	}
-	if question := confirmation(q.Action, robots, len(selector.Labels) > 0, batch); question != "" {
+	if question := confirmation(q, robots, len(selector.Labels) > 0, batch); question != "" {
 		if err := c.Confirm(question); err != nil {
 			return err
 		}
@@ -167,16 +169,16 @@ func selectRobots(ctx context.Context, v *operator.Operator, selector operator.S
 
 // confirmation returns the question before several programs are interrupted at once, stopped without
 // having been named, or rolled back. It is empty for other commands.
-func confirmation(a control.Action, robots []node.NodeView, byLabel bool, batch int) string {
+func confirmation(q operator.ProgramRequest, robots []node.NodeView, byLabel bool, batch int) string {
 	names := lists.Map(robots, func(n node.NodeView) string { return string(n.ID) })
 	const maxNamed = 10
 	list := fmt.Sprintf("%s (%s)", human.Count(len(names), "robot"), human.JoinFirst(names, maxNamed, ", "))
 	switch batch = min(batch, len(names)); {
-	case a == control.Rollback:
-		return fmt.Sprintf("Roll back %s to the previous release?", list)
-	case a == control.Stop && byLabel:
+	case q.Action == control.Rollback:
+		return fmt.Sprintf("Roll back %s to %s?", list, cmp.Or(q.To, "the previous release"))
+	case q.Action == control.Stop && byLabel:
 		return fmt.Sprintf("Stop the program on %s?", list)
-	case a == control.Restart && batch > 1:
+	case q.Action == control.Restart && batch > 1:
 		return fmt.Sprintf("Restart the program on %s, %d at a time?", list, batch)
 	}
 	return ""
@@ -212,6 +214,8 @@ func (r *programResult) send(ctx context.Context, v *operator.Operator, q operat
 	switch p.Code {
 	case api.Partly:
 		r.Outcome = unreachable
+	case api.Missing:
+		r.Outcome = control.Pending
 	case api.Refused, api.Usage:
 		r.Outcome = control.Refused
 	default:
@@ -233,10 +237,10 @@ func printOutcome(c *cli.Env, succeeded bool, text, next string) {
 	}
 }
 
-// combinedCode returns the code of the most serious result: a failure, then a refusal, then an unreachable
-// robot.
+// combinedCode returns the code of the most serious result: a failure, then a refusal, then a paused trial,
+// then an unreachable robot.
 func combinedCode(results []programResult) api.Code {
-	for _, o := range []control.Outcome{control.Failed, control.Refused, unreachable, skipped} {
+	for _, o := range []control.Outcome{control.Failed, control.Refused, control.Pending, unreachable, skipped} {
 		if i := slices.IndexFunc(results, func(r programResult) bool { return r.Outcome == o }); i >= 0 {
 			return results[i].Code
 		}
@@ -251,7 +255,7 @@ func printSummary(c *cli.Env, results []programResult) {
 		robots[r.Outcome] = append(robots[r.Outcome], string(r.Node))
 	}
 	text := fmt.Sprintf("succeeded on %d of %s", len(robots[control.Done]), human.Count(len(results), "robot"))
-	for _, o := range []control.Outcome{control.Failed, control.Refused, unreachable, skipped} {
+	for _, o := range []control.Outcome{control.Failed, control.Refused, control.Pending, unreachable, skipped} {
 		if len(robots[o]) > 0 {
 			text += fmt.Sprintf("; %s: %s", o, strings.Join(robots[o], ","))
 		}

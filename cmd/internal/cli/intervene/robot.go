@@ -152,7 +152,7 @@ func startRetry(ctx context.Context, cl *api.Client, robot, component string) []
 		case sc.State == node.RetryCurrent && sc.Component == fleetconfig.Component && component == "": // the results of the programs suffice
 		case sc.State == node.RetryCurrent:
 			r.Code, r.Next = api.Refused, sc.Next
-			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has the active release %s %s; %s", robot, sc.Component, sc.Release, sc.Reason), "; ")
+			r.Text = strings.TrimSuffix(fmt.Sprintf("nothing to retry: %s already has its target release %s %s; %s", robot, sc.Component, sc.Release, sc.Reason), "; ")
 			others = append(others, r)
 		case sc.State == node.RetryRefused && sc.Phase != member.Reverted.String():
 			others = append(others, r)

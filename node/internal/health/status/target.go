@@ -20,9 +20,9 @@ import (
 )
 
 // course returns where a component of a robot heads, given the release that it runs. See assign.Standing.
-func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs, reverted manifest.Digest) assign.Course {
+func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs, reverted manifest.Digest, leftByHand ...manifest.Digest) assign.Course {
 	swarm := plans.SwarmOf(v, sn.Selections)
-	st := plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(v, runs), reverted)
+	st := plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(v, runs), reverted, leftByHand...)
 	st.Refuses = v.Split.RefusedBy(member.ID(v.NameOf(robot)))
 	// A robot may enforce a freeze that this node has rejected or missed.
 	flags := sn.Members[robot].Meta.Flags
@@ -51,7 +51,12 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 	if rep == nil {
 		rep = &model.ReportView{}
 	}
-	c := sn.course(v, w.Index, component, running(rep), plans.Reverted(rep.PhaseValue(), rep.ResultValue(), rep.Release.Ref().Digest))
+	reverted := plans.Reverted(rep.PhaseValue(), rep.ResultValue(), rep.Release.Ref().Digest)
+	var leftByHand manifest.Digest
+	if rep.Cause().Code == cause.ManualRollback {
+		leftByHand = reverted
+	}
+	c := sn.course(v, w.Index, component, running(rep), reverted, leftByHand)
 	if c.Cause == rollout.Stay && uncommitted(rep) { // the robot decides by its committed release, which reports omit
 		from := sn.course(v, w.Index, component, manifest.Digest{}, manifest.Digest{})
 		if rep.PhaseValue() == member.Reverting || from.Release.Digest == running(rep) {

@@ -72,7 +72,7 @@ func (s *state) has(k audit.Kind, name string) bool { return s.current[subject{k
 
 func (s *state) hold(rec audit.Record) {
 	switch rec.Kind {
-	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.RollbackReceipt, audit.Withdrawal:
+	case audit.Opened, audit.Beat, audit.Missed, audit.Decision, audit.Receipt, audit.LockReceipt, audit.RollbackReceipt, audit.RollbackToReceipt, audit.Withdrawal:
 		return
 	case audit.Genesis:
 		maps.DeleteFunc(s.current, func(k subject, _ held) bool { return k.kind == audit.Seats || k.kind == audit.Order })

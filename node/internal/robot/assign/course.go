@@ -40,8 +40,10 @@ type Standing struct {
 	// Refuses lists releases that the robot may block although Swarm.Order does not. Only other nodes set
 	// it, because a robot's own blocks are in its order.
 	Refuses []manifest.Digest
-	// Pin is nil unless a valid pin names Runs.
+	// Pin is nil unless a valid pin names Runs, or a release that the robot has left in a manual rollback.
 	Pin *member.Pin
+	// Manual is the manual rollback in progress, or nil. Only the robot itself sets it.
+	Manual *Manual
 	// Outdated is true if the robot's build does not support the feature level of the order.
 	Outdated bool
 }
@@ -56,14 +58,20 @@ type Course struct {
 
 // Moves reports whether the robot heads for Target, at least once updates are not frozen.
 func (c Course) Moves() bool {
-	return c.Rule == ReplacesBlocked || c.Rule == Rollback || c.Rule == InRollout || c.Rule == CatchUp
+	return c.Rule == ReplacesBlocked || c.Rule == Rollback || c.Rule == ManualRollback || c.Rule == InRollout || c.Rule == CatchUp
 }
 
 // Switches reports whether the robot may switch to Target now.
 func (c Course) Switches() bool { return c.Moves() && c.May == rollout.MayArm && !c.Frozen }
 
+// RollsBack reports whether the robot must now leave a release that the swarm has rolled back.
+func (c Course) RollsBack() bool { return c.Rule == Rollback && !c.Frozen }
+
 // Course returns the course of one component.
 func (s *Swarm) Course(st Standing) (c Course) {
+	if m := st.Manual; m != nil && s.manualRefusal(st.Name, m) == nil {
+		return Course{Target: rollout.Target{Cause: rollout.GoingBack, Release: m.To, May: rollout.MayArm, Reason: m.Reason}, Rule: ManualRollback}
+	}
 	if s.Order == nil {
 		return Course{Rule: NoOrder, Frozen: s.Halted || s.Alarm != ""}
 	}
@@ -79,7 +87,7 @@ func (s *Swarm) Course(st Standing) (c Course) {
 		c.Rule = OutdatedBuild
 	case c.Cause == rollout.Stay:
 		c.Rule = Stays
-	case st.Pin != nil && c.Cause != rollout.GoingBack:
+	case st.Pin != nil && c.Cause != rollout.GoingBack && c.Release.Version != st.Pin.Version:
 		c.Rule, c.Reason = Pinned, st.Pin.String()
 	case refusal != "":
 		c.Rule, c.Reason = refusal, why

@@ -128,7 +128,7 @@ func withObstacle(c *Component, a Assignment) Assignment {
 		a.Rule = AwaitsSettings
 	case w.WaitsCode == cause.AwaitsProgram:
 		a.Rule = AwaitsProgram
-	case w.Kind != update.Rollout && c.hasFailed(w.Release.Digest): // a new rollout lifts the ban
+	case w.Kind != update.Rollout && !w.ByHand && c.hasFailed(w.Release.Digest): // a new rollout lifts the ban
 		a.Rule = FailedHere
 	}
 	return a

@@ -42,5 +42,12 @@ const (
 	Concurrent      Rule = "concurrent"       // an update continues while the order shows another rollout
 )
 
+// The rules for the manual rollback of one robot. Withdrawn and Blocked can refuse it too.
+const (
+	ManualRollback   Rule = "manual_rollback"
+	NoRollbackTarget Rule = "no_rollback_target"
+	BelowFloor       Rule = "below_floor" // the owners' security floor
+)
+
 // FrozenPrefix is the prefix of the reported reason while updates are frozen.
 const FrozenPrefix = "updates are frozen: "

@@ -19,6 +19,8 @@ import (
 func (f *Facts) alone(c *Component, settings uint64) Assignment {
 	course := f.Course(c.Standing)
 	switch {
+	case course.Rule == ManualRollback:
+		return f.manual(c)
 	case course.Rule == NoOrder:
 		return Assignment{Rule: NoOrder}
 	case course.Rule == OutdatedBuild:

@@ -120,7 +120,7 @@ func TestEveryRuleHasAScriptAndIsDocumented(t *testing.T) {
 		}
 		return all
 	}
-	scripts, design := read("testdata/releases", "testdata/settings"), read("../../../ARCHITECTURE.md")
+	scripts, design := read("testdata/releases", "testdata/settings", "testdata/manual"), read("../../../ARCHITECTURE.md")
 	rules := regexp.MustCompile(`Rule = "(\w+)"`).FindAllStringSubmatch(read("doc.go"), -1)
 	require.NotEmpty(t, rules)
 	for _, rule := range rules {

@@ -23,11 +23,12 @@ import (
 // version is also the release counter, and "settings" is the component of the fleet configuration:
 //
 //	swarm [frozen] [alarm] [outdated] [unwritable] [no-order]
-//	order COMPONENT [active=V] [blocked=V,V] [selected=V]
+//	order COMPONENT [active=V] [blocked=V,V] [selected=V] [floor=V]
 //	rollout COMPONENT release=V from=V [open] [held] [rolling-back] [carries=V] [unavailable]
 //	        [only=me|others]
 //	release COMPONENT version=V [over=V,V] [needs=COMPONENT/V] [withdrawn] [no-variant] [unavailable]
-//	robot COMPONENT [runs=V] [phase=P release=V] [pinned] [failed=V] [by-hand] [before=V] [staged=V]
+//	robot COMPONENT [runs=V] [phase=P release=V] [pinned[=V]] [failed=V] [by-hand] [before=V] [staged=V]
+//	request COMPONENT [to=V] [local]
 //
 // readPairing lists more keys for a robot with settings.
 type world struct {
@@ -113,6 +114,8 @@ func newWorld(t *testing.T, text string) *world {
 		case "robot":
 			robots = append(robots, l)
 			w.readRobot(l)
+		case "request":
+			w.readRequest(l)
 		default:
 			t.Fatalf("unknown line: %s", text)
 		}
@@ -140,7 +143,7 @@ func (w *world) readSwarm(l line) {
 }
 
 func (w *world) readOrder(l line) {
-	w.Order.Components = append(w.Order.Components, order.Component{Name: l.component, Active: l.ref("active")})
+	w.Order.Components = append(w.Order.Components, order.Component{Name: l.component, Active: l.ref("active"), Floor: l.ref("floor").Counter})
 	for _, version := range l.list("blocked") {
 		w.Order.Quarantine = append(w.Order.Quarantine, ref(l.component, version).Digest)
 	}
@@ -212,7 +215,7 @@ func (w *world) readRobot(l line) {
 		c.Phase, c.Release, c.Reverted, c.Failed = member.Reverted, failed, failed.Digest, []manifest.Digest{failed.Digest}
 	}
 	if l.has("pinned") {
-		c.Pin = &member.Pin{Version: runs.Version}
+		c.Pin = &member.Pin{Version: cmp.Or(l.ref("pinned").Version, runs.Version)}
 	}
 	switch l.component {
 	case manifest.AgentComponent:
@@ -222,6 +225,22 @@ func (w *world) readRobot(l line) {
 		w.readSettings(l)
 	default:
 		w.Programs = append(w.Programs, c)
+	}
+}
+
+func (w *world) readRequest(l line) {
+	c := w.named(l.component)
+	m, err := w.Accept(c, Request{Version: l.args["to"], Local: l.has("local")})
+	refusal, refused := errors.AsType[*Refusal](err)
+	switch {
+	case refused:
+		w.steps = append(w.steps, fmt.Sprintf("refused: %s: %s", refusal.Rule, refusal))
+	case m.To == c.Committed:
+		w.steps = append(w.steps, "the request ends the update")
+	case m.To == c.Before:
+		m.Variant, c.Manual = &manifest.Variant{}, m
+	default:
+		c.Manual = m
 	}
 }
 

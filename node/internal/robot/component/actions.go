@@ -259,7 +259,9 @@ func (r *Runner) stage(ctx context.Context, a update.Stage) update.Event {
 	p.Rollback = p.Release.Counter <= r.Status().Committed.Counter
 	// Sealing removes the files that the release has added, such as a venv. A rollback must not depend on
 	// the program's ability to create them again.
-	if keep := p.Rollback && a.Content.Good && r.images.Intact(ctx, a.Slot, a.Content.Manifest); !keep {
+	// A manual rollback must work without a network, so its trial decides whether a modified slot still runs.
+	manual := r.manualFor(a.Content.Release) != nil
+	if keep := a.Content.Good && (manual || p.Rollback && r.images.Intact(ctx, a.Slot, a.Content.Manifest)); !keep {
 		if later, damaged, err := r.seal(ctx, a); err != nil {
 			return fail(err, later, damaged)
 		}
@@ -307,6 +309,9 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	if r.env.Config != nil && r.env.Config.Testing(r.cfg.Name) {
 		return update.Refused{Op: a.Op, Reason: "waiting for the trial of new settings", Turn: true}
 	}
+	if m := r.manualFor(a.Release); m != nil {
+		return r.armManual(ctx, m, a)
+	}
 	if r.remote.busy.Load() || r.remote.quiesced.Load() {
 		return update.Refused{Op: a.Op, Reason: "waiting for a remote command to finish", Turn: true} // their hooks must not overlap
 	}
@@ -342,9 +347,10 @@ func (r *Runner) arm(ctx context.Context, a update.Arm) update.Event {
 	return update.Granted{Op: a.Op}
 }
 
-// activate switches to a slot. For a rollback it also runs the revert hooks.
+// activate switches to a slot. For a rollback on this robot alone it also runs the revert hooks.
 func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
-	if a.Back {
+	reverts := a.Back || r.current.Load().record.OnManualTrial()
+	if reverts {
 		if err := r.hook(ctx, install.PreRevert, a.To, a.Content.Release); err != nil && shouldDefer(err) {
 			return update.ActivateFailed{Op: a.Op, Err: err.Error(), Later: true}
 		} else if err != nil {
@@ -359,7 +365,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 		p := r.payload(a.To, a.Content)
 		e = r.activated(ctx, a.Op, r.configured(p, r.cfg.Installer.Activate(ctx, p, a.Back)))
 	}
-	if a.Back {
+	if reverts {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
 			r.log.Warn("a hook failed after the rollback", "err", err)
 		}

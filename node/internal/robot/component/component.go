@@ -23,6 +23,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -214,6 +215,10 @@ type Swarm interface {
 type Targets interface {
 	// Wanted returns the event that the order in v implies for a component, or nil if nothing changes.
 	Wanted(ctx context.Context, v *verified.View, component string) (update.Event, error)
+	// Course returns where the order in v leads a component. It needs no document.
+	Course(v *verified.View, component string) assign.Course
+	// Accept returns the manual rollback for a request, or an error if the robot cannot carry it out. v may be nil.
+	Accept(ctx context.Context, v *verified.View, component string, q assign.Request) (*assign.Manual, error)
 	// OnCommit reports that a component has committed a different release. Other components may depend
 	// on it.
 	OnCommit(component string)

@@ -15,6 +15,7 @@ import (
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/installtest"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/update"
@@ -23,6 +24,7 @@ import (
 // loneNode fakes all parts of a Node without peers. It downloads nothing and never permits a switch.
 type loneNode struct {
 	view     *verified.View
+	runs     manifest.Ref // the release that Course assumes
 	lacks    func() string
 	nowhere  func() int
 	manifest *manifest.Manifest // returned for every image; may be nil
@@ -35,6 +37,12 @@ func (n *loneNode) Joined() <-chan struct{} { return nil }
 func (n *loneNode) Leaving() bool           { return false }
 func (n *loneNode) Wanted(context.Context, *verified.View, string) (update.Event, error) {
 	return nil, nil
+}
+func (n *loneNode) Course(v *verified.View, name string) assign.Course {
+	return (&assign.Swarm{Order: v.Order, Catalog: noWithdrawals{}}).Course(assign.Standing{Name: name, Runs: n.runs})
+}
+func (n *loneNode) Accept(context.Context, *verified.View, string, assign.Request) (*assign.Manual, error) {
+	return nil, ErrNoPrevious
 }
 func (n *loneNode) OnCommit(string)                                        {}
 func (n *loneNode) AwaitGroup(context.Context, string, manifest.Ref) error { return nil }
@@ -77,6 +85,10 @@ func (n *loneNode) RecordStatus(string, update.Status)          {}
 func (n *loneNode) Healthy(manifest.Ref, uint32, uint32)        {}
 func (n *loneNode) SendReport()                                 { n.told++ }
 func (n *loneNode) MachineProblem() cause.Cause                 { return cause.Cause{} }
+
+type noWithdrawals struct{ assign.Catalog }
+
+func (noWithdrawals) Withdrawn(manifest.Digest) bool { return false }
 
 // newLone returns a Runner for component app on a loneNode. The Runner is not started.
 func newLone(t *testing.T) (*Runner, *loneNode) {

@@ -45,15 +45,19 @@ func (r *Runner) reconcile(ctx context.Context) error {
 func (r *Runner) desired(ctx context.Context, v *verified.View) (update.Event, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	manual := r.manualBegan.Next()
+	rollsBack := func(v *verified.View) bool { return r.node.Targets.Course(v, r.cfg.Name).RollsBack() }
 	go func() { // exits when this call returns
-		for w := v; w.Frozen() == v.Frozen() && r.MustRollBack(w) == r.MustRollBack(v); w = r.node.Swarm.View() {
+		defer cancel()
+		for w := v; w.Frozen() == v.Frozen() && rollsBack(w) == rollsBack(v); w = r.node.Swarm.View() {
 			select {
 			case <-w.Superseded:
+			case <-manual:
+				return
 			case <-ctx.Done():
 				return
 			}
 		}
-		cancel()
 	}()
 	e, err := r.node.Targets.Wanted(ctx, v, r.cfg.Name)
 	if back, ok := e.(update.Back); ok {
@@ -89,12 +93,6 @@ func (r *Runner) awaitRollbackTurn(ctx context.Context, v *verified.View, back u
 		return nil
 	}
 	return r.node.Permits.Arm(ctx, r.cfg.Name, manifest.Ref{}, false)
-}
-
-// MustRollBack reports whether this robot must roll back its committed release.
-func (r *Runner) MustRollBack(v *verified.View) bool {
-	runs := r.Status().Committed
-	return !unreleased(runs) && v.RolledBack(v.Self, r.cfg.Name, runs.Digest)
 }
 
 // Released returns the committed release, or zero if that software was installed before any release.

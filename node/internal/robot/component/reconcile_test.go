@@ -34,8 +34,7 @@ func TestFreezeAndRollbackCancelAFetch(t *testing.T) {
 		"other change": {verified.View{Order: &order.Order{}}, false},
 	} {
 		r, n := newLone(t)
-		r.node.Targets, n.view = stalledTargets{}, &c.next
-		r.current.Store(&Snapshot{Committed: bad})
+		r.node.Targets, n.view, n.runs = stalledTargets{n}, &c.next, bad
 		synctest.Test(t, func(t *testing.T) {
 			v, done := &verified.View{Superseded: make(chan struct{})}, make(chan error, 1)
 			go func() {

@@ -12,7 +12,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/legacy"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
@@ -127,54 +126,6 @@ func (r *Runner) control(ctx context.Context, a control.Action, stop cause.Cause
 	return r.awaitStopped(ctx, unsaved)
 }
 
-// RollBack is like Control, for a rollback from the running release to the previous one. It has the effect of
-// a manual rollback on the robot. allowed may refuse the target with ErrNoPrevious.
-func (r *Runner) RollBack(ctx context.Context, reason string, allowed func(manifest.Ref) error) (from manifest.Ref, err error) {
-	check := func() error {
-		s := r.Status()
-		to := s.Before
-		switch from = s.Running; {
-		case s.Phase == member.Trial:
-			to = s.Committed
-		case s.Phase >= member.Fetching && s.Phase < member.Trial: // update.Back would only cancel that update
-			return fmt.Errorf("%w: its slot now holds the update to %s", ErrNoPrevious, s.Release.Version)
-		}
-		if to.IsZero() {
-			return fmt.Errorf("%w: the robot has no other healthy release than %s", ErrNoPrevious, from.Version)
-		}
-		return allowed(to)
-	}
-	err = r.exclusively(ctx, control.Rollback, func() (err error) {
-		if err := check(); err != nil {
-			return err
-		}
-		if r.Status().Phase != member.Trial && !r.remote.quiesced.Load() { // otherwise these hooks have run
-			defer func() {
-				if err != nil { // otherwise the post-revert hooks end the quiesce
-					r.EndRestart(ctx)
-				}
-			}()
-			if err := r.PrepareRestart(ctx); err != nil {
-				return fmt.Errorf("%w: %w", ErrHook, err)
-			}
-			if err := r.checkDriver(ctx); err != nil {
-				return err
-			}
-		}
-		var refusal error
-		if err := r.dispatchRemote(ctx, control.Rollback, func() update.Event {
-			if refusal = check(); refusal != nil {
-				return update.Tick{}
-			}
-			return update.Back{Reason: reason, ByHand: true}
-		}); err != nil {
-			return err
-		}
-		return refusal
-	})
-	return from, err
-}
-
 // Controlled reports whether a remote command, or the hooks that end it, may still be running.
 func (r *Runner) Controlled() bool { return r.remote.busy.Load() || r.remote.quiesced.Load() }
 
@@ -209,6 +160,7 @@ func (r *Runner) checkDriver(ctx context.Context) error {
 func (r *Runner) checkRemote(a control.Action) error {
 	s, lock := r.Status(), r.cfg.Gate.State()
 	stopped := s.StopCause.Code == cause.StoppedRemotely
+	rollbackMayProceed := a == control.Rollback && (s.Phase == member.Trial || r.manual.Load() != nil) // it ends the trial, or is the switch
 	switch {
 	case s.StopCause.Code == cause.StoppedLocally:
 		return ErrStoppedLocally
@@ -222,7 +174,7 @@ func (r *Runner) checkRemote(a control.Action) error {
 		return fmt.Errorf("%w: %s", ErrLocked, lock.Reason)
 	case a == control.Start: // a stopped program cannot grant a permit, and a start interrupts nothing
 		return nil
-	case s.Switching() && (a != control.Rollback || s.Phase != member.Trial) || r.env.Config != nil && r.env.Config.Testing(r.cfg.Name):
+	case s.Switching() && !rollbackMayProceed || r.env.Config != nil && r.env.Config.Testing(r.cfg.Name):
 		return ErrSwitching
 	case a == control.Rollback && stopped: // it interrupts nothing either
 		return nil

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/legacy"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/install"
@@ -250,72 +249,5 @@ func TestRemoteCommandsLeaveATrialAlone(t *testing.T) {
 		require.ErrorIs(t, c.control(control.Restart), ErrSwitching)
 		require.ErrorIs(t, c.control(control.Stop), ErrSwitching)
 		c.requireStarts(1, true)
-	})
-}
-
-// withPrevious restarts the node with release 0.9 in the other slot.
-func (c *controlled) withPrevious() manifest.Ref {
-	c.stop()
-	rec, previous := c.runner.u.Record(), manifest.Ref{Version: "0.9", Counter: 1, Digest: manifest.Sum([]byte("0.9"))}
-	rec.Slots[update.B] = update.SlotRecord{Release: previous, Manifest: manifest.Sum(nil), State: update.Whole, Good: true}
-	c.runner.u, c.stop = update.New(rec, update.Config{}), func() {}
-	c.restartNode()
-	return previous
-}
-
-func (c *controlled) rollBack(verdict error) error {
-	defer synctest.Wait()
-	_, err := c.runner.RollBack(c.t.Context(), "drifts", func(manifest.Ref) error { return verdict })
-	return err
-}
-
-func TestRemoteRollbackRespectsTheLockAndAPerson(t *testing.T) {
-	controlTest(t, install.GateHold, func(t *testing.T, c *controlled) {
-		require.ErrorIs(t, c.rollBack(nil), ErrNoPrevious)
-		previous := c.withPrevious()
-		require.ErrorIs(t, c.rollBack(ErrNoPrevious), ErrNoPrevious)
-		require.NoError(t, c.runner.Gate().Hold("mission", time.Hour, "airborne"))
-		require.ErrorIs(t, c.rollBack(nil), ErrLocked)
-		require.NoError(t, c.runner.Gate().Release("mission"))
-		require.NoError(t, c.runner.Stop(t.Context(), true))
-		require.ErrorIs(t, c.rollBack(nil), ErrStoppedLocally)
-		require.NoError(t, c.runner.Start(t.Context()))
-		c.requireStarts(2, true)
-		require.NotEqual(t, previous, c.runner.Status().Running)
-
-		require.NoError(t, c.rollBack(nil))
-		c.requireStarts(3, true)
-		require.Equal(t, previous, c.runner.Status().Running)
-		require.ErrorIs(t, c.rollBack(nil), ErrNoPrevious, "a repeated command must not return to the failed release")
-	})
-}
-
-func TestRemoteRollbackNeedsAPermitUnlessTheProgramIsStopped(t *testing.T) {
-	controlTest(t, install.GatePermit, func(t *testing.T, c *controlled) {
-		previous := c.withPrevious()
-		require.ErrorIs(t, c.rollBack(nil), ErrNoPermit)
-		require.NoError(t, c.runner.Gate().Grant("dock", time.Second))
-		require.NoError(t, c.control(control.Stop))
-		c.requireStarts(1, false)
-		require.NoError(t, c.rollBack(nil))
-		c.requireStarts(1, false)
-		require.Equal(t, previous, c.runner.Status().Running)
-	})
-}
-
-func TestRemoteRollbackEndsATrial(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		c := &controlled{supervised: supervise(t)}
-		rec := c.runner.u.Record()
-		rec.Slots[update.B] = rec.Slots[update.A]
-		rec.Slots[update.B].Release = manifest.Ref{Version: "0.9", Counter: 1, Digest: manifest.Sum([]byte("0.9"))}
-		rec.Phase, rec.Committed, rec.Target, rec.Slots[update.A].Good = member.Trial, update.B, rec.Slots[update.A].Release, false
-		rec.Attempts, rec.TrialLeft, rec.MinHealthy, rec.HealthyDeadline = 3, 900, 600, 900
-		c.runner.u = update.New(rec, update.Config{})
-		c.start()
-		defer c.stop()
-		require.Equal(t, member.Trial, c.runner.Status().Phase)
-		require.NoError(t, c.rollBack(nil))
-		require.Equal(t, "0.9", c.runner.Status().Running.Version)
 	})
 }

@@ -44,6 +44,9 @@ type Runner struct {
 	// stopErr is the error of the last attempt to stop the program, or nil if it succeeded.
 	stopErr atomic.Pointer[error]
 	remote  remoteState
+	// manual is the manual rollback that waits for its switch, or nil. manualBegan signals a new one.
+	manual      atomic.Pointer[manualRequest]
+	manualBegan async.Broadcast
 	// events receives from running actions, reconcile and the API. It is unbuffered, and senders
 	// give up when their context ends.
 	events       chan update.Event
@@ -133,7 +136,10 @@ func (r *Runner) publish() {
 	if r.env.Config != nil && (old.Program != s.Program || old.Phase != s.Phase || old.Held != s.Held) {
 		r.env.Config.OnChange()
 	}
-	if old.Phase != s.Phase && s.Phase == member.Reverted {
+	if rec.OnManualTrial() {
+		r.manual.Store(nil)
+	}
+	if old.Phase != s.Phase && (s.Phase == member.Reverted || old.record.OnManualTrial()) {
 		r.Reconcile() // the robot may be due for another release
 	}
 	if old.Healthy < s.Healthy {
@@ -319,6 +325,9 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 	if d, ok := e.(decision); ok {
 		e = d.decide()
 	}
+	if w, ok := e.(update.Wanted); ok && w.ByHand && r.Manual() == nil { // the rollback has ended since the decision
+		e = update.Tick{}
+	}
 	switch e.(type) {
 	case update.Activated, update.ActivateFailed, update.Stopped:
 		r.busy = false
@@ -341,6 +350,9 @@ func (r *Runner) step(ctx context.Context, g *errgroup.Group, e update.Event) {
 				actions = actions[1:]
 				if err := r.record.Save(s.Record); err != nil {
 					r.log.Error("cannot save the update record", "err", err)
+					if m := r.manual.Load(); m != nil {
+						m.fail(fmt.Errorf("%w: %w", errUnsaved, err))
+					}
 					queue = append(queue, update.SaveFailed{Err: err.Error()})
 					continue
 				}

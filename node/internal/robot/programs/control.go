@@ -3,6 +3,7 @@ package programs
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
@@ -108,11 +110,11 @@ func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 }
 
 // Rollback manually rolls a component of this robot back to its previous release. It needs no key,
-// no other member and no network. Once the state machine has accepted the request, Rollback returns
-// the component's status. If the robot belongs to no swarm, nothing is installed, and the error is
-// nodeerr.ErrNotReady.
-func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.ComponentView, error) {
-	r, err := ps.Find(component)
+// no other member and no network. It returns the component's status once the previous release has passed
+// its trial, or at once if the rollback has no trial or the program is stopped. If the robot belongs to
+// no swarm, nothing is installed, and the error is nodeerr.ErrNotReady.
+func (ps *Set) Rollback(ctx context.Context, name, reason string) (*model.ComponentView, error) {
+	r, err := ps.Find(name)
 	if err != nil {
 		return nil, err
 	}
@@ -123,14 +125,23 @@ func (ps *Set) Rollback(ctx context.Context, component, reason string) (*model.C
 		return nil, fmt.Errorf("%w: starlingd has not been updated since it was installed, so there is no version to roll back to", nodeerr.ErrRequest)
 	}
 	reason = cmp.Or(reason, "requested on the robot")
-	s, v := r.Status(), ps.Cluster.ReadyView()
-	if rests := s.Phase == member.Committed || s.Phase == member.Reverted; rests && !s.Before.IsZero() && v != nil && v.Order != nil && (v.Order.Quarantined(s.Before.Digest) || v.Withdrawn(s.Before.Digest)) {
-		return nil, fmt.Errorf("the previous release (%s %s) %w", r.Name(), s.Before.Version, nodeerr.ErrBlocked)
+	from, err := r.RollBack(ctx, assign.Request{Local: true, Reason: reason})
+	refusal, refused := errors.AsType[*assign.Refusal](err)
+	switch {
+	case refused && refusal.Rule == assign.NoRollbackTarget: // the state machine reports this, and ends automatic retries
+		err = r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true})
+	case refused:
+		err = fmt.Errorf("the previous release (%s %s) %w", r.Name(), refusal.To.Version, nodeerr.ErrBlocked)
 	}
-	if err := r.Dispatch(ctx, update.Back{Reason: reason, ByHand: true}); err != nil {
+	if err != nil {
 		return nil, err
 	}
 	ps.History.Record(model.Event{Kind: "rollback", Member: string(ps.Cluster.ID()), Component: r.Name(), Text: r.Name() + ": " + reason})
+	if !refused {
+		if err := r.AwaitTrial(ctx, from); err != nil && !errors.Is(err, component.ErrTrialPaused) {
+			return nil, fmt.Errorf("the rollback of %s failed: %w", r.Name(), err)
+		}
+	}
 	r.CheckImage(ctx) // only afterwards, because a modified slot must neither delay nor prevent the rollback
 	return ps.viewOf(r)
 }

@@ -24,7 +24,6 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -195,13 +194,6 @@ func (ps *Set) ClosedGate() string {
 		}
 	}
 	return ""
-}
-
-// MustRollBack reports whether a component of this robot must leave its release. It may do so
-// despite a freeze.
-func (ps *Set) MustRollBack(v *verified.View, component string) bool {
-	r, err := ps.Find(component)
-	return err == nil && r.MustRollBack(v)
 }
 
 // Views returns the status of this robot's visible components.

@@ -31,8 +31,8 @@ func (au *Auditor) Protocols() []rpc.Protocol {
 
 // Publish records a receipt of this robot, and sends it to the members that are online and keep an
 // audit log.
-func (au *Auditor) Publish(ctx context.Context, g *errgroup.Group, a control.Action, receipt []byte) {
-	au.Recorder.RecordReceipt(recordKind(a), au.Cluster.View().Self, receipt, false)
+func (au *Auditor) Publish(ctx context.Context, g *errgroup.Group, c *control.Command, receipt []byte) {
+	au.Recorder.RecordReceipt(recordKind(c), au.Cluster.View().Self, receipt, false)
 	au.RPC.PushWhile(ctx, g, au.Cluster.ReportRecipients(), receiptProtocol, receipt, func() bool { return true })
 }
 
@@ -54,15 +54,17 @@ func (au *Auditor) handle(_ context.Context, peer envelope.Key, receipt []byte) 
 	if c.Robot != peer {
 		return nil, errors.New("the receipt is about a command for another robot")
 	}
-	au.Recorder.RecordReceipt(recordKind(c.Action), robot.Index, receipt, false)
+	au.Recorder.RecordReceipt(recordKind(c), robot.Index, receipt, false)
 	return nil, nil
 }
 
-func recordKind(a control.Action) audit.Kind {
+func recordKind(c *control.Command) audit.Kind {
 	switch {
-	case a.OnLock():
+	case c.Action.OnLock():
 		return audit.LockReceipt
-	case a == control.Rollback:
+	case c.To != "":
+		return audit.RollbackToReceipt
+	case c.Action == control.Rollback:
 		return audit.RollbackReceipt
 	}
 	return audit.Receipt

@@ -55,7 +55,8 @@ func (cl *Client) Ticket(ctx context.Context, id member.ID, name string) (*model
 	return &model.ProgramTicket{Schema: model.ProgramTicketSchema, Component: a.Component, Ticket: a.Ticket}, nil
 }
 
-// Send delivers a signed command and waits for its result. It never sends the command twice.
+// Send delivers a signed command and waits for its result. It never sends the command twice. The outcome is
+// control.Pending if a rollback's trial waits for a stopped program.
 func (cl *Client) Send(ctx context.Context, id member.ID, signed []byte) (*model.ProgramResult, error) {
 	m, err := cl.robot(id)
 	if err != nil {
@@ -84,6 +85,8 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 	switch {
 	case c.Action.OnLock():
 		method = &lockProtocol
+	case c.To != "":
+		method = &rollbackToProtocol
 	case c.Action == control.Rollback:
 		method = &rollbackProtocol
 	}
@@ -98,8 +101,15 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 		case err == nil && a.Refusal != "":
 			return &control.Receipt{Outcome: control.Failed, Text: "the result is unknown: " + a.Refusal, Next: "starling node show " + string(m.ID)}, nil
 		case err == nil:
-			if r, err := cl.record(m, c, signed, a); err != nil || r.Outcome != control.Pending {
-				return r, err
+			r, err := cl.record(m, c, signed, a)
+			if err != nil {
+				return nil, err
+			}
+			if r.Outcome != control.Pending {
+				if isPaused(c, r, a) {
+					r.Outcome = control.Pending
+				}
+				return r, nil
 			}
 			lastResponse = time.Now()
 		case time.Since(lastResponse) > silentCalls*t.Call:
@@ -109,6 +119,12 @@ func (cl *Client) await(ctx context.Context, m *member.Member, c *control.Comman
 			return nil, ctx.Err()
 		}
 	}
+}
+
+// isPaused reports whether a receipt is about a rollback whose trial waits for a stopped program. Released
+// builds have no final outcome for that, so the robot reports a failure with a cause.
+func isPaused(c *control.Command, r *control.Receipt, a *response) bool {
+	return c.Action == control.Rollback && r.Outcome == control.Failed && (a.Cause == cause.CommandAfterRemoteStop || a.Cause == cause.CommandAfterLocalStop)
 }
 
 // record verifies the receipt for a command, and adds it to this node's audit log. It returns the
@@ -121,7 +137,7 @@ func (cl *Client) record(m *member.Member, c *control.Command, command []byte, a
 	if err != nil {
 		return nil, fmt.Errorf("%s sent an invalid receipt: %s", m.ID, human.OneLine(err.Error(), maxRefusalBytes))
 	}
-	cl.Auditor.Recorder.RecordReceipt(recordKind(c.Action), m.Index, a.Receipt, true)
+	cl.Auditor.Recorder.RecordReceipt(recordKind(c), m.Index, a.Receipt, true)
 	r.Next = deriveHint(c, string(m.ID), r, a)
 	return r, nil
 }
@@ -160,15 +176,15 @@ func deriveHint(c *control.Command, robot string, r *control.Receipt, a *respons
 		code, sole = legacy.CommandRefusal(r.Next, robot, start)
 	}
 	switch {
-	case r.Outcome == control.Failed:
+	case r.Outcome == control.Failed && !isPaused(c, r, a):
 		return "starling logs " + robot
 	case r.Outcome == control.Done && c.Action == control.Stop:
 		return start(sole)
 	case r.Outcome == control.Done && c.Action == control.Permit && code != cause.CommandWithoutLock:
 		return "the permit lasts even if the program recovers and the robot moves; to end it early, run: " +
 			wording.RobotCommand("lock release", robot, c.Component, sole)
-	case r.Outcome == control.Done && c.Action == control.Rollback:
-		return "to return to the active release, run: " + wording.RobotCommand("node retry", robot, c.Component, sole)
+	case r.Outcome == control.Done && c.Action == control.Rollback && code == "": // with a cause, nothing has changed
+		return "to return to the release that the swarm assigns to " + robot + ", run: " + wording.RobotCommand("node retry", robot, c.Component, sole)
 	case r.Outcome == control.Done:
 		return ""
 	case code == cause.NoPreviousRelease:

@@ -31,7 +31,7 @@ func lockTest(t *testing.T, mode install.GateMode, test func(*testing.T, robot, 
 		app, err := component.New(component.Config{Name: "app", Installer: installtest.New(t.TempDir(), nil), Gate: gate}, env, component.Node{})
 		require.NoError(t, err)
 		r.Programs.Components = []*component.Runner{app}
-		r.Publish = func(context.Context, *errgroup.Group, control.Action, []byte) {}
+		r.Publish = func(context.Context, *errgroup.Group, *control.Command, []byte) {}
 		go func() { require.NoError(t, r.Run(t.Context())) }()
 		test(t, r, gate)
 	})

@@ -39,6 +39,11 @@ var rollbackProtocol = rpc.Method[request, response]{
 	Name: "/starling/program-rollback/1", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Check: protocol.Check,
 }
 
+// rollbackToProtocol is like lockProtocol, for rollbacks that name their target.
+var rollbackToProtocol = rpc.Method[request, response]{
+	Name: "/starling/program-rollback/2", Format: causeFormat, MaxRequest: maxMessageBytes, MaxResponse: maxMessageBytes, Check: protocol.Check,
+}
+
 // A step is the kind of a request.
 type step uint8
 
@@ -63,6 +68,6 @@ type response struct {
 	Ticket    string `cbor:"3,keyasint"`
 	Receipt   []byte `cbor:"4,keyasint"` // the newest signed control.Receipt
 	// Cause and Sole select the hint for the receipt. Format 1 lacks them.
-	Cause cause.Code `cbor:"5,keyasint,omitempty"` // why the robot has left the program alone
+	Cause cause.Code `cbor:"5,keyasint,omitempty"` // why the robot has left the program alone, or why a trial is paused
 	Sole  bool       `cbor:"6,keyasint,omitempty"` // the robot has no other component
 }

@@ -6,23 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/starling-swarm/starling/artifacts/manifest"
-	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/node/control"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 )
-
-func TestAnOperatorCannotRollBackToAForbiddenRelease(t *testing.T) {
-	release := func(counter uint64) manifest.Ref {
-		return manifest.Ref{Version: "1", Counter: counter, Digest: manifest.Sum([]byte{byte(counter)})}
-	}
-	v := viewWith(t, operatorKey)
-	v.Order = &order.Order{Components: []order.Component{{Name: "app", Floor: 2}}, Quarantine: []manifest.Digest{release(3).Digest}}
-	require.ErrorContains(t, checkTarget(v, "app", release(1)), "below the security floor")
-	require.NoError(t, checkTarget(v, "app", release(2)))
-	require.ErrorIs(t, checkTarget(v, "app", release(3)), component.ErrNoPrevious)
-}
 
 func TestARollbackFailsIfTheProgramDoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -32,4 +19,23 @@ func TestARollbackFailsIfTheProgramDoesNotStart(t *testing.T) {
 		require.Equal(t, control.Failed, receipt.Outcome, receipt.Text)
 		require.Contains(t, receipt.Text, "has not passed its probes")
 	})
+}
+
+func TestHintsAfterARollback(t *testing.T) {
+	c := &control.Command{Action: control.Rollback, Component: "app"}
+	for _, x := range []struct {
+		outcome control.Outcome
+		cause   cause.Code
+		paused  bool
+		hint    string
+	}{
+		{control.Done, "", false, "to return to the release that the swarm assigns to r01, run: starling node retry r01"},
+		{control.Done, cause.NoPreviousRelease, false, ""},
+		{control.Failed, "", false, "starling logs r01"},
+		{control.Failed, cause.CommandAfterRemoteStop, true, "starling program start r01"},
+	} {
+		r, a := &control.Receipt{Outcome: x.outcome}, &response{Format: causeFormat, Cause: x.cause, Sole: true}
+		require.Equal(t, x.paused, isPaused(c, r, a))
+		require.Equal(t, x.hint, deriveHint(c, "r01", r, a))
+	}
 }

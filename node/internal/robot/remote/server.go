@@ -24,9 +24,9 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
-	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/model"
 )
@@ -41,7 +41,7 @@ type ServerConfig struct {
 	Programs *programs.Set
 	History  *history.Log
 	// Publish sends a signed receipt to the audit logs. It must not block; it may use the group.
-	Publish func(ctx context.Context, g *errgroup.Group, a control.Action, receipt []byte)
+	Publish func(ctx context.Context, g *errgroup.Group, c *control.Command, receipt []byte)
 }
 
 // A Server carries out the commands that this robot receives.
@@ -78,7 +78,10 @@ func NewServer(c ServerConfig) *Server {
 
 // Protocols lists the protocols that the Server serves.
 func (s *Server) Protocols() []rpc.Protocol {
-	return []rpc.Protocol{protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder), lockProtocol.Serve(s.handle), rollbackProtocol.Serve(s.handle)}
+	return []rpc.Protocol{
+		protocol.Serve(s.handle), protocol.Fallback.Serve(s.handleOlder),
+		lockProtocol.Serve(s.handle), rollbackProtocol.Serve(s.handle), rollbackToProtocol.Serve(s.handle),
+	}
 }
 
 // Run carries out commands until ctx ends.
@@ -90,7 +93,7 @@ func (s *Server) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return g.Wait()
 		case j := <-s.queue:
-			s.Publish(ctx, &g, j.Action, j.receipt)
+			s.Publish(ctx, &g, &j.Command, j.receipt)
 			g.Go(func() error {
 				var result control.Receipt
 				var refusal cause.Code
@@ -100,7 +103,7 @@ func (s *Server) Run(ctx context.Context) error {
 					return nil
 				}
 				receipt := s.sign(j, result)
-				s.Publish(ctx, &g, j.Action, receipt)
+				s.Publish(ctx, &g, &j.Command, receipt)
 				s.mu.Lock()
 				defer s.mu.Unlock()
 				j.receipt, j.refusal, j.finished = receipt, refusal, true
@@ -277,7 +280,7 @@ func (s *Server) execute(ctx context.Context, j *job) (control.Receipt, cause.Co
 	case j.Action.OnLock():
 		return executeOnLock(j, robot)
 	case j.Action == control.Rollback:
-		return executeRollback(ctx, j, robot, s.Cluster.View)
+		return executeRollback(ctx, j, robot)
 	}
 	r := j.program
 	start := wording.StartCommand(robot, j.Component, j.sole)
@@ -367,46 +370,42 @@ func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
 }
 
 // executeRollback is like execute, for a rollback.
-func executeRollback(ctx context.Context, j *job, robot string, view func() *verified.View) (control.Receipt, cause.Code) {
+func executeRollback(ctx context.Context, j *job, robot string) (control.Receipt, cause.Code) {
 	r, from := j.program, j.from
+	receipt := func(o control.Outcome, format string, args ...any) control.Receipt {
+		return control.Receipt{Outcome: o, Text: fmt.Sprintf(format, args...)}
+	}
 	var err error
 	if !j.resumed {
-		from, err = r.RollBack(ctx, human.WithCause("requested by "+j.operator, j.Reason), func(to manifest.Ref) error {
-			return checkTarget(view(), j.Component, to)
-		})
+		from, err = r.RollBack(ctx, assign.Request{Version: j.To, Reason: human.WithCause("requested by "+j.operator, j.Reason)})
+	}
+	if refusal, ok := errors.AsType[*assign.Refusal](err); ok && refusal.Rule == assign.Stays {
+		return receipt(control.Done, "%s already has %s %s", robot, j.Component, j.To), cause.NoPreviousRelease
+	} else if ok {
+		err = fmt.Errorf("%w: %w", component.ErrNoPrevious, refusal)
 	}
 	if receipt, code, ok := refusedReceipt(j, robot, err); ok {
 		return receipt, code
 	}
-	state := "stays stopped"
-	if err == nil && !r.Status().StopCause.Code.ManualStop() {
+	if err == nil {
+		err = r.AwaitTrial(ctx, from)
+	}
+	s, state := r.Status(), "stays stopped"
+	if errors.Is(err, component.ErrTrialPaused) {
+		code := cause.CommandAfterRemoteStop
+		if s.StopCause.Code == cause.StoppedLocally {
+			code = cause.CommandAfterLocalStop
+		}
+		return receipt(control.Failed, "%s has switched %s from %s to %s, but %v", robot, j.Component, from.Version, s.Running.Version, err), code
+	}
+	if err == nil && !s.StopCause.Code.ManualStop() {
 		state, err = "is running", r.AwaitRunning(ctx)
 	}
-	s := r.Status()
-	if err == nil && s.Running == from {
+	if s = r.Status(); err == nil && s.Running == from {
 		err = fmt.Errorf("%s is still installed: %s", s.Running.Version, cause.DescribeRobot(s.Cause))
 	}
 	if err != nil {
-		return control.Receipt{Outcome: control.Failed, Text: fmt.Sprintf("the rollback of %s from %s on %s failed: %v", j.Component, from.Version, robot, err)}, ""
+		return receipt(control.Failed, "the rollback of %s from %s on %s failed: %v", j.Component, from.Version, robot, err), ""
 	}
-	return control.Receipt{Outcome: control.Done, Text: fmt.Sprintf("%s has rolled back %s from %s to %s, and it %s", robot, j.Component, from.Version, s.Running.Version, state)}, ""
-}
-
-// checkTarget refuses a release that an operator could not roll the swarm back to either. Unlike a person at
-// the robot, an operator may not go below the owners' security floor.
-func checkTarget(v *verified.View, name string, to manifest.Ref) error {
-	why := ""
-	switch {
-	case v.Withdrawn(to.Digest):
-		why = "withdrawn"
-	case v.Order == nil:
-	case v.Order.Quarantined(to.Digest):
-		why = "blocked"
-	case v.Order.Component(name) != nil && to.Counter < v.Order.Component(name).Floor:
-		why = "below the security floor"
-	}
-	if why == "" {
-		return nil
-	}
-	return fmt.Errorf("%w: %s is %s", component.ErrNoPrevious, to.Version, why)
+	return receipt(control.Done, "%s has rolled back %s from %s to %s, and it %s", robot, j.Component, from.Version, s.Running.Version, state), ""
 }

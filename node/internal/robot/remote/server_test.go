@@ -139,7 +139,7 @@ func TestTicketsNameOneProgram(t *testing.T) {
 func TestReceiptsArePublishedAndBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, published := newRobot(t, "app"), make(chan []byte, 2*(maxJobs+1))
-		r.Publish = func(_ context.Context, _ *errgroup.Group, _ control.Action, receipt []byte) { published <- receipt }
+		r.Publish = func(_ context.Context, _ *errgroup.Group, _ *control.Command, receipt []byte) { published <- receipt }
 		first := r.attempt()
 		r.send(first)
 		for range maxJobs - 1 {

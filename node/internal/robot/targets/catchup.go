@@ -149,6 +149,6 @@ func (ho *Host) switchingVoters(v *verified.View) (out member.Set) {
 // rollsBackEagerly reports whether this robot must roll back, and extra requests are cheap. An older voter
 // without a free place will not wake it, so it then repeats its request soon instead of backing off.
 func (ho *Host) rollsBackEagerly(component string) bool {
-	v, r := ho.Cluster.View(), ho.Programs.Named(component)
-	return ho.Cluster.IsEager(v) && r != nil && r.MustRollBack(v)
+	v := ho.Cluster.View()
+	return ho.Cluster.IsEager(v) && ho.Driver.Course(v, component).RollsBack()
 }

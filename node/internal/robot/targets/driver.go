@@ -114,6 +114,47 @@ func (d *Driver) Preview(ctx context.Context, v *verified.View, name string) (as
 	return q.resolve(ctx)
 }
 
+// Course implements component.Targets.
+func (d *Driver) Course(v *verified.View, name string) assign.Course {
+	return courseOf(v, d.Selections(), d.Programs, name)
+}
+
+// courseOf returns where the order in v leads a component of this robot.
+func courseOf(v *verified.View, selections rollout.Selections, ps *programs.Set, name string) assign.Course {
+	swarm, st := plans.SwarmOf(v, selections), assign.Standing{Robot: v.Self, Name: name}
+	if r := ps.Named(name); r != nil {
+		st = standingOf(v, new(r.Status()))
+	}
+	return swarm.Course(st)
+}
+
+func standingOf(v *verified.View, s *component.Snapshot) assign.Standing {
+	st := plans.StandingOf(v, v.Me(), s.Component, s.Released(), plans.Reverted(s.Phase, s.Result, s.Release.Digest), s.LeftByHand()...)
+	st.Robot = v.Self
+	return st
+}
+
+// Accept implements component.Targets. If the target must be downloaded, it also fetches its release.
+func (d *Driver) Accept(ctx context.Context, v *verified.View, name string, request assign.Request) (*assign.Manual, error) {
+	if v == nil {
+		v = &verified.View{}
+	}
+	q := &query{Driver: d, v: v, base: assign.Facts{Swarm: plans.SwarmOf(v, nil)}}
+	c := q.describe(d.Programs.Named(name))
+	m, err := q.base.Accept(c, request)
+	if err != nil || m.To == c.Before || m.To == c.Committed || m.To.IsZero() {
+		return m, err
+	}
+	rel, err := d.Documents.Release(ctx, v, m.To)
+	if err != nil {
+		return nil, err
+	}
+	if me := v.Me(); me == nil || rel.For(policy.LabelsWithPlatform(me)) == nil {
+		return nil, &assign.Refusal{Rule: assign.NoVariant, To: m.To, Reason: m.To.Version + " has no variant for this robot"}
+	}
+	return m, nil
+}
+
 func (d *Driver) lastDelivered(name string) delivered {
 	stored, _ := d.last.Load(name)
 	last, _ := stored.(delivered)
@@ -169,14 +210,14 @@ func (q *query) decide() assign.Assignment {
 }
 
 func (q *query) describe(r *component.Runner) *assign.Component {
-	s := r.Status()
+	manual, s := r.Manual(), r.Status()
 	c := &assign.Component{
-		Standing:  plans.StandingOf(q.v, q.v.Me(), r.Name(), s.Released(), plans.Reverted(s.Phase, s.Result, s.Release.Digest)),
+		Standing:  standingOf(q.v, &s),
 		Committed: s.Committed, CommittedName: model.ReleaseByRef(r.Name(), s.Committed).String(), Installed: s.Installed(),
 		Phase: s.Phase, Release: s.Release, Before: s.Before, Failed: s.Failed(), RolledBackByHand: s.RolledBackByHand(),
 		Last: q.lastDelivered(r.Name()).wanted,
 	}
-	c.Robot, c.Outdated = q.v.Self, q.v.Order != nil && q.v.Order.Level > q.base.Level
+	c.Manual, c.Outdated = manual, q.v.Order != nil && q.v.Order.Level > q.base.Level
 	return c
 }
 

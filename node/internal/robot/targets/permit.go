@@ -87,7 +87,7 @@ func (pm *Permits) Request(ctx context.Context, component string, release manife
 
 // checkFreeze returns an error if a freeze prevents the component from switching.
 func (pm *Permits) checkFreeze(v *verified.View, component string) error {
-	if v.Halted && !pm.Programs.MustRollBack(v, component) {
+	if v.Halted && courseOf(v, nil, pm.Programs, component).Frozen {
 		return fmt.Errorf("frozen: %s", v.HaltReason)
 	}
 	return nil
@@ -108,7 +108,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	}
 	sealed := pm.armRequest(v, component, release, empty)
 	catchUp := !empty && !plans.InOpenBatch(v, release)
-	rollback, needsLock := catchUp && pm.Programs.MustRollBack(v, component), voter.NeedsLock(v, v.Self, empty)
+	rollback, needsLock := catchUp && courseOf(v, nil, pm.Programs, component).RollsBack(), voter.NeedsLock(v, v.Self, empty)
 	request := func(to order.Voter) error {
 		if rollback && len(v.SignedRollbacks.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
 			if err := pm.SignedRollbacks.Exchange(ctx, to.Key); err != nil {

@@ -191,7 +191,7 @@ func (rt *Retrier) respond(ctx context.Context, name, reason string) *retryRespo
 // RetryFailed it also returns the release to retry.
 func (ho *Host) retryState(ctx context.Context, r *component.Runner) (model.RetryComponent, manifest.Digest) {
 	v, s := ho.Cluster.View(), r.Status()
-	q := retryQuery{v: v, s: &s, frozen: v.Frozen() && !r.MustRollBack(v)}
+	q := retryQuery{v: v, s: &s, frozen: ho.Driver.Course(v, r.Name()).Frozen}
 	if g := r.Lock(); !g.Open {
 		q.lock = cmp.Or(g.Reason, "no reason given")
 	}
@@ -235,7 +235,7 @@ func (q *retryQuery) state() model.RetryComponent {
 		return refuse(manifest.Ref{}, "starling status", "the swarm has not been bootstrapped")
 	}
 	if s.Release != s.Committed && s.HasFailed(s.Release.Digest) && (!wanted || w.Kind == update.Rollout) {
-		if c, ok := q.failedInactive(); ok {
+		if c, ok := q.failedOffTarget(); ok {
 			return c
 		}
 	}
@@ -261,10 +261,10 @@ func (q *retryQuery) state() model.RetryComponent {
 	return c
 }
 
-// failedInactive explains why a failed release cannot be retried, if it is not the active release.
-func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
+// failedInactive explains why a failed release cannot be retried, if it is not the robot's target.
+func (q *retryQuery) failedOffTarget() (c model.RetryComponent, ok bool) {
 	failed, o := q.s.Release, q.v.Order
-	switch active := o.Component(q.s.Component); {
+	switch {
 	case o.Quarantined(failed.Digest):
 		next := "ship a corrected release: starling ship PATH --version V"
 		if q.s.Component == fleetconfig.Component {
@@ -274,9 +274,9 @@ func (q *retryQuery) failedInactive() (c model.RetryComponent, ok bool) {
 	case q.rollout != 0:
 		return refuse(failed, "retry once the rollout has completed; to see why it is waiting, run: starling rollout explain",
 			"rollout %d is still in progress, and this failure counts toward its failure limit", q.rollout), true
-	case active != nil && active.Active == q.s.Committed && failed.Counter > active.Active.Counter:
+	case q.target.Rule == assign.Stays && failed.Counter > q.s.Committed.Counter:
 		return refuse(failed, fmt.Sprintf("starling rollout start %s/%s --only %s", q.s.Component, failed.Version, q.v.ID),
-			"only the active release can be retried, and that is %s", active.Active.Version), true
+			"only the robot's target release can be retried, and that is %s", q.s.Committed.Version), true
 	}
 	return c, false
 }
@@ -288,11 +288,11 @@ func (q *retryQuery) withoutTarget() model.RetryComponent {
 	if c := v.Order.Component(s.Component); c != nil {
 		active = c.Active
 	}
-	if active.IsZero() {
+	if active.IsZero() && s.Released().IsZero() {
 		return refuse(active, "starling release ls", "the component has no active release")
 	}
-	if active.Digest == s.Committed.Digest {
-		c := model.RetryComponent{State: model.RetryCurrent, Release: active.Version, Next: "starling node show " + string(v.ID)}
+	if q.target.Rule == assign.Stays && !s.Released().IsZero() && !v.Order.Quarantined(s.Committed.Digest) {
+		c := model.RetryComponent{State: model.RetryCurrent, Release: s.Committed.Version, Next: "starling node show " + string(v.ID)}
 		if s.Program.Failing() && s.Component != fleetconfig.Component {
 			c.Reason, c.Next = fmt.Sprintf("its program is %s: %s", s.Program, s.ProgramCause), "starling logs "+string(v.ID)
 		}

@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/membership/cluster/clustertest"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -61,6 +63,10 @@ func TestALostResponseToARetryIsAnError(t *testing.T) {
 func statusAfterFailure(t *testing.T, committed, failed manifest.Ref) component.Snapshot {
 	rec := update.Baseline("app", update.A, update.SlotRecord{Release: committed})
 	rec.Phase, rec.Result, rec.Target, rec.Failed = member.Reverted, member.Failed, failed, []update.Failure{{Release: failed.Digest}}
+	return statusOf(t, rec)
+}
+
+func statusOf(t *testing.T, rec update.Record) component.Snapshot {
 	docs := verified.NewDocuments(t.TempDir())
 	env := component.Env{Dir: t.TempDir(), Cache: inventory.New(t.TempDir(), docs, 0, nil, clustertest.Log), Log: clustertest.Log}
 	require.NoError(t, os.WriteFile(filepath.Join(env.Dir, "record"), rec.Encode(), 0o600))
@@ -69,7 +75,7 @@ func statusAfterFailure(t *testing.T, committed, failed manifest.Ref) component.
 	return r.Status()
 }
 
-func TestOnlyTheActiveReleaseCanBeRetried(t *testing.T) {
+func TestOnlyTheTargetReleaseCanBeRetried(t *testing.T) {
 	committed, failed := clustertest.Ref("1.0.0", 1), clustertest.Ref("1.1.0", 2)
 	s := statusAfterFailure(t, committed, failed)
 	wanted := func(k update.Kind) update.Event {
@@ -80,7 +86,7 @@ func TestOnlyTheActiveReleaseCanBeRetried(t *testing.T) {
 		refusal string
 	}{
 		"active":     {func(q *retryQuery) { q.v.Order.Components[0].Active, q.target.Event = failed, wanted(update.CatchUp) }, ""},
-		"not active": {func(*retryQuery) {}, "only the active release"},
+		"not active": {func(q *retryQuery) { q.target.Rule = assign.Stays }, "only the robot's target release"},
 		"blocked":    {func(q *retryQuery) { q.v.Order.Quarantine = []manifest.Digest{failed.Digest} }, "is blocked"},
 		"in rollout": {func(q *retryQuery) { q.rollout, q.target.Event = 4, wanted(update.Rollout) }, "counts toward its failure limit"},
 		"frozen":     {func(q *retryQuery) { q.frozen, q.target.Event = true, wanted(update.CatchUp) }, "frozen"},
@@ -93,4 +99,27 @@ func TestOnlyTheActiveReleaseCanBeRetried(t *testing.T) {
 		require.Equal(t, c.refusal == "", got.State == model.RetryFailed, name)
 		require.Equal(t, c.refusal != "", got.State == model.RetryRefused, name)
 	}
+}
+
+func TestARetryOfASelectedReleaseEndsAsCurrent(t *testing.T) {
+	selected := clustertest.Ref("1.2.0", 3)
+	s := statusAfterFailure(t, selected, selected)
+	q := retryQuery{v: clustertest.View(7, nil), s: &s, target: assign.Assignment{Rule: assign.Stays}}
+	got := q.state()
+	require.Equal(t, []any{model.RetryCurrent, "1.2.0"}, []any{got.State, got.Release})
+}
+
+func TestAPinOutlastsOnlyAManualRollback(t *testing.T) {
+	x, old := newDriverRig(t), clustertest.Ref("1.0", 1)
+	me := &x.v.Roster.Members[1]
+	x.v.Key, me.Labels = me.Key, map[string]string{member.PinLabel("app"): x.release.Version}
+	require.Nil(t, standingOf(x.v, new(statusAfterFailure(t, old, x.release))).Pin)
+
+	rec := update.Baseline("app", update.A, update.SlotRecord{Release: x.release})
+	rec.Slots[update.B] = update.SlotRecord{Release: old, State: update.Whole, Good: true}
+	u := update.New(rec, update.Config{})
+	u.Step(time.Time{}, update.Back{ByHand: true})
+	s := statusOf(t, u.Record())
+	require.Equal(t, old, s.Committed)
+	require.NotNil(t, standingOf(x.v, &s).Pin)
 }

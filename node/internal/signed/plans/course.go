@@ -13,13 +13,14 @@ func SwarmOf(v *verified.View, selections rollout.Selections) assign.Swarm {
 	return assign.Swarm{Order: v.Order, Selections: selections, Catalog: catalog{v}, Halted: v.Halted, HaltReason: v.HaltReason, Alarm: v.Alarm}
 }
 
-// StandingOf describes a component of the member m, which may be nil. See assign.Standing.
-func StandingOf(v *verified.View, m *member.Member, component string, runs manifest.Ref, reverted manifest.Digest) assign.Standing {
+// StandingOf describes a component of the member m, which may be nil. See assign.Standing. leftByHand lists the
+// releases that the robot has left in manual rollbacks, which do not end a pin.
+func StandingOf(v *verified.View, m *member.Member, component string, runs manifest.Ref, reverted manifest.Digest, leftByHand ...manifest.Digest) assign.Standing {
 	st := assign.Standing{Name: component, Runs: runs, Reverted: reverted}
 	if m != nil {
 		st.Robot = m.Index
 	}
-	if p, ok := Pinned(v, m, component, runs.Digest); ok {
+	if p, ok := Pinned(v, m, component, runs.Digest, leftByHand...); ok {
 		st.Pin = &p
 	}
 	return st

@@ -181,9 +181,10 @@ func OpenRollout(v *verified.View) *order.Rollout {
 }
 
 // Pinned returns the pin that keeps a member on its running release, and reports whether such a pin
-// exists. An invalid or expired pin label is ignored.
-func Pinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) (member.Pin, bool) {
-	if m == nil || v.Trust == nil || runs.IsZero() {
+// exists. An invalid or expired pin label is ignored. A pin also holds if it names one of the releases
+// that the robot has left in manual rollbacks.
+func Pinned(v *verified.View, m *member.Member, component string, runs manifest.Digest, leftByHand ...manifest.Digest) (member.Pin, bool) {
+	if m == nil || v.Trust == nil {
 		return member.Pin{}, false
 	}
 	p, err := member.ParsePin(m.Labels[member.PinLabel(component)])
@@ -191,7 +192,7 @@ func Pinned(v *verified.View, m *member.Member, component string, runs manifest.
 		return member.Pin{}, false
 	}
 	isPinned := func(l trust.Listed) bool {
-		return l.Component == component && l.Ref.Version == p.Version && l.Ref.Digest == runs
+		return l.Component == component && l.Ref.Version == p.Version && (l.Ref.Digest == runs || slices.Contains(leftByHand, l.Ref.Digest))
 	}
 	l, _ := v.Trust.Release(component, p.Version)
 	return p, isPinned(l) || slices.ContainsFunc(v.Trust.WithdrawnReleases(), isPinned)

@@ -11,7 +11,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
-	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/signed/refusal"
 )
@@ -161,13 +160,6 @@ func (v *View) OtherVoters() (keys []envelope.Key) {
 
 // Frozen reports whether a freeze or an alarm keeps this robot from starting updates.
 func (v *View) Frozen() bool { return v.Halted || v.Alarm != "" }
-
-// RolledBack reports whether the newest order rolls back the release that a robot runs for a
-// component. A rollback also proceeds while updates are frozen, because the user who froze them
-// wants to get rid of the release. During an alarm no order is trusted, so RolledBack returns false.
-func (v *View) RolledBack(robot member.Index, component string, runs manifest.Digest) bool {
-	return v.Order != nil && v.Alarm == "" && !runs.IsZero() && rollout.TargetOf(v.Order, robot, component, runs).Cause == rollout.GoingBack
-}
 
 // Roles returns the authorized keys. It is empty before the first trust metadata.
 func (v *View) Roles() order.Roles {

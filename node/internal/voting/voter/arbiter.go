@@ -11,6 +11,8 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
+	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
@@ -158,7 +160,11 @@ func (ab *arbiter) majorityRollbackRefusal(v *verified.View, a *order.Armed) str
 // may leave such a release even while updates are frozen.
 func (ab *arbiter) rollsBack(v *verified.View, robot member.Index, component string) bool {
 	h, _, heard := ab.Health.Newest(robot, component)
-	return heard && v.RolledBack(robot, component, h.Running)
+	if !heard {
+		return false
+	}
+	swarm := plans.SwarmOf(v, nil)
+	return !swarm.Course(assign.Standing{Robot: robot, Name: component, Runs: manifest.Ref{Digest: h.Running}}).Frozen
 }
 
 // groupRefusal returns the reason why a robot must wait for the robots that switch together with

@@ -176,7 +176,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await button(page, "Pin app").waitFor();
   assert.equal((await labels())["pin.app"], undefined);
   await sign("Restart app", `Restart app on ${robot}`, passphrase, `${robot} has restarted app 1.1`);
-  await sign("Retry update", `Retry the update: ${robot}`, passphrase, `nothing to retry: ${robot} already has the active release app 1.1`);
+  await sign("Retry update", `Retry the update: ${robot}`, passphrase, `nothing to retry: ${robot} already has its target release app 1.1`);
   assert.deepEqual(page.faults, []);
   await page.close();
 });
