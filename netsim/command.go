@@ -12,8 +12,11 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/exact"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	planning "github.com/starling-swarm/starling/node/operator"
@@ -77,7 +80,7 @@ func (c *command) ownKey() envelope.Keys {
 func (c *command) onSignedRollback(body []byte) error {
 	d, err := rollout.OpenWithdrawal(body, c.o.w.swarm, c.ownKey())
 	if err == nil {
-		c.o.w.checks.OnSignedRollback(d, envelope.KeyOf(c.o.key))
+		c.o.w.checks.OnSignedRollback(d)
 	}
 	return err
 }
@@ -170,11 +173,16 @@ func (l *pipeListener) Addr() net.Addr { return &net.UnixAddr{Net: "pipe"} }
 const maxAwaitedMachines = 60
 
 // awaitRollout waits as "starling ship" does, and lets the checker verify a success.
-func (c *command) awaitRollout(id uint64) {
+func (c *command) awaitRollout(id uint64, release manifest.Ref) {
+	failure := c.request(confirmed.Change{Kind: confirmed.Rollback, Release: release, Subject: release.Version})
 	c.inBackground(func(ctx context.Context, c *command) error {
 		r, err := planning.Watch(ctx, c.Client, id, nil, nil)
-		if err == nil && planning.Outcome(r) == api.Done {
+		switch changes := c.o.w.checks.Changes(); {
+		case err != nil:
+		case planning.Outcome(r) == api.Done:
 			c.o.w.checks.OnShipSucceeded(c.node.View(), r)
+		case r.StatusValue() == order.Reverted && r.Release.Ref() == release && changes.Refusal(c.o.name, release) == nil:
+			changes.Confirm(failure) // the voters have rolled it back, and not an operator
 		}
 		return err
 	})

@@ -25,6 +25,8 @@ type observer struct {
 	position     invariant.Newest      // of newest; owned by the same goroutine
 	pollRequests chan chan struct{}    // requests an immediate poll; the observer then closes the received channel
 	halted       atomic.Bool           // an operator has frozen updates
+	stable       atomic.Bool           // see invariant.Checker.Stable
+	lastStep     atomic.Int64          // when a step last ended, since the start of the run
 
 	mu           sync.Mutex
 	phase        map[*payload]string                  // guarded by mu, like all below; as reported by the node
@@ -134,6 +136,7 @@ func (w *World) observe() {
 		}
 	}
 	w.checks.Step()
+	w.observer.stable.Store(w.checks.Stable())
 	w.outcomes.observe(w, time.Since(Start))
 }
 
@@ -151,6 +154,7 @@ func (w *World) readNodes() {
 		}
 		v := l.node.View()
 		if v != nil && (s.view == nil || *v != *s.view) {
+			w.noteAdmission(m, v)
 			w.checks.OnVerified(m.checked, v)
 			w.onOrder(v)
 		}
@@ -219,7 +223,7 @@ func (w *World) refOf(component, version string) scenario.Ref {
 // onOrder processes an order that a node has verified.
 func (w *World) onOrder(v *node.View) {
 	o, was := v.Order, w.observer.order()
-	if !w.observer.position.Advance(v) {
+	if !w.checks.Advance(&w.observer.position, v) {
 		return
 	}
 	if was != nil && was.Electorate.Version != o.Electorate.Version {
@@ -283,6 +287,9 @@ func eventsOf(o *order.Order) []string {
 	return list
 }
 
+// stepEffectDelay is how long the checker may take to notice the effect of a step.
+const stepEffectDelay = 10 * time.Second
+
 // isMet reports whether a condition has become true, ignoring its delay.
 func (w *World) isMet(c scenario.Condition) bool {
 	switch c.Event {
@@ -292,6 +299,8 @@ func (w *World) isMet(c scenario.Condition) bool {
 		return len(w.leaders()) > 0
 	case scenario.Halted:
 		return w.observer.halted.Load()
+	case scenario.Stable:
+		return w.observer.stable.Load() && time.Since(Start)-time.Duration(w.observer.lastStep.Load()) > stepEffectDelay
 	case scenario.Published:
 		return w.published(c.Release)
 	case scenario.SafeToLeave:

@@ -24,7 +24,7 @@ type plantedRun struct {
 }
 
 // plantedRuns lists the run that detects each planted bug. The scenario is from the library or from
-// testdata/planted.
+// testdata.
 var plantedRuns = []plantedRun{
 	{"quorum-of-one", "demo", 0},
 	{"two-rollouts", "testdata/planted/second-ship.yaml", 0},
@@ -62,6 +62,9 @@ var plantedRuns = []plantedRun{
 	{"release-alone", "pair-rename", 0},
 	{"explain-ignores-pins", "testdata/planted/long-pin.yaml", 0},
 	{"rollback-ignores-pending", "testdata/planted/rollback-while-off.yaml", 0},
+	{"trust-the-thief", "testdata/found/thiefs-release-stays.yaml", 0},
+	{"merge-no-admissions", "testdata/found/join-during-a-merge.yaml", 0},
+	{"forget-selections", "testdata/found/failed-tries-end-a-selection.yaml", 0},
 }
 
 // TestPlantedBugsAreFound builds the simulator with planted bugs and enables one at a time. Each

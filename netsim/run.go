@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -79,7 +80,7 @@ func newWorld(s *scenario.Scenario, o Options) (*World, error) {
 	w := &World{
 		scenario: s, expect: &s.Expect, clocks: clocks, seed: o.Seed, swarm: "netsim", dir: o.Dir, log: cmp.Or(o.Log, slog.New(slog.DiscardHandler)), trace: exact.NewWriter(nil), events: o.Trace, watch: o.Watch,
 		byName: map[string]*machine{}, discoverable: discoverable{by: map[int]node.Neighbour{}}, counters: map[string]uint64{}, observer: newObserver(), rehearsed: o.Plan, populated: make(chan struct{}), faultCounts: map[int]faultCount{},
-		steps: make([]stepProgress, len(s.Story)), timeline: report.NewTimeline(s.Duration), violationCounts: map[string]int{},
+		steps: make([]stepProgress, len(s.Story)), timeline: report.NewTimeline(s.Duration), violationCounts: map[string]int{}, invited: map[string]confirmed.Change{},
 	}
 	w.truth = newGroundTruth(w)
 	w.owner = w.random("owner").key()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/feature"
@@ -39,6 +40,9 @@ func (c *command) publish(ctx context.Context, name scenario.Ref) (*release, err
 	}
 	if _, listed := c.Trust.ReleaseByDigest(r.Digest()); !listed {
 		b, err := trust.Publish(c.Trust.Bundle(), []*manifest.Release{r.Release}, c.o.signers(), c.o.clock())
+		if c.o.isJob() {
+			c.o.w.checks.Changes().Sign(envelope.KeyOf(c.o.releaseKey), r.Ref())
+		}
 		if err == nil {
 			_, err = c.Publish(ctx, b)
 		}
@@ -78,7 +82,7 @@ func (c *command) renumber(ctx context.Context, r *release) (*release, error) {
 		}
 	}
 	source.Fallbacks = source.Fallbacks[max(0, len(source.Fallbacks)-maxFallbacks):]
-	if !w.maySplit() || r.published.Load() || source.Counter == r.Counter && slices.Equal(source.Fallbacks, r.source.Fallbacks) {
+	if !w.maySplit() && !w.hasTries() || r.published.Load() || source.Counter == r.Counter && slices.Equal(source.Fallbacks, r.source.Fallbacks) {
 		return r, nil
 	}
 	star := filepath.Join(filepath.Dir(r.star), fmt.Sprintf("%d.star", w.rebuilds.Add(1)))
@@ -132,7 +136,7 @@ func (c *command) start(ctx context.Context, s *scenario.Ship) error {
 	unlockKey := func() error { return sleepUntil(ctx, c.asked.Add(c.o.starting)) }
 	started, err := c.Start(ctx, draft, planning.StartOptions{NoPacks: true, Confirm: unlockKey})
 	if err == nil {
-		c.awaitRollout(started.ID)
+		c.awaitRollout(started.ID, r.Ref())
 	}
 	return err
 }

@@ -90,6 +90,11 @@ func (w *World) retryStep(ctx context.Context, o *operator, i int) error {
 	s := &w.scenario.Story[i]
 	key, _ := s.Action()
 	w.noteStep(i, stepProgress{state: stepTried})
+	if s.Ship != nil && s.Ship.Tries > 1 {
+		if err := w.shipEarlierTries(ctx, o, s); err != nil {
+			return err
+		}
+	}
 	for a, began := new(attempt), time.Now(); ; {
 		err := w.doStep(ctx, s, a)
 		if err == nil {
@@ -273,6 +278,9 @@ type stepProgress struct {
 func (p stepProgress) over() bool { return p.state >= stepGivenUp }
 
 func (w *World) noteStep(i int, p stepProgress) {
+	if p.over() {
+		w.observer.lastStep.Store(int64(time.Since(Start)))
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.steps[i] = p

@@ -35,10 +35,10 @@ func (c *command) changeKeys(ctx context.Context, change trust.Change, now time.
 	if err != nil {
 		return nil, fmt.Errorf("sign the change: %w", err)
 	}
-	before := c.node.View()
+	changes := c.requestKeyChange(change, stolen)
 	effects, err := k.Apply(ctx, draft, append(newKeys, c.o.key), now)
-	if err == nil && before.Order != nil {
-		c.o.w.checks.OnKeysChanged(before, change.Keyring.Roles.Plan.Keys)
+	if err == nil {
+		c.confirm(changes...)
 	}
 	return effects, err
 }
@@ -102,11 +102,37 @@ func (c *command) removeOperator(ctx context.Context, name string, stolen bool) 
 	if err != nil {
 		return err
 	}
-	c.o.w.checks.OnOperatorRemoved(c.o.w.machineNamed(name).checked, c.node.View())
 	for _, id := range effects.Revoked {
 		c.noteRevoked(member.ID(id))
 	}
 	return nil
+}
+
+// addKey authorizes a new release key, like "starling key add release".
+func (c *command) addKey(ctx context.Context, name string) error {
+	k, key := c.keyring(), envelope.KeyOf(c.o.w.random("added", name).key())
+	if slices.Contains(k.Release, key) {
+		return nil
+	}
+	k.Release, k.Holders[key] = append(k.Release, key), name
+	return errorOf(c.changeKeys(ctx, trust.Change{Keyring: k}, c.o.clock(), false))
+}
+
+// removeKey removes the release key of a CI job, like "starling key rm release". If the key was stolen, it
+// withdraws the releases of the key that this laptop knows.
+func (c *command) removeKey(ctx context.Context, name string, stolen bool) error {
+	key, k := envelope.KeyOf(c.o.w.operatorNamed(name).releaseKey), c.keyring()
+	if !slices.Contains(k.Release, key) {
+		return nil
+	}
+	var change trust.Change
+	if stolen {
+		signed, unrecorded := c.Trust.SignedWith(key)
+		change = c.Trust.Withdrawal(append(unrecorded, signed...), true)
+	}
+	k.Release = slices.DeleteFunc(k.Release, func(other envelope.Key) bool { return other == key })
+	change.Keyring = k
+	return errorOf(c.changeKeys(ctx, change, c.o.clock(), stolen))
 }
 
 // withdraw revokes the signature of a release, like "starling release withdraw".

@@ -11,9 +11,11 @@ import (
 
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/control"
 	planning "github.com/starling-swarm/starling/node/operator"
 )
 
@@ -69,6 +71,8 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 		return c.ship(ctx, s.Ship)
 	case s.Publish != nil:
 		return errorOf(c.publish(ctx, *s.Publish))
+	case s.Rollback != nil && s.Rollback.Only != nil:
+		return each(s.Rollback.Only, func(name string) error { return c.rollBackRobot(ctx, name, s.Rollback.Reason) })
 	case s.Pause != nil, s.Resume != nil, s.Renew != nil, s.Rollback != nil:
 		return c.intervene(ctx, s)
 	case s.Halt != nil:
@@ -85,7 +89,7 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 			return errorOf(c.Client.Retry(ctx, member.ID(name), ""))
 		})
 	case s.Label != nil:
-		return each(&s.Label.Pick, func(name string) error { return errorOf(c.Client.SetLabels(ctx, member.ID(name), s.Label.Set)) })
+		return each(&s.Label.Pick, func(name string) error { return c.label(ctx, member.ID(name), s.Label.Set) })
 	case s.Genesis != nil:
 		return c.rebootstrap(ctx, s.Genesis)
 	case s.Voters != nil:
@@ -96,6 +100,10 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 		return c.withdraw(ctx, *s.Withdraw)
 	case s.RemoveOperator != nil:
 		return c.removeOperator(ctx, s.RemoveOperator.String(), s.Stolen)
+	case s.AddKey != nil:
+		return c.addKey(ctx, *s.AddKey)
+	case s.RemoveKey != nil:
+		return c.removeKey(ctx, s.RemoveKey.String(), s.Stolen)
 	case s.Merge != nil:
 		return c.merge(ctx)
 	case s.Backup != nil:
@@ -125,12 +133,57 @@ func (c *command) intervene(ctx context.Context, s *scenario.Step) error {
 		q.Component, q.Version = s.Rollback.To.Split()
 	}
 	return c.once(ctx, nil, func() error {
-		back, err := c.Rollback(ctx, q)
-		if err == nil {
-			c.awaitRollback(back)
+		q.Confirm = func(string) error {
+			checks.OnRollback()
+			return nil
 		}
-		return err
+		back, err := c.Rollback(ctx, q)
+		if err != nil {
+			return err
+		}
+		if back.Rollout != nil {
+			checks.Changes().ReturnTo(back.Rollout.From.Ref(), c.o.name)
+		}
+		_, releases := back.Releases()
+		for _, r := range releases {
+			c.confirm(c.request(confirmed.Change{Kind: confirmed.Rollback, Release: r, Subject: r.Version}))
+		}
+		c.awaitRollback(back)
+		return nil
 	})
+}
+
+// rollBackRobot rolls back the first program of one robot, like "starling rollback --only".
+func (c *command) rollBackRobot(ctx context.Context, name, reason string) error {
+	w := c.o.w
+	programs := w.payloadsOf(name)
+	if len(programs) == 0 {
+		return fmt.Errorf("%s has not joined", name)
+	}
+	checked, undo := w.checks.OnRobotRollback(programs[0].checked, c.o.name)
+	_, err := c.ControlProgram(ctx, planning.ProgramRequest{Robot: member.ID(name), Component: programs[0].component, Action: control.Rollback, Reason: reason})
+	switch {
+	case err == nil:
+		w.checks.OnRobotRollbackSucceeded(checked)
+	case isRefusal(err):
+		undo()
+	}
+	return err
+}
+
+// label sets labels on a robot.
+func (c *command) label(ctx context.Context, id member.ID, set map[string]string) error {
+	var changes []*confirmed.Change
+	if m := c.Roster.ByID(id); m != nil {
+		for _, name := range slices.Sorted(maps.Keys(set)) {
+			changes = append(changes, c.request(confirmed.Change{Kind: confirmed.Label, Key: m.Key, Name: name, Value: set[name], Subject: string(id)}))
+		}
+	}
+	_, err := c.Client.SetLabels(ctx, id, set)
+	if err == nil {
+		c.confirm(changes...)
+	}
+	return err
 }
 
 // freeze freezes or unfreezes updates.
@@ -217,7 +270,8 @@ func (c *command) noteRevoked(id member.ID) {
 	if m, entry := w.machineNamed(string(id)), c.Roster.ByID(id); m != nil && entry != nil {
 		w.observer.revoke(m.name)
 		w.checks.OnRevoke(m.name)
-		w.checks.OnRevocation(c.o.checked, entry)
+		w.checks.Changes().Dismiss(entry.Key)
+		c.confirm(c.request(confirmed.Change{Kind: confirmed.Revocation, Key: entry.Key, Subject: string(id)}))
 	}
 }
 
@@ -264,6 +318,7 @@ func (w *World) inviteLate(ctx context.Context, by *operator, s *scenario.Invite
 				if w.machineNamed(group.Robot(i)) != nil {
 					continue // an earlier attempt added it
 				}
+				w.expectAdmission(group.Robot(i), by)
 				if err := w.addRobot(ctx, by, group, i); err != nil {
 					return err
 				}

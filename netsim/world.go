@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/netsim/disk"
 	"github.com/starling-swarm/starling/netsim/exact"
 	"github.com/starling-swarm/starling/netsim/fabric"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/netsim/internal/invariant"
 	"github.com/starling-swarm/starling/netsim/report"
 	"github.com/starling-swarm/starling/netsim/scenario"
@@ -67,19 +68,20 @@ type World struct {
 	populated chan struct{} // closed when all machines exist, except for late groups
 
 	mu              sync.Mutex
-	operators       []*operator            // guarded by mu, like all below; the first creates the swarm
-	bases           []*robot               // have no payloads
-	robots          []*robot               // in order of creation
-	releases        []*release             // oldest first
-	byName          map[string]*machine    // all machines
-	counters        map[string]uint64      // last release counter, by component
-	freezes         []report.FreezeCommand // oldest first
-	steps           []stepProgress         // by index in the story
-	lateSteps       []string               // see noteIfLate
-	faultCounts     map[int]faultCount     // by index in the scenario's faults
-	shipped         []shippedRelease       // oldest first
-	violations      []Violation            // at most maxViolations of each invariant
-	violationCounts map[string]int         // by invariant
+	operators       []*operator                 // guarded by mu, like all below; the first creates the swarm
+	bases           []*robot                    // have no payloads
+	robots          []*robot                    // in order of creation
+	releases        []*release                  // oldest first
+	byName          map[string]*machine         // all machines
+	counters        map[string]uint64           // last release counter, by component
+	freezes         []report.FreezeCommand      // oldest first
+	steps           []stepProgress              // by index in the story
+	lateSteps       []string                    // see noteIfLate
+	faultCounts     map[int]faultCount          // by index in the scenario's faults
+	shipped         []shippedRelease            // oldest first
+	violations      []Violation                 // at most maxViolations of each invariant
+	violationCounts map[string]int              // by invariant
+	invited         map[string]confirmed.Change // by robot: the admissions that have yet to happen
 }
 
 // clone returns a copy of a slice that w.mu guards.

@@ -64,5 +64,8 @@ func Bugs() []Bug {
 		{"release-alone", "a robot switches a release and its settings one after the other", "rolled-out-pairs"},
 		{"explain-ignores-pins", "the explanation of a pinned robot claims that it is updating", "explain-is-true"},
 		{"rollback-ignores-pending", "the rollback command succeeds although robots are pending", "exit-code-is-true"},
+		{"trust-the-thief", "a robot keeps a release that only a stolen key has signed", "refusal-lasts"},
+		{"merge-no-admissions", "the merge of member lists drops the other side's new members", "admission-lasts"},
+		{"forget-selections", "a robot drops its own release when the order omits blocked releases", "update-lasts"},
 	}
 }

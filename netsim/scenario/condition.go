@@ -18,6 +18,7 @@ const (
 	Joined        = "joined"         // every robot that is not late runs the initial releases
 	HasLeader     = "leader"         // a leader is elected
 	Halted        = "halted"         // a halt token was issued
+	Stable        = "stable"         // the faults have ended, and the liveness invariants are decided
 	Published     = "published"      // the release is in the trust metadata
 	SafeToLeave   = "safe-to-leave"  // robots hold every piece, so the operator can leave
 	Started       = "started"        // the swarm has committed the rollout
@@ -35,7 +36,7 @@ const (
 
 // plainEvents take no release; releaseEvents require one.
 var (
-	plainEvents   = []string{Joined, HasLeader, Halted, VotersChanged}
+	plainEvents   = []string{Joined, HasLeader, Halted, VotersChanged, Stable}
 	releaseEvents = append([]string{Published, SafeToLeave, Started, Canary, Wave, Soak, Held, Done, Expired, Aborted, Reverted, InQuarantine}, robotPhases...)
 )
 

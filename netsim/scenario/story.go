@@ -22,8 +22,8 @@ type Step struct {
 	// Timeout limits the wait for After, and then the retries. A step with a Timeout is not retried
 	// if it is refused. Zero means no limit.
 	Timeout time.Duration `yaml:"timeout"`
-	// Stolen makes Rotate or RemoveOperator treat the old key as stolen, so that it waits for no quorum
-	// and no rollout.
+	// Stolen makes Rotate, RemoveOperator or RemoveKey treat the old key as stolen, so that it waits for
+	// no quorum and no rollout.
 	Stolen bool `yaml:"stolen"`
 
 	Ship     *Ship      `yaml:"ship"`     // publish if needed, and start a rollout
@@ -45,17 +45,22 @@ type Step struct {
 	Voters   *SetVoters `yaml:"voters"`  // choose the voters; needs no quorum
 	Rotate   *string    `yaml:"rotate"`  // rotate the operator's key; the text is the reason
 
-	Withdraw       *Ref  `yaml:"withdraw"`        // revoke the owner's signature of a release
-	Backup         *Pick `yaml:"backup"`          // back up one operator's laptop
-	Restore        *Pick `yaml:"restore"`         // lose that laptop, and restore its last backup on a new one
-	RemoveOperator *Pick `yaml:"remove_operator"` // remove one operator's key, and revoke the laptop
-	Merge          *Pick `yaml:"merge"`           // merge trust metadata on one laptop, if its status requests that
+	Withdraw       *Ref    `yaml:"withdraw"`        // revoke the owner's signature of a release
+	Backup         *Pick   `yaml:"backup"`          // back up one operator's laptop
+	Restore        *Pick   `yaml:"restore"`         // lose that laptop, and restore its last backup on a new one
+	RemoveOperator *Pick   `yaml:"remove_operator"` // remove one operator's key, and revoke the laptop
+	AddKey         *string `yaml:"add_key"`         // add a release key; the text is the name of its holder
+	RemoveKey      *Pick   `yaml:"remove_key"`      // remove the release key of one CI job
+	Merge          *Pick   `yaml:"merge"`           // merge trust metadata on one laptop, if its status requests that
 }
 
 // Rollback rolls back to the previous release, or to one of the fallback releases.
 type Rollback struct {
 	To     Ref    `yaml:"to"` // empty means the previously active release
 	Reason string `yaml:"reason"`
+	// Only, if set, returns the first program of the selected robots to its previous release. The
+	// release stays active.
+	Only *Pick `yaml:"only"`
 }
 
 // Label sets labels on robots. An empty value removes the label.
@@ -89,6 +94,9 @@ type Ship struct {
 	Version Ref `yaml:"version"`
 	// WithConfig names a release of the settings that robots switch to together with Version.
 	WithConfig Ref `yaml:"with_config"`
+	// Tries is the number of builds of Version to ship, each after the rollout of the previous one has
+	// ended. Only the last has the version's name.
+	Tries int `yaml:"tries" default:"1" min:"1" max:"1000"`
 	// Brief makes Parse use the short defaults regardless of the run's duration. Parse resets it to
 	// false.
 	Brief bool `yaml:"brief"`

@@ -28,14 +28,14 @@ func (c *checker) story() {
 		if step.At != nil && step.After != nil {
 			c.fail(path+".after", "a step can have \"at\" or \"after\", but not both")
 		}
-		if step.Stolen && step.Rotate == nil && step.RemoveOperator == nil {
-			c.fail(path+".stolen", "\"stolen\" applies only to \"rotate\" and \"remove_operator\"")
+		if step.Stolen && step.Rotate == nil && step.RemoveOperator == nil && step.RemoveKey == nil {
+			c.fail(path+".stolen", "\"stolen\" applies only to \"rotate\", \"remove_operator\" and \"remove_key\"")
 		}
 		if step.By != "" && c.kinds[step.By] != Operators {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, merge")
+			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, add_key, remove_key, merge")
 			continue
 		}
 		c.step(path, step, invited)
@@ -92,6 +92,14 @@ func (c *checker) step(path string, step *Step, invited map[string]bool) {
 		}
 	case step.Rollback != nil:
 		c.text(path+".rollback.reason", step.Rollback.Reason, maxReason)
+		if only := step.Rollback.Only; only != nil {
+			c.requireStaticKind(path+".rollback.only", *only, Robots)
+			if step.Rollback.To != "" {
+				c.fail(path+".rollback.to", "\"to\" cannot be used with \"only\": each robot returns to its previous release")
+			}
+		}
+	case step.AddKey != nil && !manifest.ValidName(*step.AddKey):
+		c.fail(path+".add_key", "\"add_key\" needs the name of the key's holder")
 	case step.Label != nil:
 		c.requireStaticKind(path+".label.pick", step.Label.Pick, Robots)
 		if len(step.Label.Set) == 0 {
@@ -112,13 +120,17 @@ func (c *checker) operatorsOf(path string, step *Step, earlier []Step) {
 	if isJob(step.By) && step.Ship == nil {
 		c.fail(path+".by", "%s is a CI job, which can only ship", step.By)
 	}
-	who := cmp.Or(step.Backup, step.Restore, step.Merge, step.RemoveOperator)
+	who := cmp.Or(step.Backup, step.Restore, step.Merge, step.RemoveOperator, step.RemoveKey)
 	if who == nil {
 		return
 	}
 	switch name, path := who.String(), path+"."+key; {
 	case c.kinds[name] != Operators:
 		c.fail(path, "expected the name of one operator")
+	case step.RemoveKey != nil:
+		if !isJob(name) {
+			c.fail(path, "%s is not a CI job, so it has no release key", name)
+		}
 	case step.RemoveOperator != nil:
 		if name == cmp.Or(step.By, c.s.Operators[0].Name) {
 			c.fail(path, "%s cannot remove itself: name another operator in \"by\"", name)
@@ -162,6 +174,9 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 	if p.WithConfig != "" && (!p.WithConfig.isSettings() || p.Version.isSettings()) {
 		c.fail(path+".with_config", "\"with_config\" ships settings with a program: expected a program's release in \"version\", and settings such as fleet-config/1 here")
+	}
+	if p.Tries > 1 && p.Version.isSettings() {
+		c.fail(path+".tries", "\"tries\" applies only to a program's release")
 	}
 	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)

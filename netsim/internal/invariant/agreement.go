@@ -30,24 +30,41 @@ func disagreement(a, b *node.View, quorum bool) string {
 	return ""
 }
 
-// awaitsOwner reports whether the root chain has forked within the core, and an operator's status requests
-// the owner's signature that joins it. The deadlines start with that signature.
-func (c *Checker) awaitsOwner() bool {
-	var longest [][]byte
-	forked := false
-	for _, m := range c.live.core {
-		if v := m.View(); v != nil && v.Trust != nil && c.cfg.MaySplit {
-			roots := v.Trust.Bundle().Roots
-			if len(roots) > len(longest) {
-				roots, longest = longest, roots
-			}
-			forked = forked || !slices.EqualFunc(roots, longest[:len(roots)], bytes.Equal)
+// splitAtFork treats a fork of the root chain like a partition, while an operator's status requests the
+// owner's signature that joins it. The core is then the side with the most members.
+func (c *Checker) splitAtFork(connected []*Machine) (core, others []*Machine) {
+	if !c.cfg.MaySplit {
+		return connected, nil
+	}
+	roots, longest := map[*Machine][][]byte{}, [][]byte(nil)
+	for _, m := range connected {
+		if v := m.View(); v != nil && v.Trust != nil {
+			roots[m] = v.Trust.Bundle().Roots
+		}
+		if len(roots[m]) > len(longest) {
+			longest = roots[m]
 		}
 	}
-	return forked && slices.ContainsFunc(c.live.core, func(m *Machine) bool {
-		n, v := m.Node(), m.View()
-		return n != nil && v != nil && v.Me() != nil && v.Me().Role == member.Operator && n.Status().Warns("merge_unsigned")
-	})
+	for _, m := range connected {
+		if slices.EqualFunc(roots[m], longest[:len(roots[m])], bytes.Equal) {
+			core = append(core, m)
+		} else {
+			others = append(others, m)
+		}
+	}
+	switch {
+	case len(others) == 0 || !slices.ContainsFunc(connected, requestsMerge):
+		return connected, nil
+	case len(others) > len(core):
+		return others, core
+	}
+	return core, others
+}
+
+// requestsMerge reports whether m is an operator's node whose status requests "starling key merge".
+func requestsMerge(m *Machine) bool {
+	n, v := m.Node(), m.View()
+	return n != nil && v != nil && v.Me() != nil && v.Me().Role == member.Operator && n.Status().Warns("merge_unsigned")
 }
 
 // checkAgreement checks that the members of the core have the same documents. checkOrderSpread covers the

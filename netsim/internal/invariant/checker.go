@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/install"
 )
@@ -19,8 +20,9 @@ const StepInterval = time.Second
 // A Checker checks the invariants of one run. One goroutine calls Step, OnVerified, OnEvent,
 // OnRollout and Core. The other methods are safe for concurrent use.
 type Checker struct {
-	rollbacks   rollbacks   // guarded by mu
-	revocations revocations // guarded by mu
+	changes   confirmed.Model
+	updates   confirmed.Updates
+	rollbacks rollbacks // guarded by mu
 
 	cfg  Config
 	live liveness // owned by the goroutine that calls Step
@@ -136,7 +138,13 @@ func (c *Checker) OnCommit(p *Payload, was PayloadState, what install.Payload) {
 	t.from = cmp.Or(t.from, now)
 	ran := h.served + now - h.begun
 	early := was.Trial && !was.Committed.IsZero() && !h.formality && ran < c.leastTrial(what.Release.Digest)
-	h.slot, h.out = what.Slot, 0
+	h.slot, h.out, h.lastTrial = what.Slot, 0, ran
+	switch {
+	case h.returnsByHand(was, what.Release):
+		h.release(h.leftByHand.Digest).reverted = true
+	case was.Committed != what.Release && what.Release.Counter >= h.leftByHand.Counter:
+		h.leftByHand = manifest.Ref{}
+	}
 	h.good = append(h.good, what.Release.Digest)
 	c.mu.Unlock()
 	if early {

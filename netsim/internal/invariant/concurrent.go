@@ -74,16 +74,18 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 }
 
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
-// There are two such cases. In the first, the robot is pinned to the release. In the second, the
+// There are two such cases. In the first, an operator has pinned the robot or rolled it back. In the second, the
 // release is not quarantined and came from the robot's last completed rollout, or from a later one
 // that expired, was replaced, or was ended or discarded by a re-bootstrap. Settings count as a release of the
 // rollout that shipped them. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	v := p.Robot.LastView()
-	if v == nil || v.Me() == nil {
+	if v == nil || v.Me() == nil || c.mustLeave(p, runs, activeIn(o, p.Component)) != "" {
 		return false
 	}
-	if isPinned(v.Me(), p.Component, runs) {
+	h := c.historyOf(p)
+	heldBack := h.release(h.leftByHand.Digest).reverted && activeIn(o, p.Component).Counter <= h.leftByHand.Counter
+	if heldBack || isPinned(v.Me(), p.Component, runs) {
 		return true
 	}
 	if o.Level < feature.KeptReleases {

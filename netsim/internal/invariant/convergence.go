@@ -57,7 +57,11 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		for _, p := range m.Payloads {
 			text := c.Unsettled(p, o)
 			if c.overdue("converges-after-heal", m.Name+" "+p.Component, text == "" || c.windowClosed(o), now, since, within.settle+c.transferLimit(p)) {
-				list = append(list, newFinding("converges-after-heal", "%s %s, even %s after swarm state %s was published", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))
+				name := "converges-after-heal"
+				if why := c.mustLeave(p, p.State().Committed, activeIn(o, p.Component)); why != "" {
+					name, text = "refusal-lasts", text+" "+why
+				}
+				list = append(list, newFinding(name, "%s %s, even %s after swarm state %s was published", m.Name, text, within.settle+c.transferLimit(p), o.Pointer()))
 			}
 		}
 	}

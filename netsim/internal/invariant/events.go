@@ -44,11 +44,13 @@ func highWatermarkOf(v *node.View) highWatermark {
 	h := highWatermark{Position: PositionOf(v), view: v, roster: v.RosterRef.Epoch, halt: v.HaltCounter()}
 	if v.Order != nil {
 		h.rosterDecided = v.Order.Roster == v.RosterRef
-		h.trustDecided = v.Trust != nil && v.Order.Trust == v.Trust.Ref()
 	}
 	if v.Trust != nil {
 		t := v.Trust.Ref()
 		h.root, h.targets, h.snapshot, h.timestamp = t.Root, t.Targets, t.Snapshot, t.Timestamp
+		if me := v.Me(); me == nil || me.Role != member.Operator || v.Order != nil && v.Order.Trust == t {
+			h.decidedTargets = t.Targets
+		}
 	}
 	return h
 }
@@ -68,10 +70,13 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if c.badDisks[m.Name] {
 		delete(c.highWatermarks, m)
 	}
-	list = c.checkRevocationsKept(m, v)
+	list = c.checkChangesKept(m, v)
 	floor := c.highWatermarks[m]
 	if c.cfg.MaySplit {
 		floor = floor.afterMerge(now)
+	}
+	if c.hasDismissedSigner(v, floor.view) {
+		floor.Position = Position{}
 	}
 	for _, fall := range floor.regressions(now) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
@@ -81,6 +86,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	}
 	c.reachIf(m.Starts() > 1 && c.highWatermarks[m].pointer.Index > 0, "never-backwards")
 	c.reachIf(now.pointer.Generation > 1, "one-generation")
+	now.decidedTargets = max(now.decidedTargets, min(floor.decidedTargets, floor.targets))
 	c.highWatermarks[m] = now
 	p := proofOf(v)
 	if p == nil {
@@ -203,6 +209,8 @@ func (c *Checker) OnActivate(p *Payload, was PayloadState, to install.Payload, b
 	}
 	c.mu.Lock()
 	h := c.historyOf(p)
+	list = append(list, c.checkNotRefused(p, was, to.Release)...)
+	list = append(list, c.checkUpdateKept(p, v, was.Committed, to.Release)...)
 	if back {
 		list = append(list, c.checkRevert(p, h, was, to.Release)...)
 	} else {
@@ -227,7 +235,7 @@ func (c *Checker) checkRevert(p *Payload, h *payloadHistory, was PayloadState, t
 		h.endCommit(was.Committed.Digest, now)
 		h.release(was.Committed.Digest).reverted = true
 	}
-	h.out, h.trying = 0, manifest.Ref{}
+	h.out, h.trying, h.begun, h.served = 0, manifest.Ref{}, now, 0
 	if text := h.rollbackProblem(p.Robot.Name, to); text != "" {
 		return []finding{newFinding("good-slot", "%s", text)}
 	}
@@ -243,6 +251,10 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		return []finding{newFinding("permitted-switch", "%s activates %s without any swarm state", p.Robot.Name, to)}
 	}
 	h.trying, h.begun, h.served, h.interrupted = to, c.now(), 0, false
+	if h.returnsByHand(was, to) { // it needs no rollout and no voter, and refusal-lasts covers its target
+		h.out = 0
+		return nil
+	}
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
 	h.formality = follows
 	installed := slices.ContainsFunc(p.Robot.Payloads, func(q *Payload) bool { return !q.isSettings() && len(c.historyOf(q).good) > 0 })
@@ -277,7 +289,6 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	}
 	check("stop-stops", activates+": ", s.ignoredHalt())
 	check("never-backwards", robot, s.downgrade())
-	check("permitted-switch", activates+": ", c.rollbacks.check(p.Robot, s, v.Trust.Roles().Plan.Keys, c.orders.history))
 	if text := c.orders.notInBatch(s); !c.rollbacks.isTarget(to) {
 		check("cohort-only", robot, text)
 	}
@@ -389,6 +400,11 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 		}
 	}
 	s.longOffline, s.shipped = c.longOffline(), time.Now()
+	c.requestUpdates(s, v)
+	if p.DespiteQuarantine {
+		c.changes.AllowBlocked(p.Release)
+		c.changes.AllowBlocked(p.Settings)
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces

@@ -23,7 +23,10 @@ func (c *Checker) OnShipSucceeded(v *node.View, r *node.RolloutView) {
 	c.cfg.World.Exercised("exit-code-is-true")
 	for _, who := range v.Roster.Robots() {
 		if robot := c.honestRobot(who); robot != nil && plan.expects(who, rel) {
-			if runs, ran := c.hasCommitted(robot, r.Component, rel.ref()); !runs && !ran {
+			switch runs, ran := c.hasCommitted(robot, r.Component, rel.ref()); {
+			case runs && plan.updates[robot.payload(r.Component)] != nil:
+				c.confirmUpdate(robot.payload(r.Component), plan.updates[robot.payload(r.Component)])
+			case !runs && !ran:
 				c.report([]finding{newFinding("exit-code-is-true", "ship on %s has succeeded, but %s has never run %s", v.ID, who.ID, rel.Version)})
 			}
 		}

@@ -7,7 +7,6 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/starling-swarm/starling/netsim/scenario"
 	"github.com/starling-swarm/starling/node"
 )
 
@@ -79,7 +78,7 @@ func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, r := range c.built() {
+	for _, r := range slices.Backward(c.built()) { // a release may have been built again with another counter
 		if r.Component != e.Component || r.Version != e.Release {
 			continue
 		}
@@ -87,9 +86,11 @@ func (c *Checker) checkBlame(m *Machine, e node.Event) []finding {
 		if c.orders.newest != nil {
 			c.failedAt[here] = c.orders.newest.Rollouts
 		}
-		if r.spec.At(m.Model).Kind == scenario.OK && !c.harmed[m.Name] && !c.suspects[here] {
+		byHand := c.historyOf(m.payload(e.Component)).leftByHand.Digest == r.digest
+		if !r.isBadFor(m) && !byHand && !c.harmed[m.Name] && !c.suspects[here] {
 			return []finding{newFinding("blamed-for-its-own", "%s is a good release, but %s reports it as failed: %s", r.spec.Ref(), m.Name, e.Text)}
 		}
+		break
 	}
 	return nil
 }

@@ -41,10 +41,10 @@ func (p Position) Before(q Position) bool {
 // A Newest tracks the order that all members must adopt. The zero value is ready to use.
 type Newest struct{ view *node.View }
 
-// Advance reports whether the order in v replaces the tracked one, and then tracks it.
-func (n *Newest) Advance(v *node.View) bool {
+// Advance reports whether the order in v replaces the one that n tracks, and then tracks it.
+func (c *Checker) Advance(n *Newest, v *node.View) bool {
 	overrules := func(a, b *node.View) bool {
-		return voidsGenesis(a, b) && a.Genesis.Order.Trust.Root > b.Genesis.Order.Trust.Root
+		return c.hasDismissedSigner(a, b) && a.Genesis.Order.Trust.Root > b.Genesis.Order.Trust.Root
 	}
 	newer := overrules(v, n.view) || PositionOf(n.view).Before(PositionOf(v)) && !overrules(n.view, v)
 	if newer {
@@ -53,15 +53,14 @@ func (n *Newest) Advance(v *node.View) bool {
 	return newer
 }
 
-// voidsGenesis reports whether the view old has another genesis than v, signed by a key that v does not
-// trust. The position of such a genesis does not count, because a thief may have chosen it.
-func voidsGenesis(v, old *node.View) bool {
+// hasDismissedSigner reports whether the view old has another genesis than v, and v has applied an owner's
+// removal of the key that signed it. A removed operator must not outrank the owner.
+func (c *Checker) hasDismissedSigner(v, old *node.View) bool {
 	if PositionOf(v) == (Position{}) || PositionOf(old) == (Position{}) || v.GenesisRef == old.GenesisRef {
 		return false
 	}
-	sealed, _, _ := old.Proof()
-	_, _, err := order.OpenGenesis(sealed, v.Swarm, v.Trust.Roles().Genesis)
-	return err != nil
+	signer := GenesisSigner(old)
+	return c.changes.IsRemoved(signer) && !machineState{v: v}.HasKey(signer)
 }
 
 // A rolloutKey identifies a rollout in all histories.
@@ -97,7 +96,5 @@ func (c *Checker) OnReinstall(m *Machine, id member.ID) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	delete(c.highWatermarks, m)
-	for _, r := range c.revocations.all {
-		delete(r.knownTo, m)
-	}
+	c.changes.Forget(m.Name)
 }

@@ -22,6 +22,7 @@ type liveness struct {
 	topology string              // the core and its start counts as text; a change restarts all timers
 	since    time.Duration       // when topology last changed or a fault was last pending
 	core     []*Machine          // see honestCore; updated with topology
+	forked   []*Machine          // see splitAtFork; updated with core
 	newest   order.Pointer       // the newest order in the core
 	moved    time.Duration       // when newest last changed
 	stage    string              // the progress of the last rollout, as text
@@ -199,16 +200,13 @@ func (c *Checker) honestCore() (core []*Machine) {
 func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	x := &c.live
 	if now%livenessEvery < StepInterval {
-		x.core = c.honestCore()
+		x.core, x.forked = c.splitAtFork(c.honestCore())
 		var runs strings.Builder
 		for _, m := range x.core {
 			fmt.Fprintf(&runs, "%s#%d ", m.Name, m.Starts())
 		}
 		if scene := runs.String(); scene != x.topology {
 			x.topology, x.since = scene, now
-		}
-		if c.awaitsOwner() {
-			x.since = now
 		}
 	}
 	if c.cfg.World.FaultsPending() {
@@ -228,7 +226,7 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 	}
 	list = append(list, c.checkOrderSpread(now, limits)...)
 	list = append(list, c.checkAgreement(now, o, limits)...)
-	list = append(list, c.checkRevocationsSpread(now, limits)...)
+	list = append(list, c.checkChangesSpread(now, limits)...)
 	list = append(list, c.checkExplanations(now, limits)...)
 	list = append(list, c.checkConvergence(now, o, limits)...)
 	list = append(list, c.checkVoterCount(now, o, limits)...)
@@ -244,7 +242,7 @@ func (c *Checker) checkLiveness(now time.Duration) (list []finding) {
 func (c *Checker) orderOf(core []*Machine) (newest *order.Order) {
 	var at Newest
 	for _, m := range core {
-		if v := m.View(); at.Advance(v) {
+		if v := m.View(); c.Advance(&at, v) {
 			newest = v.Order
 		}
 	}
@@ -341,7 +339,7 @@ func (c *Checker) checkMembership(now time.Duration, within limits) []finding {
 		}
 		alive := []string{}
 		for _, n := range l.Nodes().Nodes {
-			if n.StateValue() == gossip.Alive && !n.Revoked && !c.wasAdversary(string(n.ID)) {
+			if n.StateValue() == gossip.Alive && !n.Revoked && !c.wasAdversary(string(n.ID)) && !slices.Contains(c.live.forked, c.machine(string(n.ID))) {
 				alive = append(alive, string(n.ID))
 			}
 		}

@@ -89,7 +89,7 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 		return false
 	}
 	var pinned offers
-	if isPinned(v.Me(), p.Component, release) {
+	if h := c.historyOf(p); isPinned(v.Me(), p.Component, release) || !h.leftByHand.IsZero() && slices.Contains(h.good, release.Digest) {
 		pinned = append(pinned, offer{component: p.Component, release: release})
 	}
 	for _, s := range settings {

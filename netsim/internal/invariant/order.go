@@ -286,8 +286,8 @@ func (c *rolloutHistory) openedBefore(stage order.Stage, wave uint8) member.Set 
 type highWatermark struct {
 	Position
 	view                *node.View
-	rosterDecided       bool // the order names the roster
-	trustDecided        bool // the order names the trust metadata
+	rosterDecided       bool   // the order names the roster
+	decidedTargets      uint64 // targets, without the versions that a laptop has yet to publish
 	roster, halt        uint64
 	root, targets       uint64
 	snapshot, timestamp uint64
@@ -295,13 +295,11 @@ type highWatermark struct {
 
 // afterMerge returns h without the counters that may be lower in the winner of two histories.
 func (h highWatermark) afterMerge(now highWatermark) highWatermark {
-	if voidsGenesis(now.view, h.view) {
-		h.Position = Position{}
-	}
 	if h.genesis != now.genesis || !h.rosterDecided {
 		h.roster = 0
 	}
-	if now.root > h.root || !h.trustDecided {
+	h.targets = h.decidedTargets
+	if now.root > h.root {
 		h.targets = 0
 	}
 	h.snapshot, h.timestamp = 0, 0

@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -123,6 +124,7 @@ func (c *Checker) onlyOtherRolloutsSinceFailure(m *Machine, releases []manifest.
 
 // OnRetry records that an operator requests a robot to retry what has failed on it.
 func (c *Checker) OnRetry(robot string) {
+	c.updates.End(func(p confirmed.Program) bool { return p.Robot == robot })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.failedAt, func(x robotRelease, _ uint64) bool { return x.robot == robot })

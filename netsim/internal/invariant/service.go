@@ -8,21 +8,23 @@ import (
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 )
 
 // A signedPlan is a plan that an operator has proposed, with facts about the swarm at that time.
 type signedPlan struct {
 	plan        *rollout.Plan
-	eligible    member.Set       // robots that have a variant, except for benches
-	floors      []member.Set     // for each of Plan.Floors, the robots with its label
-	cohorts     []member.Set     // the canaries, then each wave
-	voters      uint32           // the electorate version used to compute cohorts
-	variants    map[int]string   // of the eligible robots, by roster index
-	longOffline []string         // see Checker.longOffline
-	present     member.Set       // online robots that could have been canaries
-	off         map[*Machine]int // start counts of the robots that were offline
-	shipped     time.Time        // when the operator proposed it
-	tested      []activation     // in the canary stage
+	eligible    member.Set                     // robots that have a variant, except for benches
+	floors      []member.Set                   // for each of Plan.Floors, the robots with its label
+	cohorts     []member.Set                   // the canaries, then each wave
+	voters      uint32                         // the electorate version used to compute cohorts
+	variants    map[int]string                 // of the eligible robots, by roster index
+	longOffline []string                       // see Checker.longOffline
+	present     member.Set                     // online robots that could have been canaries
+	off         map[*Machine]int               // start counts of the robots that were offline
+	shipped     time.Time                      // when the operator proposed it
+	tested      []activation                   // in the canary stage
+	updates     map[*Payload]*confirmed.Update // of the programs that it is for
 }
 
 // includes reports whether the plan's robot selection includes a robot.

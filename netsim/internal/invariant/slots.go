@@ -20,6 +20,7 @@ type payloadHistory struct {
 	trying     manifest.Ref
 	begun      time.Duration // when it was last activated or started
 	served     time.Duration // trial time before clean shutdowns
+	lastTrial  time.Duration // how long it had run at its last commit
 	outages    outages
 	revokedAt  time.Duration // when its robot was revoked, or 0
 	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
@@ -28,7 +29,10 @@ type payloadHistory struct {
 	// formality is set while settings that follow a joint switch have changed no values. Their trial
 	// then has nothing to test.
 	formality bool
-	pairs     pairHistory // empty unless the scenario has settings
+	// leftByHand is the release that an operator has rolled back on this robot only, until the robot commits
+	// it again or a newer one.
+	leftByHand manifest.Ref
+	pairs      pairHistory // empty unless the scenario has settings
 }
 
 // A releaseHistory is the history of one release on one payload.
@@ -56,6 +60,11 @@ func (p *payloadHistory) release(d manifest.Digest) *releaseHistory {
 		p.releases[d] = &releaseHistory{}
 	}
 	return p.releases[d]
+}
+
+// returnsByHand reports whether a switch is the rollback that an operator has requested for this robot.
+func (p *payloadHistory) returnsByHand(was PayloadState, to manifest.Ref) bool {
+	return !p.leftByHand.IsZero() && was.Committed == p.leftByHand && to != p.leftByHand && slices.Contains(p.good, to.Digest)
 }
 
 // endCommit records that release d is no longer the committed release.

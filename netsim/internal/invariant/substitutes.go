@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -14,7 +15,7 @@ import (
 // earlier stage. This file checks such exchanges against what really happened to the robots.
 
 // noteAway records the robots that a leader may consider offline. A weak link or a compromised member
-// can make any robot appear offline. So can a partition whose smaller side has a leader.
+// can make any robot appear offline.
 func (c *Checker) noteAway() {
 	var away member.Set
 	everyone := len(c.live.core) == 0
@@ -22,14 +23,17 @@ func (c *Checker) noteAway() {
 		_, _, loss := c.cfg.Network.Weakest(c.live.core[0].Host)
 		everyone = loss >= weakLoss
 	}
-	everyone = everyone || slices.ContainsFunc(c.machines(), func(m *Machine) (leads bool) {
-		if n := m.Node(); n != nil && n.View() != nil && !slices.Contains(c.live.core, m) {
+	leaders := lists.Filter(c.machines(), func(m *Machine) (leads bool) {
+		if n := m.Node(); n != nil && n.View() != nil {
 			_, leads = n.Leads()
 		}
 		return leads
 	})
 	for _, r := range c.robots() {
-		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || !slices.Contains(c.live.core, r)) {
+		apart := !slices.Contains(c.live.core, r) || slices.ContainsFunc(leaders, func(l *Machine) bool {
+			return !slices.Contains(c.live.core, l) && (!c.connected(l, r) || slices.Contains(c.live.forked, l))
+		})
+		if v := r.LastView(); v != nil && (everyone || r.Node() == nil || !r.Up() || apart) {
 			away = away.With(int(v.Self))
 		}
 	}

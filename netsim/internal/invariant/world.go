@@ -162,6 +162,14 @@ func (r *release) fits(model string) bool {
 	return len(r.spec.Variants) == 0 || slices.ContainsFunc(r.spec.Variants, func(v scenario.Variant) bool { return v.Model == model || v.Model == "" })
 }
 
+// isBadFor reports whether the scenario lets the release fail on a robot.
+func (r *release) isBadFor(m *Machine) bool { return r.spec.At(m.Model).Kind != scenario.OK }
+
+// payload returns the payload of a component, or nil.
+func (m *Machine) payload(component string) *Payload {
+	return lists.First(m.Payloads, func(p *Payload) bool { return p.Component == component })
+}
+
 // AddMachine registers a machine. It must be called before the machine first starts.
 func (c *Checker) AddMachine(m *Machine) {
 	c.registry.Lock()

@@ -111,6 +111,10 @@ story:
   - {restore: south}
   - {remove_operator: job}
   - {merge: north}
+  - {ship: {version: "1.2", tries: 3, brief: true}}
+  - {add_key: nightly}
+  - {remove_key: job, stolen: true}
+  - {after: stable, rollback: {only: cart-1}}
 faults:
   - {at: 60s, for: 60s, partition: {shares: [60%, 40%], one_way: true}}
   - {from: 0s, for: 1m, partition: {groups: [leader, cart-1 cart-2]}}

@@ -48,6 +48,8 @@ var invariantFeatures = map[string]string{
 	"lock-respected":              "settings fault:hold_lock",
 	"members-agree":               Apart,
 	"revocation-lasts":            Apart,
+	"refusal-lasts":               Apart + " remove_key",
+	"admission-lasts":             Apart,
 	"healthy-can-update":          Apart,
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 // steps holds the steps that can follow the start of a rollout. A template with several lines also
-// ends what its first line began. Each feature is the key of the step.
+// ends what its first line began. Each feature but rollback-only is the key of the step.
 var steps = []option{
 	{"publish", 4, "$soon, publish: $latest"},
 	{"pause", 10, "$during, pause: check\n$soon, resume: checked"},
@@ -17,6 +17,7 @@ var steps = []option{
 	{"leave", 10, "after: <safe-to-leave $release|$event>, leave: laptop\n$soon, return: laptop"},
 	{"revoke", 8, "$during, revoke: $robot"},
 	{"skip", 8, "$during, skip: <$robot|canaries|cohort>"},
+	{"rollback-only", 6, "after: <done|committed> $release + <0s|5s>, rollback: {only: $robot}<|\n$soon, retry: robots>"},
 	{"retry", 6, "after: <reverted|done> $release, retry: $robot"},
 	{"label", 8, `$during, label: {pick: $robot, set: {<zone: b|zone: ""|pin.app: "1.0">}}`},
 	{"invite", 10, "$during, invite: {groups: newcomer<|, over: 20s>}"},

@@ -1,0 +1,100 @@
+package invariant
+
+import (
+	"slices"
+
+	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/netsim/internal/confirmed"
+	"github.com/starling-swarm/starling/node"
+)
+
+// This file checks the invariant update-lasts, and the rollback of single robots.
+
+func (p *Payload) id() confirmed.Program {
+	return confirmed.Program{Robot: p.Robot.Name, Component: p.Component}
+}
+
+// requestUpdates records that a plan is for the programs of its robots. v is the operator's view.
+func (c *Checker) requestUpdates(s *signedPlan, v *node.View) {
+	s.updates = map[*Payload]*confirmed.Update{}
+	for _, who := range v.Roster.Robots() {
+		if robot := c.machine(string(who.ID)); robot != nil && s.includes(who.Index) {
+			if p := robot.payload(s.plan.Component); p != nil {
+				s.updates[p] = c.updates.Request(p.id(), confirmed.Update{Command: "ship on " + string(v.ID)})
+			}
+		}
+	}
+}
+
+// confirmUpdate records that the command u has succeeded with the release that p has committed.
+func (c *Checker) confirmUpdate(p *Payload, u *confirmed.Update) {
+	c.mu.Lock()
+	earlier := slices.Clone(c.historyOf(p).good)
+	c.mu.Unlock()
+	c.cfg.World.Exercised("update-lasts")
+	c.updates.Confirm(u, p.State().Committed, earlier)
+}
+
+// OnRollback records that an operator requests a rollback of the swarm, which may concern any program.
+func (c *Checker) OnRollback() { c.updates.End(func(confirmed.Program) bool { return true }) }
+
+// checkUpdateKept checks that a switch does not undo a command that has succeeded. A robot may leave a
+// release that is refused or has failed. The caller holds mu.
+func (c *Checker) checkUpdateKept(p *Payload, v *node.View, from, to manifest.Ref) []finding {
+	u := c.updates.UndoneBy(p.id(), from, to)
+	if u == nil || v == nil || (machineState{p.Robot, v}).Refuses(from) || c.changes.Refusal(p.Robot.Name, from) != nil {
+		return nil
+	}
+	rel := c.release(from.Digest)
+	if fails := rel != nil && rel.isBadFor(p.Robot) || p.isSettings() && c.failsByItself(p.Robot); fails || c.harmed[p.Robot.Name] {
+		return nil
+	}
+	return []finding{newFinding("update-lasts", "%s returns from %s to %s, although %s has succeeded and no later command concerns the robot", p.Robot.Name, from, to, u.Command)}
+}
+
+// A RobotRollback is a "rollback --only" for one program.
+type RobotRollback struct {
+	payload *Payload
+	update  *confirmed.Update
+	by      string
+	from    manifest.Ref
+	tried   []pair // the pairs that the program had run before
+}
+
+// OnRobotRollback records that an operator requests the rollback of one program. It returns the command,
+// and a function to call if the robot refuses.
+func (c *Checker) OnRobotRollback(p *Payload, by string) (r *RobotRollback, undo func()) {
+	s := p.State()
+	r = &RobotRollback{payload: p, by: by, from: s.Committed, update: c.updates.Request(p.id(), confirmed.Update{Command: "rollback --only on " + by})}
+	if s.Trial {
+		r.from = s.Running
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	h := c.historyOf(p)
+	before := h.leftByHand
+	h.leftByHand, r.tried = r.from, slices.Clone(h.pairs.started)
+	return r, func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		h.leftByHand = before
+	}
+}
+
+// OnRobotRollbackSucceeded checks a "rollback --only" that exits with 0. The robot must have committed
+// another release. If it has never run that release with its present values, it must have given them a trial.
+func (c *Checker) OnRobotRollbackSucceeded(r *RobotRollback) {
+	p, s := r.payload, r.payload.State()
+	c.cfg.World.Exercised("exit-code-is-true")
+	c.mu.Lock()
+	h := c.historyOf(p)
+	now, ran, least := h.pairs.current(), h.lastTrial, c.leastTrial(s.Running.Digest)
+	c.mu.Unlock()
+	switch {
+	case s.Running == r.from || s.Trial && !p.StoppedByHand():
+		c.report([]finding{newFinding("exit-code-is-true", "rollback --only on %s has succeeded, but %s has not left %s for good", r.by, p.Robot.Name, r.from.Version)})
+	case len(r.tried) > 0 && !p.StoppedByHand() && !slices.ContainsFunc(r.tried, now.equal) && ran < least:
+		c.report([]finding{newFinding("exit-code-is-true", "rollback --only on %s has succeeded, but %s has committed %s with untried settings after only %s", r.by, p.Robot.Name, s.Running.Version, ran)})
+	}
+	c.confirmUpdate(p, r.update)
+}
