@@ -63,7 +63,7 @@ var plantedRuns = []plantedRun{
 	{"explain-ignores-pins", "testdata/planted/long-pin.yaml", 0},
 	{"rollback-ignores-pending", "testdata/planted/rollback-while-off.yaml", 0},
 	{"trust-the-thief", "testdata/found/thiefs-release-stays.yaml", 0},
-	{"merge-no-admissions", "testdata/found/join-during-a-merge.yaml", 0},
+	{"merge-no-admissions", "testdata/found/admission-after-key-changes.yaml", 0},
 	{"forget-selections", "testdata/found/failed-tries-end-a-selection.yaml", 0},
 }
 
