@@ -82,7 +82,7 @@ func (c *command) renumber(ctx context.Context, r *release) (*release, error) {
 		}
 	}
 	source.Fallbacks = source.Fallbacks[max(0, len(source.Fallbacks)-maxFallbacks):]
-	if !w.maySplit() && !w.hasTries() || r.published.Load() || source.Counter == r.Counter && slices.Equal(source.Fallbacks, r.source.Fallbacks) {
+	if !w.maySplit() && !w.addsBuilds() || r.published.Load() || source.Counter == r.Counter && slices.Equal(source.Fallbacks, r.source.Fallbacks) {
 		return r, nil
 	}
 	star := filepath.Join(filepath.Dir(r.star), fmt.Sprintf("%d.star", w.rebuilds.Add(1)))
@@ -93,6 +93,15 @@ func (c *command) renumber(ctx context.Context, r *release) (*release, error) {
 // ship starts a rollout, unless an earlier try has started it.
 func (c *command) ship(ctx context.Context, s *scenario.Ship) error {
 	a, w := c.step, c.o.w
+	if s.Unchanged {
+		if a.rebuilt == nil {
+			var err error
+			if a.rebuilt, err = c.shipUnchanged(ctx, s); a.rebuilt == nil {
+				return err
+			}
+		}
+		s = a.rebuilt
+	}
 	if !a.started {
 		if !a.began(c.node.View().Order) {
 			if err := c.start(ctx, s); err != nil && !a.began(c.node.View().Order) {

@@ -223,6 +223,7 @@ type attempt struct {
 	undoSkip    func()            // retracts the last skip from the invariant checker
 	plans       []manifest.Digest // digests of the plans that were proposed
 	started     bool              // one of plans has been committed
+	rebuilt     *scenario.Ship    // see command.shipUnchanged
 	picked      []string          // machines that remain to be processed
 }
 

@@ -12,27 +12,35 @@ import (
 // tryTimeout limits the wait for the end of one try's rollout.
 const tryTimeout = time.Minute
 
-// hasTries reports whether the story ships builds that the scenario does not list.
-func (w *World) hasTries() bool {
-	return slices.ContainsFunc(w.scenario.Story, func(s scenario.Step) bool { return s.Ship != nil && s.Ship.Tries > 1 })
+// addsBuilds reports whether the story may ship builds that the scenario does not list.
+func (w *World) addsBuilds() bool {
+	return slices.ContainsFunc(w.scenario.Story, func(s scenario.Step) bool { return s.Ship != nil && (s.Ship.Tries > 1 || s.Ship.Unchanged) })
+}
+
+// rebuild builds the release of s again with a suffix after its version, and returns the step that ships it.
+func (w *World) rebuild(ctx context.Context, s *scenario.Ship, suffix string) (*scenario.Ship, error) {
+	r, err := w.releaseNamed(s.Version)
+	if err != nil {
+		return nil, err
+	}
+	spec, ship := *r.spec, *s
+	spec.Version += suffix
+	ship.Version, ship.Unchanged = spec.Ref(), false
+	if _, err := w.build(ctx, &spec); err != nil {
+		return nil, err
+	}
+	return &ship, nil
 }
 
 // shipEarlierTries ships all but the last of a step's tries, each as a new build of the step's release. It
 // stops at the first try that does not start or end.
 func (w *World) shipEarlierTries(ctx context.Context, o *operator, s *scenario.Step) error {
-	last, err := w.releaseNamed(s.Ship.Version)
-	if err != nil {
-		return err
-	}
 	for n := 1; n < s.Ship.Tries; n++ {
-		spec, ship := *last.spec, *s.Ship
-		spec.Version = fmt.Sprintf("%s-try%d", spec.Version, n)
-		if _, err := w.build(ctx, &spec); err != nil {
+		ship, err := w.rebuild(ctx, s.Ship, fmt.Sprint("-try", n))
+		if err != nil {
 			return err
 		}
-		ship.Version = spec.Ref()
-		err := w.doStep(ctx, &scenario.Step{By: s.By, Ship: &ship}, new(attempt))
-		if err == nil {
+		if err = w.doStep(ctx, &scenario.Step{By: s.By, Ship: ship}, new(attempt)); err == nil {
 			err = o.awaitRolloutEnd(ctx)
 		}
 		if err != nil {

@@ -97,6 +97,9 @@ type Ship struct {
 	// Tries is the number of builds of Version to ship, each after the rollout of the previous one has
 	// ended. Only the last has the version's name.
 	Tries int `yaml:"tries" default:"1" min:"1" max:"1000"`
+	// Unchanged ships the files of Version again, without naming a version. It starts a rollout of a new
+	// build only if a selected robot is not meant to run these files.
+	Unchanged bool `yaml:"unchanged"`
 	// Brief makes Parse use the short defaults regardless of the run's duration. Parse resets it to
 	// false.
 	Brief bool `yaml:"brief"`

@@ -169,7 +169,7 @@ func (c *checker) ship(path string, p *Ship) {
 	switch {
 	case p.Version == "":
 		c.fail(path+".version", "\"ship\" needs a version")
-	case c.refs[p.Version] && c.first(p.Version):
+	case c.refs[p.Version] && c.first(p.Version) && !p.Unchanged:
 		c.fail(path+".version", "%s is the release that the robots start with: ship a later release", p.Version)
 	}
 	if p.WithConfig != "" && (!p.WithConfig.isSettings() || p.Version.isSettings()) {
@@ -177,6 +177,9 @@ func (c *checker) ship(path string, p *Ship) {
 	}
 	if p.Tries > 1 && p.Version.isSettings() {
 		c.fail(path+".tries", "\"tries\" applies only to a program's release")
+	}
+	if p.Unchanged && (p.Version.isSettings() || p.WithConfig != "" || p.Tries > 1) {
+		c.fail(path+".unchanged", "\"unchanged\" applies only to a program's release, without \"with_config\" and \"tries\"")
 	}
 	c.planPicks(path, p)
 	c.waves(path+".waves", p.Waves)

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/netsim/internal/confirmed"
 	"github.com/starling-swarm/starling/node"
 )
@@ -35,6 +36,36 @@ func (c *Checker) confirmUpdate(p *Payload, u *confirmed.Update) {
 	c.updates.Confirm(u, p.State().Committed, earlier)
 }
 
+// OnNothingToShip checks a ship that exits with 0 because the robots already have its files. v is the view of
+// its node, and same reports whether a release has those files. The robots must not switch to any other
+// release that exists already.
+func (c *Checker) OnNothingToShip(v *node.View, component string, robots []member.ID, same func(manifest.Ref) bool) {
+	var others []manifest.Digest
+	var shipped *release
+	for _, l := range v.Trust.Releases() {
+		switch {
+		case l.Component != component:
+		case same(l.Ref):
+			shipped = c.release(l.Ref.Digest)
+		default:
+			others = append(others, l.Ref.Digest)
+		}
+	}
+	for _, id := range robots {
+		who := v.Roster.ByID(id)
+		if who == nil || shipped == nil || c.honestRobot(*who) == nil || !(*signedPlan)(nil).expects(*who, shipped) {
+			continue
+		}
+		p := c.honestRobot(*who).payload(component)
+		c.cfg.World.Exercised("exit-code-is-true")
+		runs := p.State().Committed
+		if !same(runs) {
+			c.report([]finding{newFinding("exit-code-is-true", "ship on %s has nothing to ship, but %s runs %s", v.ID, id, nameOf(runs))})
+		}
+		c.updates.Confirm(c.updates.Request(p.id(), confirmed.Update{Command: "an unchanged ship on " + string(v.ID)}), runs, others)
+	}
+}
+
 // OnRollback records that an operator requests a rollback of the swarm, which may concern any program.
 func (c *Checker) OnRollback() { c.updates.End(func(confirmed.Program) bool { return true }) }
 
@@ -49,7 +80,7 @@ func (c *Checker) checkUpdateKept(p *Payload, v *node.View, from, to manifest.Re
 	if fails := rel != nil && rel.isBadFor(p.Robot) || p.isSettings() && c.failsByItself(p.Robot); fails || c.harmed[p.Robot.Name] {
 		return nil
 	}
-	return []finding{newFinding("update-lasts", "%s returns from %s to %s, although %s has succeeded and no later command concerns the robot", p.Robot.Name, from, to, u.Command)}
+	return []finding{newFinding("update-lasts", "%s switches from %s to %s, although %s has succeeded and no later command concerns the robot", p.Robot.Name, from, to, u.Command)}
 }
 
 // A RobotRollback is a "rollback --only" for one program.

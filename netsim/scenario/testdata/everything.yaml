@@ -112,6 +112,7 @@ story:
   - {remove_operator: job}
   - {merge: north}
   - {ship: {version: "1.2", tries: 3, brief: true}}
+  - {ship: {version: "1.0", unchanged: true, brief: true}}
   - {add_key: nightly}
   - {remove_key: job, stolen: true}
   - {after: stable, rollback: {only: cart-1}}

@@ -178,6 +178,7 @@ func (a *apartStory) act(by string) {
 	offer("remove", a.removes() && by != a.lost && a.used["remove"] == 0)
 	offer("restore", a.restores() && by == a.lost && a.used["restore"] == 0)
 	offer("rollback-only", a.has("only", 35) && a.versions > 0)
+	offer("unchanged", a.has("unchanged", 25))
 	offer("tries", a.has("tries", 8) && a.used["tries"] == 0)
 	offer("settings", a.has("settings", 25))
 	offer("pin", a.has("pin", 20))
@@ -201,6 +202,8 @@ func (a *apartStory) command(by, kind string) {
 		a.do(by, a.nextShip(nowPlan+", only: cart-<2|3>"), actSeconds)
 		a.bad = append(a.bad, a.versions+1)
 		a.do(by, a.nextShip(fmt.Sprintf("%s, only: cart-1, tries: %d", nowPlan, tries)), triesSeconds)
+	case "unchanged":
+		a.do(by, fmt.Sprintf(`ship: {version: "1.%d", unchanged: true, %s<|, only: cart-<1|3>>}`, a.between(max(0, a.versions-1), a.versions), nowPlan), actSeconds)
 	case "settings":
 		a.settings++
 		a.do(by, fmt.Sprintf("ship: {version: fleet-config/%d, %s}", a.settings, briefPlan), 2*actSeconds)
