@@ -261,7 +261,7 @@ func (q *retryQuery) state() model.RetryComponent {
 	return c
 }
 
-// failedInactive explains why a failed release cannot be retried, if it is not the robot's target.
+// failedOffTarget explains why a failed release cannot be retried, if it is not the robot's target.
 func (q *retryQuery) failedOffTarget() (c model.RetryComponent, ok bool) {
 	failed, o := q.s.Release, q.v.Order
 	switch {
