@@ -144,7 +144,7 @@ func GenesisSigner(v *node.View) envelope.Key {
 	sealed, _, _ := v.Proof()
 	e, err := envelope.Decode(sealed, envelope.Genesis)
 	if err != nil {
-		panic(fmt.Sprintf("%s has accepted a malformed genesis: %v", v.ID, err))
+		panic(fmt.Sprintf("%s has accepted a malformed bootstrap record: %v", v.ID, err))
 	}
 	return e.Signatures[0].Key
 }

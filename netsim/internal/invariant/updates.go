@@ -123,7 +123,7 @@ func (c *Checker) OnRobotRollbackSucceeded(r *RobotRollback) {
 	c.mu.Unlock()
 	switch {
 	case s.Running == r.from || s.Trial && !p.StoppedByHand():
-		c.report([]finding{newFinding("exit-code-is-true", "rollback --only on %s has succeeded, but %s has not left %s for good", r.by, p.Robot.Name, r.from.Version)})
+		c.report([]finding{newFinding("exit-code-is-true", "rollback --only on %s has succeeded, but %s has not left %s permanently", r.by, p.Robot.Name, r.from.Version)})
 	case len(r.tried) > 0 && !p.StoppedByHand() && !slices.ContainsFunc(r.tried, now.equal) && ran < least:
 		c.report([]finding{newFinding("exit-code-is-true", "rollback --only on %s has succeeded, but %s has committed %s with untried settings after only %s", r.by, p.Robot.Name, s.Running.Version, ran)})
 	}
