@@ -27,12 +27,12 @@ func (bc *BlockCheck) Run(ctx context.Context) error {
 		running := bc.Running() // before the view, which then includes the rollouts of these releases
 		v := c.Cluster.View()
 		var again <-chan time.Time
-		if o := v.Order; o != nil && o.Level >= feature.CarriedState && rollout.OmitsBlocks(o) && progressOf(o) != checked {
+		if o := v.Order; o != nil && o.Level >= feature.CarriedState && rollout.OmitsBlocks(o) && progressOf(v) != checked {
 			if err := bc.check(ctx, v, running); err != nil {
 				c.Log.Debug("cannot check whether the running releases are blocked", "err", err)
 				again = time.After(c.Cluster.Timing.Pull)
 			} else {
-				checked = progressOf(o)
+				checked = progressOf(v)
 			}
 		}
 		if !v.Await(ctx, again) {

@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus"
 	"github.com/starling-swarm/starling/consensus/feature"
@@ -91,6 +92,8 @@ func (c *Copy) Run(ctx context.Context) error {
 		v, t := c.Cluster.View(), c.Cluster.Timing
 		var err error
 		switch {
+		case c.hasDiscardedSelections(v):
+			err = c.store(nil, nil)
 		case c.isCurrent(v):
 		case v.IsVoter():
 			err = c.store(c.fromReplica(v.Pointer()))
@@ -124,6 +127,12 @@ func (c *Copy) keepsForTakeover(v *verified.View) bool {
 		return false
 	}
 	return (len(v.Electorate.Voters) <= fewVoters || policy.Of(v.Roster).FixedVoters) && (c.Cluster.IsEager(v) || r.Status != order.Running)
+}
+
+// hasDiscardedSelections reports whether the copy has selections although v's history has had no rollout
+// since its genesis. No later state would replace that copy before the next rollout.
+func (c *Copy) hasDiscardedSelections(v *verified.View) bool {
+	return v.Order != nil && v.Order.Rollout == nil && len(c.Selections()) > 0
 }
 
 // isCurrent reports whether there is no newer state to copy.
@@ -224,14 +233,14 @@ type selectionCheck struct {
 
 // progress changes whenever a rollout starts or ends, as far as orders show it.
 type progress struct {
-	generation     uint32
+	genesis        manifest.Digest // split histories repeat generations and rollout IDs
 	started, shown uint64
 	ended          bool
 }
 
-func progressOf(o *order.Order) progress {
-	p := progress{generation: o.Generation, started: o.Rollouts}
-	if r := o.Rollout; r != nil {
+func progressOf(v *verified.View) progress {
+	p := progress{genesis: v.GenesisRef, started: v.Order.Rollouts}
+	if r := v.Order.Rollout; r != nil {
 		p.shown, p.ended = r.ID, r.Status.Final()
 	}
 	return p
@@ -239,7 +248,7 @@ func progressOf(o *order.Order) progress {
 
 // run updates c's copy, if the selections may have changed since the last call.
 func (sc *selectionCheck) run(ctx context.Context, c *Copy, v *verified.View) error {
-	now := progressOf(v.Order)
+	now := progressOf(v)
 	if me := v.Me(); me == nil || me.Role != member.Robot || now == sc.checked && !sc.pending {
 		return nil
 	}
