@@ -1,6 +1,7 @@
 package statecopy
 
 import (
+	"context"
 	"os"
 	"testing"
 
@@ -34,6 +35,21 @@ func TestOnlyACompleteStateReplacesTheCopy(t *testing.T) {
 
 	require.NoError(t, c.store(nil, nil))
 	require.NoFileExists(t, c.Cluster.Dir.Path(file))
+}
+
+// A history without rollouts sends no state that would replace the copy.
+func TestTheSelectionsOfADiscardedHistoryAreDropped(t *testing.T) {
+	v := clustertest.View(7, clustertest.InStage(order.Held, order.Canary, ""))
+	v.Order.Rollout = nil
+	changes := 0
+	c := &Copy{Cluster: clustertest.State(t, v), Log: clustertest.Log, OnSelections: func() { changes++ }}
+	c.state.Store(&rollout.State{Selections: rollout.Selections{{Component: "app", Release: manifest.Ref{Counter: 2}}}})
+
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel() // Run returns after one pass
+	require.NoError(t, c.Run(ctx))
+	require.Empty(t, c.Selections())
+	require.Equal(t, 1, changes, "the robot decides again")
 }
 
 func TestWhenARobotKeepsTheStateForATakeover(t *testing.T) {
