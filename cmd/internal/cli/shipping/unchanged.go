@@ -77,6 +77,9 @@ func (s *Shipment) reportUnchanged(ctx context.Context, c *cli.Env, v *operator.
 		if len(out.Pending) > 0 {
 			c.Hint("that release does not run on %s; to see why, run: starling rollout explain %s", human.JoinFirst(out.Pending, 4, ", "), out.Pending[0])
 		}
+		if offline := offlineRobots(robots, out.Pending); len(offline) > 0 {
+			c.Note("Offline, and judged by the last report: %s", human.JoinFirst(offline, 4, ", "))
+		}
 	})
 	if err == nil && len(out.Pending) > 0 && !s.Detach {
 		err = problem.Outcome{Code: api.Missing}
@@ -89,6 +92,16 @@ func pendingRobots(robots []*node.NodeView, component string) []string {
 	names := []string{}
 	for _, n := range robots {
 		if t := n.TargetOf(component); t != nil && t.Pending {
+			names = append(names, string(n.ID))
+		}
+	}
+	return names
+}
+
+// offlineRobots returns the names of the robots that are offline and not pending.
+func offlineRobots(robots []*node.NodeView, pending []string) (names []string) {
+	for _, n := range robots {
+		if !n.Online() && !slices.Contains(pending, string(n.ID)) {
 			names = append(names, string(n.ID))
 		}
 	}
