@@ -130,6 +130,9 @@ func (v *Operator) confirmRollback(ctx context.Context, b *rollback, r *node.Rol
 	if v.Trust.Withdrawn(b.to.Digest) {
 		return withdrawnError(b.component, b.to.Version)
 	}
+	if err := v.checkNotRefused(ctx, *b); err != nil {
+		return err
+	}
 	if b.standalone || r.StatusValue() != order.RollingOff {
 		if err := v.checkDependents(ctx, *b); err != nil {
 			return err

@@ -135,6 +135,23 @@ func (v *Operator) describeRollback(ctx context.Context, b rollback) (*rollout.W
 	return d, nil
 }
 
+// checkNotRefused returns an error if a rollback would activate a release that only the local node blocks.
+// The voters would accept it, because the block belongs to a history that they have not seen.
+func (v *Operator) checkNotRefused(ctx context.Context, b rollback) error {
+	if b.to == v.Swarm().Active(b.component) || v.Swarm().isBlocked(b.to.Digest) {
+		return nil
+	}
+	all, err := v.Client.Releases(ctx)
+	if err != nil {
+		return err
+	}
+	if slices.ContainsFunc(all.Releases, func(r node.ReleaseView) bool { return r.Digest == b.to.Digest && r.Quarantined }) {
+		next := fmt.Sprintf("choose an earlier release from starling release ls, and run: starling rollback --to %s/VERSION", b.component)
+		return problem(api.Refused, next, "cannot roll back %s to %s: that release was rolled back while the operators were apart", b.component, b.to.Version)
+	}
+	return nil
+}
+
 // checkTarget returns an error if robots would refuse the target of a rollback.
 func (v *Operator) checkTarget(ctx context.Context, b rollback) error {
 	refuse := func(format string, args ...any) error {
