@@ -62,6 +62,25 @@ func (df *Fetcher) FetchWanted(ctx context.Context) error {
 	}
 }
 
+// FetchForVoter requests the plan and release of the last rollout on a voter. Its status needs them to name
+// the pending robots, and a member that became a voter later may lack them.
+func (df *Fetcher) FetchForVoter(ctx context.Context) error {
+	for v := range df.Cluster.Keeper.Views(ctx) {
+		if !v.IsVoter() || v.Order == nil || v.Order.Rollout == nil || !v.Order.Rollout.Status.Final() {
+			continue
+		}
+		df.wantIfMissing(join.PlanDocument, v.Order.Rollout.Plan)
+		df.wantIfMissing(join.ReleaseDocument, v.Order.Rollout.Release.Digest)
+	}
+	return nil
+}
+
+func (df *Fetcher) wantIfMissing(k join.DocumentKind, d manifest.Digest) {
+	if _, err := df.Cluster.Docs.Get(k, d); err != nil {
+		df.Want(k, d)
+	}
+}
+
 func (df *Fetcher) getWanted(ctx context.Context, w wantedDocument) ([]byte, error) {
 	if w.from.IsZero() {
 		return df.Get(ctx, w.kind, w.digest)
