@@ -27,10 +27,11 @@ type operator struct {
 	machine
 	w          *World
 	key        ed25519.PrivateKey
-	starting   time.Duration      // time from the command until the plan is signed
-	releaseKey ed25519.PrivateKey // nil unless the operator is a CI job
-	accepted   atomic.Bool        // the owner has authorized key
-	backup     *backup            // the last one; nil if there is none
+	starting   time.Duration           // time from the command until the plan is signed
+	releaseKey ed25519.PrivateKey      // nil unless the operator is a CI job
+	accepted   atomic.Bool             // the owner has authorized key
+	backup     *backup                 // the last one; nil if there is none
+	seeded     atomic.Pointer[release] // the last release that it has published, or nil
 }
 
 // A release is a release that the simulator has built.

@@ -38,6 +38,7 @@ func (c *command) publish(ctx context.Context, name scenario.Ref) (*release, err
 	if _, err := c.Client.Import(ctx, r.star); err != nil {
 		return nil, fmt.Errorf("seed %s: %w", r.Version, err)
 	}
+	c.o.seeded.Store(r)
 	if _, listed := c.Trust.ReleaseByDigest(r.Digest()); !listed {
 		b, err := trust.Publish(c.Trust.Bundle(), []*manifest.Release{r.Release}, c.o.signers(), c.o.clock())
 		if c.o.isJob() {

@@ -39,8 +39,18 @@ func (c *command) changeKeys(ctx context.Context, change trust.Change, now time.
 	effects, err := k.Apply(ctx, draft, append(newKeys, c.o.key), now)
 	if err == nil {
 		c.confirm(changes...)
+		c.noteReturns(change.Withdraw)
 	}
 	return effects, err
+}
+
+// noteReturns records the rollbacks that the withdrawal of active releases implies.
+func (c *command) noteReturns(withdrawn []trust.Listed) {
+	for _, l := range withdrawn {
+		if o := c.node.View().Order; o != nil && o.Component(l.Component) != nil && o.Component(l.Component).Active.Counter < l.Ref.Counter {
+			c.o.w.checks.Changes().ReturnTo(o.Component(l.Component).Active, c.o.name)
+		}
+	}
 }
 
 // keyring returns the swarm's keys. The first change records the founder as the holder of its keys.

@@ -48,7 +48,26 @@ func (o *operator) restore(ctx context.Context) error {
 		return fmt.Errorf("%s has no backup", o.name)
 	}
 	o.key, o.cfg.OperatorKey = o.backup.key, o.backup.key
-	return o.reinstall(ctx, &o.backup.heir)
+	if err := o.reinstall(ctx, &o.backup.heir); err != nil {
+		return err
+	}
+	return o.seedAgain(ctx)
+}
+
+// seedAgain imports the operator's last release if the lost laptop had its only copy.
+func (o *operator) seedAgain(ctx context.Context) error {
+	r := o.seeded.Load()
+	o.w.observer.mu.Lock()
+	lost := r != nil && !o.w.anyDownloaded(r.spec.Ref(), "")
+	o.w.observer.mu.Unlock()
+	if !lost {
+		return nil
+	}
+	n, err := o.activeNode()
+	if err == nil {
+		_, err = n.Import(ctx, r.star)
+	}
+	return err
 }
 
 // reinstall erases the machine's state, and starts it as the member that heir describes.

@@ -160,15 +160,14 @@ func (c *command) rollBackRobot(ctx context.Context, name, reason string) error 
 	if len(programs) == 0 {
 		return fmt.Errorf("%s has not joined", name)
 	}
-	checked, undo := w.checks.OnRobotRollback(programs[0].checked, c.o.name)
+	checked, failed := w.checks.OnRobotRollback(programs[0].checked, c.o.name)
 	_, err := c.ControlProgram(ctx, planning.ProgramRequest{Robot: member.ID(name), Component: programs[0].component, Action: control.Rollback, Reason: reason})
-	switch {
-	case err == nil:
-		w.checks.OnRobotRollbackSucceeded(checked)
-	case isRefusal(err):
-		undo()
+	if err != nil {
+		failed(isRefusal(err))
+		return err
 	}
-	return err
+	w.checks.OnRobotRollbackSucceeded(checked)
+	return nil
 }
 
 // label sets labels on a robot.

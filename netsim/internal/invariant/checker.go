@@ -50,6 +50,7 @@ type Checker struct {
 	groups         []*group                        // robots that switch together, oldest first
 	voterReachable map[*Machine]time.Duration      // when an armed robot last had a reachable voter
 	lastAway       map[int]time.Time               // by roster index; see noteAway
+	lastCommand    map[*Machine]time.Duration      // when a node last handled a remote command
 	promises       map[*Machine]promise            // the latest explanation of each robot
 	longestOutage  Outage
 }
@@ -65,6 +66,7 @@ func New(cfg Config) *Checker {
 		resumed: map[rolloutKey]bool{}, paused: map[rolloutKey]bool{}, skipped: map[rolloutKey]member.Set{}, lastAway: map[int]time.Time{},
 		adversaries: map[string]bool{}, harmed: map[string]bool{}, badDisks: map[string]bool{}, voterReachable: map[*Machine]time.Duration{},
 		suspects: map[robotRelease]bool{}, failedAt: map[robotRelease]uint64{}, promises: map[*Machine]promise{},
+		lastCommand: map[*Machine]time.Duration{},
 	}
 }
 
@@ -77,6 +79,11 @@ func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProb
 // OnEvent checks an event from the history of a node.
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
 	c.report(c.checkBlame(m, e))
+	if e.Kind == "remote-command" {
+		c.mu.Lock()
+		c.lastCommand[m] = c.now()
+		c.mu.Unlock()
+	}
 	if e.Kind == "seat-lost" {
 		s := seatOf(m.LastView())
 		c.mu.Lock()
@@ -181,14 +188,14 @@ func (c *Checker) OnStart(p *Payload, was PayloadState, what install.Payload) {
 func (c *Checker) Step() {
 	now := c.now()
 	c.noteReachable(now)
-	if now%livenessEvery < StepInterval {
-		c.noteAway()
-	}
 	c.noteGoodPairs()
 	c.measureOutage(now)
 	c.report(c.checkLeaders())
 	c.report(c.checkStuck(now))
 	c.report(c.withWeakLink(c.checkLiveness(now)))
+	if now%livenessEvery < StepInterval {
+		c.noteAway() // after checkLiveness, which updates the core
+	}
 	c.report(c.checkCompletionClaims(now))
 	c.report(c.checkGroupsFollow(now))
 	if now%c.samplingInterval(snapshotsEvery) < StepInterval {

@@ -94,13 +94,18 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 	var completed, source uint64 // the IDs of the last completed rollout, and of the last one of the release
 	for _, x := range c.orders.rollouts {
 		plan, r := c.plans[x.last.Rollout.Plan], x.last.Rollout
-		if plan == nil || x.component != p.Component && !(p.isSettings() && !plan.plan.Settings.IsZero()) || !plan.eligible.Has(int(v.Self)) {
+		if plan == nil || x.component != p.Component && !(p.isSettings() && !plan.plan.Settings.IsZero()) {
 			continue
 		}
-		if c.orders.discarded(x.position) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
+		included := plan.eligible.Has(int(v.Self))
+		offered := included || activeIn(x.last, p.Component) == runs // a later member catches up with the active release
+		if offered && c.orders.discarded(x.position) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
 			return !o.Quarantined(runs.Digest)
 		}
-		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) {
+		if !included {
+			continue
+		}
+		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) && !c.orders.discarded(x.position) {
 			completed = max(completed, x.id)
 		}
 		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || r.Status == order.Superseded || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {

@@ -98,7 +98,9 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	if v := p.Robot.LastView(); v != nil && v.Me() != nil && o.Level >= feature.StoredSelections && v.Me().Labels[member.PinLabel(p.Component)] == "" {
 		for _, x := range c.selections(p.Component, v.Self) {
 			r := x.last.Rollout
-			if x.id == o.Rollouts && o.Rollout != nil && r.Release.Counter > max(a.Active.Counter, s.Committed.Counter) && !o.Quarantined(r.Release.Digest) && !h.release(r.Release.Digest).reverted {
+			// A discarded history may have a rollout with the same ID.
+			latest := x.id == o.Rollouts && o.Rollout != nil && (o.Rollout.ID != x.id || o.Rollout.Plan == r.Plan)
+			if latest && r.Release.Counter > max(a.Active.Counter, s.Committed.Counter) && !o.Quarantined(r.Release.Digest) && !h.release(r.Release.Digest).reverted {
 				return unsettled(s, false, true, r.Release.Version)
 			}
 		}

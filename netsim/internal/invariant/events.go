@@ -49,7 +49,7 @@ func highWatermarkOf(v *node.View) highWatermark {
 		t := v.Trust.Ref()
 		h.root, h.targets, h.snapshot, h.timestamp = t.Root, t.Targets, t.Snapshot, t.Timestamp
 		if me := v.Me(); me == nil || me.Role != member.Operator || v.Order != nil && v.Order.Trust == t {
-			h.decidedTargets = t.Targets
+			h.decidedRoot, h.decidedTargets = t.Root, t.Targets
 		}
 	}
 	return h
@@ -86,6 +86,7 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	}
 	c.reachIf(m.Starts() > 1 && c.highWatermarks[m].pointer.Index > 0, "never-backwards")
 	c.reachIf(now.pointer.Generation > 1, "one-generation")
+	now.decidedRoot = max(now.decidedRoot, min(floor.decidedRoot, floor.root))
 	now.decidedTargets = max(now.decidedTargets, min(floor.decidedTargets, floor.targets))
 	c.highWatermarks[m] = now
 	p := proofOf(v)
@@ -135,9 +136,11 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 	if s.stage != order.Soak {
 		robots = robots.Minus(c.orders.rollouts[keyOf(r)].openedBefore(s.stage, s.wave))
 	}
-	robots = robots.Minus(c.skipped[keyOf(r)])
-	if s.stage == order.Canary && robots.Count() == 0 && plan.hasSubstitute(c.skipped[keyOf(r)]) {
-		return []finding{newFinding("gate-first", "rollout %d passed the canary stage although all canaries were skipped and none was replaced", r.ID)}
+	skipped := c.skipped[keyOf(r)]
+	// A skip may reach the voters after the stage has passed, so the skipped canaries must then have met the gate.
+	unreplaced := s.stage == order.Canary && robots.Minus(skipped).Count() == 0 && plan.hasSubstitute(skipped)
+	if !unreplaced {
+		robots = robots.Minus(skipped)
 	}
 	var results []robotResult
 	for _, i := range robots.All() {
@@ -170,6 +173,10 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: deferred || c.orders.rollouts[keyOf(r)].late.Has(i),
 			})
 		}
+	}
+	soaked := func(t robotResult) bool { return t.activated && t.held >= time.Duration(gate.SoakSeconds)*time.Second }
+	if unreplaced && !slices.ContainsFunc(results, soaked) {
+		return []finding{newFinding("gate-first", "rollout %d passed the canary stage although all canaries were skipped and none was replaced", r.ID)}
 	}
 	n := robots.Count()
 	if i := cohortAt(s); i < len(plan.cohorts) {

@@ -285,7 +285,7 @@ func (c *Checker) checkHasLeader(now time.Duration, o *order.Order, within limit
 		})
 	}
 	led := len(seats) < quorumOf(len(o.Electorate.Voters))
-	for _, m := range slices.Concat(seats, c.formerAdversaries(&o.Electorate)) {
+	for _, m := range slices.Concat(seats, c.live.forked, c.formerAdversaries(&o.Electorate)) {
 		if l := m.Node(); l != nil {
 			_, leads := l.Leads()
 			led = led || leads

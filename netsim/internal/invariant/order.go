@@ -287,7 +287,8 @@ type highWatermark struct {
 	Position
 	view                *node.View
 	rosterDecided       bool   // the order names the roster
-	decidedTargets      uint64 // targets, without the versions that a laptop has yet to publish
+	decidedRoot         uint64 // root, without the versions that a laptop has yet to publish
+	decidedTargets      uint64 // the same for targets
 	roster, halt        uint64
 	root, targets       uint64
 	snapshot, timestamp uint64
@@ -298,7 +299,7 @@ func (h highWatermark) afterMerge(now highWatermark) highWatermark {
 	if h.genesis != now.genesis || !h.rosterDecided {
 		h.roster = 0
 	}
-	h.targets = h.decidedTargets
+	h.root, h.targets = h.decidedRoot, h.decidedTargets
 	if now.root > h.root {
 		h.targets = 0
 	}

@@ -41,9 +41,13 @@ func (h *pairHistory) current() pair {
 	return h.started[len(h.started)-1]
 }
 
-// change records a start with another pair. The argument linked holds the values of the linked settings.
-func (h *pairHistory) change(now pair, linked map[string]string) {
+// change records a start with another pair. The argument linked holds the values of the linked settings,
+// and first is true until the program has committed a release.
+func (h *pairHistory) change(now pair, linked map[string]string, first bool) {
 	was := h.current()
+	if first { // a failed first installation leaves no release
+		was.release = manifest.Ref{}
+	}
 	ahead := h.joint && !maps.Equal(now.values, linked) // the link has not followed the last joint switch yet
 	h.started, h.joint = append(h.started, now), was.release != now.release && (ahead || !maps.Equal(was.values, now.values))
 }
@@ -84,7 +88,7 @@ func (c *Checker) checkPair(p *Payload, now pair, settings []manifest.Ref, linke
 	if !works && slices.ContainsFunc(h.started, now.equal) && p.Works(was.release, was.values) && c.onlyOtherRolloutsSinceFailure(p.Robot, halves) {
 		list = append(list, newFinding("rolled-out-pairs", "%s retries %s, which has failed, because another rollout has started", p.Robot.Name, describePair(p, now.release, settings)))
 	}
-	h.change(now, p.Values(linked))
+	h.change(now, p.Values(linked), p.State().Committed.IsZero())
 	if !maps.Equal(was.values, now.values) {
 		c.historyOf(p.Robot.settings()).formality = false
 	}

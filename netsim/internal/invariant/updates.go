@@ -38,7 +38,7 @@ func (c *Checker) confirmUpdate(p *Payload, u *confirmed.Update) {
 
 // OnNothingToShip checks a ship that exits with 0 because the robots already have its files. v is the view of
 // its node, and same reports whether a release has those files. The robots must not switch to any other
-// release that exists already.
+// release that exists already. As after any ship, an unreachable robot only needs to have committed the files.
 func (c *Checker) OnNothingToShip(v *node.View, component string, robots []member.ID, same func(manifest.Ref) bool) {
 	var others []manifest.Digest
 	var shipped *release
@@ -59,6 +59,13 @@ func (c *Checker) OnNothingToShip(v *node.View, component string, robots []membe
 		p := c.honestRobot(*who).payload(component)
 		c.cfg.World.Exercised("exit-code-is-true")
 		runs := p.State().Committed
+		c.mu.Lock()
+		good := slices.Clone(c.historyOf(p).good)
+		c.mu.Unlock()
+		ran := slices.ContainsFunc(good, func(d manifest.Digest) bool { r := c.release(d); return r != nil && same(r.ref()) })
+		if ran && !c.connected(c.machine(string(v.ID)), p.Robot) {
+			continue
+		}
 		if !same(runs) {
 			c.report([]finding{newFinding("exit-code-is-true", "ship on %s has nothing to ship, but %s runs %s", v.ID, id, nameOf(runs))})
 		}
@@ -93,8 +100,8 @@ type RobotRollback struct {
 }
 
 // OnRobotRollback records that an operator requests the rollback of one program. It returns the command,
-// and a function to call if the robot refuses.
-func (c *Checker) OnRobotRollback(p *Payload, by string) (r *RobotRollback, undo func()) {
+// and a function to call if that fails. The request still counts if the robot has received it and not refused.
+func (c *Checker) OnRobotRollback(p *Payload, by string) (r *RobotRollback, failed func(refused bool)) {
 	s := p.State()
 	r = &RobotRollback{payload: p, by: by, from: s.Committed, update: c.updates.Request(p.id(), confirmed.Update{Command: "rollback --only on " + by})}
 	if s.Trial {
@@ -103,12 +110,14 @@ func (c *Checker) OnRobotRollback(p *Payload, by string) (r *RobotRollback, undo
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	h := c.historyOf(p)
-	before := h.leftByHand
+	before, requested := h.leftByHand, c.now()
 	h.leftByHand, r.tried = r.from, slices.Clone(h.pairs.started)
-	return r, func() {
+	return r, func(refused bool) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		h.leftByHand = before
+		if refused || c.lastCommand[p.Robot] < requested {
+			h.leftByHand = before
+		}
 	}
 }
 
