@@ -24,6 +24,10 @@ import (
 	"github.com/starling-swarm/starling/node/model"
 )
 
+// carryWaitCalls is how long a merge waits for the previous generation's state, in units of Timing.Call. The
+// laptop that has it may be lost, and no rollout can start until the merge.
+const carryWaitCalls = 6
+
 // A merger signs the documents that join split histories; see ../../signed/DESIGN.md. It runs in the
 // goroutine of Service.serve, before every other change.
 type merger struct {
@@ -156,7 +160,10 @@ func (mg *merger) restart(ctx context.Context, v *verified.View) error {
 			}
 		}
 	}
-	if time.Now().Before(mg.restartAt) || !isCurrent(v) || ad.awaitsCarry(ctx, v) {
+	if time.Now().Before(mg.restartAt) || !isCurrent(v) {
+		return nil
+	}
+	if time.Since(mg.restartAt) < carryWaitCalls*c.Timing.Call && ad.awaitsCarry(ctx, v) {
 		return nil
 	}
 	v, err := ad.Voter.ConfirmNewest(ctx, v, true)
