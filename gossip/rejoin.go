@@ -41,10 +41,14 @@ const (
 // Alertmanager have similar loops.
 func (m *Membership) rejoin(ctx context.Context, list *memberlist.Memberlist) error {
 	tried := map[string]bool{} // during the current pass over all candidates
+	removed := map[member.Index]Member{}
 	doublings := isolatedDoublings
 	for round := 1; ; round++ {
 		if !m.left.Load() {
-			m.sweep()
+			for _, row := range m.sweep() {
+				removed[row.Index] = row
+			}
+			m.readmit(list, removed)
 			m.join(ctx, list, tried, round > 2)
 			if round == 2 { // an isolated node has tried everyone after two rounds
 				m.dropUnreachable(list)
@@ -71,10 +75,10 @@ func (m *Membership) sweepPeriodically(ctx context.Context) error {
 	return nil
 }
 
-// sweep forgets members that have been removed from the roster.
-func (m *Membership) sweep() {
+// sweep forgets members that have been removed from the roster, and returns them.
+func (m *Membership) sweep() (removed []Member) {
 	if m.cfg.Admit == nil {
-		return
+		return nil
 	}
 	if m.records.sweep() {
 		m.membersChanged()
@@ -85,6 +89,26 @@ func (m *Membership) sweep() {
 			m.announcements.drop(row.Index)
 			notify(m.announced) // deliverPointers may be offering that member's pointer
 			m.membersChanged()
+			removed = append(removed, row)
+		}
+	}
+	return removed
+}
+
+// readmit restores the removed members whose revocation was discarded. While memberlist still lists such a
+// member as alive, it reports no join. It deletes the entries that are no longer needed.
+func (m *Membership) readmit(list *memberlist.Memberlist, removed map[member.Index]Member) {
+	if len(removed) == 0 {
+		return
+	}
+	there := listed(list)
+	for i, row := range removed {
+		switch _, known := m.table.lookup(i); {
+		case known || !there[i]:
+			delete(removed, i)
+		case m.cfg.Admit(i, row.Host):
+			m.table.joined(row, time.Now())
+			m.changed(i, Alive)
 		}
 	}
 }
