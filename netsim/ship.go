@@ -76,7 +76,7 @@ func (c *command) renumber(ctx context.Context, r *release) (*release, error) {
 	if l, listed := c.Trust.Release(r.Component, r.Version); listed {
 		return w.release(l.Ref.Digest), nil
 	}
-	source.Counter, source.Fallbacks = c.Trust.Counter(r.Component)+1, nil
+	source.Counter, source.Fallbacks = c.NextCounter(r.Component), nil
 	for _, l := range c.Trust.Releases() { // sorted by counter
 		if l.Component == r.Component {
 			source.Fallbacks = append(source.Fallbacks, l.Ref)

@@ -178,6 +178,12 @@ func withdrawnError(component, version string) error {
 	return problem(api.Refused, "choose another release from starling release ls, or ship a new version", "%s %s was withdrawn, and can never be installed again", component, version)
 }
 
+// NextCounter returns the lowest counter for a new release of a component. After operators have worked
+// apart, the trust metadata may not list the active release.
+func (v *Operator) NextCounter(component string) uint64 {
+	return max(v.Trust.Counter(component), v.Swarm().Active(component).Counter) + 1
+}
+
 // FetchRelease returns a published release and its encoding, verified against the trust metadata.
 func (v *Operator) FetchRelease(ctx context.Context, r manifest.Ref) (*manifest.Release, []byte, error) {
 	data, err := v.Client.Document(ctx, join.ReleaseDocument, r.Digest.String())

@@ -307,7 +307,7 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 	if v.Trust.Removed(o.Component, o.Version) {
 		return problem.New(api.Refused, "build with a new --version", "%s %s was signed before, and has been removed from the list of releases", o.Component, o.Version)
 	}
-	spec.Counter = v.Trust.Counter(o.Component) + 1
+	spec.Counter = v.NextCounter(o.Component)
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (s *Source) build(ctx context.Context, p *proposal) (*shipping.Shipment, er
 			}
 		}
 	}
-	counter := s.v.Trust.Counter(fleetconfig.Component) + 1
+	counter := s.v.NextCounter(fleetconfig.Component)
 	out := &shipping.Shipment{File: fileOf(counter)}
 	if out.Release = builtBefore(out.File.Path, p.next, revision); out.Release != nil && out.Release.Counter == counter {
 		return out, nil

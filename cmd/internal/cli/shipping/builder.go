@@ -46,7 +46,7 @@ func Run(ctx context.Context, c *cli.Env, args []string, o *releasebuild.Flags, 
 		if err != nil {
 			return err
 		}
-		o.Version, o.Counter = ownersign.NextVersion(v.Trust, o.Component, o.Counter)
+		o.Version, o.Counter = ownersign.NextVersion(v.Trust, o.Component, max(o.Counter, v.NextCounter(o.Component)))
 	}
 	done, err := b.prepare(ctx)
 	defer done()
