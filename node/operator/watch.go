@@ -22,7 +22,7 @@ import (
 // rollout. An id of 0 selects the most recent rollout. If the callback show is not nil, Watch calls
 // it at each change and at least once a second. An error from the callback ends the watch.
 func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show func(*node.Status, *node.RolloutView) error) (*node.RolloutView, error) {
-	live := false // the status has shown the rollout
+	var live *node.RolloutView // the rollout as the status has last shown it
 	for s, err := range repeatStatus(ctx, cl.Watch) {
 		if err != nil {
 			return nil, err
@@ -32,15 +32,20 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			_, err := (&Operator{Status: s}).currentRollout(0)
 			return nil, err
 		}
-		if r != nil {
-			id, live = r.ID, true
-		} else { // the rollout has ended, and is only in the history
+		shown := r != nil
+		if !shown { // the rollout has ended, and is only in the history
 			d, err := cl.Rollout(ctx, id)
 			if err != nil {
 				return nil, err
 			}
 			r = &d.RolloutView
 			r.Final = true
+		}
+		if live != nil && r.Plan != "" && r.Plan != live.Plan { // split histories repeat rollout IDs
+			return nil, problem(api.Halted, "starling status", "rollout %d (%s) was discarded, because the swarm follows another operator's history", id, live.Subject())
+		}
+		if shown {
+			id, live = r.ID, r
 		}
 		if show != nil {
 			if err := show(s, r); err != nil && ctx.Err() != nil {
@@ -53,7 +58,7 @@ func Watch(ctx context.Context, cl *api.Client, id uint64, stop []string, show f
 			if r, err = pollFirstReports(ctx, cl, s, r); err != nil {
 				return nil, err
 			}
-			if live && r.Missing == nil && r.StatusValue() == order.Finished && getsAllReports(s) {
+			if live != nil && r.Missing == nil && r.StatusValue() == order.Finished && getsAllReports(s) {
 				if r.Missing, err = missingByReports(ctx, cl, r); err != nil {
 					return nil, err
 				}
