@@ -200,6 +200,9 @@ func (pr *Proposer) ProposeOnce(ctx context.Context, v *verified.View, d *rollou
 			return fmt.Errorf("%w: %w", nodeerr.ErrProposal, a.reason())
 		case a.Known && a.Leader == a.from: // the leader cannot verify the decision yet
 			errs = append(errs, fmt.Errorf("%s: %s", v.NameOf(a.from), a.Text))
+			if d.Publish != nil { // the leader must download the documents, but gossip may not show this node's address
+				errs = append(errs, pr.RPC.Bulk.Connect(ctx, v.KeyOf(a.from)))
+			}
 		case a.Known:
 			prefer(a.Leader)
 		}
