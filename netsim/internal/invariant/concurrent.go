@@ -99,13 +99,14 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		}
 		included := plan.eligible.Has(int(v.Self))
 		offered := included || activeIn(x.last, p.Component) == runs // a later member catches up with the active release
-		if offered && c.orders.discarded(x.position) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
+		discarded := c.orders.discarded(x.position) || x.last.Generation > o.Generation // its signer was removed
+		if offered && discarded && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
 			return !o.Quarantined(runs.Digest)
 		}
 		if !included {
 			continue
 		}
-		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) && !c.orders.discarded(x.position) {
+		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) && !discarded {
 			completed = max(completed, x.id)
 		}
 		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || r.Status == order.Superseded || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {

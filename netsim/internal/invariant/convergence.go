@@ -47,6 +47,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 	if r := o.Rollout; r != nil && !r.Status.Final() {
 		plan := c.planOf(r)
 		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r, plan.plan.HoldsOnSilence()) && !c.windowClosed(o)
+		waits = waits && slices.ContainsFunc(c.robotsOf(r, plan), func(x rolloutRobot) bool { return x.present || !plan.plan.HoldsOnSilence() })
 		if plan != nil && c.overdue("waits-for-nobody", "", !waits, now, since, stallLimit(plan.plan)) {
 			list = append(list, newFinding("waits-for-nobody", "rollout %d made no progress at swarm state %s in %s for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
@@ -107,7 +108,9 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	}
 	t := h.release(a.Active.Digest)
 	failed := t.reverted || t.activated && s.Committed.IsZero() && s.Running.IsZero()
-	fits := rel != nil && rel.fits(p.Robot.Model) && !failed && !c.mayKeep(o, p, s.Committed) &&
+	v := p.Robot.LastView()
+	withdrawn := v != nil && v.Trust != nil && v.Trust.Withdrawn(a.Active.Digest)
+	fits := rel != nil && rel.fits(p.Robot.Model) && !withdrawn && !failed && !c.mayKeep(o, p, s.Committed) &&
 		!(p.isSettings() && c.keepsLastGoodPair(p.Robot, o)) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)
@@ -123,6 +126,23 @@ func (c *Checker) selections(component string, i member.Index) (out []*rolloutHi
 		}
 	}
 	return out
+}
+
+// maySelect reports whether a partial rollout of a release has included robot i and completed. If the next rollout
+// starts at once, no node may have shown the order with that result. The caller holds mu.
+func (c *Checker) maySelect(component string, i member.Index, release manifest.Ref) bool {
+	for _, x := range c.orders.rollouts {
+		r := x.last.Rollout
+		p := c.plans[r.Plan]
+		if p == nil || x.component != component || r.Release != release || !p.plan.Choice.Only.Has(int(i)) || !p.eligible.Has(int(i)) {
+			continue
+		}
+		endedUnseen := !r.Status.Final() && !slices.Contains(c.orders.underWay(c.orders.newest), x)
+		if r.Status == order.Finished || endedUnseen {
+			return true
+		}
+	}
+	return false
 }
 
 // allReachable reports whether the updated robots of a rollout are all in the largest connected

@@ -274,7 +274,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 	if !s.leavesBlocked() && !follows { // a rollback needs no voter
 		s.noVoter = c.noVoterReachable(p.Robot, v)
 	}
-	s.selected = slices.ContainsFunc(c.selections(p.Component, v.Self), func(x *rolloutHistory) bool { return x.last.Rollout.Release == to })
+	s.selected = c.maySelect(p.Component, v.Self, to)
 	s.selected = s.selected || p.isSettings() && c.isCarried(to, v.Self)
 	if pr := proofOf(v); pr != nil {
 		s.proofErr = pr.check(c.orders.links)

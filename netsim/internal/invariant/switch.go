@@ -2,6 +2,7 @@ package invariant
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -57,7 +58,8 @@ func (s *switching) forbidden() string {
 	if s.noVoter != "" {
 		return s.noVoter
 	}
-	if s.order.Quarantined(s.to.Digest) {
+	// For a block that only the robot has, refusal-lasts decides whether a rollback may return to the release.
+	if slices.Contains(s.order.Quarantine, s.to.Digest) || s.order.Quarantined(s.to.Digest) && !s.leavesBlocked() {
 		return "the release is blocked in swarm state " + s.order.Pointer().String()
 	}
 	if s.follows {
