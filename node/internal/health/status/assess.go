@@ -303,10 +303,11 @@ func failingState(r *model.ReportView) member.ProgramState {
 func assessReport(s *model.Status, r *model.ReportView, target *model.Target) (health model.Health, state, caveat string) {
 	active := lists.First(s.Components, func(c model.SwarmComponent) bool { return c.Name == r.Component }).Active
 	blocked := func(q model.ReleaseName) bool { return q.Digest == r.Release.Digest }
+	stillWanted := rolledBack(r) && r.Release.Counter >= active.Ref().Counter && !slices.ContainsFunc(s.Quarantine, blocked)
 	switch phase, failing := r.PhaseValue(), failingState(r); {
 	case failing != "":
 		return model.HealthFailing, string(failing), "program failing on"
-	case rolledBack(r) && r.Release.Counter >= active.Ref().Counter && !slices.ContainsFunc(s.Quarantine, blocked): // the swarm still wants the release
+	case stillWanted && !returnedToActive(r, active.Ref().Digest):
 		if r.Cause().Code == cause.ManualRollback {
 			return model.HealthWarning, "rolled back", "manual rollback on"
 		}

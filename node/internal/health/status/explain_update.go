@@ -148,7 +148,11 @@ func (e *updateExplainer) outcome() {
 	case phase == member.Reverting && e.lock != "":
 		e.as(model.ExplainLocked, "wait until the update lock is unlocked (see: starling lock show); to roll back now, run on the robot: starling rollback --local", "%s and is waiting to roll back: %s", rep.Describe(), e.lock+e.because)
 	case rolledBack(rep) && code == cause.ManualRollback:
-		e.as(model.ExplainRolledBack, "to undo the rollback, run: starling node retry "+string(e.w.ID), "has left %s and %s%s", e.release, rep.Describe(), e.because)
+		next := "to undo the rollback, run: starling node retry " + string(e.w.ID)
+		if e.v.Order.Quarantined(rep.Release.Digest) { // the robot would refuse the retry
+			next = ""
+		}
+		e.as(model.ExplainRolledBack, next, "has left %s and %s%s", e.release, rep.Describe(), e.because)
 	case rep.ResultValue() == member.Failed:
 		next := logsHint(e.w.ID, rep.Component)
 		if e.course.May == rollout.MayArm && rep.Release.Ref().Digest == e.course.Release.Digest {

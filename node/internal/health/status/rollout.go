@@ -8,7 +8,6 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
-	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -124,7 +123,7 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 		case rel.For(m.Labels) == nil:
 		case !finished && !sn.hasReported(m.Index):
 			out = out.With(int(m.Index))
-		case heard && finished && isPinned(v, &m, r.Component, h.Running): // pinned on purpose
+		case heard && finished && isPinned(v, &m, &h.Health): // pinned on purpose
 		case finished && !(heard && hasCommitted(&h, r)), !finished && heard && (h.Running == r.Release.Digest || sn.mayHaveMissedUpdate(v, r, &h)):
 			out = out.With(int(m.Index))
 		}
@@ -236,7 +235,7 @@ func (sn *Snapshot) describeNotRolledBack(v *verified.View, r *order.Rollout, pe
 	return fmt.Sprintf("; %s %s %s on %s (%s)", model.ReleaseByRef(r.Component, r.Release).Describe(r.Component), is, state, human.Count(len(names), "robot"), nameList(names))
 }
 
-func isPinned(v *verified.View, m *member.Member, component string, runs manifest.Digest) bool {
-	_, ok := plans.Pinned(v, m, component, runs)
+func isPinned(v *verified.View, m *member.Member, h *member.Health) bool {
+	_, ok := plans.Pinned(v, m, h.Component, h.Running, leftByHand(h))
 	return ok
 }

@@ -52,11 +52,11 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 		rep = &model.ReportView{}
 	}
 	reverted := plans.Reverted(rep.PhaseValue(), rep.ResultValue(), rep.Release.Ref().Digest)
-	var leftByHand manifest.Digest
+	var left manifest.Digest
 	if rep.Cause().Code == cause.ManualRollback {
-		leftByHand = reverted
+		left = reverted
 	}
-	c := sn.course(v, w.Index, component, running(rep), reverted, leftByHand)
+	c := sn.course(v, w.Index, component, running(rep), reverted, left)
 	if c.Cause == rollout.Stay && uncommitted(rep) { // the robot decides by its committed release, which reports omit
 		from := sn.course(v, w.Index, component, manifest.Digest{}, manifest.Digest{})
 		if rep.PhaseValue() == member.Reverting || from.Release.Digest == running(rep) {
@@ -81,8 +81,24 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 		c.Rule = rule
 	} else if c.Cause != rollout.InRollout && rolledBack(rep) && rep.Release.Digest == c.Release.Digest {
 		c.Rule = assign.FailedHere
+		if returnedToActive(rep, v.Order.Component(component).Active.Digest) {
+			c.Target, c.Rule = rollout.Target{Cause: rollout.Stay}, assign.ManualRollback
+		}
 	}
 	return c
+}
+
+// leftByHand returns the release that a robot has left in a manual rollback, or zero.
+func leftByHand(h *member.Health) manifest.Digest {
+	if h.Cause().Code != cause.ManualRollback {
+		return manifest.Digest{}
+	}
+	return plans.Reverted(h.Phase, h.Result, h.Release)
+}
+
+// returnedToActive reports whether a person has rolled a robot back to the active release, which ends a try.
+func returnedToActive(r *model.ReportView, active manifest.Digest) bool {
+	return rolledBack(r) && r.Cause().Code == cause.ManualRollback && running(r) == active
 }
 
 // uncommitted reports whether the running release is on trial, or is about to be rolled back after its trial.

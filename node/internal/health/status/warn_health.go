@@ -183,7 +183,7 @@ func findRobotRollback(c *check) {
 		if both || !settled { // a retry or the next release may fail too
 			c.markUnknown(robot, r.Component)
 		}
-		if both || component == nil || !rolledBack(r) {
+		if both || component == nil || !rolledBack(r) || returnedToActive(r, component.Active.Digest) {
 			return
 		}
 		d := alertstate.Description{Next: c.nextForFailure(robot, r.Component, r.Release.Digest, c.retryHint(robot, r)), Over: fmt.Sprintf("the failed update of %s on %s no longer needs attention", r.Component, robot)}

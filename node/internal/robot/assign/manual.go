@@ -64,8 +64,10 @@ func (s *Swarm) Accept(c *Component, q Request) (*Manual, error) {
 		return refuse("it is updating to %s, and can only return to %s", c.Release.Version, c.CommittedName)
 	case q.Version == c.Committed.Version:
 		return nil, &Refusal{Rule: Stays, To: c.Committed, Reason: "it already runs " + q.Version}
-	case q.Version != active.Version || active.Counter > c.Committed.Counter:
-		return refuse("%s is neither the robot's previous release, nor an active release that is older than %s", q.Version, c.CommittedName)
+	case q.Version != active.Version:
+		return refuse("%s is neither the robot's previous release nor the active release", q.Version)
+	case active.Counter > c.Committed.Counter:
+		return refuse("%s is newer than %s; starling node retry installs it again", q.Version, c.CommittedName)
 	default:
 		m.To = active
 	}
