@@ -118,6 +118,23 @@ func TestRevokedMemberDisappears(t *testing.T) {
 	})
 }
 
+// memberlist reports no join for a member that it has listed all along.
+func TestMemberReturnsWhenItsRevocationIsDiscarded(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		var revoked atomic.Bool
+		nodes := s.startAll(3, func(c *Config) {
+			if c.Self == 0 {
+				c.Admit = func(i member.Index, _ string) bool { return i != 2 || !revoked.Load() }
+			}
+		})
+		s.within(settle, "three members", func() bool { return allAlive(nodes) })
+		revoked.Store(true)
+		s.within(settle, "the removal", func() bool { return len(nodes[0].Members()) == 2 })
+		revoked.Store(false)
+		s.within(settle, "the return", func() bool { return nodes[0].sees(2, Alive) })
+	})
+}
+
 func TestOtherSwarmsAreIgnored(t *testing.T) {
 	for name, change := range map[string]func(*Config){
 		"wrong key":   func(c *Config) { c.Keys = [][]byte{[]byte("another key, just as long as that")[:32]} },

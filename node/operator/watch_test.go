@@ -132,6 +132,26 @@ func TestWatchWaitsUntilThePendingRobotsAreKnown(t *testing.T) {
 	}
 }
 
+// Split histories repeat rollout IDs. The result of the other history's rollout is not the watched one's.
+func TestWatchEndsWhenItsRolloutIsDiscarded(t *testing.T) {
+	cl := api.Dial(agentServing(t, func(w http.ResponseWriter, _ *http.Request) {
+		for _, r := range []node.RolloutView{
+			{ID: 4, Component: "app", Plan: "own", Status: "running"},
+			{ID: 4, Component: "app", Plan: "other", Status: "done", Final: true, Missing: []string{}},
+		} {
+			data, err := json.Marshal(node.Status{Joined: true, Rollout: &r})
+			require.NoError(t, err)
+			_, err = fmt.Fprintf(w, "data: %s\n\n", data)
+			require.NoError(t, err)
+		}
+	}))
+	defer cl.Close()
+	_, err := Watch(t.Context(), cl, 4, nil, nil)
+	var p *api.Problem
+	require.ErrorAs(t, err, &p)
+	require.Equal(t, api.Halted, p.Code)
+}
+
 // A robot that missed its turn catches up only with the active release.
 func TestRobotsThatWillNotCatchUpAreDetected(t *testing.T) {
 	fix := node.ReleaseName{Component: "app", Version: "1.1", Digest: manifest.Sum([]byte("1.1"))}
