@@ -52,7 +52,6 @@ With --local, on a robot, only that robot returns to its previous release. This
 needs no key and no network, and ignores the update lock.`,
 		Example: `  starling rollback --to 1.4.1 --reason "drifts to the left"
   starling rollback --only r03,r07
-  starling rollback --only r03 --to 1.4.1
   starling rollback --local --component app`,
 		Args:        cobra.MaximumNArgs(1),
 		Annotations: cli.Endless,
