@@ -16,6 +16,10 @@ import (
 // stale bytecode. In all other bytecode it replaces the time with the source's hash, which Python
 // compares at each import (PEP 552).
 
+// renameTime is how long Python may take on a busy machine between writing a bytecode file and renaming it,
+// which sets its change time. A file whose times are further apart is a copy.
+const renameTime = 5 * time.Second
+
 // fileTimes are the times of a file in a tree.
 type fileTimes struct {
 	modified time.Time
@@ -101,8 +105,8 @@ func (t *tree) matchesSource(e *manifest.Entry, c compiledFile) (bool, error) {
 	// as in an archive that keeps only seconds, do not show which file was written first.
 	edited := !source.modified.Before(compiled.modified)
 	// It also misses an edit that keeps the time. The change times show that, unless the files are copies.
-	if compiledHere := compiled.changed.Sub(compiled.modified).Abs() < settleTime; compiledHere {
-		edited = edited || source.changed.After(compiled.changed)
+	if compiledHere := compiled.changed.Sub(compiled.modified).Abs() < renameTime; compiledHere {
+		edited = edited || !source.changed.Before(compiled.changed)
 	}
 	return !edited && c.header.Records(source.modified.Unix(), c.source.Bytes), nil
 }

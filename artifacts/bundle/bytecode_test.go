@@ -121,13 +121,17 @@ func TestBytecodeOfALinkedSource(t *testing.T) {
 }
 
 func TestAnEditThatKeepsTheTimeMakesBytecodeStale(t *testing.T) {
-	saved, dir := time.Unix(1_700_000_000, 0), writeTree(t, map[string]string{"__pycache__/": ""})
-	writeAt(t, filepath.Join(dir, "m.py"), pySource, saved)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, pycPath), []byte(timedPyc(saved, len(pySource))), 0o644))
-	require.Equal(t, checkedPyc, shippedFiles(t, spec(dir))[pycPath])
-	time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
-	writeAt(t, filepath.Join(dir, "m.py"), "x = 2\n", saved)
-	require.NotContains(t, shippedFiles(t, spec(dir)), pycPath)
+	for name, untilRename := range map[string]time.Duration{"idle machine": 0, "busy machine": 500 * time.Millisecond} {
+		t.Run(name, func(t *testing.T) {
+			saved, dir := time.Unix(1_700_000_000, 0), writeTree(t, map[string]string{"__pycache__/": ""})
+			writeAt(t, filepath.Join(dir, "m.py"), pySource, saved)
+			time.Sleep(20 * time.Millisecond) // a tick of the file system's clock
+			writeAt(t, filepath.Join(dir, pycPath), timedPyc(saved, len(pySource)), time.Now().Add(-untilRename))
+			require.Equal(t, checkedPyc, shippedFiles(t, spec(dir))[pycPath])
+			writeAt(t, filepath.Join(dir, "m.py"), "x = 2\n", saved)
+			require.NotContains(t, shippedFiles(t, spec(dir)), pycPath)
+		})
+	}
 }
 
 // The bytecode file is unchanged, but its header in the image depends on the source.
