@@ -52,11 +52,11 @@ const (
 
 // distantSwarm ships a release over clean links with a round trip of startRoundTrip. The swarm
 // has been idle for over two minutes by then. r-1 to r-4 are the voters.
-func distantSwarm(canary, prefetch, faults string) string {
+func distantSwarm(seed int, canary, prefetch, faults string) string {
 	return fmt.Sprintf(`
 name: distant
 about: A test.
-seed: 1
+seed: %d
 duration: %s
 world: {links: [{from: all, to: all, latency: %s}], voters: {prefer: r-1 r-2 r-3 r-4}}
 fleet: [{name: r, count: 6}]
@@ -64,7 +64,7 @@ operators: [{name: laptop, start: 1ms}]
 releases: [{version: "1.0", size: 4KiB}, {version: "1.1", size: 1MiB}]
 story: [{at: 40s, publish: "1.1"}, {at: %s, ship: {version: "1.1", first: %s, prefetch: %s}}]
 faults: [%s]
-`, startAt+10*time.Second, startRoundTrip/2, startAt, canary, prefetch, faults)
+`, seed, startAt+10*time.Second, startRoundTrip/2, startAt, canary, prefetch, faults)
 }
 
 // untilFirstBytes returns the time from the operator's command until the first image bytes reach a
@@ -99,17 +99,17 @@ func TestRolloutStartsInFewRoundTrips(t *testing.T) {
 	const runs = 60
 	fade := fmt.Sprintf("{at: %s, for: 8s, pick: r-5, loss: {rate: 100%%}}", startAt-time.Millisecond)
 	for _, c := range []struct {
-		name, scenario string
-		roundTrips     float64
+		name, canary, prefetch, faults string
+		roundTrips                     float64
 	}{
-		{"all robots prefetch", distantSwarm("r-2", "all", ""), 12.4},
-		{"a canary that does not vote downloads alone", distantSwarm("r-6", "stage", ""), 13.9},
-		{"another robot is unreachable", distantSwarm("r-6", "stage", fade), 17.5}, // with a second's wait for it
+		{"all robots prefetch", "r-2", "all", "", 12.4},
+		{"a canary that does not vote downloads alone", "r-6", "stage", "", 13.9},
+		{"another robot is unreachable", "r-6", "stage", fade, 17.5}, // with a second's wait for it
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			limit := time.Duration(c.roundTrips * float64(startRoundTrip))
-			for range runs {
-				if untilFirstBytes(t, c.scenario) < limit {
+			for seed := 1; seed <= runs; seed++ { // with the deterministic runtime, one seed repeats its timers
+				if untilFirstBytes(t, distantSwarm(seed, c.canary, c.prefetch, c.faults)) < limit {
 					return
 				}
 			}
