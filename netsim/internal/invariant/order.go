@@ -1,6 +1,7 @@
 package invariant
 
 import (
+	"bytes"
 	"fmt"
 	"slices"
 	"time"
@@ -300,11 +301,20 @@ func (h highWatermark) afterMerge(now highWatermark) highWatermark {
 		h.roster = 0
 	}
 	h.root, h.targets = h.decidedRoot, h.decidedTargets
-	if now.root > h.root {
+	if now.root > h.root || haveRivalRoots(h.view, now.view) {
 		h.targets = 0
 	}
 	h.snapshot, h.timestamp = 0, 0
 	return h
+}
+
+// haveRivalRoots reports whether two views have different roots of the same version. a may be nil.
+func haveRivalRoots(a, b *node.View) bool {
+	if a == nil || a.Trust == nil || b.Trust == nil || a.Trust == b.Trust || a.Trust.Ref().Root != b.Trust.Ref().Root {
+		return false
+	}
+	x, y := a.Trust.Bundle().Roots, b.Trust.Bundle().Roots
+	return !bytes.Equal(x[len(x)-1], y[len(y)-1])
 }
 
 // regressions compares the current counters, given as now, with the earlier counters in h. It
