@@ -221,8 +221,8 @@ func lacksReports(n *node.NodeView) bool {
 // may have switched if it was about to, or if the node has not seen it since the node started.
 func mayRunUnnoticed(n *node.NodeView, component string, d manifest.Digest) bool {
 	return lacksReports(n) || !n.Revoked && !n.Online() && slices.ContainsFunc(n.Reports, func(rep node.ReportView) bool {
-		armed := rep.PhaseValue() == member.Armed && rep.Release.Ref().Digest == d && !rep.Leaving
-		return rep.Component == component && (armed || n.State == "unheard")
+		switching := rep.PhaseValue() == member.Armed && !rep.Leaving || rep.PhaseValue() == member.Trial
+		return rep.Component == component && (switching && rep.Release.Ref().Digest == d || n.State == "unheard")
 	})
 }
 

@@ -134,7 +134,8 @@ func (sn *Snapshot) pendingRobots(v *verified.View, r *order.Rollout) (out membe
 // mayHaveMissedUpdate reports whether an offline robot may have installed the release of r since its report
 // h, because it was about to switch, or while this node was off.
 func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *member.Report) bool {
-	if h.Phase == member.Armed && h.Release == r.Release.Digest && !h.Leaving && !sn.isOnline(v, h.Robot) {
+	switching := h.Phase == member.Armed && !h.Leaving || h.Phase == member.Trial // a trial begins before the release runs
+	if switching && h.Release == r.Release.Digest && !sn.isOnline(v, h.Robot) {
 		return true
 	}
 	p := sn.Plans[r.Plan]

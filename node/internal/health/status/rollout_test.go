@@ -134,6 +134,8 @@ func TestRobotWithoutAReportIsPendingAfterARollback(t *testing.T) {
 	r.Stage, r.Opened, f.Started = order.Canary, member.Set(nil).With(1), f.Now
 	require.Equal(t, []string{}, f.rolloutOf(f.View).Missing, "the rollout never reached it")
 
-	f.report(1, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: member.Armed})
-	require.Equal(t, []string{"r01"}, f.rolloutOf(f.View).Missing, "it may have switched before it went offline")
+	for _, phase := range []member.Phase{member.Armed, member.Trial} {
+		f.report(1, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: phase})
+		require.Equal(t, []string{"r01"}, f.rolloutOf(f.View).Missing, "it may have switched before it went offline")
+	}
 }
