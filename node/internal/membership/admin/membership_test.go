@@ -3,6 +3,7 @@ package admin
 import (
 	"context"
 	"crypto/ed25519"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -78,6 +79,12 @@ func TestRevocationReplacesTheGossipKey(t *testing.T) {
 		time.Sleep(3 * time.Minute)
 		require.Equal(t, keys[:1], ad.Cluster.View().KeysInUse)
 	})
+}
+
+func TestRevocationPromisesNoReplacementWithoutAQuorum(t *testing.T) {
+	for voters, lost := range map[int]bool{1: true, 2: true, 3: false, 4: false} {
+		require.Equal(t, lost, strings.Contains(describeLostVoter(voters), "starling voters set"), voters)
+	}
 }
 
 func TestARevocationInAnOutdatedRosterFails(t *testing.T) {

@@ -10,11 +10,13 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
+	"github.com/starling-swarm/starling/node/internal/wording"
 	"github.com/starling-swarm/starling/node/join"
 	"github.com/starling-swarm/starling/node/model"
 )
@@ -56,7 +58,7 @@ func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.I
 	out.Epoch = ad.Cluster.View().RosterRef.Epoch
 	out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
 	if out.WasVoter {
-		out.Text += ". The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
+		out.Text += ". " + describeLostVoter(len(v.Electorate.Voters))
 	}
 	if len(v.GossipKeys) == gossip.MaxKeys {
 		out.Text += fmt.Sprintf(". Each further revocation delays the new key. Because of the many recent revocations, online robots may appear offline for up to %s after the last revocation, so revoke any remaining members without pausing", 2*verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
@@ -65,6 +67,14 @@ func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.I
 	ad.Disconnect(m.Key)
 	out.Text += ad.inviteWarning(m.Key)
 	return out, nil
+}
+
+// describeLostVoter says what follows the revocation of one of n voters.
+func describeLostVoter(n int) string {
+	if n-1 < order.Quorum(n) {
+		return "The revoked member was a voter, and the swarm has no quorum without it; " + wording.ChooseVotersHint
+	}
+	return "The revoked member was a voter. Another robot replaces it as soon as an eligible robot is online; until then, a laptop may act as a voter"
 }
 
 // inviteWarning returns a warning if the revoked machine's invite is still valid. The machine could
