@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -70,7 +71,7 @@ func (c *Checker) canAdvance(o *order.Order, plan *signedPlan) bool {
 	c.mu.Lock()
 	paused := c.paused[keyOf(r)]
 	c.mu.Unlock()
-	held := r.Status == order.Held && (paused || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
+	held := r.Status == order.Held && (paused || r.Code() == cause.RolloutGateFailed || p.LeaseSeconds > 0 || p.CanaryGate.OnPass == rollout.Hold || p.WaveGate.OnPass == rollout.Hold || len(p.Metrics) > 0)
 	return (r.Status == order.Running || r.Status == order.Held) && !held && r.Stage > order.HIL && !c.cfg.World.Halted() && !c.windowClosed(o) &&
 		len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters))
 }

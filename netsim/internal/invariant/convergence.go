@@ -138,7 +138,7 @@ func (c *Checker) maySelect(component string, i member.Index, release manifest.R
 			continue
 		}
 		endedUnseen := !r.Status.Final() && !slices.Contains(c.orders.underWay(c.orders.newest), x)
-		if r.Status == order.Finished || endedUnseen {
+		if x.completedAt != (Position{}) && (r.Status == order.Finished || x.completedAt.genesis != x.position.genesis) || endedUnseen {
 			return true
 		}
 	}

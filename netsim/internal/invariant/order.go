@@ -37,13 +37,14 @@ type decided struct {
 
 // A rolloutHistory is what the orders have shown of one rollout.
 type rolloutHistory struct {
-	id         uint64
-	component  string
-	replaces   uint64 // the rollout that it replaced, or 0
-	generation uint32
-	genesis    manifest.Digest // of the generation in which it started
-	start      uint64
-	voters     uint32 // electorate version of the first order that contained it
+	completedAt Position // the first order in which it had completed; another history may have rolled it back
+	id          uint64
+	component   string
+	replaces    uint64 // the rollout that it replaced, or 0
+	generation  uint32
+	genesis     manifest.Digest // of the generation in which it started
+	start       uint64
+	voters      uint32 // electorate version of the first order that contained it
 	// unfinished is the highest index at which the rollout had not ended.
 	unfinished uint64
 	batch      uint16        // the highest batch number in any order
@@ -243,6 +244,9 @@ func (b *orders) checkRollout(o *order.Order, at Position) (findings []finding, 
 	c.opened = c.opened.Union(r.Opened)
 	if r.Stage == order.Soak {
 		c.late = c.late.Union(r.Open)
+	}
+	if r.Status == order.Finished && c.completedAt == (Position{}) {
+		c.completedAt = at
 	}
 	if c.position.Before(at) {
 		if at.genesis != c.position.genesis && b.discarded(c.position) { // the rollout may repeat stages
