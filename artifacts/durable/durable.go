@@ -103,6 +103,23 @@ func WriteVital(path string, data []byte, mode fs.FileMode) error {
 	return Retry(path, func() error { return WriteFile(path, data, mode) })
 }
 
+// MkdirAll is like os.MkdirAll, but the directories that it creates survive a power cut. Otherwise they
+// could disappear together with the synced files in them.
+func MkdirAll(dir string, mode fs.FileMode) error {
+	dir = filepath.Clean(dir)
+	parent := filepath.Dir(dir)
+	if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || parent == dir {
+		return os.MkdirAll(dir, mode)
+	}
+	if err := MkdirAll(parent, mode); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(dir, mode); err != nil {
+		return err
+	}
+	return SyncDir(parent)
+}
+
 // SyncDir makes the directory entries of dir survive a power cut.
 func SyncDir(dir string) error {
 	d, err := os.Open(dir)

@@ -12,6 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/internal/fileindex"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -55,7 +56,7 @@ func openTree(dir string, write bool, s faultHook) (*tree, error) {
 	flags := unix.O_RDONLY | unix.O_DIRECTORY | unix.O_CLOEXEC
 	if write {
 		flags |= unix.O_NOFOLLOW
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := durable.MkdirAll(dir, 0o755); err != nil {
 			return nil, err
 		}
 	}

@@ -67,7 +67,7 @@ func (e *Entry) Refusal(now time.Time) Refusal {
 
 // OpenBook opens the book in dir, creating the directory if necessary.
 func OpenBook(dir string) (*Book, error) {
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	if err := durable.MkdirAll(dir, 0o700); err != nil {
 		return nil, fmt.Errorf("open the invite store: %w", err)
 	}
 	return &Book{dir: dir}, nil

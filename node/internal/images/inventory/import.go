@@ -41,7 +41,7 @@ func (s *Cache) ImportThin(ctx context.Context, from bundle.Held, progress func(
 	if s.servesTree(d) && readsWhole(ctx, s.At(d)) || len(missing) == 0 && s.IsPooled(d) && s.Complete(d) {
 		return nil
 	}
-	err = cmp.Or(os.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(missing)), store.Admit(s.dir, store.WithHeadroom(bytes), s.reserve))
+	err = cmp.Or(durable.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(missing)), store.Admit(s.dir, store.WithHeadroom(bytes), s.reserve))
 	if err != nil {
 		return err
 	}

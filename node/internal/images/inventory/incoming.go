@@ -37,7 +37,7 @@ func (s *Cache) OpenIncoming(m *manifest.Manifest, target manifest.Digest) (*Inc
 	if m.Digest() != target {
 		dir += "-pack"
 	}
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := durable.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, err
 	}
 	if _, err := os.Stat(dir); err != nil {
@@ -144,12 +144,12 @@ func (s *Cache) Download(ctx context.Context, m *manifest.Manifest, fetch func(*
 
 // CheckSpace returns a *store.SpaceError unless the cache's disk has space for a copy of the image m.
 func (s *Cache) CheckSpace(m *manifest.Manifest) error {
-	return cmp.Or(os.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(m.Entries)), store.Admit(s.dir, store.WithHeadroom(m.Bytes()), s.reserve))
+	return cmp.Or(durable.MkdirAll(s.dir, 0o700), localfs.CheckMoreInodes(s.dir, len(m.Entries)), store.Admit(s.dir, store.WithHeadroom(m.Bytes()), s.reserve))
 }
 
 // WithTemporary calls use with an empty copy of the image m, which is not served, and then removes it.
 func (s *Cache) WithTemporary(m *manifest.Manifest, use func(*store.Image) error) (err error) {
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+	if err := durable.MkdirAll(s.dir, 0o700); err != nil {
 		return err
 	}
 	dir, err := os.MkdirTemp(s.dir, TempPrefix)

@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
 )
@@ -73,7 +74,7 @@ func (d Dir) Lock() (*flock.Flock, error) {
 	if parent := filepath.Dir(filepath.Clean(string(d))); errors.Is(unix.Access(parent, unix.F_OK), unix.ENOENT) {
 		_ = localfs.MkdirAll(parent) // the next call reports the error
 	}
-	if err := os.MkdirAll(string(d), 0o700); err != nil {
+	if err := durable.MkdirAll(string(d), 0o700); err != nil {
 		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
 	l := flock.New(d.Path("lock"))

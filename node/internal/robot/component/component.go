@@ -10,13 +10,13 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/delta"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/store"
 	"github.com/starling-swarm/starling/node/install"
@@ -86,7 +86,7 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		}
 		c.Gate = g
 	}
-	if err := os.MkdirAll(env.Dir, 0o700); err != nil { // not fatal: the installed program can run without it
+	if err := durable.MkdirAll(env.Dir, 0o700); err != nil { // not fatal: the installed program can run without it
 		env.Log.Error("cannot create the component's state directory", "component", c.Name, "err", err)
 	}
 	var r *Runner

@@ -5,11 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -117,7 +117,7 @@ func (ps *pairStore) set(program string, p pair.State, known ...*values) error {
 			}
 		}
 	}
-	if err := os.MkdirAll(filepath.Dir(ps.path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(ps.path), 0o700); err != nil {
 		return err
 	}
 	if err := statedir.SaveVital(ps.path, f); err != nil {

@@ -1,11 +1,11 @@
 package robotconfig
 
 import (
-	"os"
 	"path/filepath"
 	"slices"
 	"sync/atomic"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -50,7 +50,7 @@ func (l *passedLog) add(p passedPair) error {
 	pairs := *l.pairs.Load()
 	pairs = append(slices.Clone(pairs[max(0, len(pairs)+1-maxPassedPairs):]), p)
 	l.pairs.Store(&pairs)
-	if err := os.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(l.path), 0o700); err != nil {
 		return err
 	}
 	return statedir.Save(l.path, pairs)

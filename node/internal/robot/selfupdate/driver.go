@@ -73,7 +73,7 @@ func IsStarlingd(d install.Driver) bool {
 // record whose rollback target is the rescue binary, which is the version installed on the system.
 func New(cfg Config) (*Driver, error) {
 	state := cfg.Dir.Path("state", cfg.component())
-	if err := os.MkdirAll(state, 0o700); err != nil {
+	if err := durable.MkdirAll(state, 0o700); err != nil {
 		return nil, err
 	}
 	data, err := install.NewData(install.DataConfig{Root: cfg.Dir.Path("slots"), Component: cfg.component(), Started: time.Now(), Logger: cfg.Log})

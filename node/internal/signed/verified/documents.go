@@ -89,7 +89,7 @@ func (d Documents) Put(k join.DocumentKind, data []byte) (manifest.Digest, error
 	if _, err := os.Lstat(path); err == nil {
 		return g, nil
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return g, fmt.Errorf("store a %s: %w", k, err)
 	}
 	if err := durable.WriteFile(path, data, 0o600); err != nil {
