@@ -128,8 +128,8 @@ func (c *Checker) selections(component string, i member.Index) (out []*rolloutHi
 	return out
 }
 
-// maySelect reports whether a partial rollout of a release has included robot i and completed. If the next rollout
-// starts at once, no node may have shown the order with that result. The caller holds mu.
+// maySelect reports whether a partial rollout of a release has included robot i and completed. If another rollout
+// starts at once or runs beside it, no node may have shown the order with that result. The caller holds mu.
 func (c *Checker) maySelect(component string, i member.Index, release manifest.Ref) bool {
 	for _, x := range c.orders.rollouts {
 		r := x.last.Rollout
@@ -137,7 +137,8 @@ func (c *Checker) maySelect(component string, i member.Index, release manifest.R
 		if p == nil || x.component != component || r.Release != release || !p.plan.Choice.Only.Has(int(i)) || !p.eligible.Has(int(i)) {
 			continue
 		}
-		endedUnseen := !r.Status.Final() && !slices.Contains(c.orders.underWay(c.orders.newest), x)
+		shown := c.orders.newest.Rollout
+		endedUnseen := !r.Status.Final() && (shown == nil || keyOf(shown) != keyOf(r))
 		if x.completedAt != (Position{}) && (r.Status == order.Finished || x.completedAt.genesis != x.position.genesis) || endedUnseen {
 			return true
 		}
