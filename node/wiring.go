@@ -139,6 +139,7 @@ func (w *wiring) decisions() {
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, Voter: n.voter, History: n.history, Log: log,
 		InviteAddresses: n.relay.InviteAddresses,
 		StateCopy:       n.stateCopy,
+		Reports:         w.health.All,
 		Documents:       n.documents,
 		Disconnect:      func(k envelope.Key) { n.transfer.Exchange.Gone(k) },
 	})

@@ -11,6 +11,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
 
+const blockedApart = "the release was rolled back while the operators were apart"
+
 // A refusalMerger brings the releases that this node refuses into the swarm's current history; see
 // ../../signed/DESIGN.md#refusals.
 type refusalMerger struct{ ad *Service }
@@ -27,6 +29,9 @@ func (rm refusalMerger) run(ctx context.Context, v *verified.View) error {
 	w := repeatReinstatement(v, state)
 	if w == nil {
 		w = leaveRefused(v.Order, rm.refusals(v, state != nil))
+	}
+	if w == nil {
+		w = rm.leaveInstalled(v)
 	}
 	if w == nil {
 		return nil
@@ -46,10 +51,47 @@ func (rm refusalMerger) refusals(v *verified.View, blocksHold bool) func(string,
 		case disowns(component, r) && isCurrent(v):
 			return "only a stolen key has signed the release"
 		case blocked && blocksHold:
-			return "the release was rolled back while the operators were apart"
+			return blockedApart
 		}
 		return ""
 	}
+}
+
+// leaveInstalled returns the rollback of a release that a robot runs although another history has blocked
+// it, or nil. The order does not name such a release: it came from a partial rollout or a manual rollback.
+func (rm refusalMerger) leaveInstalled(v *verified.View) *rollout.Withdrawal {
+	if v.Refusals == nil || len(v.Refusals.Blocks) == 0 {
+		return nil
+	}
+	for _, r := range rm.ad.Reports() {
+		b, blocked := v.Refusals.BlockOf(r.Running)
+		if !blocked || b.Genesis == v.GenesisRef || slices.Contains(v.Order.Quarantine, b.Release) {
+			continue
+		}
+		release, state := rm.ad.Cluster.Releases.Get(b.Release), rm.ad.StateCopy.State()
+		if release == nil || state == nil {
+			continue
+		}
+		if w := repeatBlock(v.Proven.Order, state.Follow(v.Certified()), release, b.Rollouts); w != nil {
+			return w
+		}
+	}
+	return nil
+}
+
+// repeatBlock returns the rollback that adds a block to the history of o. The block held at the given rollout.
+// The result is nil if the release is active, or if state does not show that no operator has overridden the block.
+func repeatBlock(o *order.Order, state *rollout.State, release *manifest.Release, rollouts uint64) *rollout.Withdrawal {
+	c, ref := o.Component(release.Component), release.Ref()
+	overrides := func(r rollout.Reinstated) bool { return r.Digest == ref.Digest && r.Rollout > rollouts }
+	if c == nil || c.Active == ref || state == nil || slices.ContainsFunc(state.Reinstated, overrides) {
+		return nil
+	}
+	w := &rollout.Withdrawal{Component: c.Name, Releases: []manifest.Ref{ref}, To: c.Active, Rollouts: o.Rollouts, Reason: blockedApart}
+	if w.Settled(o) {
+		return nil
+	}
+	return w
 }
 
 // repeatReinstatement returns the document that lifts a block for a member that has missed its override, or

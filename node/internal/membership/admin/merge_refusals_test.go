@@ -46,6 +46,33 @@ func TestARefusedReleaseThatTheOrderUsesIsRolledBack(t *testing.T) {
 	}
 }
 
+func TestABlockIsRepeatedForAReleaseThatOnlyRobotsRun(t *testing.T) {
+	release := &manifest.Release{Format: 1, Component: "app", Version: "1.2", Counter: 3}
+	ref, older, newer := release.Ref(), clustertest.Ref("1.1", 2), clustertest.Ref("1.3", 4)
+	overridden := func(id uint64) *rollout.State {
+		return &rollout.State{Reinstated: []rollout.Reinstated{{Digest: ref.Digest, Rollout: id}}}
+	}
+	for name, c := range map[string]struct {
+		active manifest.Ref
+		state  *rollout.State
+		want   bool
+	}{
+		"from a partial rollout":      {older, &rollout.State{}, true},
+		"overridden before the block": {older, overridden(5), true},
+		"overridden after the block":  {older, overridden(6), false},
+		"without the state":           {older, nil, false},
+		"active":                      {ref, &rollout.State{}, false},
+		"replaced by a catch-up":      {newer, &rollout.State{}, false},
+	} {
+		o := &order.Order{Rollouts: 7, Components: []order.Component{{Name: "app", Active: c.active}}}
+		w := repeatBlock(o, c.state, release, 5)
+		require.Equal(t, c.want, w != nil, name)
+		if c.want {
+			require.Equal(t, []manifest.Ref{ref, c.active}, append(w.Releases, w.To), name)
+		}
+	}
+}
+
 func TestAnOverrideIsRepeatedForAMemberThatHasMissedIt(t *testing.T) {
 	release := clustertest.Ref("1.1", 2)
 	v := &verified.View{Split: verified.Split{Discarded: []verified.Discarded{{Kind: verified.RollbackDecision, Component: "app", Release: release, Rollouts: 5}}}}

@@ -49,6 +49,8 @@ type Config struct {
 	History   *history.Log
 	// NodeByID returns the status of a member.
 	NodeByID func(member.ID) (*model.NodeView, error)
+	// Reports returns the newest health reports of all robots.
+	Reports func() []member.Report
 	// InviteAddresses returns the default addresses of an invite.
 	InviteAddresses func(*verified.View) []string
 	// Disconnect ends the image transfers with a revoked member.
