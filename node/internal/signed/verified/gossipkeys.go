@@ -39,6 +39,12 @@ type keyRotation struct {
 	propagation time.Duration // the propagation time of a key
 	since       time.Time     // since when a newer key has been propagating, or zero
 	due         time.Time     // time of the next step, or zero
+	shelved     [][]byte      // the keys of superseded rosters, newest first; see restoreShelvedKey
+}
+
+// shelve remembers a key whose roster was superseded.
+func (t *keyRotation) shelve(key []byte) {
+	t.shelved = append([][]byte{key}, t.shelved[:min(len(t.shelved), gossip.MaxKeys-1)]...)
 }
 
 // ring returns the keyring for gossip. The first key encrypts, and all keys decrypt.
@@ -190,6 +196,18 @@ func (k *Keeper) rotateKeys() {
 	k.state.GossipKeys = keys
 }
 
+// restoreShelvedKey accepts a dropped key again if the current roster authenticates it. While histories
+// join, a roster can lose and then win again, and by then all members may have dropped its key.
+func (k *Keeper) restoreShelvedKey(keep bool) error {
+	r := k.state.Roster
+	for _, key := range k.rotation.shelved {
+		if manifest.Sum(key) == r.GossipProof {
+			return k.acceptKeys(&join.MetaReply{GossipKeys: [][]byte{key, k.rotation.primary}, GossipKey: r.GossipKey}, r, keep)
+		}
+	}
+	return nil
+}
+
 // dropUnprovenKey drops the newest gossip key if the roster does not authenticate the key. That
 // happens if power was lost before the key's roster was written, or if another roster has
 // superseded the key's roster.
@@ -200,6 +218,7 @@ func (k *Keeper) dropUnprovenKey() {
 	}
 	// The superseded roster may have been several keys ahead.
 	keys := k.state.GossipKeys
+	k.rotation.shelve(keys[0])
 	if i := slices.IndexFunc(keys, func(key []byte) bool { return manifest.Sum(key) == r.GossipProof }); i > 0 {
 		k.state.GossipKeys, k.state.GossipKey = keys[i:], r.GossipKey
 	} else { // keep a sole key until the right one arrives

@@ -7,7 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/join"
 )
 
@@ -124,6 +127,25 @@ func TestGossipKeysAfterASplit(t *testing.T) {
 			require.Equal(t, c.want, k.View().KeysInUse)
 		})
 	}
+}
+
+// By the time a roster wins again, all members may have dropped its key.
+func TestADroppedGossipKeyReturnsWithItsRoster(t *testing.T) {
+	k, operator, reopen := openTestKeeper(t)
+	first, own := k.state.Roster.GossipProof, bytes.Repeat([]byte{7}, gossip.KeyBytes)
+	require.NoError(t, k.Apply(&join.MetaReply{Roster: rotated(k, operator, own), GossipKeys: [][]byte{own}, GossipKey: 2}, true))
+	k.publish()
+	follow := func(number uint32, proof manifest.Digest) {
+		next := *k.state.Roster
+		next.Epoch, next.Previous, next.GossipKey, next.GossipProof = next.Epoch+1, k.state.RosterRef.Digest, number, proof
+		require.NoError(t, k.Apply(&join.MetaReply{Roster: envelope.New(envelope.Roster, member.RosterFormat, envelope.SwarmScope(next.Swarm), &next).Sign(operator).Encode()}, true))
+		k.publish()
+	}
+	follow(1, first)
+	require.NotContains(t, k.View().GossipKeys, own)
+	follow(2, manifest.Sum(own))
+	require.Equal(t, own, k.View().GossipKeys[0])
+	require.Equal(t, uint32(2), reopen().View().GossipKey)
 }
 
 // A node does not fall back to an older key just because the roster's key has not arrived yet.

@@ -2,6 +2,7 @@ package verified
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 
 	"github.com/starling-swarm/starling/artifacts/durable"
@@ -78,7 +79,7 @@ func (k *Keeper) acceptRoster(r *join.MetaReply, keep bool) error {
 	if was.Roster != nil && was.GossipProof != next.GossipProof || next.GossipKey < k.state.GossipKey {
 		k.dropUnprovenKey() // only the superseded roster may have authenticated the newest key
 	}
-	return k.followIndex()
+	return errors.Join(k.restoreShelvedKey(keep), k.followIndex())
 }
 
 func (k *Keeper) saveRoster(r *join.MetaReply, next, was SignedRoster) error {
