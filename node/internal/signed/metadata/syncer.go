@@ -109,12 +109,13 @@ func (sy *Syncer) handlePull(_ context.Context, peer envelope.Key, request []byt
 	return canonical.Encode(r), nil
 }
 
-// noteGeneration schedules a pull from a member that has a newer generation, or from an operator's laptop with
-// another genesis of the same one. Gossip announces neither a lower index, nor anything without a common gossip key.
+// noteGeneration schedules a pull from a member that has a newer generation or gossip key, or from an operator's
+// laptop with another genesis of the same generation. Gossip announces neither a lower index,
+// nor anything without a common gossip key.
 func (sy *Syncer) noteGeneration(peer envelope.Key, q *join.MetaRequest) {
 	v := sy.Cluster.View()
 	m := v.Member(peer)
-	isNewer := q.Order.Generation > v.Generation() && m != nil && !cluster.IsJob(m)
+	isNewer := (q.Order.Generation > v.Generation() || q.Gossip > v.GossipKey) && m != nil && !cluster.IsJob(m)
 	isRival := q.Order.Generation == v.Generation() && q.Genesis != v.GenesisRef && sy.Cluster.IsPerson(peer)
 	if isNewer || isRival {
 		sy.schedulePull(peer)
