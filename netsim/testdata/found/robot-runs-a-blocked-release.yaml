@@ -1,4 +1,4 @@
-name: robot-runs-a-release-blocked-apart
+name: robot-runs-a-blocked-release
 about: >
   One operator returns a robot to a release that a colleague rolls back while they are apart. The order never used that
   release again, so the block was not merged and the robot kept it (refusal-lasts).
