@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -360,7 +361,8 @@ func TestInterrupt(t *testing.T) {
 			require.Equal(t, exitInterrupted, code, errs)
 			require.True(t, strings.HasSuffix(errs, "netsim: interrupted\n"), errs)
 			if name == "sweep" {
-				require.Regexp(t, `(?m)^total +0 +0$`, out, "what came to an end is counted")
+				ended := strings.Count(out, "expectation not met") // a fast machine completes some runs
+				require.Regexp(t, fmt.Sprintf(`(?m)^total +%d +%[1]d$`, ended), out, "only the completed runs are counted")
 			}
 		})
 	}
