@@ -5,10 +5,10 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
@@ -117,7 +117,7 @@ func (d *Data) reload(ctx context.Context, p Payload) error {
 func (d *Data) Environment(p Payload) ([]string, error) {
 	at := d.probePlace()
 	s, err := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env})
-	if err = errors.Join(err, os.MkdirAll(at.Data, 0o700), os.MkdirAll(at.Cache, 0o700)); err != nil {
+	if err = errors.Join(err, durable.MkdirAll(at.Data, 0o700), durable.MkdirAll(at.Cache, 0o700)); err != nil {
 		return nil, err
 	}
 	facts := d.ownVariables(d.SlotDir(p.Slot), at.Data, at.Cache, p.Release.Version)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/phrase"
@@ -111,7 +112,7 @@ func Save(h swarmdir.Dir, role string, data []byte) error {
 	if len(data) == 0 {
 		return nil
 	}
-	if err := os.MkdirAll(h.Path("keys"), 0o700); err != nil {
+	if err := durable.MkdirAll(h.Path("keys"), 0o700); err != nil {
 		return fmt.Errorf("write the %s key: %w", role, err)
 	}
 	return safefile.Write(h.KeyFile(role), data, 0o600)

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
@@ -313,7 +314,7 @@ func writeKey(path, role string, key ed25519.PrivateKey, passphrase []byte) erro
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return fmt.Errorf("generate a key: %w", err)
 	}
 	return safefile.Write(path, data, 0o600)

@@ -223,10 +223,10 @@ func writeBaseline(state string, unit *install.Unit, component string, p *adopte
 	dir := unit.SlotDir(robot.A)
 	// Removing the journals forces verification of any images left in the slots before they are
 	// used.
-	if err := errors.Join(os.MkdirAll(state, 0o700), os.RemoveAll(filepath.Join(state, "journal-a")), os.RemoveAll(filepath.Join(state, "journal-b"))); err != nil {
+	if err := errors.Join(durable.MkdirAll(state, 0o700), os.RemoveAll(filepath.Join(state, "journal-a")), os.RemoveAll(filepath.Join(state, "journal-b"))); err != nil {
 		return err
 	}
-	if err := errors.Join(store.Remove(dir), os.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // whatever the umask
+	if err := errors.Join(store.Remove(dir), durable.MkdirAll(dir, 0o755), os.Chmod(dir, 0o755)); err != nil { // whatever the umask
 		return err
 	}
 	rec := robot.Baseline(component, robot.A, robot.SlotRecord{Release: robot.Adopted, Run: []string{"run"}})
@@ -267,7 +267,7 @@ func dropInOf(unit string) string { return filepath.Join(unit+".d", "90-starling
 // The parameter current is the symlink's path. The change takes effect when the unit next starts.
 func (m Machine) redirect(ctx context.Context, p *adoptedUnit, current string) error {
 	file := filepath.Join(m.Path(unitDir), dropInOf(p.unit))
-	if err := errors.Join(os.MkdirAll(filepath.Dir(file), 0o755), safefile.Write(file, []byte(p.dropIn(current)), 0o644)); err != nil {
+	if err := errors.Join(durable.MkdirAll(filepath.Dir(file), 0o755), safefile.Write(file, []byte(p.dropIn(current)), 0o644)); err != nil {
 		return err
 	}
 	if _, err := m.Systemctl(ctx, "daemon-reload"); err != nil {

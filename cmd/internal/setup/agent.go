@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -79,7 +80,7 @@ func (s *AgentService) Start(ctx context.Context, argv []string, unattended bool
 	if err := s.Stop(ctx); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(s.File), 0o755); err != nil {
+	if err := durable.MkdirAll(filepath.Dir(s.File), 0o755); err != nil {
 		return fmt.Errorf("install the service: %w", err)
 	}
 	if err := safefile.Write(s.File, []byte(s.definition(argv, unattended)), 0o644); err != nil {

@@ -194,7 +194,7 @@ func (m Machine) installedPath(path string) (string, error) {
 	if old, err := os.ReadFile(to); err == nil && bytes.Equal(old, data) {
 		return to, nil
 	}
-	if err := errors.Join(os.MkdirAll(filepath.Dir(to), 0o755), safefile.Write(to, data, 0o755)); err != nil {
+	if err := errors.Join(durable.MkdirAll(filepath.Dir(to), 0o755), safefile.Write(to, data, 0o755)); err != nil {
 		return "", fmt.Errorf("copy %s to %s: %w", path, to, err)
 	}
 	return to, nil

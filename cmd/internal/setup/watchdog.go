@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -90,7 +91,7 @@ func (m Machine) watchdogSeconds(name string) (time.Duration, bool) {
 func (m Machine) SetWatchdog(ctx context.Context, after time.Duration, warn func(format string, args ...any)) error {
 	if after > 0 {
 		text := fmt.Sprintf("# Written by starling join --service --watchdog.\n[Manager]\nRuntimeWatchdogSec=%.0f\n", after.Seconds())
-		return errors.Join(os.MkdirAll(filepath.Dir(m.Path(watchdogFile)), 0o755), safefile.Write(m.Path(watchdogFile), []byte(text), 0o644))
+		return errors.Join(durable.MkdirAll(filepath.Dir(m.Path(watchdogFile)), 0o755), safefile.Write(m.Path(watchdogFile), []byte(text), 0o644))
 	}
 	if safefile.Missing(m.Path(watchdogDevice)) {
 		return nil

@@ -134,7 +134,7 @@ func ShortName(swarm string) string {
 // This is safe because the keys among them were never used.
 func (h Dir) Create(fill func(half Dir) error) (err error) {
 	half := Dir(filepath.Join(filepath.Dir(string(h)), "."+filepath.Base(string(h))+".unfinished"))
-	if err := os.MkdirAll(string(half), 0o700); err != nil {
+	if err := durable.MkdirAll(string(half), 0o700); err != nil {
 		return fmt.Errorf("create the swarm directory: %w", err)
 	}
 	lock := flock.New(half.Path("lock"))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -246,7 +247,7 @@ func writeRobot(h swarmdir.Dir, swarm, invite string, o joinOptions) error {
 		text += "join: " + named + "\n"
 	}
 	if safefile.Missing(h.Path()) { // a program with its own user must reach its slot, whatever the umask
-		if err := cmp.Or(os.MkdirAll(h.Path(), 0o711), os.Chmod(h.Path(), 0o711)); err != nil {
+		if err := cmp.Or(durable.MkdirAll(h.Path(), 0o711), os.Chmod(h.Path(), 0o711)); err != nil {
 			return fmt.Errorf("create the robot's directory: %w", err)
 		}
 	}

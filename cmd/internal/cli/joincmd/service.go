@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
@@ -183,7 +184,7 @@ func serviceConfig(c *cli.Env, i *join.Invite, o joinOptions) (*config.Config, e
 	}
 	// Other users may traverse the directory but not list it, because the program's user must reach
 	// the slots. Secret files in it are protected by their own modes.
-	if err := os.MkdirAll(cfg.Dir, 0o711); err != nil {
+	if err := durable.MkdirAll(cfg.Dir, 0o711); err != nil {
 		return nil, fmt.Errorf("create the state directory: %w", err)
 	}
 	return cfg, nil
