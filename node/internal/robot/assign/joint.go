@@ -92,7 +92,8 @@ func (j *joint) keepRelease() {
 		return
 	}
 
-	p, target := c.Pairs, pair.Pair{Release: c.Committed.Digest, Settings: to.Settings}
+	p, retries := j.facts.Settings.dueRetries(c)
+	target := pair.Pair{Release: c.Committed.Digest, Settings: to.Settings}
 	_, masked := p.Overrides.Lookup(target.Release, to.Document)
 	linked := to.Document == j.facts.Settings.Linked
 	if linked {
@@ -102,7 +103,7 @@ func (j *joint) keepRelease() {
 	switch {
 	case p.Equal(c.Pairs):
 	case !j.facts.Unwritable:
-		j.Prepare = &Preparation{Program: c.Name, Pairs: p, Unmasks: masked, Restart: masked && linked}
+		j.Prepare = &Preparation{Program: c.Name, Retries: retries, Pairs: p, Unmasks: masked, Restart: masked && linked}
 	case masked: // otherwise it costs at most one retry, so it must not block a rollback on a full disk
 		j.Assignment = Assignment{Rule: PairsUnwritable}
 	}

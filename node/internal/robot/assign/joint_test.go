@@ -36,6 +36,11 @@ robot app runs=1
 robot settings runs=1 staged=2 failed=2`)
 	failed := w.Settings.Failed
 	w.settle("app")
+	require.Equal(t, failed, w.Settings.Failed, "the release has not passed its trial")
+
+	app := w.named("app")
+	app.Runs, app.Committed = ref("app", "2"), ref("app", "2")
+	w.settle("app")
 	require.Empty(t, w.Settings.Failed)
 
 	w.Settings.Failed = failed

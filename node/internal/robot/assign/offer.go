@@ -20,7 +20,7 @@ func (s *Settings) offer(c *Component, from, to pair.Pair) (state pair.State, re
 	state = c.Pairs
 	tried, newRelease := state.Offered.Settings, state.Offered.Release != to.Release
 	if newRelease { // unknown, so assume that the release ran with the present values
-		tried, state.Failed = state.Overrides.Effective(from), nil
+		tried, state.Failed, state.Retry = state.Overrides.Effective(from), nil, manifest.Digest{}
 	}
 	state.Offered = to
 
@@ -31,12 +31,27 @@ func (s *Settings) offer(c *Component, from, to pair.Pair) (state pair.State, re
 		}
 	}
 
-	settings := to.Settings.Release.Digest
-	banned := s.hasFailed(settings) || s.Inconclusive
-	if banned && newRelease && !c.Cleared { // settings that have failed with another program would fail again
-		retries = append(retries, Retry{s.Name, update.Retry{Release: settings, Reason: "retry with a new release"}})
+	switch settings := to.Settings.Release.Digest; {
+	case !newRelease, c.Cleared: // settings that have failed with another program would fail again
+	case s.Inconclusive:
+		retries = append(retries, s.retry(settings))
+	case s.hasFailed(settings): // if the new release fails too, the old one must not get them again
+		state.Retry = settings
 	}
 	return state, retries
+}
+
+// dueRetries returns the pairs of a program without the retry that its commit has made due, and that retry.
+func (s *Settings) dueRetries(c *Component) (state pair.State, retries []Retry) {
+	state = c.Pairs
+	if !state.Retry.IsZero() && state.Offered.Release == c.Committed.Digest {
+		retries, state.Retry = []Retry{s.retry(state.Retry)}, manifest.Digest{}
+	}
+	return state, retries
+}
+
+func (s *Settings) retry(settings manifest.Digest) Retry {
+	return Retry{s.Name, update.Retry{Release: settings, Reason: "retry with a new release"}}
 }
 
 // withFailure returns the list of failed values with one more entry. It does not modify the list.

@@ -31,6 +31,7 @@ func (w *world) readSettings(l line) {
 //	after=V/W        once W is linked, the committed release runs with V
 //	offered=R/V      the last offer was release R with V, which is "none" for no settings
 //	failed-with=V,V  that release has failed with these values
+//	retry=V          V is retried once that release is committed
 //	unchanged        the program has the same values in the staged settings as in the committed ones
 //	damaged          the committed settings are unreadable
 //	secret=NAME      the robot cannot decrypt this secret
@@ -72,6 +73,7 @@ func (w *world) readPairing(c *Component, l line) {
 		c.Pairs.Offered = pair.Pair{Release: ref(c.Name, release).Digest, Settings: settingsOf(settings)}
 	}
 	c.Pairs.Failed = l.list("failed-with")
+	c.Pairs.Retry = ref(fleetconfig.Component, l.args["retry"]).Digest
 }
 
 // settingsOf returns a program's values in a version of the settings.
@@ -90,6 +92,9 @@ func describePairs(c *Component) string {
 	text := fmt.Sprintf("stored: offered=%s/%s", versions[i], c.Pairs.Offered.Settings.Values)
 	if len(c.Pairs.Failed) > 0 {
 		text += " failed-with=" + strings.Join(c.Pairs.Failed, ",")
+	}
+	if !c.Pairs.Retry.IsZero() {
+		text += " retry"
 	}
 	return text + "\n"
 }

@@ -87,9 +87,12 @@ type State struct {
 	Offered Pair `json:"offered,omitzero"`
 	// Failed holds the digests of the last few values with which that release has failed.
 	Failed []string `json:"failed,omitempty"`
+	// Retry names settings that have failed with an earlier release. Their ban ends once the program has
+	// committed the offered release.
+	Retry manifest.Digest `json:"retry,omitzero"`
 }
 
 // Equal reports whether s and other have the same content.
 func (s State) Equal(other State) bool {
-	return s.Offered == other.Offered && slices.Equal(s.Failed, other.Failed) && slices.Equal(s.Overrides, other.Overrides)
+	return s.Offered == other.Offered && s.Retry == other.Retry && slices.Equal(s.Failed, other.Failed) && slices.Equal(s.Overrides, other.Overrides)
 }
