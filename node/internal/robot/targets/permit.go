@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"log/slog"
 	mrand "math/rand/v2"
+	"slices"
 	"sync/atomic"
 
 	"github.com/starling-swarm/starling/artifacts/async"
@@ -137,9 +138,12 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	voters := v.Electorate.Voters
 	var others []order.Voter
 	for _, i := range mrand.Perm(len(voters)) { // a random sequence spreads the load
-		if voters[i].Member != v.Self || len(voters) == 1 {
+		if voters[i].Member != v.Self {
 			others = append(others, voters[i])
 		}
+	}
+	if i := slices.IndexFunc(voters, func(s order.Voter) bool { return s.Member == v.Self }); i >= 0 {
+		others = append(others, voters[i]) // a first install must not wait for the other voters
 	}
 	if pm.Cluster.IsEager(v) {
 		return pm.requestAnyAck(ctx, v, others, sealed)
