@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -28,7 +29,7 @@ func (rm refusalMerger) run(ctx context.Context, v *verified.View) error {
 	}
 	w := repeatReinstatement(v, state)
 	if w == nil {
-		w = leaveRefused(v.Order, rm.refusals(v, state != nil))
+		w = leaveRefused(v.Order, rm.refusals(v, state != nil), rm.ad.Cluster.Releases.Get)
 	}
 	if w == nil {
 		w = rm.leaveInstalled(v)
@@ -110,16 +111,21 @@ func repeatReinstatement(v *verified.View, state *rollout.State) *rollout.Withdr
 	return nil
 }
 
-// leaveRefused returns the rollback of a refused release that o uses, or nil.
-func leaveRefused(o *order.Order, why func(component string, r manifest.Ref) string) *rollout.Withdrawal {
+// leaveRefused returns the rollback of a refused release that o uses, or nil. If no rollback target
+// is left, the rollback only blocks the release.
+func leaveRefused(o *order.Order, why func(component string, r manifest.Ref) string, stored func(manifest.Digest) *manifest.Release) *rollout.Withdrawal {
 	for _, c := range o.Components {
-		from, to := c.Active, c.Previous
+		targets := []manifest.Ref{c.Previous}
+		if active := stored(c.Active.Digest); active != nil {
+			targets = append(targets, active.Fallbacks...)
+		}
+		from, to := c.Active, lists.First(targets, func(t manifest.Ref) bool {
+			return why(c.Name, t) == "" && rollout.CheckRollbackTarget(&c, t, targets, o.Quarantined(t.Digest)) == rollout.TargetPermitted
+		})
 		r := o.Rollout
 		offered := r != nil && r.Component == c.Name && r.Release != c.Active && r.Status != order.RollingOff && r.Status <= order.Finished
 		if offered && why(c.Name, r.Release) != "" {
 			from, to = r.Release, c.Active
-		} else if to.IsZero() || why(c.Name, to) != "" {
-			continue // only a new release helps
 		}
 		if reason := why(c.Name, from); reason != "" && !slices.Contains(o.Quarantine, from.Digest) {
 			return &rollout.Withdrawal{Component: c.Name, Releases: []manifest.Ref{from}, To: to, Rollouts: o.Rollouts, Reason: reason}

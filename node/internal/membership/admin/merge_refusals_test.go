@@ -14,7 +14,10 @@ import (
 )
 
 func TestARefusedReleaseThatTheOrderUsesIsRolledBack(t *testing.T) {
-	previous, active, offered := clustertest.Ref("1.0", 1), clustertest.Ref("1.1", 2), clustertest.Ref("1.2", 3)
+	fallback, previous, active, offered := clustertest.Ref("0.9", 1), clustertest.Ref("1.0", 2), clustertest.Ref("1.1", 3), clustertest.Ref("1.2", 4)
+	stored := func(manifest.Digest) *manifest.Release {
+		return &manifest.Release{Fallbacks: []manifest.Ref{previous, fallback}}
+	}
 	for name, c := range map[string]struct {
 		refused  []manifest.Ref
 		status   order.Status
@@ -22,7 +25,8 @@ func TestARefusedReleaseThatTheOrderUsesIsRolledBack(t *testing.T) {
 	}{
 		"none":                     {},
 		"active":                   {[]manifest.Ref{active}, order.Running, active, previous},
-		"active, with no way back": {refused: []manifest.Ref{active, previous}},
+		"active, with no way back": {refused: []manifest.Ref{active, previous, fallback}, from: active},
+		"active and previous":      {refused: []manifest.Ref{active, previous}, from: active, to: fallback},
 		"in a rollout":             {[]manifest.Ref{offered}, order.Held, offered, active},
 		"on some robots":           {[]manifest.Ref{offered}, order.Finished, offered, active},
 		"already rolling back":     {refused: []manifest.Ref{offered}, status: order.RollingOff},
@@ -37,7 +41,7 @@ func TestARefusedReleaseThatTheOrderUsesIsRolledBack(t *testing.T) {
 				return "refused"
 			}
 			return ""
-		})
+		}, stored)
 		if c.from.IsZero() {
 			require.Nil(t, w, name)
 		} else {
