@@ -239,6 +239,8 @@ func (e *updateExplainer) progress() {
 		explainAs(e.x, model.ExplainUnknownRelease, unlistedHint, "%s", describeUnlisted(string(w.ID), rep))
 	case e.course.Cause == rollout.Stay:
 		e.as(model.ExplainStays, model.NoNextStep, "%s%s%s", rep.Describe(), stayReason(v.Order, rep.Component, running(rep), e.course.Reason), e.because)
+	case e.course.Release.IsZero():
+		e.as(model.ExplainBlocked, wording.FixHint(rep.Component), "runs %s, which was rolled back, and the swarm has no earlier release; the robot stays on it unless its previous software is usable", rep.Running.Describe(rep.Component))
 	case e.course.May == rollout.MayFetch:
 		e.as(model.ExplainBatchNotOpen, watchHint, "is waiting to update to %s (phase %s): %s", e.target, rep.Phase, order.NameRobots(e.course.Reason, v.Roster))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":

@@ -139,8 +139,11 @@ func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *m
 		return true
 	}
 	p := sn.Plans[r.Plan]
-	if p == nil || sn.Started.Unix() <= p.Created || !r.Opened.Has(int(h.Robot)) || sn.isOnline(v, h.Robot) {
+	if p == nil || sn.Started.Unix() <= p.Created || sn.isOnline(v, h.Robot) {
 		return false
+	}
+	if _, seen := sn.Members[h.Robot]; !r.Opened.Has(int(h.Robot)) {
+		return r.Stage == order.Done && !seen // it may have caught up
 	}
 	if s := sn.State; s != nil && s.Rollout != nil && s.Rollout.ID == r.ID && len(s.Rollout.Records) > 0 {
 		return slices.ContainsFunc(s.Rollout.Records, func(x rollout.Record) bool { return x.Robot == h.Robot && x.Running && x.Sequence > h.Sequence })

@@ -11,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
@@ -138,4 +139,10 @@ func TestRobotWithoutAReportIsPendingAfterARollback(t *testing.T) {
 		f.report(1, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: phase})
 		require.Equal(t, []string{"r01"}, f.rolloutOf(f.View).Missing, "it may have switched before it went offline")
 	}
+
+	f.report(1, member.ProgramRunning, committedOn(release10))
+	f.report(2, member.ProgramRunning, committedOn(release10))
+	f.Plans = map[manifest.Digest]*rollout.Plan{r.Plan: {Created: f.Started.Unix() - 60}}
+	r.Stage, r.Opened = order.Done, nil
+	require.Equal(t, []string{"r01", "r02"}, f.rolloutOf(f.View).Missing, "they may have caught up while this node was off")
 }
