@@ -254,7 +254,7 @@ func levelReport() (*member.Health, component.Snapshot) {
 // would wait for the robot, and the cause would not be recorded. It returns the report's cause.
 func (rs *Service) deferUnable(v *verified.View, h *member.Health, s *component.Snapshot) cause.Cause {
 	swarm := plans.SwarmOf(v, rs.Selections())
-	c := swarm.Course(plans.StandingOf(v, v.Me(), h.Component, s.Running, plans.Reverted(h.Phase, h.Result, h.Release), s.LeftByHand()...))
+	c := swarm.Course(plans.StandingOf(v, v.Me(), h.Component, s.Running, plans.AttemptOf(h.Phase, h.Result, s.Cause.Code, h.Release), s.LeftByHand()...))
 	var why cause.Cause
 	switch failed := h.Result == member.Failed; {
 	case c.May != rollout.MayArm || c.Cause == rollout.GoingBack:

@@ -20,9 +20,9 @@ import (
 )
 
 // course returns where a component of a robot heads, given the release that it runs. See assign.Standing.
-func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs, reverted manifest.Digest, leftByHand ...manifest.Digest) assign.Course {
+func (sn *Snapshot) course(v *verified.View, robot member.Index, component string, runs manifest.Digest, attempt assign.Attempt, leftByHand ...manifest.Digest) assign.Course {
 	swarm := plans.SwarmOf(v, sn.Selections)
-	st := plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(v, runs), reverted, leftByHand...)
+	st := plans.StandingOf(v, v.Roster.At(robot), component, sn.refOf(v, runs), attempt, leftByHand...)
 	st.Refuses = v.Split.RefusedBy(member.ID(v.NameOf(robot)))
 	// A robot may enforce a freeze that this node has rejected or missed.
 	flags := sn.Members[robot].Meta.Flags
@@ -51,14 +51,14 @@ func (sn *Snapshot) decide(v *verified.View, w *model.NodeView, component string
 	if rep == nil {
 		rep = &model.ReportView{}
 	}
-	reverted := plans.Reverted(rep.PhaseValue(), rep.ResultValue(), rep.Release.Ref().Digest)
+	attempt := plans.AttemptOf(rep.PhaseValue(), rep.ResultValue(), rep.Cause().Code, rep.Release.Ref().Digest)
 	var left manifest.Digest
 	if rep.Cause().Code == cause.ManualRollback {
-		left = reverted
+		left = attempt.Reverted
 	}
-	c := sn.course(v, w.Index, component, running(rep), reverted, left)
+	c := sn.course(v, w.Index, component, running(rep), attempt, left)
 	if c.Cause == rollout.Stay && uncommitted(rep) { // the robot decides by its committed release, which reports omit
-		from := sn.course(v, w.Index, component, manifest.Digest{}, manifest.Digest{})
+		from := sn.course(v, w.Index, component, manifest.Digest{}, assign.Attempt{})
 		if rep.PhaseValue() == member.Reverting || from.Release.Digest == running(rep) {
 			return from
 		}
@@ -93,7 +93,7 @@ func leftByHand(h *member.Health) manifest.Digest {
 	if h.Cause().Code != cause.ManualRollback {
 		return manifest.Digest{}
 	}
-	return plans.Reverted(h.Phase, h.Result, h.Release)
+	return plans.ReportedAttempt(h).Reverted
 }
 
 // returnedToActive reports whether a person has rolled a robot back to the active release, which ends a try.

@@ -188,7 +188,7 @@ func (sn *Snapshot) switchWait(v *verified.View, component string) model.Wait {
 			continue
 		}
 		name, voter := string(m.ID), takesTurns(v, h.Robot)
-		t := sn.course(v, h.Robot, component, h.Running, plans.Reverted(h.Phase, h.Result, h.Health.Release), leftByHand(&h.Health))
+		t := sn.course(v, h.Robot, component, h.Running, plans.ReportedAttempt(&h.Health), leftByHand(&h.Health))
 		rollingBack[name] = rollback || h.Phase == member.Reverting || t.Cause == rollout.GoingBack
 		if h.Phase == member.Trial || h.Phase == member.Reverting && !h.Held {
 			if voter {

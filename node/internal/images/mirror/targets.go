@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/images/inventory"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/robot/assign"
 	"github.com/starling-swarm/starling/node/internal/signed/plans"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/join"
@@ -157,7 +158,7 @@ func (sw Swarm) waitingRobots(v *verified.View, t target, rel *manifest.Release)
 			continue
 		}
 		runs, known := sw.running(v, m.Index, t.component)
-		st := plans.StandingOf(v, &m, t.component, runs, manifest.Digest{})
+		st := plans.StandingOf(v, &m, t.component, runs, assign.Attempt{})
 		if t.purpose == rollingOut { // a rollout also replaces newer releases
 			st.Runs.Counter = 0
 		}

@@ -35,8 +35,8 @@ type Standing struct {
 	Name  string
 	// Runs is the committed release. It is zero if the software was installed before any release.
 	Runs manifest.Ref
-	// Reverted is the release of the last update, if that has failed and the robot has rolled it back.
-	Reverted manifest.Digest
+	// Attempt is the robot's current or last update.
+	Attempt Attempt
 	// Refuses lists releases that the robot may block although Swarm.Order does not. Only other nodes set
 	// it, because a robot's own blocks are in its order.
 	Refuses []manifest.Digest
@@ -46,6 +46,16 @@ type Standing struct {
 	Manual *Manual
 	// Outdated is true if the robot's build does not support the feature level of the order.
 	Outdated bool
+}
+
+// An Attempt describes an update. Each field is zero, or the release of that update.
+type Attempt struct {
+	// Reverted is set if the update has failed, and the robot has rolled it back.
+	Reverted manifest.Digest
+	// Underway is set from the start of the download until the end of the trial.
+	Underway manifest.Digest
+	// Unavailable is set while no member has the missing pieces of the image.
+	Unavailable manifest.Digest
 }
 
 // A Course is the result of the rules that need only the swarm's state. Target is the release that the
@@ -78,7 +88,7 @@ func (s *Swarm) Course(st Standing) (c Course) {
 	c.Target = s.Selections.Target(s.Order, st.Robot, st.Name, st.Runs)
 	c.Frozen = s.Alarm != "" || s.Halted && c.Cause != rollout.GoingBack
 	turn, open := rollout.Turn(s.Order, st.Robot, st.Name)
-	replaces := open && !s.Halted && turn.Release != st.Runs && s.cannotRollBack(st, c.Target)
+	replaces := open && !s.Halted && turn.Release != st.Runs && s.cannotRollBack(st, c.Target, turn.Release)
 	if replaces {
 		c.Target = turn
 	}
@@ -116,13 +126,15 @@ func (s *Swarm) refusal(st Standing, t rollout.Target) (Rule, string) {
 }
 
 // cannotRollBack reports whether the robot runs a blocked release, and may be unable to roll back to t.
-func (s *Swarm) cannotRollBack(st Standing, t rollout.Target) bool {
+// The download of the release offered has overwritten the rollback target, if it has started.
+func (s *Swarm) cannotRollBack(st Standing, t rollout.Target, offered manifest.Ref) bool {
 	if t.Cause != rollout.GoingBack {
 		return t.Cause == rollout.Stay && !st.Runs.IsZero() && s.Order.Quarantined(st.Runs.Digest)
 	}
-	failed := !st.Reverted.IsZero() && st.Reverted == t.Release.Digest
+	a := st.Attempt
+	failed := !t.Release.IsZero() && (a.Reverted == t.Release.Digest || a.Unavailable == t.Release.Digest)
 	// After a withdrawal of the running release, no member may have the target's image any more.
-	return failed || s.Catalog.Withdrawn(t.Release.Digest) || s.Catalog.Withdrawn(st.Runs.Digest)
+	return failed || a.Underway == offered.Digest || s.Catalog.Withdrawn(t.Release.Digest) || s.Catalog.Withdrawn(st.Runs.Digest)
 }
 
 // WouldInstall reports whether a robot would switch to a release if that were the active one.

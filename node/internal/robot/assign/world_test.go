@@ -212,7 +212,13 @@ func (w *world) readRobot(l line) {
 		}
 	}
 	if failed := l.ref("failed"); !failed.IsZero() {
-		c.Phase, c.Release, c.Reverted, c.Failed = member.Reverted, failed, failed.Digest, []manifest.Digest{failed.Digest}
+		c.Phase, c.Release, c.Attempt.Reverted, c.Failed = member.Reverted, failed, failed.Digest, []manifest.Digest{failed.Digest}
+	}
+	if c.Phase >= member.Fetching && c.Phase <= member.Trial {
+		c.Attempt.Underway = c.Release.Digest
+	}
+	if l.has("no-source") {
+		c.Attempt.Unavailable = c.Release.Digest
 	}
 	if l.has("pinned") {
 		c.Pin = &member.Pin{Version: cmp.Or(l.ref("pinned").Version, runs.Version)}

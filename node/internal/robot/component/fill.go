@@ -127,6 +127,7 @@ func (r *Runner) watchAvailability(ctx context.Context, img *store.Image) {
 		}
 		reported = missing
 		r.setWaitCause(c)
+		r.Reconcile() // a rollout may offer a substitute for a rollback target
 	}
 }
 

@@ -129,7 +129,7 @@ func courseOf(v *verified.View, selections rollout.Selections, ps *programs.Set,
 }
 
 func standingOf(v *verified.View, s *component.Snapshot) assign.Standing {
-	st := plans.StandingOf(v, v.Me(), s.Component, s.Released(), plans.Reverted(s.Phase, s.Result, s.Release.Digest), s.LeftByHand()...)
+	st := plans.StandingOf(v, v.Me(), s.Component, s.Released(), plans.AttemptOf(s.Phase, s.Result, s.Cause.Code, s.Release.Digest), s.LeftByHand()...)
 	st.Robot = v.Self
 	return st
 }

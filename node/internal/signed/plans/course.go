@@ -1,6 +1,7 @@
 package plans
 
 import (
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -15,8 +16,8 @@ func SwarmOf(v *verified.View, selections rollout.Selections) assign.Swarm {
 
 // StandingOf describes a component of the member m, which may be nil. See assign.Standing. leftByHand lists the
 // releases that the robot has left in manual rollbacks, which do not end a pin.
-func StandingOf(v *verified.View, m *member.Member, component string, runs manifest.Ref, reverted manifest.Digest, leftByHand ...manifest.Digest) assign.Standing {
-	st := assign.Standing{Name: component, Runs: runs, Reverted: reverted}
+func StandingOf(v *verified.View, m *member.Member, component string, runs manifest.Ref, attempt assign.Attempt, leftByHand ...manifest.Digest) assign.Standing {
+	st := assign.Standing{Name: component, Runs: runs, Attempt: attempt}
 	if m != nil {
 		st.Robot = m.Index
 	}
@@ -26,12 +27,22 @@ func StandingOf(v *verified.View, m *member.Member, component string, runs manif
 	return st
 }
 
-// Reverted returns assign.Standing.Reverted for the state of an update.
-func Reverted(phase member.Phase, result member.Result, release manifest.Digest) manifest.Digest {
-	if phase != member.Reverted || result != member.Failed {
-		return manifest.Digest{}
+// AttemptOf describes the state of the update to a release.
+func AttemptOf(phase member.Phase, result member.Result, code cause.Code, release manifest.Digest) (a assign.Attempt) {
+	switch {
+	case phase == member.Reverted && result == member.Failed:
+		a.Reverted = release
+	case phase == member.Fetching && code == cause.PiecesUnavailable:
+		a.Underway, a.Unavailable = release, release
+	case phase >= member.Fetching && phase <= member.Trial:
+		a.Underway = release
 	}
-	return release
+	return a
+}
+
+// ReportedAttempt is like AttemptOf, for a health report.
+func ReportedAttempt(h *member.Health) assign.Attempt {
+	return AttemptOf(h.Phase, h.Result, h.Cause().Code, h.Release)
 }
 
 // catalog implements assign.Catalog.
