@@ -208,7 +208,7 @@ func (w *World) awaitDelay(ctx context.Context, c scenario.Condition, began time
 // actor returns the operator who runs a step. A step that names a laptop runs on that laptop.
 func (w *World) actor(s *scenario.Step) *operator {
 	by := s.By
-	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore, s.Merge); by == "" && who != nil {
+	if who := cmp.Or(s.Leave, s.Return, s.Backup, s.Restore, s.Merge, s.Repair); by == "" && who != nil {
 		by = who.String()
 	}
 	return cmp.Or(w.operatorNamed(by), clone(w, &w.operators)[0])

@@ -106,6 +106,8 @@ func (c *command) do(ctx context.Context, s *scenario.Step) error {
 		return c.removeKey(ctx, s.RemoveKey.String(), s.Stolen)
 	case s.Merge != nil:
 		return c.merge(ctx)
+	case s.Repair != nil:
+		return c.repair(ctx)
 	case s.Backup != nil:
 		return c.backUp(ctx)
 	}
@@ -191,6 +193,7 @@ func (c *command) freeze(ctx context.Context, frozen bool, reason string) (err e
 	if frozen && !w.observer.halted.Load() { // a retry belongs to the same freeze
 		add(w, &w.freezes, report.FreezeCommand{At: time.Since(Start), Reason: reason})
 	}
+	w.checks.OnFreeze(c.ownKey().Keys)
 	var out *node.Halting
 	if frozen {
 		out, err = c.Freeze(ctx, planning.FreezeRequest{Reason: reason})

@@ -63,7 +63,7 @@ var wrong = []struct{ name, line, want string }{
 	{"two places", `base: {count: 1, place: ^{at: [0, 0], circle: {center: [0, 0], radius: 1}}}`, `at and circle: a group can have only one kind of placement`},
 	{"point", `operators: [{name: o, at: ^[1]}]`, `expected a point of 2 or 3 numbers, [x, y] or [x, y, z], found 1`},
 
-	{"no action", `story: [^{at: 1m}]`, `the step has no action: expected one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, add_key, remove_key, merge`},
+	{"no action", `story: [^{at: 1m}]`, `the step has no action: expected one of ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, add_key, remove_key, merge, repair`},
 	{"two actions", `story: [{pause: x, halt: ^y}]`, `pause and halt: a step can have only one action`},
 	{"at and after", `story: [{at: 1m, after: ^joined, halt: y}]`, `a step can have "at" or "after", but not both`},
 	{"backwards", `story: [{at: 2m, halt: y}, {at: ^1m, clear: y}]`, `1m is earlier than the previous step, at 2m: steps must be in chronological order`},

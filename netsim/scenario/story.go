@@ -52,6 +52,7 @@ type Step struct {
 	AddKey         *string `yaml:"add_key"`         // add a release key; the text is the name of its holder
 	RemoveKey      *Pick   `yaml:"remove_key"`      // remove the release key of one CI job
 	Merge          *Pick   `yaml:"merge"`           // merge trust metadata on one laptop, if its status requests that
+	Repair         *Pick   `yaml:"repair"`          // like Merge, and then follow the status's hints about what was lost
 }
 
 // Rollback rolls back to the previous release, or to one of the fallback releases.

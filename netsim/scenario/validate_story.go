@@ -35,7 +35,7 @@ func (c *checker) story() {
 			c.fail(path+".by", "unknown operator %q", step.By)
 		}
 		if key, _ := step.Action(); key == "" {
-			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, add_key, remove_key, merge")
+			c.failActionCount(path, "step", setKeys(step, stepOptions...), "ship, publish, pause, resume, renew, rollback, halt, clear, leave, return, revoke, skip, label, invite, genesis, voters, rotate, withdraw, backup, restore, remove_operator, add_key, remove_key, merge, repair")
 			continue
 		}
 		c.step(path, step, invited)
@@ -120,7 +120,7 @@ func (c *checker) operatorsOf(path string, step *Step, earlier []Step) {
 	if isJob(step.By) && step.Ship == nil {
 		c.fail(path+".by", "%s is a CI job, which can only ship", step.By)
 	}
-	who := cmp.Or(step.Backup, step.Restore, step.Merge, step.RemoveOperator, step.RemoveKey)
+	who := cmp.Or(step.Backup, step.Restore, step.Merge, step.Repair, step.RemoveOperator, step.RemoveKey)
 	if who == nil {
 		return
 	}

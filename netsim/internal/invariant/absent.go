@@ -100,9 +100,20 @@ func (c *Checker) robotsOf(r *order.Rollout, plan *signedPlan) (list []rolloutRo
 				x.absent = false
 			}
 		}
+		if x.absent && r.Stage == order.Canary && plan.isIrreplaceable(int(v.Self)) {
+			x.absent, x.opened = false, true
+		}
 		list = append(list, x)
 	}
 	return list
+}
+
+// isIrreplaceable reports whether a robot is a canary that the operator has named, or whose variant no online
+// robot could test when the plan was made.
+func (p *signedPlan) isIrreplaceable(robot int) bool {
+	named := p.plan.Choice.First.Has(robot) && p.plan.Choice.Substitutes.Count() == 0
+	covered := slices.ContainsFunc(p.present.All(), func(i int) bool { return p.variants[i] == p.variants[robot] })
+	return p.cohorts[0].Has(robot) && (named || !covered)
 }
 
 // OnRevoke records that an operator has revoked a member.

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -45,6 +46,7 @@ type Checker struct {
 	adversaries    map[string]bool                 // machines that were ever compromised
 	harmed         map[string]bool                 // see OnHarm
 	badDisks       map[string]bool                 // see OnBadDisk
+	freezers       []envelope.Key                  // the keys that have signed a freeze token
 	suspects       map[robotRelease]bool           // halves of failed pairs, either of which a robot may blame
 	failedAt       map[robotRelease]uint64         // the number of rollouts when the robot last reported a failure
 	groups         []*group                        // robots that switch together, oldest first

@@ -78,6 +78,9 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 	if c.hasDismissedSigner(v, floor.view) {
 		floor.Position = Position{}
 	}
+	if c.hasDismissedFreezer(v, floor.view) {
+		floor.halt = 0
+	}
 	for _, fall := range floor.regressions(now) {
 		list = append(list, newFinding("never-backwards", "%s: %s", m.Name, fall))
 	}

@@ -3,7 +3,9 @@ package invariant
 import (
 	"bytes"
 	"cmp"
+	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -59,8 +61,25 @@ func (c *Checker) hasDismissedSigner(v, old *node.View) bool {
 	if PositionOf(v) == (Position{}) || PositionOf(old) == (Position{}) || v.GenesisRef == old.GenesisRef {
 		return false
 	}
-	signer := GenesisSigner(old)
-	return c.changes.IsRemoved(signer) && !machineState{v: v}.HasKey(signer)
+	return c.hasDismissed(v, GenesisSigner(old))
+}
+
+// hasDismissed reports whether v has applied an owner's removal of a key.
+func (c *Checker) hasDismissed(v *node.View, key envelope.Key) bool {
+	return c.changes.IsRemoved(key) && !machineState{v: v}.HasKey(key)
+}
+
+// OnFreeze records the keys with which an operator freezes or unfreezes updates.
+func (c *Checker) OnFreeze(keys []envelope.Key) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.freezers = append(c.freezers, keys...)
+}
+
+// hasDismissedFreezer is like hasDismissedSigner, for a key that has signed a freeze token. The caller holds mu.
+func (c *Checker) hasDismissedFreezer(v, old *node.View) bool {
+	return old != nil && old.Trust != nil && v.Trust != nil &&
+		slices.ContainsFunc(c.freezers, func(k envelope.Key) bool { return c.hasDismissed(v, k) && !c.hasDismissed(old, k) })
 }
 
 // A rolloutKey identifies a rollout in all histories.

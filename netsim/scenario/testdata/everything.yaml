@@ -111,6 +111,7 @@ story:
   - {restore: south}
   - {remove_operator: job}
   - {merge: north}
+  - {repair: north}
   - {ship: {version: "1.2", tries: 3, brief: true}}
   - {ship: {version: "1.0", unchanged: true, brief: true}}
   - {add_key: nightly}

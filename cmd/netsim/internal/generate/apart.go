@@ -258,10 +258,15 @@ func (a *apartStory) reunite() {
 	a.line(fmt.Sprintf("  - {by: %s, %s}", by, a.nextShip(briefPlan+", replace: true")))
 }
 
-// merge lets each operator sign the merge that the status may request.
+// merge lets each operator sign the merge that the status may request. Only the loss of a member may need
+// further commands.
 func (a *apartStory) merge() {
+	step := "merge: "
+	if a.lost != "" || a.used["revoke"] > 0 {
+		step = "repair: "
+	}
 	for _, name := range a.laptops {
-		a.do(name, "merge: "+name, actSeconds/2)
+		a.do(name, step+name, actSeconds/2)
 	}
 }
 
