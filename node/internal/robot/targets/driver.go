@@ -123,7 +123,7 @@ func (d *Driver) Course(v *verified.View, name string) assign.Course {
 func courseOf(v *verified.View, selections rollout.Selections, ps *programs.Set, name string) assign.Course {
 	swarm, st := plans.SwarmOf(v, selections), assign.Standing{Robot: v.Self, Name: name}
 	if r := ps.Named(name); r != nil {
-		st = standingOf(v, new(r.Status()))
+		st = standingOf(v, new(r.DetailedStatus()))
 	}
 	return swarm.Course(st)
 }
@@ -210,7 +210,7 @@ func (q *query) decide() assign.Assignment {
 }
 
 func (q *query) describe(r *component.Runner) *assign.Component {
-	manual, s := r.Manual(), r.Status()
+	manual, s := r.Manual(), r.DetailedStatus()
 	c := &assign.Component{
 		Standing:  standingOf(q.v, &s),
 		Committed: s.Committed, CommittedName: model.ReleaseByRef(r.Name(), s.Committed).String(), Installed: s.Installed(),
