@@ -65,6 +65,9 @@ func (u *Updater) rebuildRecord(e Restarted) {
 func (u *Updater) resumeTrial(e Restarted) {
 	r := &u.rec
 	if !e.Linked || e.Link != r.Into {
+		if !r.HasCommitted && r.Retries > 0 && r.Retries <= MaxRetries { // the release is not the cause
+			r.Retries--
+		}
 		u.abandon(cause.Text("interrupted before the switch")) // the new slot never started
 		return
 	}
