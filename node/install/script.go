@@ -342,7 +342,7 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 		config = d.config.publish(p, robotenv.Reader{AtBoot: d.cfg.Can.Reboot}, s, facts)
 	}
 	env := variables(s, config, facts)
-	env = append(env, command.Unset(unbufferedOutput, append(os.Environ(), env...))...)
+	env = append(env, command.Unset(unbufferedOutput, append(command.Environ(), env...))...)
 	if sig := d.stopSignal(); sig != "" {
 		env = append(env, "STARLING_STOP_SIGNAL="+sig)
 	}

@@ -22,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/proc"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/procenv"
 	"github.com/starling-swarm/starling/node/internal/machine/procgroup"
 	"github.com/starling-swarm/starling/node/internal/machine/systemd"
 )
@@ -174,9 +175,9 @@ func exitCode(err error) int {
 }
 
 // Environ returns this process's environment without the named variables, the operator's
-// passphrase, and variables that would pass for a robot's identity.
+// passphrase, variables that would pass for a robot's identity, and those of an embedding program.
 func Environ(without ...string) []string {
-	return slices.DeleteFunc(os.Environ(), func(kv string) bool {
+	return slices.DeleteFunc(procenv.Inherited(), func(kv string) bool {
 		name, _, _ := strings.Cut(kv, "=")
 		return name == "STARLING_PASSPHRASE" || robotenv.Reserved(name) || slices.Contains(without, name)
 	})

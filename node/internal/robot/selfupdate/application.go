@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/machine/procenv"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -61,33 +62,25 @@ func Supervise(dir statedir.Dir, component string, restart func(), log *slog.Log
 	if err := errors.Join(os.Unsetenv(supervisedBy), os.Unsetenv(configuredBy)); err != nil { // child processes must not inherit them
 		return nil, err
 	}
-	become := func(program string, variables ...string) error {
-		return syscall.Exec(program, append([]string{program}, os.Args[1:]...), override(os.Environ(), append(variables, supervisedBy+"="+cfg.Rescue)))
+	become := func(program string, env []string) error {
+		return syscall.Exec(program, append([]string{program}, os.Args[1:]...), append(env, supervisedBy+"="+cfg.Rescue))
 	}
 	if cfg.Rescue == "" {
 		if cfg.Rescue, err = os.Executable(); err != nil {
 			return nil, err
 		}
 		cfg.Program = cfg.Rescue
-		cfg.Boot(func(program string) error { return become(program) }, log)
+		cfg.Boot(func(program string) error { return become(program, os.Environ()) }, log)
 	}
 	a, err := newApplication(cfg, !configured)
 	if err != nil {
 		return nil, err
 	}
 	if variables := a.started.effective(); !configured && len(variables) > 0 {
-		return nil, fmt.Errorf("start %s with its settings: %w", cfg.Program, become(cfg.Program, append(slices.Clip(variables), configuredBy+"=1")...))
+		return nil, fmt.Errorf("start %s with its settings: %w", cfg.Program, become(cfg.Program, append(procenv.Override(os.Environ(), variables), configuredBy+"=1")))
 	}
 	a.handleStopSignals()
 	return a, nil
-}
-
-// override returns env with the given variables in place of those with the same names.
-func override(env, variables []string) []string {
-	return append(slices.DeleteFunc(env, func(old string) bool {
-		name, _, _ := strings.Cut(old, "=")
-		return slices.ContainsFunc(variables, func(v string) bool { return strings.HasPrefix(v, name+"=") })
-	}), variables...)
 }
 
 // newApplication reads the environment of this process's slot, and counts the start if that is requested.
