@@ -58,6 +58,9 @@ func (s *slots) Capabilities() Capabilities {
 // SlotDir returns the slot's directory.
 func (s *slots) SlotDir(slot update.Slot) string { return filepath.Join(s.dir, slot.String()) }
 
+// Current returns the slot to which the link "current" points, if there is one.
+func (s *slots) Current() (update.Slot, bool) { return s.read(linkCurrent) }
+
 // Install checks that the slot exists, and hides the release's settings from other users.
 func (s *slots) Install(_ context.Context, p Payload) error {
 	if _, err := os.Stat(s.SlotDir(p.Slot)); err != nil {

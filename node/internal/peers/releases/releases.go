@@ -102,7 +102,7 @@ func (t *Tracker) Protocols() []rpc.Protocol {
 
 func (t *Tracker) own() (all []running) {
 	for _, r := range t.programs.Components {
-		if d := r.Status().Running.Digest; !d.IsZero() {
+		if d := r.Runs(); !d.IsZero() {
 			all = append(all, running{r.Name(), d})
 		}
 	}
