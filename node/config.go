@@ -136,8 +136,8 @@ type Component struct {
 	Installer Installer
 	// Watches are the health probes. Without probes, the program is healthy as long as it runs.
 	Watches []install.Watch
-	// Gate is the update lock, with which the application delays a switch. A nil Gate is always
-	// open.
+	// Gate is the update lock, with which the application delays a switch. If it is nil, each release
+	// declares the mode.
 	Gate *install.Gate
 	// Hooks are scripts that run before and after a switch.
 	Hooks install.Hooks

@@ -310,10 +310,15 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 	}
 	need(manifest.BackslashRequirement, m.Format == manifest.BackslashFormat)
 	_, settled := entryAt(m.Entries, manifest.SettingsFile)
-	need(manifest.SettingsRequirement, settled)
 	settings, _ := manifest.ParseSettings(v.Settings) // either empty or validated by addSettings
-	need(manifest.StopSignalRequirement, settings.StopSignal != "")
-	need(manifest.IdentityRequirement, refersToIdentity(settings))
+	if settings.HasUpdateRules() {
+		need(manifest.UpdateRulesRequirement, true)
+		need(manifest.RestoreDataRequirement, settings.RestoresData())
+	} else {
+		need(manifest.SettingsRequirement, settled)
+		need(manifest.StopSignalRequirement, settings.StopSignal != "")
+		need(manifest.IdentityRequirement, refersToIdentity(settings))
+	}
 	measure, _ := manifest.ParseMeasure(v.Measure) // likewise
 	need(manifest.ThresholdsRequirement, measure.Fails())
 	packages, _ := syspkg.Decode(v.Packages) // likewise

@@ -21,6 +21,8 @@ const (
 	OperatorsOnly Code = "operators_only"
 	// UnknownComponent means that the node does not manage the requested component.
 	UnknownComponent Code = "unknown_component"
+	// LeaseLost means that a hold or permit of the update lock has ended before its renewal.
+	LeaseLost Code = "lease_lost"
 
 	// CounterUsed means that the key has already signed a command with this counter or a higher one.
 	// Counter is the highest that the voters know, or zero if that is the command's own.

@@ -30,6 +30,15 @@ const (
 	// IdentityRequirement is required by a variant whose variables or file probes refer to the robot's
 	// identity, as in $STARLING_ROBOT. Older robots would leave the reference unexpanded.
 	IdentityRequirement = "newer-starling.identity"
+	// UpdateRulesRequirement is required by a variant whose Settings have a Lock, a Grace or RestoreData. It
+	// stands for the three requirements above too, because a variant can have only eight.
+	UpdateRulesRequirement = "newer-starling.update-rules"
+	// RestoreDataRequirement is required by a variant whose Settings enable RestoreData.
+	RestoreDataRequirement = "restore-data"
+	// NoLock is the mode with which a robot's configuration disables the update lock of all releases.
+	NoLock = "none"
+	// MaxGrace bounds how long a release can delay its own rollback.
+	MaxGrace = time.Hour
 	// MaxSettingsBytes bounds encoded Settings.
 	MaxSettingsBytes = 64 << 10
 	// LeastMemoryBytes is the lowest memory limit that container engines accept.
@@ -56,6 +65,12 @@ type Settings struct {
 	// StopSignal is the signal that requests the program to stop, such as "SIGINT". If it is empty,
 	// ROS launchers get SIGINT and other programs SIGTERM.
 	StopSignal string `json:"stop_signal,omitempty"`
+	// Lock is the mode of the update lock while the release runs: "hold" or "permit".
+	Lock string `json:"lock,omitempty"`
+	// Grace is the time between the stop signal and SIGKILL.
+	Grace time.Duration `json:"grace_ns,omitempty"`
+	// RestoreData backs up the program's data before the release starts or is replaced, and restores it in a rollback.
+	RestoreData *bool `json:"restore_data,omitempty"`
 	// Measure is encoded separately, in MeasureFile. It may be nil.
 	Measure *Measure `json:"-"`
 	// Packages holds the declared system packages, which become part of syspkg.File. It may be nil.
@@ -105,6 +120,9 @@ func ParseSettings(data []byte) (Settings, error) {
 	in := json.NewDecoder(bytes.NewReader(data))
 	in.DisallowUnknownFields()
 	err := in.Decode(&s)
+	if s.Grace < 0 || s.Grace > MaxGrace {
+		err = errors.Join(err, fmt.Errorf("grace %s: expected at most %s", s.Grace, MaxGrace))
+	}
 	s.Check(func(_, format string, args ...any) { err = errors.Join(err, fmt.Errorf(format, args...)) })
 	if err != nil {
 		return Settings{}, fmt.Errorf("%w: settings: %v", ErrInvalid, err)
@@ -146,8 +164,17 @@ func (s *Settings) Check(bad func(at, format string, args ...any)) {
 	if s.StopSignal != "" && !slices.Contains(stopSignals, s.StopSignal) {
 		bad("stop_signal", "stop_signal %q: expected one of %s", s.StopSignal, strings.Join(stopSignals, ", "))
 	}
+	if s.Lock != "" && s.Lock != "hold" && s.Lock != "permit" {
+		bad("gate/mode", "gate.mode %q: expected permit or hold", s.Lock)
+	}
 	checkProbes(s.Probes, bad)
 }
+
+// RestoresData reports whether RestoreData is set and true.
+func (s *Settings) RestoresData() bool { return s.RestoreData != nil && *s.RestoreData }
+
+// HasUpdateRules reports whether s needs UpdateRulesRequirement.
+func (s *Settings) HasUpdateRules() bool { return s.Lock != "" || s.Grace != 0 || s.RestoreData != nil }
 
 func (l Limits) check(bad func(at, format string, args ...any)) {
 	if l.MemoryBytes != 0 && l.MemoryBytes < LeastMemoryBytes {
@@ -188,14 +215,14 @@ func (s *Settings) Confines() bool {
 // effective settings. If both set a field, the robot's settings cannot grant more than the
 // release's settings. The result has the lower value of each limit, and only the groups and devices
 // that both list. If the robot's settings name a user other than root, the result has that user.
-// The robot's environment variables and stop signal take precedence, because they describe that
-// machine. The fields Probes and Beside always come from s.
+// The robot's environment variables, stop signal, grace period and RestoreData take precedence,
+// because they describe that machine. The fields Probes, Beside and Lock always come from s.
 func (s Settings) Narrow(robot Settings) Settings {
 	env := map[string]string{}
 	maps.Copy(env, s.Env)
 	maps.Copy(env, robot.Env)
 	s.Env, s.Limits = env, s.Limits.Narrow(robot.Limits)
-	s.StopSignal = cmp.Or(robot.StopSignal, s.StopSignal)
+	s.StopSignal, s.Grace, s.RestoreData = cmp.Or(robot.StopSignal, s.StopSignal), cmp.Or(robot.Grace, s.Grace), cmp.Or(robot.RestoreData, s.RestoreData)
 	if robot.User != "root" && robot.User != "0" {
 		s.User = cmp.Or(robot.User, s.User)
 	}

@@ -114,6 +114,19 @@ func (doc *Document) Has(path string) bool {
 	return whole
 }
 
+// HasKeys is like Has, but takes the path as a list of keys, so that keys may contain dots.
+func (doc *Document) HasKeys(keys []string) bool {
+	n := doc.root
+	for _, key := range keys {
+		i := n.index(key)
+		if i < 0 {
+			return false
+		}
+		n = n.entries[i].value
+	}
+	return true
+}
+
 // locate follows path from n as far as possible, and reports whether it reached the end.
 func locate(n *node, path string) (at *node, whole bool) {
 	for path != "" {

@@ -311,11 +311,6 @@ func (s *Server) postReach(r *http.Request, q reachRequest) (any, error) {
 	return s.n.Reach(r.Context(), q.Address)
 }
 
-func (s *Server) postGate(r *http.Request, q node.GateRequest) (any, error) {
-	q.Owner = s.leaseOwner(r, q.Owner)
-	return s.n.SetGate(q)
-}
-
 func (s *Server) postConditions(r *http.Request, q node.ConditionsRequest) (any, error) {
 	return s.n.SetConditions(q)
 }

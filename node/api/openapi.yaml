@@ -2433,7 +2433,7 @@ components:
           type: string
         action:
           type: string
-          description: '"permit", "hold" or "release"'
+          description: '"permit", "hold", "renew" or "release"'
         owner:
           type: string
         seconds:
@@ -2441,6 +2441,9 @@ components:
           description: how long a permit or hold is valid
         reason:
           type: string
+        wait:
+          type: number
+          description: '`wait` makes the local API delay its response to "renew" for up to this many seconds, until the lease is lost or GateView.UpdateWaiting changes.'
     GateView:
       type: object
       description: A GateView is the state of a component's update lock.
@@ -2462,6 +2465,9 @@ components:
           type: array
           items:
             $ref: '#/components/schemas/LeaseView'
+        update_waiting:
+          type: boolean
+          description: '`update_waiting` is true while a release or new settings wait for this lock.'
     Halting:
       type: object
       description: A Halting is the result of distributing a freeze token.
@@ -4026,6 +4032,11 @@ components:
           type: boolean
         freeze_reason:
           type: string
+        updates_waiting:
+          type: array
+          items:
+            type: string
+          description: '`updates_waiting` lists the components whose update lock keeps a release or new settings waiting.'
         peers:
           type: array
           items:

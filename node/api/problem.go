@@ -166,6 +166,7 @@ var causes = []struct {
 	{trust.ErrLeap, Refused, "an operator key may be compromised; to replace it, run: starling key rotate operator"},
 	{halt.ErrOld, Refused, "run the command again, so that it is signed with a higher counter"},
 	{install.ErrGateMode, Usage, "starling lock show"},
+	{install.ErrLeaseLost, Refused, "an update may have begun; to continue, request a new hold or permit"},
 	{install.ErrLease, Usage, "specify a name for the lock holder (--owner), and a duration of at most 24h"},
 	{store.ErrFull, Failed, "free some disk space"},
 	{config.ErrConfig, Usage, "correct the configuration"},

@@ -71,7 +71,10 @@ type Options struct {
 	// Shared must be set if the socket is open to a group (see Share). Callers other than the
 	// machine's owner may then only read, and send the requests that a robot's program needs.
 	Shared bool
-	Log    *slog.Logger // nil disables logging
+	// Component, if set, restricts the server to what the program of that component needs: its own update
+	// lock, the robot's state, download conditions, and recording metrics.
+	Component string
+	Log       *slog.Logger // nil disables logging
 	// Alerts provides this node's alerts. If it is nil, the alert routes return an error.
 	Alerts Alerter
 }
@@ -175,7 +178,7 @@ func (s *Server) routes() {
 	get("/v1/trust", func(*http.Request) (any, error) { return orNotReady(s.n.TrustBytes()) })
 	get("/v1/roster", func(*http.Request) (any, error) { return orNotReady(s.n.RosterBytes()) })
 	get("/v1/documents/{kind}/{digest}", s.getDocument)
-	get("/v1/gate", func(r *http.Request) (any, error) { return s.n.Gate(r.FormValue("component")) })
+	get("/v1/gate", s.getGate)
 	get("/v1/conditions", func(*http.Request) (any, error) { return s.n.Conditions(), nil })
 	get("/v1/alerts", s.getAlerts)
 	post("/v1/alerts/test", s.postAlertTest)

@@ -87,6 +87,9 @@ var groupRoutes = []string{"/v1/gate", "/v1/conditions", "/v1/halt", "/v1/decisi
 
 // authorize rejects requests that members of the socket's group may not send.
 func (s *Server) authorize(next http.Handler) http.Handler {
+	if s.opts.Component != "" {
+		return s.restrictToProgram(next)
+	}
 	if !s.opts.Shared {
 		return next
 	}

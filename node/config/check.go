@@ -128,8 +128,8 @@ func (c *Component) faults() (all faults) {
 	if c.RestoreData && (c.Driver != "dirslot" || c.Unit != "") {
 		all.bad("restore_data", "restore_data requires driver \"dirslot\" without \"unit\"")
 	}
-	if c.Gate.Mode != "" && c.Gate.Mode != "permit" && c.Gate.Mode != "hold" {
-		all.bad("gate/mode", "gate.mode %q: expected permit or hold", c.Gate.Mode)
+	if c.Gate.Mode != "" && c.Gate.Mode != "permit" && c.Gate.Mode != "hold" && c.Gate.Mode != manifest.NoLock {
+		all.bad("gate/mode", "gate.mode %q: expected permit, hold or none", c.Gate.Mode)
 	}
 	for _, err := range []error{c.checkTrial(), c.checkRun()} {
 		if err != nil {

@@ -136,12 +136,13 @@ type Component struct {
 	// Container configures releases that are container images.
 	Container Container `yaml:"container"`
 	// RestoreData backs up $STARLING_DATA before another release starts, and restores the backup on
-	// a rollback. The backup needs disk space. The default is false.
+	// a rollback. The backup needs disk space. If the key is absent, the release decides.
 	RestoreData bool `yaml:"restore_data"`
 	// Hooks is a directory of hook scripts. It has one subdirectory for each hook point, with
 	// executables named like quiesce/10-park.
 	Hooks string `yaml:"hooks"`
-	// Grace is the time between the stop signal and SIGKILL. The default is 10s.
+	// Grace is the time between the stop signal and SIGKILL. If the key is absent, the release decides.
+	// The default is 10s.
 	Grace time.Duration `yaml:"grace"`
 	// StopSignal is the signal that stops the program: SIGTERM, SIGINT, SIGHUP, SIGQUIT,
 	// SIGUSR1 or SIGUSR2. It overrides the release's stop signal. The default is SIGINT for ROS
@@ -160,6 +161,9 @@ type Component struct {
 	// Gate is the update lock, with which the application controls when the robot may activate a
 	// release.
 	Gate Gate `yaml:"gate"`
+
+	defaultGrace bool // the file does not set Grace
+	keepsData    bool // the file sets RestoreData to false
 }
 
 // Container configures how this machine runs releases that are container images.
@@ -194,7 +198,8 @@ type Probe struct {
 // Gate configures the robot's update lock. The application operates it with "starling lock".
 type Gate struct {
 	// Mode selects when the robot may activate a release: "permit" (only while the application
-	// permits it) or "hold" (unless the application holds the lock). By default there is no lock.
+	// permits it), "hold" (unless the application holds the lock) or "none" (at any time). If the key
+	// is absent, the running release decides. By default there is no lock.
 	Mode string `yaml:"mode"`
 }
 

@@ -42,7 +42,7 @@ func (c *Config) resolve(base string) {
 		if comp.Driver == "" || comp.Driver == "container" || comp.Driver == "compose" || comp.Driver == "unit" && comp.Unit != "" { // the release selects among these
 			comp.Driver = "dirslot"
 		}
-		comp.Grace = cmp.Or(comp.Grace, defaultGrace)
+		comp.defaultGrace, comp.Grace = comp.Grace == 0, cmp.Or(comp.Grace, defaultGrace)
 		if comp.Dir == "" {
 			comp.Dir = filepath.Join(c.Dir, "slots", name)
 		}

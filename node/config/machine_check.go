@@ -239,6 +239,9 @@ func (m *machineCheck) checkProgram(at string, c *Component) {
 	if c.Container.Engine != "" {
 		m.checkCommand(at+"container/engine", []string{c.Container.Engine})
 	}
+	if slices.ContainsFunc(c.Container.Options, func(o string) bool { return strings.Contains(o, strings.TrimPrefix(m.API, "unix:")+":") }) {
+		m.warn(at+"container/options", "a mount of %s stops working when the node restarts: remove it, and let the program use $STARLING_SOCKET", m.API)
+	}
 	m.checkCommand(at+"reload", c.Reload)
 	for i := range c.Probes {
 		m.checkTimeout(fmt.Sprintf("%sprobes/%d/timeout", at, i), c.Probes[i].Timeout)

@@ -32,9 +32,18 @@ func (c *Config) Print() ([]byte, error) {
 	for name, comp := range shown.Components {
 		redact(&comp)
 		redactValues(comp.Service)
+		if c.Components[name].defaultGrace { // the key would override the releases
+			comp.Grace = 0
+		}
 		shown.Components[name] = comp
 	}
-	return format.Encode(shown), nil
+	text := format.Encode(shown)
+	for name, comp := range c.Components {
+		if comp.keepsData && err == nil {
+			text, err = yamlfile.Set(text, "false", "components", name, "restore_data")
+		}
+	}
+	return text, err
 }
 
 // PrintRelease returns the settings of a release as ParseRelease reads them, with secrets
@@ -53,6 +62,7 @@ func releaseFileOf(s manifest.Settings) *releaseFile {
 	l := s.Limits
 	f := &releaseFile{
 		Env: s.Env, User: s.User, Groups: s.Groups, Devices: s.Devices, Beside: s.Beside, StopSignal: s.StopSignal,
+		Gate: Gate{Mode: s.Lock}, Grace: s.Grace, RestoreData: s.RestoresData(),
 		Limits: Limits{Memory: Bytes(l.MemoryBytes), CPU: Cores(l.CPUPercent), Tasks: l.Tasks, Log: Bytes(l.LogBytes)},
 	}
 	for _, p := range s.Probes {

@@ -60,6 +60,12 @@ func (c *Component) Settings() manifest.Settings {
 	if name := strings.ToUpper(human.Word(c.StopSignal)); name != "" {
 		s.StopSignal = "SIG" + strings.TrimPrefix(name, "SIG")
 	}
+	if !c.defaultGrace {
+		s.Grace = c.Grace
+	}
+	if c.RestoreData || c.keepsData {
+		s.RestoreData = new(c.RestoreData)
+	}
 	for _, p := range c.Probes {
 		s.Probes = append(s.Probes, manifest.Probe(p))
 	}

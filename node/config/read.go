@@ -65,6 +65,10 @@ func (s *source) load(mode yamlfile.Mode) (*Config, *yamlfile.Document, error) {
 		return nil, nil, err
 	}
 	c.resolve(filepath.Dir(s.path))
+	for name, comp := range c.Components {
+		comp.keepsData = !comp.RestoreData && doc.HasKeys([]string{"components", name, "restore_data"})
+		c.Components[name] = comp
+	}
 	if err := c.absolute(); err != nil {
 		return nil, nil, err
 	}

@@ -82,7 +82,7 @@ func TestAmbiguousValuesAreRejected(t *testing.T) {
 		"profile: moon":                               {"robot.yaml:2:1: profile \"moon\": expected lan, mesh, narrow or local"},
 		"listen: {bulk: 7947}":                        {":2:10:", `expected HOST:PORT or :PORT; use ":7947"`},
 		"name: R07":                                   {":2:1:", "use r07"},
-		"components: {a: {}, app: {gate: {mode: x}}}": {":2:34:", `gate.mode "x": expected permit or hold`},
+		"components: {a: {}, app: {gate: {mode: x}}}": {":2:34:", `gate.mode "x": expected permit, hold or none`},
 		"components: {app: {probes: [{name: a, file: b}, {name: c}]}}": {":2:49:", `probe 2 ("c")`},
 	} {
 		file := filepath.Join(t.TempDir(), "robot.yaml")

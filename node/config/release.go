@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"path"
 	"strings"
+	"time"
 
+	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/syspkg"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
@@ -21,7 +23,10 @@ type releaseFile struct {
 	Beside  bool      `yaml:"beside"`
 	Measure Measure   `yaml:"measure"`
 
-	StopSignal string `yaml:"stop_signal"`
+	StopSignal  string        `yaml:"stop_signal"`
+	Gate        Gate          `yaml:"gate"`
+	Grace       time.Duration `yaml:"grace"`
+	RestoreData bool          `yaml:"restore_data"`
 
 	Packages         []string `yaml:"packages"`
 	OptionalPackages []string `yaml:"optional_packages"`
@@ -57,14 +62,25 @@ func ParseRelease(name string, data []byte) (manifest.Settings, error) {
 	if err != nil {
 		return manifest.Settings{}, err
 	}
-	c := Component{Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes, StopSignal: f.StopSignal}
+	c := Component{
+		Env: f.Env, Limits: f.Limits, User: f.User, Groups: f.Groups, Devices: f.Devices, Probes: f.Probes, StopSignal: f.StopSignal,
+		Grace: f.Grace, RestoreData: f.RestoreData,
+	}
 	s := c.Settings()
-	s.Beside = f.Beside
+	if s.Beside, s.Lock = f.Beside, human.Word(f.Gate.Mode); s.Lock == manifest.NoLock {
+		s.Lock = ""
+	}
 	if m := f.Measure.Manifest(); len(m.Sources)+len(m.Thresholds) > 0 {
 		s.Measure = &m
 	}
 	all := f.Measure.faults()
 	s.Check(all.bad)
+	if f.Grace < 0 || f.Grace > manifest.MaxGrace {
+		all.bad("grace", "grace: expected a time of up to %s", human.FormatDuration(manifest.MaxGrace))
+	}
+	if f.Beside && f.RestoreData {
+		all.bad("restore_data", "restore_data needs the previous program to stop first: remove either this key or \"beside\"")
+	}
 	s.Packages = f.packages(all.bad)
 	for i, p := range f.Probes {
 		key, never := p.diagnoseStatic()

@@ -47,7 +47,7 @@ type MaxRate struct {
 // transferFaults validates the Transfer settings, and checks that they are consistent with the
 // components' settings.
 func (c *Config) transferFaults() (all faults) {
-	gated := slices.ContainsFunc(slices.Collect(maps.Values(c.Components)), func(comp Component) bool { return comp.Gate.Mode != "" })
+	gated := slices.ContainsFunc(slices.Collect(maps.Values(c.Components)), func(comp Component) bool { return comp.Gate.Mode == "hold" || comp.Gate.Mode == "permit" })
 	for _, w := range c.Transfer.OnlyWhen {
 		switch w {
 		case "charging", "still":

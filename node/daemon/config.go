@@ -181,9 +181,9 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, StopSignal: cc.Settings().StopSignal, Launcher: by, Logger: log})
 	default:
 		out.Installer, err = install.NewDirSlot(install.DirSlotConfig{
-			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache, RestoreData: cc.RestoreData,
+			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache,
 			Launcher: by, Service: cc.Service, Settings: cc.Settings(),
-			Engine: cc.Container.Engine, ContainerOptions: cc.Container.Options, Grace: cc.Grace, Logger: log,
+			Engine: cc.Container.Engine, ContainerOptions: cc.Container.Options, Logger: log,
 		})
 	}
 	if err != nil {
@@ -223,13 +223,22 @@ func launcher(component, dir string, log *slog.Logger) install.Launcher {
 // gate returns a component's update lock. The application's holds on the lock are stored in the
 // component's state directory.
 func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate, error) {
-	path := filepath.Join(c.Dir, "state", name, "gate")
-	if install.GateMode(mode) == install.GateHold {
+	path := gatePath(c, name)
+	switch mode {
+	case "":
+		return install.NewReleaseGate(install.GateNone, path), nil
+	case manifest.NoLock:
+		return install.NewGate(install.GateNone, "")
+	case string(install.GateHold):
 		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // the installed release must run regardless
 			log.Warn("cannot store the update lock; it will be lost at a restart", "component", name, "err", err)
 		}
 	}
 	return install.NewGate(install.GateMode(mode), path)
+}
+
+func gatePath(c *config.Config, component string) string {
+	return filepath.Join(c.Dir, "state", component, "gate")
 }
 
 // Logger returns a logger that writes to w as configured, in a more readable format if w is the

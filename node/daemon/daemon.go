@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -65,6 +66,9 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	cfg.Former = formerComponents(c, log)
 	if app := lists.FirstPointer(cfg.Components, func(c node.Component) bool { return c.Name == manifest.DefaultComponent }); app != nil && opts.Application != nil {
 		app.Installer, cfg.AnyPort = opts.Application, true // a port conflict must not end the program
+		if c.Components[app.Name].Gate.Mode == "" {
+			app.Gate = install.NewReleaseGate(install.GateHold, gatePath(c, app.Name))
+		}
 	}
 	programs := len(cfg.Components)
 	if _, unjoined := node.SwarmOf(c.Dir); !errors.Is(unjoined, node.ErrNotJoined) || cfg.Invite != nil {
@@ -90,7 +94,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	cfg.Amend = opts.monitoring.amend
 	n, err := node.New(cfg)
 	if err == nil {
-		err = errors.Join(serve(ctx, n, c, log, opts), n.Close())
+		err = errors.Join(serve(ctx, n, c, cfg.Components, log, opts), n.Close())
 	}
 	if err != nil {
 		return &startError{err, cfg}
@@ -109,7 +113,7 @@ func (n *startError) Unwrap() error { return n.error }
 
 // serve runs the node, the API and the notifications to systemd. When ctx is cancelled, they keep
 // running until the node has announced its shutdown to the swarm.
-func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger, opts Options) error {
+func serve(ctx context.Context, n *node.Node, c *config.Config, components []node.Component, log *slog.Logger, opts Options) error {
 	l, err := listen(ctx, c, log)
 	if err != nil {
 		return err
@@ -122,6 +126,9 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, log *slog.Logger
 	defer stop()
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return n.Run(inner) })
+	for _, s := range listenForPrograms(ctx, components, log) {
+		g.Go(func() error { return s.serve(inner, n) })
+	}
 	g.Go(func() error {
 		return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != "", Alerts: opts.monitoring.alerts}))
 	})

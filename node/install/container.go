@@ -16,7 +16,7 @@ import (
 // Capabilities returns the capabilities of A/B slots, plus those of the installed container engines.
 func (d *DirSlot) Capabilities() Capabilities {
 	c := d.slots.Capabilities()
-	c.Limits = d.service.Enabled
+	c.Limits, c.RestoreData = d.service.Enabled, true
 	c.Container, c.Compose = d.containers.Available()
 	return c
 }
@@ -32,6 +32,7 @@ func (d *DirSlot) containerSpec(l *launch) container.Spec {
 	return container.Spec{
 		Slot: l.Slot, Dir: l.dir, Argv: l.argv, Env: env, Account: l.as, Limits: l.settings.Limits, Devices: devicesOf(l.settings),
 		LogBytes: cmp.Or(l.settings.Limits.LogBytes, d.cfg.LogBytes), StopSignal: l.settings.StopSignal, Defaults: unbufferedOutput, Config: l.config,
+		SocketDir: d.socketMount(),
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,6 +21,18 @@ import (
 )
 
 // With RestoreData, $STARLING_DATA is backed up before a newer release can modify it, while no payload runs.
+
+// restoresData reports whether the robot's settings or the release in either slot enable RestoreData. A
+// rollback needs the backup that the release which it replaces has requested.
+func (d *DirSlot) restoresData() bool {
+	if d.cfg.RestoreData || d.cfg.Settings.RestoreData != nil {
+		return d.cfg.RestoreData || d.cfg.Settings.RestoresData()
+	}
+	return slices.ContainsFunc([]update.Slot{update.A, update.B}, func(slot update.Slot) bool {
+		s, err := settingsIn(d.SlotDir(slot), manifest.Settings{})
+		return err != nil || s.RestoresData() // damaged settings must not discard a backup
+	})
+}
 
 func (d *DirSlot) newBackups() *databackup.Backups {
 	return databackup.New(databackup.Config{
@@ -55,7 +68,7 @@ func (d *DirSlot) findBackups(ctx context.Context, p *process) {
 
 func (d *DirSlot) migrateBackups(ctx context.Context, s update.Slot, running bool) error {
 	return d.backups.Migrate(ctx, databackup.LegacyFacts{
-		Enabled: d.cfg.RestoreData, Slot: s, Running: running,
+		Enabled: d.cfg.RestoreData || d.cfg.Settings.RestoresData(), Slot: s, Running: running,
 		Installed: func(s update.Slot) (uint64, time.Time) { return d.installed(s).Counter, d.installedAt(s) },
 	})
 }
@@ -87,7 +100,7 @@ func (d *DirSlot) commitData(ctx context.Context, s update.Slot) {
 // release needs a backup. A switch to an older release needs a backup only if that release has no
 // backup of its own to restore.
 func (d *DirSlot) needsBackup(ctx context.Context, from update.Slot, p Payload, back bool) (bool, error) {
-	if !d.cfg.RestoreData || back {
+	if back || !d.restoresData() {
 		return false, nil
 	}
 	if p.Release.Counter >= d.installed(from).Counter {
@@ -121,7 +134,7 @@ func (d *DirSlot) backUpData(ctx context.Context, p Payload, back bool) error {
 	switch {
 	case !linked || from == p.Slot:
 		return nil
-	case !d.cfg.RestoreData:
+	case !d.restoresData():
 		return d.backups.Drop(ctx, update.A, update.B) // backups from when RestoreData was enabled are stale
 	}
 	needed, err := d.needsBackup(ctx, from, p, back)

@@ -43,13 +43,15 @@ type DirSlotConfig struct {
 	// component's directory, and are created if missing.
 	Data, Cache string
 	// RestoreData backs up Data before another release runs, and restores it in a rollback. An old
-	// release often cannot read a database that a newer release has migrated.
+	// release often cannot read a database that a newer release has migrated. If it is false, the
+	// settings decide.
 	RestoreData bool
 	// Log is the file that receives the payload's output. It defaults to "log" in the component's
 	// directory. LogBytes limits its size unless the settings do; zero means DefaultLogBytes.
 	Log      string
 	LogBytes int64
-	// Grace is the time from the stop signal to SIGKILL; zero means DefaultGrace.
+	// Grace is the time from the stop signal to SIGKILL; zero means that of the settings, or else
+	// DefaultGrace.
 	Grace time.Duration
 	// Engine runs container releases: "podman", "docker", or the path of such a program. Empty
 	// selects an installed one. ContainerOptions are added to its "run" command.
@@ -105,9 +107,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	if cfg.LogBytes <= 0 {
 		cfg.LogBytes = DefaultLogBytes
 	}
-	if cfg.Grace <= 0 {
-		cfg.Grace = DefaultGrace
-	}
+	cfg.Settings.Grace = cmp.Or(max(cfg.Grace, 0), cfg.Settings.Grace)
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	d := &DirSlot{
 		slots: s, cfg: cfg, log: cfg.Logger.With("component", cfg.Component),
@@ -119,7 +119,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	d.service = unit.Service{Name: name + ".service", Enabled: command.UsesSystemd(cfg.Launcher.impl)}
 	d.containers = &container.Runtime{
 		Dir: s.dir, Name: name, Engine: cfg.Engine, Options: cfg.ContainerOptions, Mounts: []string{cfg.Data, cfg.Cache},
-		Grace: cfg.Grace, Launcher: cfg.Launcher.impl, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
+		Grace: d.grace, Launcher: cfg.Launcher.impl, Log: d.log, LogFile: cfg.Log, AppendLog: d.appendToLog,
 		Describe: d.slotSpec, CurrentSlot: func() update.Slot { return d.links(d.log).Link }, Stopping: d.Stopping,
 	}
 	d.backups = d.newBackups()
@@ -186,7 +186,7 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	}
 	if second := others(p); len(second) > 0 {
 		d.log.Warn("stopping a second instance of the program", "processes", proc.Names(second))
-		if err := d.terminate(ctx, nil, d.cfg.Grace, others); err != nil {
+		if err := d.terminate(ctx, nil, d.grace(p.Slot), others); err != nil {
 			return f, fmt.Errorf("stop a duplicate of the program: %w", err)
 		}
 	}
@@ -314,7 +314,7 @@ func (d *DirSlot) watch(ctx context.Context, p *process) {
 	if left := d.processTree(p); len(left) > 0 && !p.isDropped() { // otherwise Stop signals them
 		e.Left = proc.Names(left)
 		d.log.Warn("stopping the program's remaining child processes", "processes", e.Left)
-		if err := d.terminate(ctx, p, d.cfg.Grace, d.processTree); err != nil {
+		if err := d.terminate(ctx, p, d.grace(p.Slot), d.processTree); err != nil {
 			d.log.Error("the program's child processes are still running", "err", err)
 		}
 	}

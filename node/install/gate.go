@@ -1,20 +1,19 @@
 package install
 
 import (
+	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
-	boundedio "github.com/starling-swarm/starling/artifacts/bounded"
-	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/update"
 )
@@ -25,6 +24,8 @@ var (
 	ErrGateMode = errors.New("install: wrong update lock mode")
 	// ErrLease is returned for a lease with an invalid owner or duration.
 	ErrLease = errors.New("install: invalid lease on the update lock")
+	// ErrLeaseLost is returned for the renewal of a lease that has ended.
+	ErrLeaseLost = cause.New(cause.LeaseLost, "install: the lease on the update lock was lost")
 )
 
 const (
@@ -68,6 +69,8 @@ type GateState struct {
 	Leases []Lease // unexpired, in the order of Grant and Hold
 	// Next is when expiry will open or close the gate; zero means never.
 	Next time.Time
+	// Declared is true if the running release has chosen the mode.
+	Declared bool
 }
 
 // Event converts s to an event for the update state machine.
@@ -82,6 +85,7 @@ func (s GateState) Event() update.Event {
 type lease struct {
 	owner, reason string
 	until         time.Time
+	overrides     bool // it is an operator's permit in mode GateHold
 }
 
 // Gate is the update lock, with which the application controls when the robot may switch to another
@@ -91,11 +95,14 @@ type lease struct {
 // them, does survive. It resumes with the time that it had left when it was last stored, because
 // the application could not renew it during the downtime. Run keeps the stored time current.
 type Gate struct {
-	mode GateMode
 	path string // the lease file, in mode hold
+	// follows is true if the running release chooses the mode. fallback applies if it does not.
+	follows  bool
+	fallback GateMode
 
 	mu     sync.Mutex
-	leases []lease // guarded by mu; one per owner
+	mode   GateMode // guarded by mu
+	leases []lease  // guarded by mu; one per owner
 
 	writing chan struct{} // semaphore that serializes writes of the file
 
@@ -106,7 +113,7 @@ type Gate struct {
 // NewGate returns a gate in the given mode. path is the file that stores the leases, and is needed
 // only in mode GateHold. If the file is corrupt, the gate stays closed for five minutes.
 func NewGate(mode GateMode, path string) (*Gate, error) {
-	g := &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), held: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
+	g := newGate(mode, path)
 	switch mode {
 	case GateNone, GatePermit:
 		return g, nil
@@ -114,17 +121,53 @@ func NewGate(mode GateMode, path string) (*Gate, error) {
 		if path == "" {
 			return nil, errors.New("install: an update lock in mode hold needs a file for its leases")
 		}
-		g.load()
+		g.leases = g.load()
 		return g, nil
 	}
 	return nil, fmt.Errorf(`install: invalid update lock mode %q: expected "permit", "hold" or none`, mode)
+}
+
+func newGate(mode GateMode, path string) *Gate {
+	return &Gate{mode: mode, path: path, changed: make(chan struct{}, 1), held: make(chan struct{}, 1), writing: make(chan struct{}, 1)}
+}
+
+// NewReleaseGate returns a gate whose mode the running release declares; see Follow. It has the mode
+// fallback while a release declares none.
+func NewReleaseGate(fallback GateMode, path string) *Gate {
+	g := newGate(fallback, path)
+	g.follows, g.fallback = true, fallback
+	if fallback == GateHold {
+		g.leases = g.load()
+	}
+	return g
+}
+
+// Follow sets the mode that the running release declares. It has no effect on a gate from NewGate. A change
+// of the mode ends all leases. The new mode applies even if the method fails to store that.
+func (g *Gate) Follow(declared GateMode) error {
+	was, mode := g.State().Mode, cmp.Or(declared, g.fallback)
+	if !g.follows || mode == was {
+		return nil
+	}
+	var leases []lease
+	if mode == GateHold { // the node has restarted if the file has any
+		leases = g.load()
+	}
+	g.mu.Lock()
+	g.mode, g.leases = mode, leases
+	g.mu.Unlock()
+	g.notify()
+	if was == GateHold {
+		return g.store()
+	}
+	return nil
 }
 
 // Run stores the remaining time of the holds until ctx is cancelled: when a hold expires, once a
 // minute, and before it returns. Without Run, a restart revives an expired hold. Run logs a failed
 // write and retries it.
 func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
-	if g.mode != GateHold {
+	if !g.follows && g.State().Mode != GateHold {
 		return
 	}
 	timer := time.NewTimer(holdCheckpoint)
@@ -132,7 +175,7 @@ func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
 	for stale := false; ctx.Err() == nil; { // stale: the file may have more time left than the holds
 		wait := holdCheckpoint
 		g.mu.Lock()
-		for _, l := range g.leases {
+		for _, l := range g.holds() {
 			wait, stale = min(wait, time.Until(l.until)), true
 		}
 		g.mu.Unlock()
@@ -155,14 +198,22 @@ func (g *Gate) Run(ctx context.Context, log *slog.Logger) {
 	}
 }
 
-// dropExpired removes the expired leases. It reports whether the gate had any lease.
+// dropExpired removes the expired leases. It reports whether the gate had any hold.
 func (g *Gate) dropExpired() bool {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	had := len(g.leases) > 0
+	had := len(g.holds()) > 0
 	g.leases = slices.DeleteFunc(slices.Clone(g.leases), func(l lease) bool { return !l.until.After(now) })
 	return had
+}
+
+// holds returns the leases that survive a restart. The caller holds mu.
+func (g *Gate) holds() []lease {
+	if g.mode != GateHold {
+		return nil
+	}
+	return lists.Filter(g.leases, func(l lease) bool { return !l.overrides })
 }
 
 // Changed returns a channel that is signalled after every change of the leases. Expiry is not
@@ -179,63 +230,104 @@ const OverrideOwner = "operator-override"
 
 // Override grants an operator's permit, in place of an application that cannot. It replaces an earlier
 // override, and is otherwise like Grant. A long reason is shortened.
+//
+// If only the release declares mode GateHold, Override ends all holds, and refuses new ones while it lasts.
+// Otherwise a hostile or broken release could prevent its own rollback for ever.
 func (g *Gate) Override(ttl time.Duration, reason string) error {
-	return g.grant(OverrideOwner, ttl, human.OneLine(reason, maxLeaseReason))
+	reason = human.OneLine(reason, maxLeaseReason)
+	if s := g.State(); !s.Declared || s.Mode != GateHold {
+		return g.grant(OverrideOwner, ttl, reason)
+	}
+	return g.put(lease{owner: OverrideOwner, reason: reason, overrides: true}, ttl, func(GateMode, []lease, *lease) ([]lease, error) { return nil, nil })
 }
 
 func (g *Gate) grant(owner string, ttl time.Duration, reason string) error {
-	if g.mode != GatePermit {
-		return fmt.Errorf("%w: a permit requires \"gate: {mode: permit}\" for the component in robot.yaml, but the mode is %q", ErrGateMode, g.mode)
+	return g.put(lease{owner: owner, reason: reason}, ttl, func(mode GateMode, others []lease, _ *lease) ([]lease, error) {
+		return others, checkMode(mode, GatePermit, "a permit")
+	})
+}
+
+func checkMode(is, needs GateMode, what string) error {
+	if is == needs {
+		return nil
 	}
-	return g.put(owner, ttl, reason)
+	return fmt.Errorf("%w: %s requires \"gate: {mode: %s}\" in the release's starling-release.yaml or for the component in robot.yaml, but the mode is %q", ErrGateMode, what, needs, is)
 }
 
 // Hold closes the gate for the duration ttl, or renews the owner's hold. The gate must be in mode
 // GateHold. Hold returns once the lease is on disk.
 func (g *Gate) Hold(owner string, ttl time.Duration, reason string) error {
-	if g.mode != GateHold {
-		return fmt.Errorf("%w: a hold requires \"gate: {mode: hold}\" for the component in robot.yaml, but the mode is %q", ErrGateMode, g.mode)
-	}
-	if err := g.put(owner, ttl, reason); err != nil {
-		return err
-	}
-	return g.store()
+	return g.put(lease{owner: owner, reason: reason}, ttl, func(mode GateMode, others []lease, own *lease) ([]lease, error) {
+		overridden := slices.ContainsFunc(others, func(l lease) bool { return l.overrides })
+		if overridden || own != nil && own.overrides {
+			return nil, fmt.Errorf("%w: an operator has permitted an update", ErrLease)
+		}
+		return others, checkMode(mode, GateHold, "a hold")
+	})
+}
+
+// Renew gives the owner's hold or permit the duration ttl. Unlike Hold and Grant, it fails with ErrLeaseLost
+// if that lease has ended.
+func (g *Gate) Renew(owner string, ttl time.Duration) error {
+	return g.put(lease{owner: owner}, ttl, func(_ GateMode, others []lease, own *lease) ([]lease, error) {
+		if own == nil || own.overrides {
+			return nil, fmt.Errorf("%w: %s has no lease, because it has expired or was released", ErrLeaseLost, owner)
+		}
+		return others, nil
+	})
 }
 
 // Release gives up the owner's lease, if it has one.
 func (g *Gate) Release(owner string) error {
 	g.mu.Lock()
 	g.leases = slices.DeleteFunc(slices.Clone(g.leases), func(l lease) bool { return l.owner == owner })
+	mode := g.mode
 	g.mu.Unlock()
-	g.notify()
-	if g.mode == GateHold {
-		return g.store()
-	}
-	return nil
+	return g.publish(mode)
 }
 
-func (g *Gate) put(owner string, ttl time.Duration, reason string) error {
-	if !manifest.ValidName(owner) || ttl <= 0 || ttl > MaxLease || len(reason) > maxLeaseReason {
-		return fmt.Errorf("%w: owner %q, duration %v: expected a valid name, a duration of up to %v and a reason of up to 200 bytes", ErrLease, owner, ttl, MaxLease)
+// An admission decides on a new lease. It receives the unexpired leases of the other owners, and the owner's
+// own or nil. It returns the other leases that remain.
+type admission func(mode GateMode, others []lease, own *lease) ([]lease, error)
+
+// put adds a lease, or replaces that of its owner. An empty reason keeps the earlier one.
+func (g *Gate) put(l lease, ttl time.Duration, admit admission) error {
+	mode, err := g.add(l, ttl, admit)
+	if err != nil {
+		return err
 	}
-	if !g.add(lease{owner, reason, time.Now().Add(ttl)}) {
-		return fmt.Errorf("%w: the limit of %d lock holders has been reached", ErrLease, MaxLeases)
-	}
-	g.notify()
-	return nil
+	return g.publish(mode)
 }
 
-// add adds l or replaces its owner's lease. It returns false if there are too many leases.
-func (g *Gate) add(l lease) bool {
+func (g *Gate) add(l lease, ttl time.Duration, admit admission) (GateMode, error) {
 	now := time.Now()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	kept := slices.DeleteFunc(slices.Clone(g.leases), func(old lease) bool { return old.owner == l.owner || !old.until.After(now) })
-	if len(kept) >= MaxLeases {
-		return false
+	valid := lists.Filter(g.leases, func(old lease) bool { return old.until.After(now) })
+	own := lists.FirstPointer(valid, func(old lease) bool { return old.owner == l.owner })
+	others, err := admit(g.mode, lists.Filter(valid, func(old lease) bool { return old.owner != l.owner }), own)
+	switch {
+	case err != nil:
+		return g.mode, err
+	case !manifest.ValidName(l.owner) || ttl <= 0 || ttl > MaxLease || len(l.reason) > maxLeaseReason:
+		return g.mode, fmt.Errorf("%w: owner %q, duration %v: expected a valid name, a duration of up to %v and a reason of up to 200 bytes", ErrLease, l.owner, ttl, MaxLease)
+	case len(others) >= MaxLeases:
+		return g.mode, fmt.Errorf("%w: the limit of %d lock holders has been reached", ErrLease, MaxLeases)
+	case own != nil:
+		l.reason = cmp.Or(l.reason, own.reason)
 	}
-	g.leases = append(kept, l)
-	return true
+	l.until = now.Add(ttl)
+	g.leases = append(others, l)
+	return g.mode, nil
+}
+
+// publish signals a change of the leases, and stores them if they are holds.
+func (g *Gate) publish(mode GateMode) error {
+	g.notify()
+	if mode == GateHold {
+		return g.store()
+	}
+	return nil
 }
 
 func (g *Gate) notify() {
@@ -245,9 +337,9 @@ func (g *Gate) notify() {
 
 // State returns the gate's current state.
 func (g *Gate) State() GateState {
-	s := GateState{Mode: g.mode, Open: g.mode != GatePermit}
 	now := time.Now()
 	g.mu.Lock()
+	s := GateState{Mode: g.mode, Open: g.mode != GatePermit, Declared: g.follows && g.mode != g.fallback}
 	leases := g.leases
 	g.mu.Unlock()
 	for _, l := range leases {
@@ -258,83 +350,18 @@ func (g *Gate) State() GateState {
 		if l.until.After(s.Next) {
 			s.Next = l.until // the state changes when the last lease expires
 		}
-		if g.mode == GateHold {
+		if s.Mode == GateHold && !l.overrides {
 			s.Open, s.Reason = false, "held by "+l.owner
 			if l.reason != "" {
 				s.Reason += ": " + l.reason
 			}
 		}
 	}
-	if g.mode == GatePermit {
+	if s.Mode == GatePermit {
 		s.Open = len(s.Leases) > 0
 		if !s.Open {
 			s.Reason = "no permit"
 		}
 	}
 	return s
-}
-
-// leaseFile is the JSON form of the hold leases.
-type leaseFile struct {
-	Format int         `json:"format"`
-	Leases []leaseLine `json:"leases"`
-}
-
-type leaseLine struct {
-	Owner   string `json:"owner"`
-	Reason  string `json:"reason,omitempty"`
-	Seconds int64  `json:"seconds"` // time left when the file was written, rounded up
-}
-
-// store writes the current leases. Writes are serialized, so an older state never replaces a newer
-// one.
-func (g *Gate) store() error {
-	g.writing <- struct{}{}
-	defer func() { <-g.writing }()
-	f := leaseFile{Format: 1, Leases: []leaseLine{}}
-	for _, l := range g.State().Leases {
-		f.Leases = append(f.Leases, leaseLine{l.Owner, l.Reason, int64((l.Left + time.Second - 1) / time.Second)})
-	}
-	data, err := json.Marshal(f)
-	if err != nil {
-		return fmt.Errorf("save the update lock: %w", err)
-	}
-	if err := durable.WriteVital(g.path, data, 0o600); err != nil {
-		return fmt.Errorf("save the update lock: %w", err)
-	}
-	return nil
-}
-
-// corruptLeaseHold is how long the gate stays closed if its lease file is unreadable. An
-// application that held a lease has this long to renew it.
-const corruptLeaseHold = 5 * time.Minute
-
-func (g *Gate) load() {
-	data, err := boundedio.ReadHead(g.path, maxLeaseFile+1)
-	if errors.Is(err, fs.ErrNotExist) {
-		return
-	}
-	now := time.Now()
-	f, ok := parseLeases(data)
-	if err != nil || !ok {
-		g.leases = []lease{{"unknown", "cannot read the lease file", now.Add(corruptLeaseHold)}}
-		return
-	}
-	for _, l := range f.Leases {
-		g.leases = append(g.leases, lease{l.Owner, l.Reason, now.Add(time.Duration(l.Seconds) * time.Second)})
-	}
-}
-
-// parseLeases parses a lease file and reports whether it is valid.
-func parseLeases(data []byte) (leaseFile, bool) {
-	var f leaseFile
-	if len(data) > maxLeaseFile || json.Unmarshal(data, &f) != nil || f.Format != 1 || len(f.Leases) > MaxLeases {
-		return leaseFile{}, false
-	}
-	for _, l := range f.Leases {
-		if !manifest.ValidName(l.Owner) || l.Seconds < 0 || l.Seconds > int64(MaxLease/time.Second) || len(l.Reason) > maxLeaseReason {
-			return leaseFile{}, false
-		}
-	}
-	return f, true
 }

@@ -74,6 +74,8 @@ type Capabilities struct {
 	// Settings is set if the driver applies a release's settings. Limits is set if the kernel
 	// enforces their resource limits.
 	Settings, Limits bool
+	// RestoreData is set if the driver backs up and restores the data of a release that requests it.
+	RestoreData bool
 	// SpaceFactor is how many copies of an image are on disk during installation, not counting the
 	// running release.
 	SpaceFactor int
@@ -90,6 +92,7 @@ func (c Capabilities) Missing(names []string) string {
 		manifest.BackslashRequirement: true, manifest.SettingsRequirement: c.Settings, manifest.ThresholdsRequirement: c.Settings,
 		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
 		fleetconfig.LargeRequirement: c.FleetConfig, syspkg.Requirement: true,
+		manifest.UpdateRulesRequirement: c.Settings, manifest.RestoreDataRequirement: c.RestoreData,
 	}
 	return lists.First(names, func(n string) bool { return !can[n] })
 }

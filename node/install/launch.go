@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/install/internal/unit"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/programsocket"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -61,6 +62,9 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 		return nil, err
 	}
 	l.config = d.config.Plan(l.config, d.settingsReader(l))
+	if err := programsocket.CreateDirs(d.Socket()); err != nil { // a container's mount needs them
+		d.log.Warn(noSocket, "err", err)
+	}
 	if l.argv, err = d.command(l); err != nil {
 		return nil, err
 	}
@@ -142,6 +146,13 @@ func (d *DirSlot) command(l *launch) (argv []string, err error) {
 // directories. Failures do not block the start, because the disk may be read-only.
 func (d *DirSlot) prepareDirs(l *launch) {
 	d.logLimit.Store(l.settings.Limits.LogBytes)
+	group := l.as.GID
+	if container.NeedsEngine(l.dir) { // its accounts are not those of this machine
+		group = 0
+	}
+	if err := d.shareSocket(group); err != nil {
+		d.log.Warn(noSocket, "err", err)
+	}
 	owner := l.as
 	if owner.User == "" && l.image != nil {
 		owner = container.ImageAccount(l.dir)
@@ -218,7 +229,7 @@ func (d *DirSlot) variables(l *launch) []string {
 }
 
 func (d *DirSlot) facts(l *launch) []string {
-	return d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version)
+	return append(d.ownVariables(l.dir, d.cfg.Data, d.cfg.Cache, l.Release.Version), d.socketVariable())
 }
 
 // ownVariables returns the variables that give a payload its directories, component and version.

@@ -17,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/programsocket"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -332,7 +333,7 @@ func (d *Script) Call(ctx context.Context, v Verb, p Payload) ([]byte, error) {
 		in.Version, in.Release, in.Run = p.Release.Version, p.Release.Digest, p.Run
 	}
 	ctx = d.config.redacting(ctx, p)
-	facts := []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot}
+	facts := []string{"STARLING_VERB=" + string(v), "STARLING_COMPONENT=" + d.cfg.Component, "STARLING_SLOT=" + in.Slot, programsocket.Variable + "=" + d.Socket()}
 	config := d.config.running()
 	switch {
 	case v == VerbInstall:

@@ -23,7 +23,7 @@ func (d *DirSlot) startService(ctx context.Context, l *launch) (*process, error)
 		return nil, err
 	}
 	spec := unit.ServiceSpec{
-		Component: d.component, Dir: l.dir, Argv: l.argv, Environment: d.config.environmentFile(ctx, d.environ(l)), LogFile: out.Name(), Grace: d.cfg.Grace,
+		Component: d.component, Dir: l.dir, Argv: l.argv, Environment: d.config.environmentFile(ctx, d.environ(l)), LogFile: out.Name(), Grace: d.grace(l.Slot),
 		Overrides: d.cfg.Service, Account: l.as, Settings: l.settings, Devices: devicesOf(l.settings),
 	}
 	if c := l.compose; c != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
+	"github.com/starling-swarm/starling/node/internal/machine/programsocket"
 )
 
 // settingsIn returns the settings of the release in dir, restricted by the robot's settings.
@@ -29,6 +30,12 @@ func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) 
 	return s.Narrow(robot), err
 }
 
+// LockModeIn returns the mode of the update lock that the release in dir declares.
+func LockModeIn(dir string) (GateMode, error) {
+	s, err := settingsIn(dir, manifest.Settings{})
+	return GateMode(s.Lock), err
+}
+
 // ownVariable matches references to Starling's own variables, such as $STARLING_DATA, which are
 // expanded in the values of a release's settings. A release needs these references because it
 // cannot know its slot's path.
@@ -41,7 +48,7 @@ var anyVariable = regexp.MustCompile(`\$\{?([A-Z][A-Z0-9_]+)\b\}?`)
 // returns the first such reference, or "" if there is none.
 func Unexpanded(value string) string {
 	expanded := []string{
-		"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION", robotenv.SwarmVar,
+		"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION", robotenv.SwarmVar, programsocket.Variable,
 	}
 	for _, m := range anyVariable.FindAllStringSubmatch(value, -1) {
 		if !slices.Contains(expanded, m[1]) && !robotenv.Reserved(m[1]) {

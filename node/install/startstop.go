@@ -1,6 +1,7 @@
 package install
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"syscall"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -161,7 +163,7 @@ func (d *DirSlot) endAll(ctx context.Context, p *process) error {
 			return err
 		}
 	}
-	if err := d.terminate(ctx, p, d.cfg.Grace, d.allProcesses); err != nil || !engaged {
+	if err := d.terminate(ctx, p, d.graceOf(p), d.allProcesses); err != nil || !engaged {
 		return err
 	}
 	return d.containers.StopCompose(ctx) // containers that the compose tool was still starting
@@ -178,6 +180,21 @@ func (d *DirSlot) stopSignal(p *process) syscall.Signal {
 	return unix.SignalNum(s.StopSignal)
 }
 
+// grace returns the time that the release in slot s has to stop.
+func (d *DirSlot) grace(s update.Slot) time.Duration {
+	settings, _ := settingsIn(d.SlotDir(s), d.cfg.Settings) // damaged settings must not prevent a stop
+	return cmp.Or(settings.Grace, d.cfg.Settings.Grace, DefaultGrace)
+}
+
+// graceOf is like grace, for p's release. If p is nil, it uses the current slot.
+func (d *DirSlot) graceOf(p *process) time.Duration {
+	if p != nil {
+		return d.grace(p.Slot)
+	}
+	current, _ := d.Current()
+	return d.grace(current)
+}
+
 // killSignal returns the signal with which systemd stops the command argv of the release in dir, or
 // "" for systemd's default.
 func killSignal(s manifest.Settings, argv []string, dir string) string {
@@ -191,7 +208,7 @@ func killSignal(s manifest.Settings, argv []string, dir string) string {
 // ROS launchers are stopped before that, unless the robot's configuration sets its own KillSignal.
 func (d *DirSlot) stopService(ctx context.Context, p *process) error {
 	if d.cfg.Service["KillSignal"] == "" && d.cfg.Service["ExecStop"] == "" {
-		proc.StopLaunchers(ctx, d.stopSignal(p), d.cfg.Grace, d.allProcesses(p))
+		proc.StopLaunchers(ctx, d.stopSignal(p), d.graceOf(p), d.allProcesses(p))
 	}
 	return d.service.Stop(ctx)
 }
@@ -219,11 +236,11 @@ func catchIgnoredSignals() {
 // update therefore loses only the benefit of running both at once.
 
 // canOverlap reports whether the release that l describes may start while the current payload keeps
-// running. If RestoreData is set, the result is always false, because the data cannot be backed up
+// running. If the data is restored, the result is always false, because the data cannot be backed up
 // while the current payload writes to it.
 func (d *DirSlot) canOverlap(l *launch) bool {
 	p := d.payload()
-	return l.settings.Beside && l.image != nil && !d.cfg.RestoreData && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
+	return l.settings.Beside && l.image != nil && !d.restoresData() && p != nil && p.container != "" && p.Slot != l.Slot && p.Alive()
 }
 
 // startBlueGreen starts l as the payload. The previous container keeps running unmonitored.

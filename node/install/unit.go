@@ -258,7 +258,12 @@ func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	}
 	s, unread := settingsIn(d.SlotDir(p.Slot), manifest.Settings{Env: d.cfg.Env, StopSignal: d.cfg.StopSignal}) // a probe also reports this error
 	own, err := d.supervisor.Own(ctx)
-	facts := d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version)
+	facts := append(d.ownVariables(d.SlotDir(p.Slot), data, cache, p.Release.Version), d.socketVariable())
+	if as, unknown := command.LookupAccount(manifest.Settings{User: own.User}); err == nil {
+		if err := cmp.Or(unknown, d.shareSocket(as.GID)); err != nil {
+			d.log.Warn(noSocket, "err", err)
+		}
+	}
 	env := variables(s, d.config.publish(*p, robotenv.Reader{UID: uidOf(own.User), AtBoot: true}, s, facts), facts)
 	if err == nil { // the file overrides the unit's variables, so it gets only the defaults that the unit lacks
 		home := "HOME=" + cmp.Or(command.HomeOf(cmp.Or(own.User, "root")), data)

@@ -14,6 +14,8 @@ type RobotState struct {
 	Releases     map[string]string `json:"releases"`
 	Frozen       bool              `json:"frozen"`
 	FreezeReason string            `json:"freeze_reason,omitempty"`
+	// UpdatesWaiting lists the components whose update lock keeps a release or new settings waiting.
+	UpdatesWaiting []string `json:"updates_waiting,omitempty"`
 	// Peers lists the other robots that are online.
 	Peers []Peer `json:"peers"`
 }

@@ -143,8 +143,11 @@ type ProgramRequest struct {
 // A GateRequest is an application's request to change its update lock.
 type GateRequest struct {
 	Component string  `json:"component"`
-	Action    string  `json:"action"` // "permit", "hold" or "release"
+	Action    string  `json:"action"` // "permit", "hold", "renew" or "release"
 	Owner     string  `json:"owner"`
 	Seconds   float64 `json:"seconds"` // how long a permit or hold is valid
 	Reason    string  `json:"reason"`
+	// Wait makes the local API delay its response to "renew" for up to this many seconds, until the lease is
+	// lost or GateView.UpdateWaiting changes.
+	Wait float64 `json:"wait,omitempty"`
 }

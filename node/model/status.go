@@ -266,6 +266,8 @@ type GateView struct {
 	Open      bool        `json:"open"`
 	Reason    string      `json:"reason,omitempty"`
 	Leases    []LeaseView `json:"leases"`
+	// UpdateWaiting is true while a release or new settings wait for this lock.
+	UpdateWaiting bool `json:"update_waiting,omitempty"`
 }
 
 // A LeaseView is one application's lease on an update lock.

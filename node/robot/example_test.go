@@ -54,7 +54,7 @@ func fakeNode(w http.ResponseWriter, r *http.Request) {
 	check(json.NewDecoder(r.Body).Decode(&in))
 	if in.Values != nil {
 		fmt.Println("node: metrics", in.Values)
-	} else {
+	} else if in.Action != "renew" {
 		fmt.Println("node:", in.Action, in.Reason)
 	}
 	fmt.Fprint(w, "{}")

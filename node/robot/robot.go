@@ -31,7 +31,8 @@ type Robot struct {
 // started this program, or else the installed starlingd. Connect cannot fail, because each call connects
 // again if necessary.
 //
-// The program must run as the socket's owner, or in the group that api_group in robot.yaml names.
+// A program that a node has started always has access, through the socket in $STARLING_SOCKET. Any other
+// program must run as the socket's owner, or in the group that api_group in robot.yaml names.
 func Connect(socket string) *Robot {
 	sockets := []string{socket}
 	if socket == "" {
@@ -39,14 +40,19 @@ func Connect(socket string) *Robot {
 		if data := os.Getenv("STARLING_DATA"); data != "" { // by default DIR/slots/COMPONENT/data
 			sockets = append([]string{filepath.Join(data, "../../../api.sock")}, sockets...)
 		}
+		if own := os.Getenv("STARLING_SOCKET"); own != "" {
+			sockets = append([]string{own}, sockets...)
+		}
 	}
 	dial := func(ctx context.Context, _, _ string) (_ net.Conn, first error) {
 		for _, path := range sockets {
 			c, err := new(net.Dialer).DialContext(ctx, "unix", path)
-			if !errors.Is(err, fs.ErrNotExist) {
-				return c, err
+			if err == nil {
+				return c, nil
 			}
-			first = cmp.Or(first, err)
+			if first == nil || errors.Is(first, fs.ErrNotExist) && !errors.Is(err, fs.ErrNotExist) {
+				first = err
+			}
 		}
 		return nil, first
 	}
@@ -99,6 +105,10 @@ type Error struct {
 	Code   string `json:"code"`   // as in "starling help exit-codes"; test this, not the texts
 	Reason string `json:"reason"` // what has failed, and why
 	Hint   string `json:"next"`   // what to do next; may be empty
+	// Cause identifies some errors more precisely than Code.
+	Cause struct {
+		Code string `json:"code"`
+	} `json:"cause"`
 }
 
 // Error returns the reason and the hint.

@@ -3,10 +3,11 @@ package robot
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 )
 
-// retryInterval is the delay after a failed request of Watch.
+// retryInterval is the delay after a failed request of Watch or of a Hold.
 const retryInterval = time.Second
 
 // State describes this robot and its peers.
@@ -21,6 +22,8 @@ type State struct {
 	// not a safety function.
 	Frozen       bool
 	FreezeReason string
+	// UpdateWaiting is true while a release or new settings wait for this program's update lock.
+	UpdateWaiting bool
 	// Peers lists the other robots that are online.
 	Peers []Peer
 }
@@ -57,10 +60,7 @@ func (r *Robot) Watch(ctx context.Context) iter.Seq2[State, error] {
 				return
 			}
 			if last, failed = tag, err != nil; failed {
-				select {
-				case <-ctx.Done():
-				case <-time.After(retryInterval):
-				}
+				pause(ctx, retryInterval)
 			}
 		}
 	}
@@ -73,6 +73,7 @@ func (r *Robot) stateAfter(ctx context.Context, tag string) (State, string, erro
 		Tag      string
 		Reason   string `json:"freeze_reason"`
 		Releases map[string]string
+		Waiting  []string `json:"updates_waiting"`
 		Peers    []struct {
 			Peer
 			Releases map[string]string
@@ -83,6 +84,7 @@ func (r *Robot) stateAfter(ctx context.Context, tag string) (State, string, erro
 	}
 	s := in.State
 	s.Release, s.FreezeReason = in.Releases[r.component], in.Reason
+	s.UpdateWaiting = slices.Contains(in.Waiting, r.component)
 	for _, p := range in.Peers {
 		p.Release = p.Releases[r.component]
 		s.Peers = append(s.Peers, p.Peer)

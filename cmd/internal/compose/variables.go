@@ -90,7 +90,7 @@ func references(text string) (all []reference) {
 var robotVariables = []string{
 	"HOME", "PWD", "PATH", "COMPOSE_PROJECT_NAME",
 	"STARLING_SLOT", "STARLING_DATA", "STARLING_CACHE", "STARLING_COMPONENT", "STARLING_VERSION",
-	"STARLING_ROBOT", "STARLING_SWARM", "STARLING_LABELS", "STARLING_SETTINGS",
+	"STARLING_ROBOT", "STARLING_SWARM", "STARLING_LABELS", "STARLING_SETTINGS", "STARLING_SOCKET",
 }
 
 // starlingVariable matches the start of a STARLING_ reference, the only kind that robots expand in

@@ -6,7 +6,6 @@
 package embedded
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +19,6 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/daemon"
-	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/robot"
 )
 
@@ -107,14 +105,9 @@ func load(o Options) (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	app, ok := c.Components[manifest.DefaultComponent]
-	if !ok {
+	if _, ok := c.Components[manifest.DefaultComponent]; !ok {
 		return nil, fmt.Errorf("%w: %s must list the component %s, which is this program", config.ErrConfig, o.Config, manifest.DefaultComponent)
 	}
-	if cmp.Or(app.Gate.Mode, string(install.GateNone)) == string(install.GateNone) {
-		app.Gate.Mode = string(install.GateHold)
-	}
-	c.Components[manifest.DefaultComponent] = app
 	return c, nil
 }
 

@@ -62,6 +62,8 @@ func checkDriverSupport(s *manifest.Settings, driver string) error {
 		return errors.New("the setting \"beside\" (blue-green updates) requires --driver container: other drivers stop the old program before they start the new program")
 	case s.StopSignal != "" && driver == "data":
 		return errors.New("stop_signal has no effect with --driver data, which runs no program")
+	case (s.Grace != 0 || s.RestoresData()) && driver == "data":
+		return errors.New("grace and restore_data have no effect with --driver data, which runs no program")
 	case s.Confines() && driver == manifest.ComposeDriver:
 		return errors.New("with the compose driver, set the limits, user, groups and devices of each service in the compose file (mem_limit, cpus, pids_limit, user, group_add, devices)")
 	case s.Confines() && driver != manifest.ContainerDriver && driver != bundle.DefaultDriver:

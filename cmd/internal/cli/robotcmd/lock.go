@@ -208,7 +208,7 @@ func checkLockAction(g *node.GateView, action string) error {
 	if g.Mode == "" {
 		has = "no update lock is configured, so the robot updates whenever a rollout reaches it"
 	}
-	return problem.New(api.Usage, fmt.Sprintf("to use mode %s, add this under \"components\" in the robot's configuration\n    %s: {gate: {mode: %s}}\n  and restart the node", want, g.Component, want),
+	return problem.New(api.Usage, fmt.Sprintf("to use mode %s, ship a release with \"gate: {mode: %[1]s}\" in its starling-release.yaml, or add this under \"components\" in the robot's configuration\n    %s: {gate: {mode: %[1]s}}\n  and restart the node", want, g.Component),
 		"cannot use \"lock %s\" for component %s: %s", action, g.Component, has)
 }
 
@@ -218,7 +218,7 @@ func printLock(c *cli.Env, g *node.GateView) {
 		word = "locked: " + g.Reason
 	}
 	mode := map[string]string{
-		"":       "none: the robot may update at any time; to enable the lock, set gate.mode of " + g.Component + " in the configuration",
+		"":       "none: the robot may update at any time; to enable the lock, set gate.mode of " + g.Component + " in its release or in the configuration",
 		"permit": "permit: locked, except while the program permits updates",
 		"hold":   "hold: unlocked, except while the program holds the lock",
 	}[g.Mode]

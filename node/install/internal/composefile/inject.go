@@ -23,8 +23,8 @@ const (
 // A reference is text in which the tool substitutes a variable. Render does not escape it.
 type reference string
 
-// inject gives a service the variables in o.Inject and the mount of o.SettingsFile. The variables
-// override the service's own, as they override those of a release. The exception is a variable that
+// inject gives a service the variables in o.Inject and the mounts of o.SettingsFile and o.SocketDir.
+// The variables override the service's own, as they override those of a release. The exception is a variable that
 // the service computes from itself, as in MAP: /maps/${MAP}.
 //
 // Docker's tools find the values in their environment; see ToolVariables. For podman-compose, see
@@ -47,8 +47,10 @@ func (p *Project) inject(service string, o Options) {
 			env[name] = nil
 		}
 	}
-	if o.SettingsFile != "" && !covered(s, o.SettingsFile) {
-		s["volumes"] = append(as[[]any](s["volumes"]), o.SettingsFile+":"+o.SettingsFile+":ro")
+	for _, path := range []string{o.SettingsFile, o.SocketDir} {
+		if path != "" && !covered(s, path) {
+			s["volumes"] = append(as[[]any](s["volumes"]), path+":"+path+":ro")
+		}
 	}
 }
 

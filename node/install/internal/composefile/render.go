@@ -29,8 +29,8 @@ type Options struct {
 	Inject []string
 	// Secrets are values that should not appear on a command line.
 	Secrets []string
-	// SettingsFile is mounted into each service, unless it is empty.
-	SettingsFile string
+	// SettingsFile and SocketDir are mounted into each service, unless they are empty.
+	SettingsFile, SocketDir string
 }
 
 // Render returns the files to pass to the compose tool, by file name. All variables in them are

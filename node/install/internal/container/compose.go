@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/robotenv"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/programsocket"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -73,6 +74,9 @@ func (r *Runtime) Compose(spec Spec) *Compose {
 		options: composefile.Options{LogBytes: spec.LogBytes, StopSignal: spec.StopSignal, Defaults: spec.Defaults},
 	}
 	c.options.Inject, c.options.Secrets, c.options.SettingsFile = spec.Config.Names(), spec.Config.SecretValues(), spec.Config.File
+	if c.options.SocketDir = spec.SocketDir; spec.SocketDir != "" {
+		c.options.Inject = append(c.options.Inject, programsocket.Variable)
+	}
 	c.project, c.loadErr = composefile.Load(c.source(), c.env, spec.Config.Values)
 	if c.loadErr != nil { // it may quote a variable's value
 		c.loadErr = outcome.Refuse(redact.New(c.options.Secrets...).String(c.loadErr.Error()), c.loadErr)

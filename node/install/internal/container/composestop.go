@@ -153,7 +153,7 @@ func (r *Runtime) StopCompose(ctx context.Context) error {
 			slot = r.CurrentSlot()
 		}
 		c := r.composeReleaseIn(slot)
-		c.stopServices(ctx, e, ids, r.Grace)
+		c.stopServices(ctx, e, ids, r.Grace(slot))
 		// In an older release, anonymous volumes may hold the only copy of a service's data.
 		if err := e.remove(ctx, ids, c.resolved()); err != nil {
 			return err

@@ -28,12 +28,12 @@ import (
 // A Runtime manages the containers, images and volumes of one component. It keeps its state in
 // files in Dir and in the engine.
 type Runtime struct {
-	Dir      string        // the component's directory, which holds the slots
-	Name     string        // prefix of container names, such as "starling-nav-3fa9c1"
-	Engine   string        // name or path of the engine; empty selects an installed one
-	Options  []string      // extra options for the engine's "run" command
-	Mounts   []string      // host directories that a single container sees at the same path
-	Grace    time.Duration // from SIGTERM to SIGKILL
+	Dir      string                          // the component's directory, which holds the slots
+	Name     string                          // prefix of container names, such as "starling-nav-3fa9c1"
+	Engine   string                          // name or path of the engine; empty selects an installed one
+	Options  []string                        // extra options for the engine's "run" command
+	Mounts   []string                        // host directories that a single container sees at the same path
+	Grace    func(update.Slot) time.Duration // from SIGTERM to SIGKILL
 	Launcher command.Launcher
 	Log      *slog.Logger
 
@@ -56,6 +56,8 @@ type Spec struct {
 	StopSignal string
 	// Config has the fleet's values, and names the settings file to mount.
 	Config robotenv.Config
+	// SocketDir holds the socket of the node. Each container mounts it, unless it is empty.
+	SocketDir string
 
 	// These fields apply to a single container only.
 	Argv    []string // empty runs the image's command
@@ -118,6 +120,9 @@ func (r *Runtime) containerArgs(image *Image, spec Spec) (args []string, input s
 	if file := spec.Config.File; file != "" {
 		args = append(args, "--volume", file+":"+file+":ro")
 	}
+	if dir := spec.SocketDir; dir != "" {
+		args = append(args, "--volume", dir+":"+dir+":ro")
+	}
 	config := configIn(spec.Dir)
 	if sig := config.StopSignalFor(spec.StopSignal, nil, spec.Argv); sig != "" {
 		args = append(args, "--stop-signal", sig)
@@ -179,7 +184,7 @@ func (r *Runtime) Stop(ctx context.Context, of ...update.Slot) error {
 		if !slices.Contains(strings.Fields(existing), name) {
 			continue
 		}
-		e.stop(ctx, r.Log, r.Grace, name)
+		e.stop(ctx, r.Log, r.Grace(s), name)
 		if err := r.saveOutput(ctx, e, name); err != nil {
 			r.Log.Warn("cannot save the container's output before removing it", "err", err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/node/internal/machine/programsocket"
 )
 
 // The variables that Config.Own returns.
@@ -95,7 +96,7 @@ func (c Config) SecretValues() []string {
 // inherit it from the node. It is false for SwarmVar, with which users may configure the node, and
 // which then has the same value.
 func Reserved(name string) bool {
-	return name == RobotVar || name == LabelsVar || name == FileVar || strings.HasPrefix(name, LabelPrefix)
+	return name == RobotVar || name == LabelsVar || name == FileVar || name == programsocket.Variable || strings.HasPrefix(name, LabelPrefix)
 }
 
 // Settings is the content of the settings file. Programs rely on its keys.

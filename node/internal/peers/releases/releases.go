@@ -188,7 +188,7 @@ func (t *Tracker) State(ctx context.Context) (*model.RobotState, error) {
 	}
 	s := &model.RobotState{
 		Schema: model.RobotSchema, Name: v.ID, Swarm: v.Swarm, Labels: labelsOf(v.Me()), Releases: versions(v, t.own()),
-		Frozen: v.Halted, FreezeReason: v.HaltReason, Peers: []model.Peer{},
+		Frozen: v.Halted, FreezeReason: v.HaltReason, Peers: []model.Peer{}, UpdatesWaiting: t.programs.UpdatesWaiting(),
 	}
 	online := t.cluster.Members()
 	announced := t.ofPeers(ctx, v, online)

@@ -80,7 +80,7 @@ func (r *Runner) execute(ctx context.Context, g *errgroup.Group, a update.Action
 				return e
 			}
 			p := r.payload(a.Slot, a.Content)
-			return r.activated(ctx, a.Op, r.configured(p, r.cfg.Installer.Start(ctx, p)))
+			return r.activated(ctx, a.Op, r.configured(p, r.withLockOf(a.Slot, func() error { return r.cfg.Installer.Start(ctx, p) })))
 		})
 	case update.Stop:
 		r.stopProbes()
@@ -363,7 +363,7 @@ func (r *Runner) activate(ctx context.Context, a update.Switch) update.Event {
 		e = r.switchStopped(ctx, a)
 	} else if e = r.prepareStart(ctx, a.Op, a.To, a.Content); e == nil {
 		p := r.payload(a.To, a.Content)
-		e = r.activated(ctx, a.Op, r.configured(p, r.cfg.Installer.Activate(ctx, p, a.Back)))
+		e = r.activated(ctx, a.Op, r.configured(p, r.withLockOf(a.To, func() error { return r.cfg.Installer.Activate(ctx, p, a.Back) })))
 	}
 	if reverts {
 		if err := r.hook(ctx, install.PostRevert, a.To, a.Content.Release); err != nil {
@@ -395,7 +395,7 @@ func (r *Runner) switchStopped(ctx context.Context, a update.Switch) update.Even
 		return update.ActivateFailed{Op: a.Op, Err: "this driver can roll back only after the program is started", Later: true}
 	}
 	p := r.payload(a.To, a.Content)
-	if err := r.configured(p, d.Move(ctx, p)); err != nil {
+	if err := r.configured(p, r.withLockOf(a.To, func() error { return d.Move(ctx, p) })); err != nil {
 		code, text := classify(err)
 		return update.ActivateFailed{Op: a.Op, Code: code, Err: text, Later: errors.Is(err, install.ErrLater)}
 	}

@@ -80,11 +80,7 @@ type Env struct {
 // Run.
 func New(c Config, env Env, n Node) (*Runner, error) {
 	if c.Gate == nil {
-		g, err := install.NewGate(install.GateNone, "")
-		if err != nil {
-			return nil, err
-		}
-		c.Gate = g
+		c.Gate = install.NewReleaseGate(install.GateNone, filepath.Join(env.Dir, "gate"))
 	}
 	if err := durable.MkdirAll(env.Dir, 0o700); err != nil { // not fatal: the installed program can run without it
 		env.Log.Error("cannot create the component's state directory", "component", c.Name, "err", err)
@@ -110,6 +106,11 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 		n.History.RecordEvent(c.Name, "record-damaged", err.Error())
 	}
 	r.u, r.phase = update.New(rec, c.Update), rec.Phase
+	if d, ok := c.Installer.(linker); ok { // new settings must not find the lock open while Run looks for the program
+		if slot, linked := d.Current(); linked {
+			r.followLock(slot)
+		}
+	}
 	r.publish()
 	return r, nil
 }

@@ -216,6 +216,11 @@ func (r *Runner) Run(ctx context.Context) error {
 		close(r.started)
 		return fmt.Errorf("component %s: %w", r.cfg.Name, err)
 	}
+	if found.Running {
+		r.followLock(found.Slot)
+	} else if found.Linked {
+		r.followLock(found.Link)
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return r.cfg.Installer.Run(ctx) })
 	g.Go(func() error { return r.eventLoop(ctx, g, found) })

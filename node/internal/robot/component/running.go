@@ -5,6 +5,11 @@ import (
 	"github.com/starling-swarm/starling/node/update"
 )
 
+// A linker is a driver with a link to the slot that runs, or is about to.
+type linker interface {
+	Current() (update.Slot, bool)
+}
+
 // Runs returns the release of the program that runs now, or zero. Unlike Snapshot.Running, it does not wait
 // for the driver to report a start, because the new program may ask first.
 func (r *Runner) Runs() manifest.Digest {
@@ -12,7 +17,7 @@ func (r *Runner) Runs() manifest.Digest {
 	if !s.busy || s.history.release.IsZero() {
 		return s.Running.Digest
 	}
-	if d, ok := r.cfg.Installer.(interface{ Current() (update.Slot, bool) }); ok {
+	if d, ok := r.cfg.Installer.(linker); ok {
 		if slot, linked := d.Current(); linked && s.record.Slots[slot].Release.Digest != s.history.release {
 			return s.Running.Digest // the previous program is still stopping
 		}

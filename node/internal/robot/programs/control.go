@@ -78,12 +78,27 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 		return nil, err
 	}
 	g := viewGate(r.Lock())
-	g.Schema, g.Component = model.GateSchema, r.Name()
+	g.Schema, g.Component, g.UpdateWaiting = model.GateSchema, r.Name(), ps.blocksUpdate(r)
 	return &g, nil
 }
 
+// UpdatesWaiting returns the components whose update lock keeps a release or new settings waiting.
+func (ps *Set) UpdatesWaiting() (names []string) {
+	for _, r := range ps.Components {
+		if ps.blocksUpdate(r) {
+			names = append(names, r.Name())
+		}
+	}
+	return names
+}
+
+func (ps *Set) blocksUpdate(r *component.Runner) bool {
+	settings := ps.Config.Load()
+	return !r.Lock().Open && (!r.Waiting().IsZero() || settings != nil && !settings.Waiting().IsZero())
+}
+
 // SetGate changes a component's update lock and returns its new state. Errors wrap
-// install.ErrGateMode, install.ErrLease or nodeerr.ErrRequest.
+// install.ErrGateMode, install.ErrLease, install.ErrLeaseLost or nodeerr.ErrRequest.
 func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 	r, err := ps.Find(q.Component)
 	if err != nil {
@@ -98,10 +113,13 @@ func (ps *Set) SetGate(q model.GateRequest) (*model.GateView, error) {
 		err = r.Gate().Grant(q.Owner, ttl)
 	case "hold":
 		err = r.Gate().Hold(q.Owner, ttl, q.Reason)
+	case "renew":
+		err = r.Gate().Renew(q.Owner, ttl)
 	case "release":
 		err = r.Gate().Release(q.Owner)
+		ps.History.NotifyChange() // the owner may be waiting in a renewal
 	default:
-		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold" or "release"`, nodeerr.ErrRequest, q.Action)
+		err = fmt.Errorf(`%w: unknown action %q: expected "permit", "hold", "renew" or "release"`, nodeerr.ErrRequest, q.Action)
 	}
 	if err != nil {
 		return nil, err

@@ -349,7 +349,7 @@ func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
 	}
 	overridden := slices.ContainsFunc(lock.Leases, func(l install.Lease) bool { return l.Owner == install.OverrideOwner })
 	switch {
-	case j.Action == control.Release && (lock.Mode != install.GatePermit || !overridden):
+	case j.Action == control.Release && (!lock.Open || !overridden):
 		return done("%s has no operator's permit for %s", robot, j.Component), ""
 	case j.Action == control.Release:
 		if err := gate.Release(install.OverrideOwner); err != nil {
@@ -358,7 +358,7 @@ func executeOnLock(j *job, robot string) (control.Receipt, cause.Code) {
 		return done("%s has released the operator's permit for %s", robot, j.Component), ""
 	case lock.Mode == install.GateNone:
 		return done("%s has no update lock for %s, and needs no permit", robot, j.Component), cause.CommandWithoutLock
-	case lock.Mode == install.GateHold:
+	case lock.Mode == install.GateHold && !(lock.Declared && j.program.RunsRefusedRelease()):
 		return refused(human.WithCause("the update lock is in mode hold, which an operator cannot override", lock.Reason)), cause.CommandLocked
 	case j.program.Status().StopCause.Code == cause.StoppedLocally:
 		return refused(component.ErrStoppedLocally), cause.CommandAfterLocalStop

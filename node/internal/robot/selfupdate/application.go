@@ -152,6 +152,7 @@ func Unsupported(requires []string, s manifest.Settings) (deferred, ignored []st
 	add(&deferred, "devices", s.Devices != nil)
 	add(&ignored, "limits", s.Limits != manifest.Limits{})
 	add(&ignored, "stop_signal", s.StopSignal != "")
+	add(&ignored, "grace", s.Grace != 0)
 	return deferred, ignored
 }
 
