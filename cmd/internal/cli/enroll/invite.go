@@ -44,7 +44,7 @@ type InviteOptions struct {
 // robots connect to this node.
 func (o *InviteOptions) DeliveryFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
+	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 366d")
 	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which robots reach this node (can be repeated; default its own addresses, and those of relays and base stations)")
 	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text, and write a file only if -o is given")
 	f.StringVarP(&o.Out, "out", "o", "", "write the invite to this `file` (default invite.json, or invite-ID.json if that exists)")
@@ -150,6 +150,7 @@ func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	}
 	say("%s lets %s join swarm %s until %s", what, human.Count(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
+	say("keep it secret: %s", theftOf(i))
 	hint := c.Hint
 	if i.Text != "" {
 		hint = func(format string, args ...any) { say("hint: "+format, args...) }
@@ -160,6 +161,12 @@ func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	if secrets && !i.base {
 		hint("when it has joined, seal the secrets for it on this laptop: starling config apply")
 	}
+}
+
+// theftOf states what the thief of an invite could do.
+func theftOf(i *Invitation) string {
+	return fmt.Sprintf("a thief could join, download all releases and settings, receive the secrets of later settings and disturb updates, "+
+		"but could not ship anything; to cancel it, run: starling invite rm %s", i.ID)
 }
 
 // IsForOperator reports whether i was created by "starling operator invite".

@@ -155,10 +155,10 @@ func TestJoiningNeedsTheSecretOfAValidInvite(t *testing.T) {
 	})
 }
 
-func TestAnInviteLastsAtMostThirtyDays(t *testing.T) {
+func TestAnInviteLastsAtMostAYear(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ad := runLaptop(t)
-		for seconds, want := range map[int64]error{30 * 24 * 3600: nil, 30*24*3600 + 1: nodeerr.ErrRequest} {
+		for seconds, want := range map[int64]error{366 * 24 * 3600: nil, 366*24*3600 + 1: nodeerr.ErrRequest} {
 			_, err := ad.newInvite(ad.Cluster.View(), model.InviteRequest{Seconds: seconds, Addresses: []string{"127.0.0.1:7947"}})
 			require.ErrorIs(t, err, want)
 		}
