@@ -12,6 +12,7 @@ import (
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/health/reports"
 	"github.com/starling-swarm/starling/node/internal/inspect/auditlog"
+	"github.com/starling-swarm/starling/node/internal/machine/crashlog"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/robot/component"
@@ -75,6 +76,7 @@ func (n *Node) openIdentity() error {
 	if !n.cfg.NoReserve {
 		n.reserve.Open()
 	}
+	c.Crashes = crashlog.Load(c.Dir)
 	damaged, err := c.Dir.Repair()
 	if err != nil {
 		log.Warn("cannot back up the key and the membership; continuing", "err", err)

@@ -94,7 +94,7 @@ func (n *Node) machine(s *status.Snapshot) *status.Machine {
 			m.Unreachable = append(m.Unreachable, rpc.WhyUnreachable(a.Err))
 		}
 	}
-	m.Relay = n.relay.State()
+	m.Relay, m.Crashes = n.relay.State(), c.Crashes.Recent(s.Now)
 	m.RefusedBy, m.Clones = n.syncer.Refusals.Persistent(c.Timing.Pull/2), n.discovery.RecentClones()
 	m.Omitted = n.discovery.Clones.Omitted()
 	if c.OperatorNode && m.Alone {

@@ -319,6 +319,26 @@ func (h *Health) SetHealthyBefore(seconds uint32) {
 // its rollout. It is 0 if the report does not state them.
 func (h *Health) HealthyBefore() uint32 { return uint32(h.extra() >> healthyBeforeAt) }
 
+// crashesMetric holds the result of NodeCrashes. Older builds ignore it.
+const crashesMetric = "died"
+
+// SetNodeCrashes adds how often the robot's node has crashed recently. Call it last, because it does nothing if
+// the report has no space left.
+func (h *Health) SetNodeCrashes(n int) {
+	if n > 0 && len(h.Metrics) < MaxMetrics {
+		h.Metrics = append(h.Metrics, Metric{Name: crashesMetric, Value: int64(n)})
+	}
+}
+
+// NodeCrashes returns how often the robot's node has crashed recently, or 0 if the report does not state that.
+func (h *Health) NodeCrashes() int {
+	i := slices.IndexFunc(h.Metrics, func(m Metric) bool { return m.Name == crashesMetric })
+	if i < 0 {
+		return 0
+	}
+	return int(min(max(h.Metrics[i].Value, 0), math.MaxUint16))
+}
+
 // MarkHeldTemporarily adds that Held ends without a permit, because its cause is a hold or an update
 // window. The mark is needed only while the program is failing.
 func (h *Health) MarkHeldTemporarily() { h.setExtra(temporaryBit, temporaryBit) }

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"syscall"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
@@ -54,6 +55,11 @@ func KeepAgent(ctx context.Context, file, startedBy string, env []string, stderr
 	running, end := context.WithCancelCause(ctx)
 	defer end(nil)
 	self.Restart = func() { end(ErrRestart) }
+	committed := make(chan struct{}, 1)
+	self.OnCommit = func() { async.Signal(committed) }
+	if self.Dir != "" {
+		go updateFreezeService(running, self, committed, log)
+	}
 	err = Keep(running, file, env, stderr, func(c *config.Config, log *slog.Logger) (Options, error) {
 		o, err := prepare(c, log)
 		o.agent = &self

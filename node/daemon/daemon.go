@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
 	"github.com/starling-swarm/starling/node/install"
+	"github.com/starling-swarm/starling/node/internal/machine/crashlog"
 	"github.com/starling-swarm/starling/node/internal/robot/selfupdate"
 	"github.com/starling-swarm/starling/node/join"
 )
@@ -47,6 +48,7 @@ type Options struct {
 	warnings   []node.Warning
 	mistakes   error              // the error of config.Check; nil if Run was called without a file
 	agent      *selfupdate.Config // nil unless this process updates itself
+	crashes    *crashlog.Recorder // nil if the process does more than run this node
 	monitoring *monitoring
 }
 
@@ -61,6 +63,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		own := *c
 		own.Join, c = "", &own
 	}
+	opts.recordCrashes(c, log)
 	warnings := append(warnOfMistakes(c, opts.mistakes, log), opts.warnings...)
 	cfg, err := Config(c, log)
 	cfg.Former = formerComponents(c, log)
@@ -94,6 +97,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	cfg.Amend = opts.monitoring.amend
 	n, err := node.New(cfg)
 	if err == nil {
+		opts.recordCrashes(c, log) // the directory may be new
 		err = errors.Join(serve(ctx, n, c, cfg.Components, log, opts), n.Close())
 	}
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -18,7 +19,9 @@ import (
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
+	"github.com/starling-swarm/starling/node/internal/machine/crashlog"
 	"github.com/starling-swarm/starling/node/internal/machine/localfs"
+	"github.com/starling-swarm/starling/node/internal/machine/reaper"
 )
 
 // If the node cannot start, the service retries with exponential backoff from firstPause to
@@ -40,12 +43,26 @@ const (
 // weeks. If a later configuration is invalid, the last valid configuration stays in effect and the
 // status names the mistake.
 //
-// Keep adapts runtime.GOMAXPROCS to the node's load, unless env sets GOMAXPROCS.
+// Keep adapts runtime.GOMAXPROCS to the node's load, unless env sets GOMAXPROCS. It records a crash of
+// the process, which the next start reports. As process 1, it reaps orphans.
 func Keep(ctx context.Context, file string, env []string, stderr io.Writer, prepare func(*config.Config, *slog.Logger) (Options, error)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go adaptGOMAXPROCS(ctx, env)
-	return keep(ctx, newAttempt(file, env, stderr, prepare), env, stderr, firstPause)
+	if os.Getpid() == 1 {
+		go reaper.Run(ctx, reaper.Delay)
+	}
+	var crashes crashlog.Recorder
+	run := newAttempt(file, env, stderr, func(c *config.Config, log *slog.Logger) (Options, error) {
+		o, err := prepare(c, log)
+		o.crashes = &crashes
+		return o, err
+	})
+	err := keep(ctx, run, env, stderr, firstPause)
+	if unrecorded := crashes.Stop(); unrecorded != nil { // not deferred, because a panic is no clean exit
+		fmt.Fprintln(stderr, "warning: the next start may report this exit as a crash:", unrecorded)
+	}
+	return err
 }
 
 func keep(ctx context.Context, run func(context.Context) error, env []string, stderr io.Writer, pause time.Duration) error {

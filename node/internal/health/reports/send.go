@@ -60,6 +60,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		why := rs.deferUnable(v, h, &status)
 		h.SetCause(why)
 		rs.Causes.attach(h, why, status.ProgramCause)
+		h.SetNodeCrashes(rs.Cluster.Crashes.Recent(time.Now()))
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
 		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
 		direct := !isMetered || v.Order == nil || metered.isCritical(v, h)

@@ -388,6 +388,18 @@ var Conditions = []Condition{
 		find:   findFormerComponents,
 	},
 	{
+		Code: "node_crashed", Rule: "node", Severity: Warning,
+		Cause:  "A member's node has crashed in the last 24 hours. The alert has the count. The programs have kept running.",
+		Remedy: "Run `starling preserve NAME`, and attach `robot/daemon/crash.txt` to a bug report.",
+		warn:   warnOwnCrashes,
+	},
+	{
+		Code: "robot_node_crashed", Severity: Warning, scope: robotReports,
+		Cause:  "Robots report that their nodes have crashed in the last 24 hours.",
+		Remedy: "Each of them raises `node_crashed`.",
+		warn:   warnRobotCrashes,
+	},
+	{
 		Code: "window_unusable", Rule: "node", Severity: Warning, For: linger,
 		Cause:  "A robot does not activate a release, because it cannot trust its clock, or because its update window and the plan's never overlap.",
 		Remedy: "`starling rollout explain ROBOT` shows the cause. Correct the robot's clock, or one of the windows.",

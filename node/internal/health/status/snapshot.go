@@ -100,6 +100,7 @@ type Machine struct {
 	Omitted     map[member.Index]member.ID // machines that a merge has omitted, by the index that they still use
 	Leaderless  time.Duration              // see LeaderlessTimer
 	Relay       network.RelayState
+	Crashes     int // of the node, within crashlog.Window
 
 	FeatureLevel       *model.LevelView
 	RosterPending      bool // the roster here derives from the order's, and is not decided yet

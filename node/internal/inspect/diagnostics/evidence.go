@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime/pprof"
 	"slices"
 	"time"
 
@@ -21,6 +22,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/inspect/logs"
 	"github.com/starling-swarm/starling/node/internal/inspect/logtext"
 	"github.com/starling-swarm/starling/node/internal/inspect/spool"
+	"github.com/starling-swarm/starling/node/internal/machine/crashlog"
 	"github.com/starling-swarm/starling/node/internal/metrics/series"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -155,7 +157,23 @@ func (w evidenceWriter) writeAll(ctx context.Context, request, of string) {
 			w.json("machine.json", now)
 		}
 		w.File("metrics.csv", w.metrics)
+		w.process()
 		w.logs(ctx)
+	}
+}
+
+// process writes the trace of the node's last crash, and its profiles. A profile has only sizes and the names of
+// functions. A trace has the text of a panic too, so its secrets are removed.
+func (w evidenceWriter) process() {
+	secrets, trace := w.records.Cluster.Secrets, w.records.Cluster.Dir.Path(crashlog.TraceFile)
+	if len(w.records.Cluster.Crashes) > 0 {
+		w.File("daemon/crash.txt", func(to io.Writer) error {
+			out := secrets.Redactor().Writer(to)
+			return errors.Join(copyIfExists(out, trace), out.Close())
+		})
+	}
+	for _, name := range []string{"heap", "goroutine"} {
+		w.File("daemon/"+name+".pprof", func(to io.Writer) error { return pprof.Lookup(name).WriteTo(to, 0) })
 	}
 }
 

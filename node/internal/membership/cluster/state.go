@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/inspect/redact"
+	"github.com/starling-swarm/starling/node/internal/machine/crashlog"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 )
@@ -26,8 +27,9 @@ type State struct {
 	Releases     *verified.Releases
 	Profile      string // the name of Timing
 	Timing       Timing
-	OperatorNode bool      // the node has an operator's key
-	Started      time.Time // the start time of in-memory counters
+	OperatorNode bool             // the node has an operator's key
+	Started      time.Time        // the start time of in-memory counters
+	Crashes      crashlog.Crashes // of this node's earlier processes
 	Leaving      atomic.Bool
 	Metered      atomic.Bool   // the link to the swarm is metered
 	Secrets      *redact.Known // the values that must not leave this machine

@@ -45,7 +45,9 @@ type Config struct {
 	CheckProgram func(program string) error
 	// Restart makes this process shut down its node and start the rescue binary. It must not block.
 	Restart func()
-	Log     *slog.Logger
+	// OnCommit, if not nil, is called after each commit. It must not block.
+	OnCommit func()
+	Log      *slog.Logger
 }
 
 // A Driver switches between agent binaries. It does not affect the programs of other components. The
@@ -147,6 +149,15 @@ func (d *Driver) Activate(ctx context.Context, p install.Payload, back bool) err
 	}
 	d.restart(ctx, p)
 	return nil
+}
+
+// Commit records that p has passed its trial.
+func (d *Driver) Commit(ctx context.Context, p install.Payload) error {
+	err := d.Data.Commit(ctx, p)
+	if err == nil && d.cfg.OnCommit != nil {
+		d.cfg.OnCommit()
+	}
+	return err
 }
 
 // restart ends this process, so that Boot runs again.
