@@ -186,6 +186,7 @@ func (s *Set) Merge(branches []*Set, p Preference) (c Change, needed bool) {
 		default:
 			continue
 		}
+		s.withdrawStolen(&c, b)
 		c.RenewRoot, needed = c.RenewRoot || s.forksRoot(b) || b.ref.Root == s.ref.Root && b.ref.Targets > s.ref.Targets, true
 	}
 	c.Releases = slices.DeleteFunc(c.Releases, func(l Listed) bool { return slices.ContainsFunc(c.Withdraw, l.sameRelease) })
@@ -195,6 +196,18 @@ func (s *Set) Merge(branches []*Set, p Preference) (c Change, needed bool) {
 		}
 	}
 	return c, needed
+}
+
+// withdrawStolen withdraws the releases of s whose key b has removed as stolen, unless b keeps them.
+func (s *Set) withdrawStolen(c *Change, b *Set) {
+	for _, key := range lists.Filter(s.releaseKeys, b.Stolen) {
+		signed, _ := s.SignedWith(key)
+		for _, l := range signed {
+			if !b.lists(l) && !slices.ContainsFunc(c.Withdraw, l.sameRelease) {
+				c.Withdraw = append(c.Withdraw, l)
+			}
+		}
+	}
 }
 
 func (l Listed) sameRelease(m Listed) bool { return l.Ref.Digest == m.Ref.Digest }

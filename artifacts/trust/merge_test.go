@@ -156,6 +156,17 @@ func TestOldTargetsDoNotWinUnderANewRoot(t *testing.T) {
 	require.False(t, open(t, mixed, nil).Supersedes(held, Preference{}))
 }
 
+func TestAMergeWithdrawsTheReleasesOfAKeyThatTheBranchReportsStolen(t *testing.T) {
+	base := withJob(t)
+	removed := withKeys(t, base, ownerAndPerson, tomorrow, func(k *Keyring) { k.Release = nil })
+	unaware := withKeys(t, base, ownerAndPerson, tomorrow, func(k *Keyring) { k.Operator = pubs("op", "job", "ana") })
+	unaware = shipped(t, shipped(t, unaware, ciSecrets, nextWeek, release("app", "6.6", 3)), ownerAndPerson, nextWeek, release("app", "1.2", 4))
+	stolen, _ := unaware.Release("app", "6.6")
+	out := merged(t, unaware, removed, Preference{})
+	require.True(t, out.Withdrawn(stolen.Ref.Digest))
+	require.Equal(t, []string{"1.0", "1.1", "1.2"}, versionsOf(out))
+}
+
 func TestForkedRootsKeepEveryRemoval(t *testing.T) {
 	base := withKeys(t, withJob(t), ownerAndPerson, today, func(k *Keyring) { k.Operator = pubs("op", "job", "ana") })
 	first := withKeys(t, base, ownerAndPerson, tomorrow, func(k *Keyring) { k.Operator = pubs("op", "job", "ana-2") })

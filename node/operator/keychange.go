@@ -43,18 +43,19 @@ type KeyChangeEffects struct {
 // the owners sign.
 func (c *KeyChange) Check() (*KeyChangeEffects, error) {
 	effects := c.effects()
-	if c.Stolen {
+	if c.Stolen || c.merges() {
 		return effects, nil
 	}
 	err := c.checkWithdrawals()
-	if err == nil && effects.Rebootstrap && c.Operator.Status.Order != nil && !c.merges() {
+	if err == nil && effects.Rebootstrap && c.Operator.Status.Order != nil {
 		err = c.Operator.Swarm().CheckCanRotate()
 	}
 	return effects, err
 }
 
 // merges reports whether the trust metadata is split. The voters may then reject this operator, and a
-// rollout may be waiting for the merge, so the change waits for neither.
+// rollout may be waiting for the merge, so the change waits for neither. The merge may also have to withdraw the
+// active release, which the operator's node then rolls back.
 func (c *KeyChange) merges() bool { return c.Operator.Status.Warns("merge_unsigned") }
 
 // checkWithdrawals refuses to withdraw a release that is active or being rolled out.
