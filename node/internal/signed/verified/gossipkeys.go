@@ -40,6 +40,8 @@ type keyRotation struct {
 	since       time.Time     // since when a newer key has been propagating, or zero
 	due         time.Time     // time of the next step, or zero
 	shelved     [][]byte      // the keys of superseded rosters, newest first; see restoreShelvedKey
+	// ownSide holds the keys that only this node's side of a split has; see View.KeysFor.
+	ownSide [][]byte
 }
 
 // shelve remembers a key whose roster was superseded.
@@ -117,7 +119,11 @@ func (v *View) KeysFor(known uint32) [][]byte {
 	if known > 0 && bytes.Equal(v.KeysInUse[0], v.GossipKeys[0]) {
 		return v.GossipKeys[:1]
 	}
-	return v.GossipKeys
+	if known == 0 {
+		return v.GossipKeys
+	}
+	// A member of this node's side of a split must notice, too, that the other side lacks its key.
+	return append(v.GossipKeys[:1:1], lists.Filter(v.GossipKeys[1:], func(key []byte) bool { return !hasKey(v.ownSideKeys, key) })...)
 }
 
 // acceptRosterKey accepts the gossip key that the current roster specifies.
@@ -138,6 +144,7 @@ func (k *Keeper) acceptKeys(r *join.MetaReply, roster *member.Roster, keep bool)
 	// After a split, the sender's side cannot decrypt this node's messages.
 	apart := len(older) > 0 && !hasKey(older, k.rotation.primary) && (len(before) == 0 || !hasKey(older, before[0]))
 	if apart {
+		k.rotation.ownSide = lists.Filter(before, func(key []byte) bool { return !hasKey(older, key) })
 		before = slices.Concat(older, before)
 		before = before[:min(len(before), gossip.MaxKeys-1)]
 	} else if missed := slices.IndexFunc(older, func(key []byte) bool { return hasKey(before, key) }); missed > 0 && len(before) < gossip.MaxKeys {

@@ -249,7 +249,7 @@ func (k *Keeper) publish() {
 	}
 	k.split.enforce(&v)
 	enforceRefusals(&v, k.refusals.set)
-	v.KeysInUse = k.rotation.ring(v.GossipKeys)
+	v.KeysInUse, v.ownSideKeys = k.rotation.ring(v.GossipKeys), k.rotation.ownSide
 	old := k.view.Load()
 	if old != nil && old.same(&v) {
 		return

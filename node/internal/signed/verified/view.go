@@ -61,6 +61,7 @@ type View struct {
 	GossipKeys  [][]byte // newest first
 	GossipKey   uint32
 	KeysInUse   [][]byte      // the same keys in keyring order; the first encrypts
+	ownSideKeys [][]byte      // see keyRotation.ownSide
 	Superseded  chan struct{} // closed when a newer view is published
 	Learnt      time.Time
 }
