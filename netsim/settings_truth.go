@@ -181,6 +181,9 @@ func (s *robotSettings) onLaunch(p *payload, what install.Payload) {
 	state, program := w.truth.stateOf(s.p), w.truth.stateOf(p)
 	running, runs := p.Running()
 	l := invariant.Launch{Release: what.Release, Values: before.values, Kept: what.Config == nil, Settings: state.Running, Restart: runs && running.Release == what.Release}
+	if g := p.r.group; g != nil {
+		l.SwitchTakes = g.Device.Switch * time.Duration(len(w.payloadsOf(p.r.name)))
+	}
 	if !l.Kept {
 		l.Values = what.Config.Values
 	}

@@ -86,6 +86,11 @@ func (c *Checker) OnEvent(m *Machine, e node.Event) {
 		c.lastCommand[m] = c.now()
 		c.mu.Unlock()
 	}
+	if p := m.payload(e.Component); p != nil && e.Kind == "payload-ended" {
+		c.mu.Lock()
+		c.historyOf(p).pairs.exitedAt = c.now()
+		c.mu.Unlock()
+	}
 	if e.Kind == "seat-lost" {
 		s := seatOf(m.LastView())
 		c.mu.Lock()

@@ -52,6 +52,12 @@ func (b *orders) ended(c *rolloutHistory, o *order.Order) bool {
 	return b.wasReplaced(c) || r.Status.Final() || active || quarantined || o.Generation != c.generation || b.discarded(c.position) || o.Time > b.expires[r.Plan]
 }
 
+// mayHaveEnded is like ended, for the order o that starts the next rollout. A completed partial rollout leaves
+// no sign, and the order that showed its end may have been superseded before any node had it.
+func (b *orders) mayHaveEnded(c *rolloutHistory, o *order.Order) bool {
+	return b.ended(c, o) || b.partial[c.last.Rollout.Plan] && o.Rollout.Start > c.last.Index+1
+}
+
 // wasReplaced reports whether another rollout has replaced c.
 func (b *orders) wasReplaced(c *rolloutHistory) bool {
 	for _, x := range b.rollouts {

@@ -109,8 +109,8 @@ func (c *Checker) Unsettled(p *Payload, o *order.Order) string {
 	t := h.release(a.Active.Digest)
 	failed := t.reverted || t.activated && s.Committed.IsZero() && s.Running.IsZero()
 	v := p.Robot.LastView()
-	withdrawn := v != nil && v.Trust != nil && v.Trust.Withdrawn(a.Active.Digest)
-	fits := rel != nil && rel.fits(p.Robot.Model) && !withdrawn && !failed && !c.mayKeep(o, p, s.Committed) &&
+	refused := o.Quarantined(a.Active.Digest) || v != nil && v.Trust != nil && v.Trust.Withdrawn(a.Active.Digest)
+	fits := rel != nil && rel.fits(p.Robot.Model) && !refused && !failed && !c.mayKeep(o, p, s.Committed) &&
 		!(p.isSettings() && c.keepsLastGoodPair(p.Robot, o)) &&
 		!slices.ContainsFunc(c.orders.underWay(o), func(x *rolloutHistory) bool { return x.component == p.Component })
 	return unsettled(s, s.Committed.Digest == a.Active.Digest, fits, a.Active.Version)

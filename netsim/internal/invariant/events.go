@@ -418,6 +418,7 @@ func (c *Checker) OnShip(p *rollout.Plan, digest manifest.Digest, rel *manifest.
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.plans[digest], c.orders.expires[digest], c.orders.replaces[digest] = s, p.Expires, p.Choice.Replaces
+	c.orders.partial[digest] = p.Choice.Only.Count() > 0
 }
 
 // OnResume records that an operator resumes a rollout.

@@ -103,7 +103,7 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 			rollouts = append(slices.DeleteFunc(rollouts, func(x *order.Rollout) bool { return x.ID == r.ID && x.Plan == r.Plan }), r)
 		}
 		all := append(c.offersOf(o, rollouts, v.Self), pinned...)
-		if active := c.release(activeIn(o, p.Component).Digest); active != nil && !active.fits(p.Robot.Model) {
+		if active := c.release(activeIn(o, p.Component).Digest); active != nil && (!active.fits(p.Robot.Model) || c.changes.Refusal(p.Robot.Name, active.ref()) != nil) {
 			all = append(all, offer{component: p.Component, release: p.State().Committed})
 		}
 		if slices.ContainsFunc(settings, func(s manifest.Ref) bool { return all.allow(p.Component, release, s) }) {

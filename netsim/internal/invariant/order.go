@@ -21,6 +21,7 @@ type orders struct {
 	active   map[manifest.Digest]bool
 	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
 	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
+	partial  map[manifest.Digest]bool   // the plans for selected robots
 	links    checkedLinks
 	history  []*order.Order // oldest first
 	newest   *order.Order
@@ -67,7 +68,7 @@ type stageRecord struct {
 func newOrders() *orders {
 	return &orders{
 		at: map[Position]decided{}, genesis: map[manifest.Digest]generationStart{}, rollouts: map[rolloutKey]*rolloutHistory{},
-		active: map[manifest.Digest]bool{}, expires: map[manifest.Digest]int64{}, replaces: map[manifest.Digest]uint64{},
+		active: map[manifest.Digest]bool{}, expires: map[manifest.Digest]int64{}, replaces: map[manifest.Digest]uint64{}, partial: map[manifest.Digest]bool{},
 		links: checkedLinks{},
 	}
 }
@@ -221,7 +222,7 @@ func (b *orders) checkRollout(o *order.Order, at Position) (findings []finding, 
 	c := b.rollouts[keyOf(r)]
 	if c == nil {
 		c = &rolloutHistory{id: r.ID, component: r.Component, replaces: b.replaces[r.Plan], generation: o.Generation, genesis: at.genesis, start: r.Start, voters: o.Electorate.Version}
-		if was := b.predecessor(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.ended(was, o) && c.replaces != was.id {
+		if was := b.predecessor(o, c); was != nil && was.last.Rollout.Opened.Count() > 0 && !b.mayHaveEnded(was, o) && c.replaces != was.id {
 			findings = append(findings, newFinding("one-active-rollout", "rollout %d appears in state %s, but rollout %d has not ended (it was %s in state %s)", r.ID, o.Pointer(), was.id, was.last.Rollout.Status, was.last.Pointer()))
 		}
 		b.rollouts[keyOf(r)] = c

@@ -30,7 +30,8 @@ type pairHistory struct {
 	good    pair   // the last pair that ran while nothing on the robot was on trial
 	joint   bool   // the last change of the pair replaced both halves
 	// restartDue is the time until which a switch of the settings may restart the program with the same pair.
-	restartDue time.Duration
+	restartDue          time.Duration
+	startedAt, exitedAt time.Duration // of the last start and the last reported exit
 }
 
 // current returns the pair of the program's last start, or zero.

@@ -19,6 +19,8 @@ type Launch struct {
 	// Skipped is set if this is the program's first start, and the robot has not tried the values
 	// of the swarm's active settings.
 	Skipped bool
+	// SwitchTakes is how long the robot needs to restart all its programs.
+	SwitchTakes time.Duration
 	// Restart is set if the same release is still running.
 	Restart bool
 }
@@ -35,9 +37,11 @@ func (c *Checker) OnLaunch(p *Payload, l Launch) {
 	before := h.current()
 	// A crashed program may start with new values just before the switch restarts it. That restart is
 	// needed to reset its count of exits.
-	overtaken := c.now() < h.restartDue
+	// If it exits at the instant of a restart, the node cannot know which run has ended.
+	overtaken := c.now() < h.restartDue || h.exitedAt != 0 && h.exitedAt == h.startedAt
+	h.startedAt = c.now()
 	if h.restartDue = 0; !l.Restart && before.release == l.Release && !maps.Equal(l.Values, before.values) {
-		h.restartDue = c.now() + time.Second
+		h.restartDue = c.now() + time.Second + l.SwitchTakes
 	}
 	list = append(list, c.checkPair(p, pair{l.Release, l.Values}, settings, l.Settings)...)
 	c.reachIf(len(l.Values) > 0, "own-settings")
