@@ -321,6 +321,12 @@ groups:
         annotations:
           summary: "{{ with $labels.member }}{{ . }}: {{ end }}A robot still runs the program of a component that was removed or reconfigured."
           next: "On that robot, restore the component, or run starling program stop NAME."
+      - alert: StarlingNodeCrashed
+        expr: max by (swarm, member, name) (starling_condition{code="node_crashed"} * on (job, instance) group_left (swarm) starling_node_info)
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ with $labels.member }}{{ . }}: {{ end }}A member's node has crashed in the last 24 hours. The alert has the count. The programs have kept running."
+          next: "Run starling preserve NAME, and attach robot/daemon/crash.txt to a bug report."
       - alert: StarlingWindowUnusable
         expr: max by (swarm, member, name) (starling_condition{code="window_unusable"} * on (job, instance) group_left (swarm) starling_node_info)
         labels: {severity: warning}
