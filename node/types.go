@@ -1,6 +1,8 @@
 package node
 
 import (
+	"time"
+
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
 	"github.com/starling-swarm/starling/node/model"
 	"github.com/starling-swarm/starling/node/osnet"
@@ -226,7 +228,9 @@ const (
 	KnowledgeSchema       = model.KnowledgeSchema
 	LinksSchema           = model.LinksSchema
 	LogsSchema            = model.LogsSchema
-	MaxInviteLife         = model.MaxInviteLife
+	LongestInviteLife     = model.LongestInviteLife
+	// Deprecated: this was the limit of earlier versions. Use LongestInviteLife.
+	MaxInviteLife         = 30 * 24 * time.Hour
 	MaxOwnLinks           = model.MaxOwnLinks
 	MaxPieceParts         = model.MaxPieceParts
 	MaxPublicationBytes   = model.MaxPublicationBytes

@@ -15,9 +15,13 @@ import (
 const (
 	// DefaultInviteLife is how long an invite is valid by default.
 	DefaultInviteLife = time.Hour
-	// MaxInviteLife limits how long an invite is valid, because an invite is a credential. A disk image with an
+	// LongestInviteLife limits how long an invite is valid, because an invite is a credential. A disk image with an
 	// invite may wait on a shelf for a year.
-	MaxInviteLife = 366 * 24 * time.Hour
+	LongestInviteLife = 366 * 24 * time.Hour
+	// MaxInviteLife was the limit of earlier versions.
+	//
+	// Deprecated: use LongestInviteLife.
+	MaxInviteLife = 30 * 24 * time.Hour
 )
 
 // An InviteRequest holds the settings of a new invite.

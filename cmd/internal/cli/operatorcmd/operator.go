@@ -55,7 +55,7 @@ owner key. Until step 3, Ana's laptop is a read-only member of the swarm.`,
 		RunE: func(cmd *cobra.Command, args []string) error { return inviteOperator(cmd.Context(), c, args[0], o) },
 	}
 	f := cmd.Flags()
-	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 30d")
+	f.StringVar(&o.Expires, "expires", "7d", "`duration` for which the invite is valid, at most 366d")
 	f.StringArrayVar(&o.Addrs, "at", nil, "`HOST:PORT` at which the other laptop can reach this node; can be repeated (default: the detected addresses)")
 	f.BoolVar(&o.Text, "text", false, "print the invite as one line of text instead of writing a file")
 	f.StringVarP(&o.Out, "out", "o", "", "write the invite to `file` (default NAME.invite)")

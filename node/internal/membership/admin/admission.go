@@ -233,8 +233,8 @@ func (ad *Service) newInvite(v *verified.View, r model.InviteRequest) (*join.Inv
 		return nil, err
 	}
 	life := cmp.Or(time.Duration(r.Seconds)*time.Second, model.DefaultInviteLife)
-	if r.Seconds < 0 || r.Seconds > int64(model.MaxInviteLife/time.Second) {
-		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", nodeerr.ErrRequest, life.Hours()/24, model.MaxInviteLife/(24*time.Hour))
+	if r.Seconds < 0 || r.Seconds > int64(model.LongestInviteLife/time.Second) {
+		return nil, fmt.Errorf("%w: invalid invite lifetime of %.1f days: expected more than 0 and at most %d days", nodeerr.ErrRequest, life.Hours()/24, model.LongestInviteLife/(24*time.Hour))
 	}
 	role := member.Robot
 	switch r.Role {
