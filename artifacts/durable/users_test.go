@@ -41,6 +41,7 @@ func TestNodesWriteTheirStateDurably(t *testing.T) {
 		"node/internal/inspect/logruns/logruns.go",
 		"node/internal/inspect/logtimes/logtimes.go",
 		"node/internal/machine/systemd/files.go",
+		"node/internal/robot/selfupdate/freeze.go",
 		"node/operator/fleetconfig.go",
 		"node/robot/robot.go",
 	}, users, "use durable.WriteFile, or add the file to this list")
