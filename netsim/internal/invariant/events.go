@@ -274,7 +274,8 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		h.out = p.Robot.Starts()
 	}
 	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Effective(), stopped: haltReason(v), follows: follows}
-	if !s.leavesBlocked() && !follows { // a rollback needs no voter
+	permitsItself := !installed && v.Electorate.Has(v.Self) // any voter may permit a first install
+	if !s.leavesBlocked() && !follows && !permitsItself {   // a rollback needs no voter
 		s.noVoter = c.noVoterReachable(p.Robot, v)
 	}
 	s.selected = c.maySelect(p.Component, v.Self, to)
