@@ -241,6 +241,9 @@ func (e *updateExplainer) progress() {
 		e.as(model.ExplainStays, model.NoNextStep, "%s%s%s", rep.Describe(), stayReason(v.Order, rep.Component, running(rep), e.course.Reason), e.because)
 	case e.course.Release.IsZero():
 		e.as(model.ExplainBlocked, wording.FixHint(rep.Component), "runs %s, which was rolled back, and the swarm has no earlier release; the robot stays on it unless its previous software is usable", rep.Running.Describe(rep.Component))
+	case v.Trust != nil && phase == member.Committed && !isListed(v, e.course.Release):
+		e.as(model.ExplainUnknownRelease, "if operators have worked apart, an owner must run: starling key merge; otherwise ship a release",
+			"cannot update to %s, because the owners' list of releases lacks it", e.target)
 	case e.course.May == rollout.MayFetch:
 		e.as(model.ExplainBatchNotOpen, watchHint, "is waiting to update to %s (phase %s): %s", e.target, rep.Phase, order.NameRobots(e.course.Reason, v.Roster))
 	case takesTurns(v, w.Index) && sn.switchingVoter(v, w.Index) != "":
@@ -248,6 +251,11 @@ func (e *updateExplainer) progress() {
 	default:
 		e.as(model.ExplainUpdating, watchHint, "is updating to %s (phase %s, %s)%s", e.target, rep.Phase, order.NameRobots(e.course.Reason, v.Roster), e.because)
 	}
+}
+
+func isListed(v *verified.View, release manifest.Ref) bool {
+	_, listed := v.Trust.ReleaseByDigest(release.Digest)
+	return listed
 }
 
 func describeUnhealthy(r *model.ReportView) string {
