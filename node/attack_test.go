@@ -97,7 +97,7 @@ func TestAttackWithExhaustedCounters(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("the canary runs it", func() bool {
-		return slices.ContainsFunc(s.robots, func(m *testNode) bool { return m.Node.programs.Components[0].Status().Running.Version == "1.1.0" })
+		return slices.ContainsFunc(s.robots, func(m *testNode) bool { return m.Node.programs.Components()[0].Status().Running.Version == "1.1.0" })
 	})
 	for _, m := range s.robots {
 		require.Empty(t, m.cluster.ReadyView().Alarm)
@@ -157,7 +157,7 @@ func TestAttackWithAnOutdatedMirror(t *testing.T) {
 		require.NoError(t, err)
 	}
 	runs := func(version string) func() bool {
-		return func() bool { return robot.Node.programs.Components[0].Status().Running.Version == version }
+		return func() bool { return robot.Node.programs.Components()[0].Status().Running.Version == version }
 	}
 	reach(mirror)
 	s.wait("it has asked the mirror", func() bool { return robot.syncer.Pull(s.ctx, mirror.cluster.Key(), "") == nil })

@@ -60,6 +60,9 @@ type Config struct {
 	// Components are the parts of the robot's software. The list is empty on a machine that runs no
 	// managed program.
 	Components []Component
+	// AddComponent, if not nil, lets signed releases add components to a machine that has some. It is called
+	// when a release adds one, and again whenever the node is opened.
+	AddComponent func(name string) (Component, error)
 	// Former lists components that are not configured any more, but whose programs may still run.
 	// Only Name and Installer are used. Status warns about such a program, and SetProgram stops it.
 	// It is also stopped before a component of the same name starts its program.

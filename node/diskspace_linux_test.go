@@ -83,7 +83,7 @@ func TestDiskSpaceCheckMatchesTheRollout(t *testing.T) {
 	s.rollOut(next)
 	var reported string
 	s.wait("it has no room", func() bool {
-		st := small.programs.Components[0].Status()
+		st := small.programs.Components()[0].Status()
 		reported = st.Reason
 		return st.Result == member.Deferred && reported != ""
 	})

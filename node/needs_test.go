@@ -59,7 +59,7 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	const why = "waits for maps 1.1.0, runs 1.0.0"
 	for _, m := range s.robots[:3] {
 		s.wait("it waits, ready to switch", func() bool {
-			st := m.programs.Components[0].Status()
+			st := m.programs.Components()[0].Status()
 			return st.Phase == member.Staged && st.Result == member.Deferred && st.Reason == why && st.Running.Version == "1.0.0"
 		})
 	}
@@ -83,6 +83,6 @@ func TestAReleaseWaitsForAnotherComponent(t *testing.T) {
 	s.rollOut(maps)
 	s.robots = s.robots[:3]
 	s.wait("they go on by themselves", s.all("1.1.0"))
-	require.Equal(t, "1.0.0", bare.programs.Components[0].Status().Committed.Version)
-	require.Empty(t, bare.programs.Components[0].Status().Progress, "nothing is fetched in vain")
+	require.Equal(t, "1.0.0", bare.programs.Components()[0].Status().Committed.Version)
+	require.Empty(t, bare.programs.Components()[0].Status().Progress, "nothing is fetched in vain")
 }

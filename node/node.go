@@ -54,6 +54,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/releases"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/robot/additions"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/robot/remote"
 	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
@@ -108,6 +109,7 @@ type Node struct {
 	receipts  *receipts.Exchange
 	host      *targets.Host
 	retrier   *targets.Retrier
+	additions *additions.Service
 	auditor   *remote.Auditor
 	commands  *remote.Server
 	commander *remote.Client
@@ -241,7 +243,7 @@ func (n *Node) joinAndStart(ctx context.Context, start func(...loop)) error {
 		},
 		func(ctx context.Context) error { return n.rollouts.TrackConcurrent(ctx, n.history.NotifyChange) },
 		n.discovery.Paths.Run, n.discovery.WatchClones, n.freezes.Forward, n.commands.Run, n.mirror.Run,
-		n.rollbacks.Spread, n.branches.Spread, n.sharer.Run, n.voter.RecordSignedRollbacks, n.admin.DeliverCarry,
+		n.rollbacks.Spread, n.branches.Spread, n.sharer.Run, n.voter.RecordSignedRollbacks, n.admin.DeliverCarry, n.additions.Run,
 	)
 	if c.OperatorNode {
 		start(n.admin.Run, n.packer.Run)
@@ -326,7 +328,7 @@ func (n *Node) Leave(ctx context.Context) error {
 			n.cfg.Log.Debug("cannot transfer leadership", "err", err)
 		}
 	}
-	if len(n.programs.Components) > 0 {
+	if len(n.programs.Components()) > 0 {
 		select {
 		case <-n.reports.Done():
 		case <-share.Done(): // a voter is unreachable; the others have the report

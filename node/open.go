@@ -111,27 +111,32 @@ func (n *Node) openPrograms() (err error) {
 		n.programs.Former = append(n.programs.Former, &programs.Former{Name: c.Name, Driver: c.Installer})
 	}
 	for _, c := range n.cfg.Components {
-		c.Name = cmp.Or(c.Name, manifest.DefaultComponent)
-		if c.Installer == nil || !manifest.ValidName(c.Name) {
-			return fmt.Errorf("%w: component %q needs a valid name and an Installer", ErrConfig, c.Name)
-		}
-		if _, self := c.Installer.(selfupdate.Self); self {
-			c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
-		}
-		env := n.componentEnv(c.Name)
-		env.Measure, env.BeforeStart, env.Config = n.metrics.Board.Program, n.programs.ReplaceFormer, n.settings
-		r, err := component.New(component.Config(c), env, n.host.Node())
+		r, err := n.newRunner(c)
 		if err != nil {
 			return err
 		}
 		if selfupdate.IsStarlingd(c.Installer) {
 			n.programs.Agent = r
 		} else {
-			n.programs.Components = append(n.programs.Components, r)
+			n.programs.Configured = append(n.programs.Configured, r)
 		}
 	}
+	n.additions.Restore()
 	n.settings.Open(n.componentEnv(fleetconfig.Component), n.host.Node())
 	return nil
+}
+
+func (n *Node) newRunner(c Component) (*component.Runner, error) {
+	c.Name = cmp.Or(c.Name, manifest.DefaultComponent)
+	if c.Installer == nil || !manifest.ValidName(c.Name) {
+		return nil, fmt.Errorf("%w: component %q needs a valid name and an Installer", ErrConfig, c.Name)
+	}
+	if _, self := c.Installer.(selfupdate.Self); self {
+		c.Watches = append(slices.Clip(c.Watches), n.host.AgentWatch(c.Name))
+	}
+	env := n.componentEnv(c.Name)
+	env.Measure, env.BeforeStart, env.Config = n.metrics.Board.Program, n.programs.ReplaceFormer, n.settings
+	return component.New(component.Config(c), env, n.host.Node())
 }
 
 // componentEnv returns the resources that every component gets.

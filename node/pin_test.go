@@ -28,7 +28,7 @@ func TestAPinnedRobotStays(t *testing.T) {
 	s.publish(rel, star)
 	s.rollOut(rel)
 	s.wait("it is done", func() bool { r := s.op.Status().Rollout; return r != nil && r.Final })
-	runs := func(m *testNode) string { return m.programs.Components[0].Status().Committed.Version }
+	runs := func(m *testNode) string { return m.programs.Components()[0].Status().Committed.Version }
 	for _, m := range s.robots {
 		want := "1.1.0"
 		if m == kept {

@@ -65,8 +65,8 @@ func TestRestartOfDaemonAndProgramDoesNotFailATrial(t *testing.T) {
 	r.rec = rec
 	r.start()
 	r.until("1.1.0 runs again", func(component.Snapshot) bool { return r.ran() == "1.1.0\n1.1.0\n" })
-	require.Equal(t, member.Trial, r.node.programs.Components[0].Status().Phase)
-	h := r.node.programs.Components[0].Health()
+	require.Equal(t, member.Trial, r.node.programs.Components()[0].Status().Phase)
+	h := r.node.programs.Components()[0].Health()
 	require.Equal(t, member.Deferred, h.Result, "others would count it as lost")
 	require.Equal(t, "on trial again: it was off meanwhile", h.Reason)
 	require.Empty(t, rec.Failed)
@@ -91,7 +91,7 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	const why = "stopped by hand: start it when you are clear of the arm"
 	d.ByHand(t.Context(), false)
 	r.until("the reason", func(s component.Snapshot) bool { return s.Stopped == why })
-	h := r.node.programs.Components[0].Health()
+	h := r.node.programs.Components()[0].Health()
 	require.Equal(t, member.Deferred, h.Result)
 	require.Equal(t, why, h.Reason)
 	require.NotZero(t, h.Healthy, "what it was well before is lost")
@@ -161,6 +161,6 @@ func TestAProgramIsStoppedAndStarted(t *testing.T) {
 	require.NoError(t, os.MkdirAll(filepath.Join(r.node.cluster.Dir.Path("state", "app", "stopped"), "in the way"), 0o700))
 	_, err = r.node.SetProgram(t.Context(), ProgramRequest{Action: "stop"})
 	require.ErrorContains(t, err, "app is stopped, but starts again if starlingd is restarted")
-	require.False(t, r.node.programs.Components[0].Status().Up)
+	require.False(t, r.node.programs.Components()[0].Status().Up)
 	require.ErrorIs(t, syscall.Kill(pid, 0), syscall.ESRCH, "it runs")
 }

@@ -17,8 +17,8 @@ import (
 )
 
 // StartPrograms starts the committed release of each component and leaves it running. It is a
-// fallback for a robot on which New fails with the full configuration. It uses only Dir, Components
-// and Log. Programs that are already running are not restarted.
+// fallback for a robot on which New fails with the full configuration. It uses only Dir, Components,
+// AddComponent and Log. Programs that are already running are not restarted.
 func StartPrograms(cfg Config) error {
 	ctx, stop := context.WithCancel(context.Background())
 	stop()

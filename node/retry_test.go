@@ -57,7 +57,7 @@ func TestRetryRequestNeedsAnOperatorAndAFreshTicket(t *testing.T) {
 	gate, err := install.NewGate(install.GateHold, filepath.Join(t.TempDir(), "gate"))
 	require.NoError(t, err)
 	robot := s.changeComponent(func(c *Component) { c.Gate = gate })
-	app := robot.programs.Components[0]
+	app := robot.programs.Components()[0]
 	rollBack := func() {
 		_, err := robot.Rollback(s.ctx, "", "")
 		require.NoError(t, err)

@@ -48,7 +48,7 @@ func (n *Node) rolloutSnapshot() *status.Snapshot {
 	if v.Electorate == nil {
 		s.Bootstrap = n.admin.DescribeBootstrap(v, s.Members)
 	}
-	s.HasComponents, s.Gates = len(n.programs.Components) > 0, map[string]install.GateState{}
+	s.HasComponents, s.Gates = len(n.programs.Components()) > 0, map[string]install.GateState{}
 	for _, r := range n.programs.Visible() {
 		s.Gates[r.Name()] = r.Lock()
 	}

@@ -100,12 +100,12 @@ func (r *loneRobot) start() (stop func()) {
 func (r *loneRobot) until(what string, cond func(component.Snapshot) bool) {
 	r.t.Helper()
 	end := time.After(2 * time.Minute)
-	for !cond(r.node.programs.Components[0].Status()) {
+	for !cond(r.node.programs.Components()[0].Status()) {
 		select {
 		case <-r.node.Changed():
 		case <-time.After(20 * time.Millisecond): // not every step of the updater triggers Changed
 		case <-end:
-			require.Fail(r.t, "timed out waiting for: "+what, "%s", r.node.programs.Components[0].Status().Status)
+			require.Fail(r.t, "timed out waiting for: "+what, "%s", r.node.programs.Components()[0].Status().Status)
 		}
 	}
 }
@@ -151,7 +151,7 @@ func TestIsolatedRobotRollsBackAnExpiredTrial(t *testing.T) {
 	r.until("back on 1.0.0", func(s component.Snapshot) bool {
 		return s.Phase == member.Reverted && s.Running.Version == "1.0.0" && s.Healthy > 0
 	})
-	require.Contains(t, r.node.programs.Components[0].Status().Reason, "did not stay healthy for")
+	require.Contains(t, r.node.programs.Components()[0].Status().Reason, "did not stay healthy for")
 	require.Regexp(t, `^(1\.1\.0\n)?1\.0\.0\n$`, r.ran(), "a busy machine may not get to 1.1.0 in the second that it has")
 	link, err := os.Readlink(filepath.Join(r.cfg.Dir, "slots", "app", "current"))
 	require.NoError(t, err)
@@ -170,7 +170,7 @@ func TestLogTailOfACrashedProgramIsReported(t *testing.T) {
 	r.onTrial("echo starting; echo 'no such camera: /dev/video0' >&2; exit 3")
 	r.start()
 	r.until("back on 1.0.0", func(s component.Snapshot) bool { return s.Phase == member.Reverted && s.Running.Version == "1.0.0" })
-	h := r.node.programs.Components[0].Health()
+	h := r.node.programs.Components()[0].Health()
 	require.Equal(t, "program ended: exit status 3: no such camera: /dev/video0", h.Reason)
 	here := r.node.programs.Views()[0]
 	require.Equal(t, "exit status 3: no such camera: /dev/video0", here.LastExit)

@@ -241,7 +241,7 @@ func (s *swarm) wait(what string, cond func() bool) {
 			for _, m := range append([]*testNode{s.op}, s.robots...) {
 				if m.cluster.IsReady() {
 					v := m.cluster.ReadyView()
-					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.cluster.Gossip.Members()), len(m.programs.Components))
+					s.t.Logf("%s: order %s, members %d, robots %d", v.ID, v.Pointer(), len(m.cluster.Gossip.Members()), len(m.programs.Components()))
 					for _, r := range m.Node.programs.All() {
 						s.t.Logf("   %s", r.Status().Status)
 					}
@@ -258,7 +258,7 @@ func (s *swarm) all(version string) func() bool {
 			if !m.cluster.IsReady() {
 				return false
 			}
-			for _, r := range m.Node.programs.Components {
+			for _, r := range m.Node.programs.Components() {
 				if st := r.Status(); st.Committed.Version != version || st.Running.Version != version {
 					return false
 				}

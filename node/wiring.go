@@ -28,6 +28,8 @@ import (
 	"github.com/starling-swarm/starling/node/internal/peers/releases"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
 	"github.com/starling-swarm/starling/node/internal/receipts"
+	"github.com/starling-swarm/starling/node/internal/robot/additions"
+	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/internal/robot/programs"
 	"github.com/starling-swarm/starling/node/internal/robot/remote"
 	"github.com/starling-swarm/starling/node/internal/robot/robotconfig"
@@ -192,6 +194,19 @@ func (w *wiring) updates() {
 		},
 	}
 	n.retrier = &targets.Retrier{Host: n.host, RPC: n.rpc}
+	n.additions = additions.New(additions.Config{
+		Cluster: c, Documents: n.documents, Programs: n.programs, History: n.history, Course: n.host.Driver.Course, ResolveSettings: n.settings.Include, Log: log,
+	})
+	if cfg.AddComponent != nil {
+		n.additions.Open = func(name string) (*component.Runner, error) {
+			added, err := cfg.AddComponent(name)
+			if err != nil {
+				return nil, err
+			}
+			added.Name = name
+			return n.newRunner(added)
+		}
+	}
 }
 
 // remoteControl creates the services for remote restart, stop and start.
@@ -206,7 +221,11 @@ func (w *wiring) remoteControl() {
 func (w *wiring) callbacks() {
 	n := w.n
 	n.rpc.HasSeat, n.syncer.IsLeader = n.voter.HasSeat, n.voter.IsLeader
-	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() { n.host.Driver.OnCommit("") }
+	n.stateCopy.Replica, n.stateCopy.OnSelections = n.voter.Replica, func() {
+		n.host.Driver.OnCommit("")
+		n.additions.Recheck()
+	}
+	n.inspector.CanAdd = n.additions.CanAdd
 	n.discovery.Contact, n.rpc.LostRelays = n.syncer.Pull, n.discovery.LastRelays.Lost
 	n.syncer.OnRenumbered = func(i member.Index) {
 		w.health.ForgetOthers(i, n.cluster.View().KeyOf(i))

@@ -319,6 +319,7 @@ func requires(v *VariantSpec, m *manifest.Manifest) []string {
 		need(manifest.StopSignalRequirement, settings.StopSignal != "")
 		need(manifest.IdentityRequirement, refersToIdentity(settings))
 	}
+	need(manifest.NoProgramRequirement, settings.NoProgram)
 	measure, _ := manifest.ParseMeasure(v.Measure) // likewise
 	need(manifest.ThresholdsRequirement, measure.Fails())
 	packages, _ := syspkg.Decode(v.Packages) // likewise

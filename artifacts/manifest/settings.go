@@ -35,6 +35,10 @@ const (
 	UpdateRulesRequirement = "newer-starling.update-rules"
 	// RestoreDataRequirement is required by a variant whose Settings enable RestoreData.
 	RestoreDataRequirement = "restore-data"
+	// AddRequirement marks a variant that adds its component to a robot that lacks it.
+	AddRequirement = "newer-starling.add-component"
+	// NoProgramRequirement is required by a variant whose Settings have NoProgram.
+	NoProgramRequirement = "no-program"
 	// NoLock is the mode with which a robot's configuration disables the update lock of all releases.
 	NoLock = "none"
 	// MaxGrace bounds how long a release can delay its own rollback.
@@ -71,6 +75,8 @@ type Settings struct {
 	Grace time.Duration `json:"grace_ns,omitempty"`
 	// RestoreData backs up the program's data before the release starts or is replaced, and restores it in a rollback.
 	RestoreData *bool `json:"restore_data,omitempty"`
+	// NoProgram marks a release of an added component that only has files.
+	NoProgram bool `json:"no_program,omitempty"`
 	// Measure is encoded separately, in MeasureFile. It may be nil.
 	Measure *Measure `json:"-"`
 	// Packages holds the declared system packages, which become part of syspkg.File. It may be nil.
@@ -168,6 +174,11 @@ func (s *Settings) Check(bad func(at, format string, args ...any)) {
 		bad("gate/mode", "gate.mode %q: expected permit or hold", s.Lock)
 	}
 	checkProbes(s.Probes, bad)
+}
+
+// Adds reports whether a variant of r requires AddRequirement.
+func (r *Release) Adds() bool {
+	return slices.ContainsFunc(r.Variants, func(v Variant) bool { return slices.Contains(v.Requires, AddRequirement) })
 }
 
 // RestoresData reports whether RestoreData is set and true.

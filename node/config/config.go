@@ -44,6 +44,9 @@ type Config struct {
 	// Components are the separately updated parts of the robot's software, by name. The default is
 	// one component "app" with default settings.
 	Components map[string]Component `yaml:"components"`
+	// FixedComponents, if true, keeps releases from adding components. By default, a signed release
+	// can add a component, which gets the restrictions of "app".
+	FixedComponents bool `yaml:"fixed_components"`
 	// Window is the update window of all components, such as "Mon-Fri 22:00-05:00 Europe/Berlin".
 	// Outside it, the robot downloads releases and rolls back, but activates no update. If the
 	// rollout's plan has a window too, both must be open. By default the robot updates at any time.

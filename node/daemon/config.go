@@ -65,9 +65,10 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 	if c.Base {
 		return out, err
 	}
+	out.AddComponent = addedComponent(c, log)
 	errs := []error{err}
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
-		comp, err := component(c, name, c.Components[name], log)
+		comp, err := component(c, name, c.Components[name], install.ProgramsOnly, log)
 		if err != nil {
 			errs = append(errs, fmt.Errorf("%w: components.%s: %w", config.ErrConfig, name, err))
 			continue
@@ -160,7 +161,7 @@ func placeOf(name, dir string) place {
 	return place{root, filepath.Join(dir, "current"), filepath.Join(dir, "data"), filepath.Join(dir, "cache")}
 }
 
-func component(c *config.Config, name string, cc config.Component, log *slog.Logger) (node.Component, error) {
+func component(c *config.Config, name string, cc config.Component, contents install.Contents, log *slog.Logger) (node.Component, error) {
 	by := launcher(name, cc.Dir, log.With("component", name))
 	if by == (install.Launcher{}) && len(cc.Service) > 0 {
 		log.Warn("the program does not run under systemd, so its service properties are ignored", "component", name)
@@ -181,7 +182,7 @@ func component(c *config.Config, name string, cc config.Component, log *slog.Log
 		out.Installer, err = install.NewUnit(install.UnitConfig{Root: p.root, Component: name, Unit: cc.Unit, Env: cc.Env, StopSignal: cc.Settings().StopSignal, Launcher: by, Logger: log})
 	default:
 		out.Installer, err = install.NewDirSlot(install.DirSlotConfig{
-			Root: p.root, Component: name, Run: cc.Run, Data: p.data, Cache: p.cache,
+			Root: p.root, Component: name, Run: cc.Run, Contents: contents, Data: p.data, Cache: p.cache,
 			Launcher: by, Service: cc.Service, Settings: cc.Settings(),
 			Engine: cc.Container.Engine, ContainerOptions: cc.Container.Options, Logger: log,
 		})

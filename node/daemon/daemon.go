@@ -95,10 +95,11 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 	}
 	opts.monitoring = newMonitoring(c, opts.OperatorKey != nil, log)
 	cfg.Amend = opts.monitoring.amend
+	components := announceComponents(&cfg)
 	n, err := node.New(cfg)
 	if err == nil {
 		opts.recordCrashes(c, log) // the directory may be new
-		err = errors.Join(serve(ctx, n, c, cfg.Components, log, opts), n.Close())
+		err = errors.Join(serve(ctx, n, c, components, log, opts), n.Close())
 	}
 	if err != nil {
 		return &startError{err, cfg}
@@ -117,7 +118,7 @@ func (n *startError) Unwrap() error { return n.error }
 
 // serve runs the node, the API and the notifications to systemd. When ctx is cancelled, they keep
 // running until the node has announced its shutdown to the swarm.
-func serve(ctx context.Context, n *node.Node, c *config.Config, components []node.Component, log *slog.Logger, opts Options) error {
+func serve(ctx context.Context, n *node.Node, c *config.Config, components <-chan node.Component, log *slog.Logger, opts Options) error {
 	l, err := listen(ctx, c, log)
 	if err != nil {
 		return err
@@ -130,9 +131,7 @@ func serve(ctx context.Context, n *node.Node, c *config.Config, components []nod
 	defer stop()
 	g, inner := errgroup.WithContext(inner)
 	g.Go(func() error { return n.Run(inner) })
-	for _, s := range listenForPrograms(ctx, components, log) {
-		g.Go(func() error { return s.serve(inner, n) })
-	}
+	servePrograms(inner, g, n, components, log)
 	g.Go(func() error {
 		return l.serve(inner, api.New(n, api.Options{Log: log, Shared: c.APIGroup != "", Alerts: opts.monitoring.alerts}))
 	})

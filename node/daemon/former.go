@@ -41,7 +41,7 @@ func (p placement) slots() string {
 // formerComponents records the placements of c, and returns the drivers for earlier placements in
 // which a program may still run.
 func formerComponents(c *config.Config, log *slog.Logger) (former []node.Component) {
-	var current []placement
+	current := addedPlacements(c)
 	for _, name := range slices.Sorted(maps.Keys(c.Components)) {
 		if comp := c.Components[name]; comp.Driver == "exec" && !c.Base {
 			current = append(current, placement{name, comp.Dir, comp.Script})

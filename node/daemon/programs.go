@@ -7,6 +7,8 @@ import (
 	"net"
 	"os"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
@@ -21,10 +23,10 @@ type programSocket struct {
 	listener        net.Listener // nil until the socket exists
 }
 
-// listenForPrograms opens the sockets of the components that start a program. The node runs without a socket
-// that it cannot create.
-func listenForPrograms(ctx context.Context, components []node.Component, log *slog.Logger) (all []*programSocket) {
-	for _, c := range components {
+// servePrograms serves the sockets of the components in g, until ctx ends. It returns once it has opened the
+// sockets of the components that exist already. The node runs without a socket that it cannot create.
+func servePrograms(ctx context.Context, g *errgroup.Group, n *node.Node, components <-chan node.Component, log *slog.Logger) {
+	open := func(c node.Component) {
 		s := &programSocket{component: c.Name, log: log}
 		switch d := c.Installer.(type) {
 		case *install.DirSlot:
@@ -34,14 +36,26 @@ func listenForPrograms(ctx context.Context, components []node.Component, log *sl
 		case *install.Script:
 			s.path = d.Socket()
 		default:
-			continue
+			return
 		}
 		if err := s.listen(ctx); err != nil {
 			log.Warn("cannot open the program's socket, so it cannot use $"+programsocket.Variable, "component", c.Name, "err", err)
 		}
-		all = append(all, s)
+		g.Go(func() error { return s.serve(ctx, n) })
 	}
-	return all
+	for len(components) > 0 {
+		open(<-components)
+	}
+	g.Go(func() error {
+		for {
+			select {
+			case c := <-components:
+				open(c)
+			case <-ctx.Done():
+				return nil
+			}
+		}
+	})
 }
 
 func (s *programSocket) listen(ctx context.Context) error {

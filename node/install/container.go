@@ -16,7 +16,7 @@ import (
 // Capabilities returns the capabilities of A/B slots, plus those of the installed container engines.
 func (d *DirSlot) Capabilities() Capabilities {
 	c := d.slots.Capabilities()
-	c.Limits, c.RestoreData = d.service.Enabled, true
+	c.Limits, c.RestoreData, c.NoProgram = d.service.Enabled, true, d.cfg.Contents != ProgramsOnly
 	c.Container, c.Compose = d.containers.Available()
 	return c
 }

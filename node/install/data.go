@@ -52,6 +52,13 @@ func NewData(cfg DataConfig) (*Data, error) {
 	return &Data{s, cfg, log}, nil
 }
 
+// Capabilities reports that the driver needs no program.
+func (d *Data) Capabilities() Capabilities {
+	c := d.slots.Capabilities()
+	c.NoProgram = true
+	return c
+}
+
 // Find reads the links. It reports the current slot as running.
 func (d *Data) Find(context.Context) (Found, error) {
 	f := d.links(d.log)

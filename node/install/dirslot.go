@@ -38,6 +38,8 @@ type DirSlotConfig struct {
 	Component string
 	// Run is the command, relative to the slot. It overrides the release's command.
 	Run []string
+	// Contents selects the kinds of releases that the driver accepts.
+	Contents Contents
 	// Data is $STARLING_DATA, for state that persists across releases. Cache is $STARLING_CACHE,
 	// for files that the payload can recreate. They default to "data" and "cache" in the
 	// component's directory, and are created if missing.
@@ -172,6 +174,8 @@ func (d *DirSlot) Find(ctx context.Context) (Found, error) {
 	if p == nil {
 		if d.Stopping(ctx) {
 			f.Stopped = d.stopReason()
+		} else if f.Linked && d.hasNoProgram(f.Link) {
+			f.Running, f.Slot = true, f.Link
 		}
 		return f, nil
 	}
@@ -259,6 +263,9 @@ func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	d.hideComposeFiles()
 	if err := d.recordInstalled(ctx, p); err != nil {
 		return fmt.Errorf("install slot %s: %w", p.Slot, err)
+	}
+	if l.settings.NoProgram {
+		return nil
 	}
 	l.config = d.config.Plan(l.config, d.settingsReader(l))
 	err = d.containers.Install(ctx, d.containerSpec(l), p.Rollback)

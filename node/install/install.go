@@ -76,6 +76,8 @@ type Capabilities struct {
 	Settings, Limits bool
 	// RestoreData is set if the driver backs up and restores the data of a release that requests it.
 	RestoreData bool
+	// NoProgram is set if the driver installs a release that has no program.
+	NoProgram bool
 	// SpaceFactor is how many copies of an image are on disk during installation, not counting the
 	// running release.
 	SpaceFactor int
@@ -93,6 +95,7 @@ func (c Capabilities) Missing(names []string) string {
 		manifest.StopSignalRequirement: c.Settings, manifest.IdentityRequirement: c.Settings, fleetconfig.Component: c.FleetConfig,
 		fleetconfig.LargeRequirement: c.FleetConfig, syspkg.Requirement: true,
 		manifest.UpdateRulesRequirement: c.Settings, manifest.RestoreDataRequirement: c.RestoreData,
+		manifest.AddRequirement: true, manifest.NoProgramRequirement: c.NoProgram,
 	}
 	return lists.First(names, func(n string) bool { return !can[n] })
 }

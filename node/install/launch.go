@@ -46,6 +46,9 @@ func (l *launch) name() string {
 	if l.compose != nil {
 		return "the compose file"
 	}
+	if l.settings.NoProgram {
+		return "the release"
+	}
 	return l.argv[0]
 }
 
@@ -62,6 +65,9 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 		return nil, err
 	}
 	l.config = d.config.Plan(l.config, d.settingsReader(l))
+	if l.settings.NoProgram {
+		return l, nil
+	}
 	if err := programsocket.CreateDirs(d.Socket()); err != nil { // a container's mount needs them
 		d.log.Warn(noSocket, "err", err)
 	}
@@ -92,6 +98,9 @@ func (d *DirSlot) resolve(p Payload) (l *launch, err error) {
 	}
 	l.image = container.ImageIn(l.dir)
 	if l.settings, err = settingsIn(l.dir, d.cfg.Settings); err != nil {
+		return nil, err
+	}
+	if err := d.checkContents(l); err != nil {
 		return nil, err
 	}
 	if container.ComposeFile(l.dir) != "" && l.settings.Confines() { // limits would apply to the compose tool and not to the services

@@ -135,7 +135,7 @@ func (at ProbePlace) releaseWatches(config *configStore) []Watch {
 func (d *DirSlot) Watches() []Watch {
 	p := d.payload()
 	if p == nil {
-		return nil
+		return d.dataWatches()
 	}
 	l, err := d.resolve(Payload{Slot: p.Slot})
 	if err != nil {

@@ -81,7 +81,7 @@ func (d *DirSlot) start(ctx context.Context, l *launch) (err error) {
 	if err := d.restoreData(ctx, l.Slot); err != nil {
 		return fmt.Errorf("restore the data of %s: %w", l.name(), err)
 	}
-	if err := d.publishConfig(ctx, l); err != nil {
+	if err := d.publishConfig(ctx, l); err != nil || l.settings.NoProgram {
 		return err
 	}
 	if l.compose != nil {

@@ -175,14 +175,14 @@ func isAgent(rel *manifest.Release) bool {
 }
 
 // withBuiltInReports returns the given nodes with placeholder reports added for the draft's component,
-// if that is Starling itself or the fleet configuration. They are needed because robots do not report
-// a built-in component before its first rollout.
+// if that is Starling itself, the fleet configuration, or a component that the release adds. They are needed
+// because robots do not report such a component before its first rollout.
 //
 // A robot that responded to the release's disk space query gets a placeholder, because the response
-// shows that the robot has the component. An offline robot also gets a placeholder if it may have the
-// component.
+// shows that the robot has or accepts the component. An offline robot also gets a placeholder if it may
+// have the component.
 func (p *Draft) withBuiltInReports(all *node.Nodes) *node.Nodes {
-	if !isAgent(p.Release) && !fleetconfig.IsRelease(p.Release) {
+	if !isAgent(p.Release) && !fleetconfig.IsRelease(p.Release) && !p.Release.Adds() {
 		return all
 	}
 	out := &node.Nodes{Nodes: slices.Clone(all.Nodes)}

@@ -72,14 +72,14 @@ func (v *Operator) CheckNeeds(ctx context.Context, needs int) error {
 // release's own component is treated as a dependency too, which any installed release of that
 // component satisfies.
 type unmetNeed struct {
-	need       manifest.Need
-	old        []string // robots that run an older release, as the swarm does
-	behind     []string // robots that run an older release, but will catch up with the swarm
-	without    []string // robots that do not have the component
-	full       bool     // one of those may have it, beyond the limit of components that are reported
-	agent      bool     // the release updates Starling itself
-	config     bool     // the release holds the fleet configuration
-	configHint string   // the component's entry in robot.yaml, if it needs more than a name
+	need    manifest.Need
+	old     []string // robots that run an older release, as the swarm does
+	behind  []string // robots that run an older release, but will catch up with the swarm
+	without []string // robots that do not have the component
+	full    bool     // one of those may have it, beyond the limit of components that are reported
+	agent   bool     // the release updates Starling itself
+	config  bool     // the release holds the fleet configuration
+	adds    bool     // the release adds its component
 }
 
 // unmetNeeds returns the dependencies of rel that some robots do not satisfy. The second result is
@@ -87,10 +87,7 @@ type unmetNeed struct {
 // intervention. A dependency counts as met if the rollout carries it as its settings, or waits for it.
 func unmetNeeds(v *Operator, rel *manifest.Release, all *node.Nodes, settings manifest.Ref) (out []unmetNeed, lack, stuck member.Set) {
 	for _, n := range append([]manifest.Need{{Component: rel.Component}}, rel.Needs...) {
-		s := unmetNeed{need: n, agent: isAgent(rel), config: fleetconfig.IsRelease(rel)}
-		if slices.ContainsFunc(rel.Variants, func(v manifest.Variant) bool { return v.Driver == "data" }) {
-			s.configHint = ": " + n.Component + ": {driver: data}"
-		}
+		s := unmetNeed{need: n, agent: isAgent(rel), config: fleetconfig.IsRelease(rel), adds: rel.Adds()}
 		r := v.Swarm().OpenRollout(n.Component)
 		if n.Component == fleetconfig.Component {
 			r = v.Swarm().SettingsRollout()
@@ -183,8 +180,11 @@ func (s *unmetNeed) remedy(v *Operator) string {
 	if s.need.Counter == 0 && s.full {
 		return fmt.Sprintf("reduce the components in robot.yaml: a robot supports at most %d components, including its settings and Starling itself", member.MaxComponents)
 	}
+	if s.need.Counter == 0 && s.adds {
+		return "update Starling on these robots; if their robot.yaml sets fixed_components, add the component there"
+	}
 	if s.need.Counter == 0 {
-		return "add the component under \"components\" in each robot's robot.yaml" + s.configHint
+		return "add the component to the robots: ship it with --add"
 	}
 	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)

@@ -38,6 +38,7 @@ type Flags struct {
 	Counter            uint64   // 0 is one more than the newest release
 	Needs              []string // dependencies, as COMPONENT/VERSION or .star files
 	Out                string   // the .star file to write
+	Add                bool     // the release adds its component to robots that lack it
 
 	// Only "starling ship" sets these.
 	Built   *manifest.Release                           // the release in Out, if a .star file is shipped
@@ -55,6 +56,7 @@ type Flags struct {
 	packagesFrom                              []string
 	floor                                     uint64
 	plain, follow                             bool
+	addData                                   bool // Add applies if the release has no program
 	requires                                  *Requirements
 
 	previousSource *string              // the revision of the release that is being rebuilt, or nil
@@ -80,6 +82,7 @@ func (o *Flags) Define(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&o.Version, "version", "", "version of the release, such as 1.5.0")
 	f.StringVar(&o.Component, "component", manifest.DefaultComponent, "component that the release belongs to")
+	f.BoolVar(&o.Add, "add", false, "add the component to robots that lack it (the default if an earlier release has added it, and for data that ship sends to a new component)")
 	f.StringArrayVar(&o.from, "from", nil, "allow a direct update only from this `version` (can be repeated; default any version)")
 	f.StringArrayVar(&o.fallbacks, "fallback", nil, "fallback `release` that robots may roll back to: a signed version or a .star file (can be repeated)")
 	f.StringArrayVar(&o.Needs, "needs", nil, "require robots to run at least this release of another component first: `COMPONENT/VERSION` or a .star file (can be repeated)")
@@ -101,6 +104,9 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 	}
 	if err == nil {
 		err = lookUpHistory(ctx, c, o, spec)
+	}
+	if err == nil {
+		err = o.markAdded(spec.Variants)
 	}
 	if err != nil {
 		return nil, nil, err
@@ -131,7 +137,9 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 		var gathered []string
 		if o.Existing != nil {
 			o.Existing(spec)
-			gathered, err = imageWarnings(ctx, spec.Variants)
+			if err = o.markAdded(spec.Variants); err == nil {
+				gathered, err = imageWarnings(ctx, spec.Variants)
+			}
 		} else {
 			gathered, err = o.addBuildInfo(ctx, spec)
 		}
@@ -308,6 +316,11 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 		return problem.New(api.Refused, "build with a new --version", "%s %s was signed before, and has been removed from the list of releases", o.Component, o.Version)
 	}
 	spec.Counter = v.NextCounter(o.Component)
+	if !o.Add && o.Carry == nil && !isBuiltIn(o.Component) { // ship has called InheritAdd
+		if o.Add, err = IsAdded(ctx, v, o.Component); err != nil {
+			c.Warn("cannot read the active release; if it was built with --add, specify that flag again: %s", problem.Of(err).Reason)
+		}
+	}
 	return nil
 }
 

@@ -63,6 +63,7 @@ func (o *Flags) contradicting(set *pflag.FlagSet, b *bundle.Bundle) (flags []str
 		"version":        o.Version == rel.Version,
 		"counter":        o.Counter == rel.Counter,
 		"security-floor": o.floor == rel.SecurityFloor,
+		"add":            o.Add == rel.Adds(),
 		"notes":          o.notes == rel.Notes,
 		"source":         o.source == provenance.Source,
 		"from":           slices.Equal(o.from, rel.From),

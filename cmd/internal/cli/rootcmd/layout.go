@@ -21,7 +21,7 @@ const otherCommands = "Other commands"
 // commandGroups lists the top-level commands by role.
 var commandGroups = []section{
 	{"Set up a swarm", "init agent invite join adopt bootstrap voters swarm"},
-	{"Ship releases (operator)", "ship promote watch rollback freeze pin release rollout"},
+	{"Ship releases (operator)", "ship promote watch rollback freeze pin release rollout component"},
 	{"Configure robots (operator)", "config secret"},
 	{"Monitor and diagnose", "status doctor node program logs metrics alerts ui record audit preserve"},
 	{"On a robot", "lock condition store"},
@@ -65,7 +65,7 @@ const commonFlags, otherFlags = "Common flags", "Other flags"
 var flagTopics = []section{
 	{commonFlags, "version release run component with-config file only now quick careful plan logs detach overwrite out write"},
 	{"Signing and CI jobs", "signer credential peer wait previous"},
-	{"Release contents", "notes settings config-file variant driver follow-links packages-from no-compress no-cache"},
+	{"Release contents", "add notes settings config-file variant driver follow-links packages-from no-compress no-cache"},
 	{"Release compatibility", "from upgrade-from needs requires fallback counter security-floor"},
 	{"Provenance", "source lockfile builder-key require-provenance"},
 	{"Robots and stages", "canary canary-min waves batch together floor window hold-after replace"},

@@ -62,7 +62,7 @@ Getting started:
 		swarmcmd.NewInit(c), swarmcmd.NewBootstrap(c), voterscmd.New(c), swarmcmd.NewSwarm(c),
 		joincmd.NewAgent(c), joincmd.NewJoin(c), joincmd.NewAdopt(c),
 		invitecmd.NewInvite(c), nodecmd.NewNode(c), nodecmd.NewPin(c),
-		releasecmd.NewRelease(c), shipcmd.NewShip(c), promotecmd.New(c), reportcmd.NewReport(c), benchcmd.NewBench(c),
+		releasecmd.NewRelease(c), shipcmd.NewShip(c), shipcmd.NewComponent(c), promotecmd.New(c), reportcmd.NewReport(c), benchcmd.NewBench(c),
 		configcmd.NewConfig(c), configcmd.NewSecret(c),
 		rolloutcmd.NewRollout(c, watchcmd.NewWatch(c, act), watchcmd.NewWait(c)), rolloutcmd.NewRollback(c), watchcmd.NewWatch(c, act), freezecmd.NewFreeze(c),
 		inspectcmd.NewStatus(c), inspectcmd.NewMetrics(c), inspectcmd.NewLogs(c), inspectcmd.NewAlerts(c),

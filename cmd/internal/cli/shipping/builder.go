@@ -147,9 +147,10 @@ func (b *builder) prepare(ctx context.Context) (done func(), err error) {
 }
 
 // useSwarm makes builds cover the robots of a swarm.
-func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) {
+func (b *builder) useSwarm(ctx context.Context, v *operator.Operator) error {
 	b.flags.Robots = v.Roster.Robots()
 	b.flags.Carry = func(s *bundle.Spec) (func(), error) { return releasebuild.CarryOver(ctx, b.c, v, s) }
+	return b.flags.InheritAdd(ctx, v)
 }
 
 // indexesDir is the directory of bundle.Cache.Indexes in the swarm's directory.
@@ -211,7 +212,9 @@ func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, e
 			return nil, err
 		}
 	}
-	b.useSwarm(ctx, v)
+	if err := b.useSwarm(ctx, v); err != nil {
+		return nil, err
+	}
 	before, err := awaitReady(ctx, c, v, o, k.Replace)
 	if err != nil {
 		return nil, err
@@ -228,6 +231,9 @@ func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, e
 		if !ownersign.IsGenerated(rel.Ref()) { // such a release is discarded if nothing has changed
 			c.Note("Built %s", rel.Describe())
 		}
+	}
+	if rel.Adds() && v.Swarm().Active(rel.Component).IsZero() {
+		c.Note("The release adds the component %s to the robots", rel.Component)
 	}
 	return &Shipment{Release: rel, File: b.file, Plan: k, prebuilt: o.Built != nil}, nil
 }

@@ -186,7 +186,9 @@ func (j *job) resume(ctx context.Context, v *operator.Operator, signed manifest.
 	c, o := j.c, j.flags
 	j.importPrevious(ctx, v)
 	if o.Built == nil {
-		j.useSwarm(ctx, v)
+		if err := j.useSwarm(ctx, v); err != nil {
+			return err
+		}
 		if _, err := releasebuild.Rebuild(ctx, c, j.args, o, signed); err != nil {
 			return err
 		}

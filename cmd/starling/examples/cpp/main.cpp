@@ -18,7 +18,7 @@ static std::string load(const char *path) {
 int main() {
     const char *path = std::getenv("MODEL"); // set by the unit or the run command: MODEL=… nav
     if (!path) path = "/var/lib/starling/slots/models/current/yolo.bin";
-    std::signal(SIGHUP, [](int) { changed = 1; }); // robot.yaml: models: {driver: data, reload: [pkill, -HUP, -x, nav]}
+    std::signal(SIGHUP, [](int) { changed = 1; }); // to reload without a restart, in robot.yaml: models: {driver: data, reload: [pkill, -HUP, -x, nav]}
     std::string model;
     for (;;) {
         if (changed) {

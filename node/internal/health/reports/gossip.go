@@ -24,7 +24,7 @@ func (rs *Service) GossipMeta(v *verified.View) gossip.Meta {
 	set(v.Order != nil && v.Order.Level > rs.Cluster.Level(), gossip.FlagTooOld)
 	r := rs.Voter.Replica()
 	set(r != nil && r.IsLeader(), gossip.FlagLeader)
-	for _, r := range rs.Programs.Components {
+	for _, r := range rs.Programs.Components() {
 		addComponent(&m, r.Status())
 	}
 	return m

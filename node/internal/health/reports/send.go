@@ -147,7 +147,7 @@ func (rs *Service) ReportTo(voter envelope.Key) { rs.grantor.Store(&voter) }
 
 // isSwitching reports whether a component is requesting a switch or is between two releases.
 func (rs *Service) isSwitching() bool {
-	return slices.ContainsFunc(rs.Programs.Components, func(r *component.Runner) bool {
+	return slices.ContainsFunc(rs.Programs.Components(), func(r *component.Runner) bool {
 		p := r.Status().Phase
 		return p == member.Armed || p == member.Trial || p == member.Reverting
 	})
@@ -236,7 +236,7 @@ func (rs *Service) deliverToOne(ctx context.Context, g *errgroup.Group, v *verif
 // the swarm uses. A node with components includes its level in its regular reports. A robot
 // without components always sends the report, which supersedes the reports of its earlier boots.
 func (rs *Service) reportsLevel(v *verified.View) bool {
-	if len(rs.Programs.Components) > 0 || v.Order == nil {
+	if len(rs.Programs.Components()) > 0 || v.Order == nil {
 		return false
 	}
 	me := v.Me()
@@ -299,7 +299,7 @@ func (rs *Service) isIdle(v *verified.View) bool {
 	if rs.Cluster.Timing.IdleReport == 0 || v.Order == nil || v.Order.Rollout != nil && !v.Order.Rollout.Status.Final() || len(rs.Plans.ConcurrentViews(v)) > 0 {
 		return false
 	}
-	for _, r := range rs.Programs.Components {
+	for _, r := range rs.Programs.Components() {
 		if p := r.Health().Phase; p != member.Committed && p != member.Idle {
 			return false
 		}

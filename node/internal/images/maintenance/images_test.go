@@ -340,7 +340,7 @@ func (r *rig) addApp(rec update.Record) *component.Runner {
 	app, err := component.New(component.Config{Name: "app", Installer: installtest.New(slots, nil)}, env, component.Node{})
 	require.NoError(r.t, err)
 	r.t.Cleanup(func() { require.NoError(r.t, errors.Join(app.Close(), store.Remove(slots))) })
-	r.Programs.Components = []*component.Runner{app}
+	r.Programs.Configured = []*component.Runner{app}
 	return app
 }
 

@@ -112,7 +112,7 @@ func (ts *Service) unmetOf(need []model.Condition) string {
 func (ts *Service) Conditions() *model.Conditions {
 	now, closed, lacks := time.Now(), ts.Programs.ClosedGate(), ts.blocked()
 	need := slices.Clone(ts.conditions.need)
-	if p := ts.PlanLimits(); p != nil && len(ts.Programs.Components) > 0 {
+	if p := ts.PlanLimits(); p != nil && len(ts.Programs.Components()) > 0 {
 		need = append(need, p.OnlyWhen...)
 	}
 	out := &model.Conditions{Schema: model.ConditionsSchema, Hold: lacks == "", Text: lacks}

@@ -21,7 +21,7 @@ import (
 // configured limits. Call ApplyLimits when the order may have changed or a plan has arrived.
 func (ts *Service) ApplyLimits() {
 	v := ts.Cluster.View()
-	if r := plans.OpenRollout(v); r != nil && ts.Plans.Plan(v, r) == nil && len(ts.Programs.Components) == 0 { // robots fetch the plan anyway in order to update
+	if r := plans.OpenRollout(v); r != nil && ts.Plans.Plan(v, r) == nil && len(ts.Programs.Components()) == 0 { // robots fetch the plan anyway in order to update
 		if ts.planRequested.CompareAndSwap(false, true) && !ts.Documents.Want(join.PlanDocument, r.Plan) {
 			ts.planRequested.Store(false)
 		}
@@ -90,7 +90,7 @@ func (ts *Service) BlockedFor(release manifest.Digest) string {
 // open rollout it applies BlockedFor to the rollout's release. Without an open rollout, or on a
 // node without components, it checks only the configuration.
 func (ts *Service) blocked() string {
-	if r := plans.OpenRollout(ts.Cluster.ReadyView()); r != nil && len(ts.Programs.Components) > 0 {
+	if r := plans.OpenRollout(ts.Cluster.ReadyView()); r != nil && len(ts.Programs.Components()) > 0 {
 		return ts.BlockedFor(r.Release.Digest)
 	}
 	return ts.BlockedByConfig()

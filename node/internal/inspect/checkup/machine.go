@@ -68,7 +68,7 @@ func (mc *MachineChecker) check(ctx context.Context) *model.CheckupMachine {
 	}
 	var engineOf *install.DirSlot // a component that needs an engine, or else any that could use one
 	compose := false
-	for _, r := range mc.Programs.Components {
+	for _, r := range mc.Programs.Components() {
 		variant := mc.currentVariant(r.Name())
 		addSpace(m, r.CheckSpace(manifest.Sum(nil), int64(variant.Bytes))) // no slot holds an image with that digest
 		d, ok := r.Driver().(*install.DirSlot)

@@ -138,7 +138,7 @@ func TestOnlyPersonsReadWhyAProbeFails(t *testing.T) {
 		c := clustertest.State(t, clustertest.Mixed(t).View()) // not ready, so it needs no gossip
 		ip := &Inspector{
 			Cluster: c, Metrics: OpenMetrics(MetricsConfig{Cluster: c, Log: clustertest.Log}),
-			Programs: &programs.Set{Components: []*component.Runner{runProbedProgram(t, failingProbe("wrong password hunter2"))}},
+			Programs: &programs.Set{Configured: []*component.Runner{runProbedProgram(t, failingProbe("wrong password hunter2"))}},
 		}
 		clustertest.RequireOnly(t, func(peer envelope.Key) bool {
 			data, err := ip.handleDetails(t.Context(), peer, selfreport.EncodeRequest())
@@ -162,7 +162,7 @@ func TestRecordsNeedAReadyNode(t *testing.T) {
 
 func TestMalformedRequestsAreErrors(t *testing.T) {
 	c := clustertest.Mixed(t)
-	ip := &Inspector{Cluster: c, RPC: &rpc.Client{}, Programs: &programs.Set{Cluster: c}}
+	ip := &Inspector{Cluster: c, RPC: &rpc.Client{}, Programs: &programs.Set{Cluster: c}, CanAdd: func(string) bool { return false }}
 	for _, p := range slices.Concat(ip.Protocols(), (&Metrics{MetricsConfig: MetricsConfig{RPC: ip.RPC}}).Protocols()) {
 		_, err := p.Handler(t.Context(), clustertest.Robot, []byte("malformed"))
 		require.Error(t, err, p.Name)

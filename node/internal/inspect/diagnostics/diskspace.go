@@ -82,12 +82,18 @@ func checkDiskSpace(a *diskSpaceResponse) error {
 // handleDiskSpace checks whether the disk has space for an image, and responds with the result. The
 // check is the same that a download of the image would run now. It is expensive, because it scans
 // the files that would be replaced, so each member may have only one request in progress.
+//
+// A response also shows that the robot has the component, or would let a release add it.
 func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, q *diskSpaceRequest) (*diskSpaceResponse, error) {
 	if q.Component == fleetconfig.Component && ip.Programs.RunConfig != nil { // it may not be open yet, and its image is small
 		return &diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}, nil
 	}
-	r, err := ip.Programs.Find(q.Component)
-	if err != nil {
+	check := func(_ manifest.Digest, bytes int64) error {
+		return store.Admit(string(ip.Cluster.Dir), store.WithHeadroom(bytes), ip.ReserveBytes)
+	}
+	if r, err := ip.Programs.Find(q.Component); err == nil {
+		check = r.CheckSpace
+	} else if !ip.CanAdd(q.Component) {
 		return nil, err
 	}
 	done, err := ip.RPC.Inspections.Acquire(ctx, peer)
@@ -96,7 +102,7 @@ func (ip *Inspector) handleDiskSpace(ctx context.Context, peer envelope.Key, q *
 	}
 	defer done()
 	a := diskSpaceResponse{Format: diskSpaceFormat, Reserve: uint64(ip.ReserveBytes)}
-	err = r.CheckSpace(q.Image, int64(min(q.Bytes, maxDiskBytes)))
+	err = check(q.Image, int64(min(q.Bytes, maxDiskBytes)))
 	var full *store.SpaceError
 	switch {
 	case errors.As(err, &full):

@@ -40,6 +40,8 @@ type Inspector struct {
 	Metrics   *Metrics
 	// Probe sends a member the cheapest request that every build responds to.
 	Probe func(context.Context, envelope.Key) (electorate.Response, error)
+	// CanAdd reports whether a release may add a component to this robot.
+	CanAdd func(component string) bool
 	// ReserveBytes is the disk space that images may not use.
 	ReserveBytes int64
 	Log          *slog.Logger

@@ -124,7 +124,7 @@ func (rd *Records) readLogs(ctx context.Context, q *model.LogsRequest) *model.Lo
 		streams = append(streams, s)
 	}
 	programs, has := len(streams), "none"
-	for i, r := range rd.Programs.Components {
+	for i, r := range rd.Programs.Components() {
 		if has += ", " + r.Name(); i == 0 {
 			has = r.Name()
 		}

@@ -101,12 +101,12 @@ func (mt *Metrics) openCollector() {
 }
 
 func (mt *Metrics) Run(ctx context.Context) error {
-	for _, r := range mt.Programs.Components {
+	for _, r := range mt.Programs.Components() {
 		if app := r.Application(); app != nil {
 			mt.Board.OwnFacts = app.Facts()
 		}
 	}
-	return mt.Board.Run(ctx, lists.Map(mt.Programs.Components, (*component.Runner).Name))
+	return mt.Board.Run(ctx, func() []string { return lists.Map(mt.Programs.Components(), (*component.Runner).Name) })
 }
 
 // Record stores current values of this machine's metrics, keyed by metric name. Rollouts compare

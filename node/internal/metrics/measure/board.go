@@ -76,7 +76,7 @@ func (b *Collector) Open(cfg Config) {
 }
 
 // Run collects the system metrics and reads the machine's sources until ctx ends.
-func (b *Collector) Run(ctx context.Context, components []string) error {
+func (b *Collector) Run(ctx context.Context, components func() []string) error {
 	var g errgroup.Group
 	if b.cfg.Root != "" {
 		g.Go(func() error { return b.collectBuiltin(ctx, components) })

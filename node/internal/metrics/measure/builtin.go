@@ -49,7 +49,7 @@ const (
 )
 
 // collectBuiltin collects the built-in metrics until ctx ends.
-func (b *Collector) collectBuiltin(ctx context.Context, components []string) error {
+func (b *Collector) collectBuiltin(ctx context.Context, components func() []string) error {
 	machine, read := &linux{root: b.cfg.Root}, time.Time{}
 	return repeat(ctx, b.cfg.Machine.Every, func(now time.Time) {
 		if now.Sub(read) >= factsEvery {
@@ -61,7 +61,7 @@ func (b *Collector) collectBuiltin(ctx context.Context, components []string) err
 		}
 		values := machine.values()
 		b.disk(values)
-		b.restarts(now, components, values)
+		b.restarts(now, components(), values)
 		b.mu.Lock()
 		maps.DeleteFunc(values, func(name string, _ float64) bool { return now.Sub(b.overriddenAt[name]) < overrideFor })
 		b.mu.Unlock()

@@ -101,7 +101,7 @@ func (t *Tracker) Protocols() []rpc.Protocol {
 }
 
 func (t *Tracker) own() (all []running) {
-	for _, r := range t.programs.Components {
+	for _, r := range t.programs.Components() {
 		if d := r.Runs(); !d.IsZero() {
 			all = append(all, running{r.Name(), d})
 		}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -181,9 +182,11 @@ func (r *Runner) checkVariant(v manifest.Variant) error {
 		return errors.New("container release: install podman or docker")
 	case runs && missing == manifest.ComposeDriver:
 		return errors.New("compose release: install docker compose or podman-compose")
+	case missing == manifest.NoProgramRequirement:
+		return errors.New("the release has no program, but robot.yaml defines one")
 	case missing != "":
 		return fmt.Errorf("the release requires %q, which this robot's driver lacks", missing)
-	case runs && v.Driver == "data":
+	case runs && v.Driver == "data" && !slices.Contains(v.Requires, manifest.NoProgramRequirement):
 		return fmt.Errorf("data release: robot.yaml needs %s: {driver: data}", r.cfg.Name)
 	}
 	return nil

@@ -46,7 +46,7 @@ func (ps *Set) SetProgram(ctx context.Context, q model.ProgramRequest) (*model.C
 	}
 	switch q.Action {
 	case "stop":
-		err = r.Stop(ctx, len(ps.Components) == 1)
+		err = r.Stop(ctx, len(ps.Components()) == 1)
 	case "start":
 		err = r.Start(ctx)
 	case "restart":
@@ -84,7 +84,7 @@ func (ps *Set) Gate(component string) (*model.GateView, error) {
 
 // UpdatesWaiting returns the components whose update lock keeps a release or new settings waiting.
 func (ps *Set) UpdatesWaiting() (names []string) {
-	for _, r := range ps.Components {
+	for _, r := range ps.Components() {
 		if ps.blocksUpdate(r) {
 			names = append(names, r.Name())
 		}

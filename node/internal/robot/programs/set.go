@@ -35,13 +35,15 @@ const (
 	StatusInterval = time.Second
 )
 
-// A Set is the components of a robot. Add all of them before Start.
+// A Set is the components of a robot. Set its fields before Start.
 type Set struct {
 	Cluster *cluster.State
 	History *history.Log
 	Log     *slog.Logger
 
-	Components []*component.Runner
+	// Configured holds the components of the robot's configuration. If there is one, it is the default of all
+	// requests, even after a release has added another.
+	Configured []*component.Runner
 	// Agent is the component that updates starlingd itself, or nil. It is hidden until the swarm has a
 	// release for it, and never counts as "the only component".
 	Agent *component.Runner
@@ -53,15 +55,29 @@ type Set struct {
 	// Former holds the components that are not configured any more.
 	Former []*Former
 
-	group *errgroup.Group // nil before Start
-	stop  context.CancelFunc
+	withAdded atomic.Pointer[[]*component.Runner] // nil until Add is called
+	group     *errgroup.Group                     // nil before Start
+	stop      context.CancelFunc
 }
 
-// Find returns the component with the given name. The name may be empty if there is only one
-// component.
+// Components returns the configured components, followed by those that releases have added.
+func (ps *Set) Components() []*component.Runner {
+	if all := ps.withAdded.Load(); all != nil {
+		return *all
+	}
+	return ps.Configured
+}
+
+// Add appends a component that a release has added. After Start, the caller must run it. Calls must not overlap.
+func (ps *Set) Add(r *component.Runner) {
+	ps.withAdded.Store(new(append(slices.Clip(ps.Components()), r)))
+}
+
+// Find returns the component with the given name. The name may be empty if only one component is
+// configured.
 func (ps *Set) Find(name string) (*component.Runner, error) {
-	if name == "" && len(ps.Components) == 1 {
-		return ps.Components[0], nil
+	if name == "" && len(ps.Configured) == 1 {
+		return ps.Configured[0], nil
 	}
 	if name == manifest.AgentComponent && ps.Agent != nil {
 		return ps.Agent, nil
@@ -70,7 +86,7 @@ func (ps *Set) Find(name string) (*component.Runner, error) {
 		return r, nil
 	}
 	var names []string
-	for _, r := range ps.Components {
+	for _, r := range ps.Components() {
 		if r.Name() == name {
 			return r, nil
 		}
@@ -94,9 +110,9 @@ func (ps *Set) All() []*component.Runner {
 	return ps.withBuiltIn(ps.Agent, ps.Config.Load())
 }
 
-// withBuiltIn returns the configured components, followed by those built-in ones that are not nil.
+// withBuiltIn returns Components, followed by those built-in ones that are not nil.
 func (ps *Set) withBuiltIn(builtIn ...*component.Runner) []*component.Runner {
-	return append(slices.Clip(ps.Components), lists.Filter(builtIn, func(r *component.Runner) bool { return r != nil })...)
+	return append(slices.Clip(ps.Components()), lists.Filter(builtIn, func(r *component.Runner) bool { return r != nil })...)
 }
 
 // Visible returns the components that appear in status output and health reports. See Set.Agent.
@@ -160,7 +176,7 @@ func (ps *Set) Start() {
 func (ps *Set) WaitStarted() {
 	limit := time.NewTimer(startTimeout)
 	defer limit.Stop()
-	for _, r := range ps.Components {
+	for _, r := range ps.Components() {
 		select {
 		case <-r.Started():
 		case <-limit.C:
@@ -188,7 +204,7 @@ func (ps *Set) Stop() {
 // ClosedGate returns the reason for a closed update lock of any component. It returns "" if the
 // locks of all components are open.
 func (ps *Set) ClosedGate() string {
-	for _, r := range ps.Components {
+	for _, r := range ps.Components() {
 		if g := r.Lock(); !g.Open {
 			return r.Name() + ": " + g.Reason
 		}

@@ -30,7 +30,7 @@ func lockTest(t *testing.T, mode install.GateMode, test func(*testing.T, robot, 
 		env := component.Env{Dir: t.TempDir(), Cache: inventory.New(t.TempDir(), r.Cluster.Docs, 0, nil, clustertest.Log), Log: clustertest.Log}
 		app, err := component.New(component.Config{Name: "app", Installer: installtest.New(t.TempDir(), nil), Gate: gate}, env, component.Node{})
 		require.NoError(t, err)
-		r.Programs.Components = []*component.Runner{app}
+		r.Programs.Configured = []*component.Runner{app}
 		r.Publish = func(context.Context, *errgroup.Group, *control.Command, []byte) {}
 		go func() { require.NoError(t, r.Run(t.Context())) }()
 		test(t, r, gate)

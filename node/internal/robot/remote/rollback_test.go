@@ -14,7 +14,7 @@ import (
 func TestARollbackFailsIfTheProgramDoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newRobot(t, "app")
-		j := &job{Command: control.Command{Action: control.Rollback, Component: "app"}, program: r.Programs.Components[0], from: clustertest.Ref("2", 2), resumed: true}
+		j := &job{Command: control.Command{Action: control.Rollback, Component: "app"}, program: r.Programs.Components()[0], from: clustertest.Ref("2", 2), resumed: true}
 		receipt, _ := r.execute(t.Context(), j)
 		require.Equal(t, control.Failed, receipt.Outcome, receipt.Text)
 		require.Contains(t, receipt.Text, "has not passed its probes")

@@ -114,7 +114,7 @@ func (s *Server) Run(ctx context.Context) error {
 }
 
 func (s *Server) handle(_ context.Context, peer envelope.Key, q *request) (*response, error) {
-	a := response{Format: causeFormat, Sole: len(s.Programs.Components) == 1}
+	a := response{Format: causeFormat, Sole: len(s.Programs.Components()) == 1}
 	var err error
 	switch {
 	case !s.Cluster.IsPerson(peer):
@@ -168,7 +168,7 @@ func (s *Server) accept(peer envelope.Key, signed []byte) ([]byte, error) {
 	case !s.tickets.Redeem(peer, c.Ticket):
 		return nil, errors.New(rpc.LateOrTwice)
 	}
-	j := &job{Command: *c, signed: signed, sole: len(s.Programs.Components) == 1}
+	j := &job{Command: *c, signed: signed, sole: len(s.Programs.Components()) == 1}
 	if j.program, err = find(s.Programs, c.Component); err != nil {
 		return nil, err
 	}
@@ -233,11 +233,11 @@ func describe(c *control.Command, operator string, r *control.Receipt) string {
 	return fmt.Sprintf("%s requested by %s: %s", c.Describe(), operator, r.Text)
 }
 
-// find returns the component that a command may control. An empty name selects the only component.
+// find returns the component that a command may control. An empty name selects the only configured one.
 func find(ps *programs.Set, name string) (*component.Runner, error) {
 	var names []string
-	for _, r := range ps.Components {
-		if names = append(names, r.Name()); name != r.Name() && (name != "" || len(ps.Components) > 1) {
+	for _, r := range ps.Components() {
+		if names = append(names, r.Name()); name != r.Name() && (name != "" || len(ps.Configured) > 1) {
 			continue
 		}
 		if r.IsSelf() && r.Application() == nil {

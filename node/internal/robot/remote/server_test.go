@@ -59,7 +59,7 @@ func newRobot(t *testing.T, components ...string) robot {
 		env := component.Env{Dir: t.TempDir(), Cache: inventory.New(t.TempDir(), c.Docs, 0, nil, clustertest.Log), Log: clustertest.Log}
 		r, err := component.New(component.Config{Name: name, Installer: installtest.New(t.TempDir(), nil)}, env, component.Node{})
 		require.NoError(t, err)
-		ps.Components = append(ps.Components, r)
+		ps.Configured = append(ps.Configured, r)
 	}
 	return robot{NewServer(ServerConfig{Cluster: c, Programs: ps, History: clustertest.History(t)}), t}
 }

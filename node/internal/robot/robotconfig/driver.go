@@ -46,12 +46,11 @@ func (d *driver) Find(ctx context.Context) (install.Found, error) {
 // Install resolves the robot's values, so that a document that it cannot use fails before the switch.
 // It defers values that cannot reach a program on this robot.
 func (d *driver) Install(ctx context.Context, p install.Payload) error {
-	v, err := d.sv.load(p.Slot, true)
-	d.sv.slots[p.Slot].Store(v)
+	v, err := d.sv.reload(p.Slot, true)
 	if err != nil || p.Rollback {
 		return err
 	}
-	for _, r := range d.sv.Programs.Components {
+	for _, r := range d.sv.Programs.Components() {
 		if err := install.CheckValues(ctx, r.Driver(), v.of(r.Name()).plain); err != nil {
 			return err
 		}
@@ -82,7 +81,7 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 			return err
 		}
 	}
-	for _, r := range d.sv.Programs.Components {
+	for _, r := range d.sv.Programs.Components() {
 		d.sv.started.update(r.Name(), func(s *start) {
 			*s = start{Values: s.Values, Cleared: back && (!s.Changed || r.Uptime() > 0 && r.Lasted() == 0)}
 			if slices.Contains(affected, r) {
@@ -116,7 +115,7 @@ func (d *driver) Start(ctx context.Context, p install.Payload) error {
 // version returns the values in p's slot. It first waits for the programs' first start, which may give
 // them these values anyway.
 func (d *driver) version(ctx context.Context, p install.Payload) (*version, error) {
-	for _, r := range d.sv.Programs.Components {
+	for _, r := range d.sv.Programs.Components() {
 		select {
 		case <-r.Started():
 		case <-ctx.Done():
@@ -131,9 +130,7 @@ func (d *driver) version(ctx context.Context, p install.Payload) (*version, erro
 	if v := d.sv.slots[p.Slot].Load(); v != nil {
 		return v, nil
 	}
-	v, err := d.sv.load(p.Slot, false) // succeeds once the component has repaired the image
-	d.sv.slots[p.Slot].Store(v)
-	return v, err
+	return d.sv.reload(p.Slot, false) // succeeds once the component has repaired the image
 }
 
 // apply makes the values in p's slot current, and restarts the affected programs. If lenient is set,
@@ -166,7 +163,7 @@ func (d *driver) apply(ctx context.Context, p install.Payload, v *version, affec
 
 // Watches returns one probe for each program, which follows that program's own probes.
 func (d *driver) Watches() (all []install.Watch) {
-	for _, r := range d.sv.Programs.Components {
+	for _, r := range d.sv.Programs.Components() {
 		all = append(all, install.Watch{Name: r.Name(), Prober: programProbe{d.sv, r}, FailAfter: 1})
 	}
 	return all
@@ -202,7 +199,7 @@ func (d *driver) Stopping(context.Context) bool { return d.stopReason() != "" }
 func (d *driver) Allow(context.Context) error { return nil }
 
 func (d *driver) stopReason() string {
-	for _, r := range d.sv.Programs.Components {
+	for _, r := range d.sv.Programs.Components() {
 		if s := r.Status(); s.Program == member.ProgramStopped && d.sv.watched(r) {
 			return legacy.ReportText(s.StopCause)
 		}
@@ -212,7 +209,7 @@ func (d *driver) stopReason() string {
 
 // progress returns a value that changes with the phase of any update on the robot.
 func (d *driver) progress(own *component.Runner) (all string) {
-	for _, r := range append(slices.Clip(d.sv.Programs.Components), own) {
+	for _, r := range append(slices.Clip(d.sv.Programs.Components()), own) {
 		s := r.Status()
 		all += fmt.Sprintln(s.Phase, s.Release.Digest, s.Committed.Digest, s.HasFailed(s.Release.Digest))
 	}

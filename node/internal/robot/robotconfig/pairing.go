@@ -58,7 +58,7 @@ func (sv *Service) Store(p *assign.Preparation) error {
 // ahead returns the settings that committed releases run with in place of the committed settings.
 func (sv *Service) ahead() (all []manifest.Ref) {
 	if linked := sv.slots[sv.Programs.Config.Load().Status().CommittedSlot()].Load(); linked != nil {
-		for _, r := range sv.Programs.Components {
+		for _, r := range sv.Programs.Components() {
 			if s, ok := sv.pairs.get(r.Name()).Overrides.Lookup(r.Status().Committed.Digest, linked.document); ok {
 				all = append(all, s.Release)
 			}

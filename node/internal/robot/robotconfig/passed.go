@@ -59,7 +59,7 @@ func (l *passedLog) add(p passedPair) error {
 // pairsOnTrial returns the pairs that the trial of a component tests: the program's own pair, or those of the
 // programs that the configuration has restarted.
 func (sv *Service) pairsOnTrial(name string) (all []passedPair) {
-	for _, r := range sv.Programs.Components {
+	for _, r := range sv.Programs.Components() {
 		last, release := sv.started.get(r.Name()), r.Status().Running.Digest
 		if r.Name() == name || name == fleetconfig.Component && last.Changed && last.Release == release {
 			all = append(all, passedPair{release, last.Values})

@@ -19,7 +19,7 @@ import (
 // restartable returns the programs that a switch may restart. It omits drivers that reboot,
 // which get new values with their next start.
 func (sv *Service) restartable() []*component.Runner {
-	return slices.DeleteFunc(slices.Clone(sv.Programs.Components), func(r *component.Runner) bool {
+	return slices.DeleteFunc(slices.Clone(sv.Programs.Components()), func(r *component.Runner) bool {
 		s := r.Status()
 		return !canRestart(r) || !s.Installed() && !s.Switching()
 	})
@@ -138,7 +138,7 @@ func (sv *Service) isCurrent(r *component.Runner) bool {
 // are to blame only if the program had been running for more than twice as long as it has lasted with them.
 func (sv *Service) inDoubt() bool {
 	doubt := false
-	for _, r := range sv.Programs.Components {
+	for _, r := range sv.Programs.Components() {
 		if !sv.watched(r) || r.Uptime() > 0 {
 			continue
 		}

@@ -61,6 +61,8 @@ type Service struct {
 
 	slots   [2]atomic.Pointer[version] // nil while a slot is unreadable
 	active  atomic.Uint32              // the update.Slot whose values apply
+	names   atomic.Pointer[[]string]   // the components whose values are resolved
+	loading chan struct{}              // semaphore; keeps a slot from being resolved for outdated names
 	started *startLog
 	passed  *passedLog // nil unless Open has found programs
 	pairs   pairStore
@@ -74,15 +76,20 @@ type Service struct {
 
 // New returns a Service without any values. Call Open once the robot's components exist.
 func New(c Config) *Service {
-	sv := &Service{Config: c, started: &startLog{}, storing: make(chan struct{}, 1), exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1)}
+	sv := &Service{
+		Config: c, started: &startLog{}, loading: make(chan struct{}, 1),
+		storing: make(chan struct{}, 1), exited: make(chan install.Exit, 1), changed: make(chan struct{}, 1),
+	}
 	sv.slots[update.A].Store(&version{})
+	sv.names.Store(new([]string))
 	return sv
 }
 
 // Open reads the stored values, so that programs get them without the swarm. It does nothing on a
 // machine without programs, or with a component of its own that has the built-in component's name.
 func (sv *Service) Open(env component.Env, n component.Node) {
-	if len(sv.Programs.Components) == 0 || sv.Programs.Named(fleetconfig.Component) != nil {
+	sv.names.Store(new(lists.Map(sv.Programs.Components(), (*component.Runner).Name)))
+	if len(sv.Programs.Components()) == 0 || sv.Programs.Named(fleetconfig.Component) != nil {
 		return
 	}
 	sv.env, sv.node, sv.Programs.RunConfig = env, n, sv.run
@@ -151,7 +158,7 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 	}
 	d := &driver{Data: links, sv: sv, turns: make(chan install.Turn)}
 	c := component.Config{Name: fleetconfig.Component, Installer: d, Update: update.Config{CrashLoopExits: crashLoopExits}}
-	for _, r := range sv.Programs.Components {
+	for _, r := range sv.Programs.Components() {
 		minHealthy, deadline := r.TrialTimes()
 		c.MinHealthy, c.HealthyDeadline = max(c.MinHealthy, minHealthy), max(c.HealthyDeadline, deadline)
 	}
@@ -166,7 +173,7 @@ func (sv *Service) newRunner() (*component.Runner, error) {
 // window applies the update windows, unless the settings restart nothing and only follow a program, or a
 // first install may be waiting for them.
 func (sv *Service) window(v *verified.View, name string) (cause.Cause, time.Duration) {
-	firstInstall := slices.ContainsFunc(sv.Programs.Components, func(r *component.Runner) bool { return r.Status().Committed.IsZero() })
+	firstInstall := slices.ContainsFunc(sv.Programs.Components(), func(r *component.Runner) bool { return r.Status().Committed.IsZero() })
 	if (firstInstall || sv.follows(sv.Programs.Config.Load().Status().Release)) && len(sv.affectedBySwitch()) == 0 {
 		return cause.Cause{}, 0
 	}
@@ -197,7 +204,7 @@ func (p permits) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) 
 	if v := p.sv.Cluster.View(); p.sv.follows(to) && !v.Frozen() && !plans.InOpenBatch(v, to) {
 		return nil
 	}
-	installed := slices.ContainsFunc(p.sv.Programs.Components, func(r *component.Runner) bool {
+	installed := slices.ContainsFunc(p.sv.Programs.Components(), func(r *component.Runner) bool {
 		s := r.Status()
 		return s.Installed()
 	})

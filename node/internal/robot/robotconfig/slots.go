@@ -1,21 +1,21 @@
 package robotconfig
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
-	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install"
 	"github.com/starling-swarm/starling/node/install/recordfile"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
-	"github.com/starling-swarm/starling/node/internal/robot/component"
 	"github.com/starling-swarm/starling/node/update"
 )
 
@@ -81,6 +81,40 @@ func (sv *Service) readDocument(s update.Slot) ([]byte, error) {
 	return bounded.ReadFile(sv.slotsPath(s.String(), fleetconfig.File), "a fleet configuration", fleetconfig.MaxLargeBytes)
 }
 
+// reload is load, and makes the result the slot's values.
+func (sv *Service) reload(s update.Slot, stage bool) (*version, error) {
+	sv.loading <- struct{}{}
+	defer func() { <-sv.loading }()
+	v, err := sv.load(s, stage)
+	sv.slots[s].Store(v)
+	return v, err
+}
+
+// Include resolves the stored documents again, for a component that is about to be added.
+func (sv *Service) Include(ctx context.Context, name string) error {
+	select {
+	case sv.loading <- struct{}{}:
+		defer func() { <-sv.loading }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if names := *sv.names.Load(); !slices.Contains(names, name) {
+		sv.names.Store(new(append(slices.Clip(names), name)))
+	}
+	for _, s := range []update.Slot{update.A, update.B} {
+		old := sv.slots[s].Load()
+		if old == nil || old.document.IsZero() {
+			continue
+		}
+		v, err := sv.load(s, false)
+		if err != nil && s == sv.activeSlot() { // the other slot may hold a partial download
+			return err
+		}
+		sv.slots[s].CompareAndSwap(old, v) // unless it was emptied meanwhile
+	}
+	return nil
+}
+
 // load resolves the document in a slot. If stage is set, the slot has just been verified, and load
 // records it with the robot's present identity. It does the same if that record is lost.
 func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
@@ -111,7 +145,7 @@ func (sv *Service) load(s update.Slot, stage bool) (*version, error) {
 		staged = stagedFile{Format: 1, Document: manifest.Sum(data)}
 		staged.Robot, _ = doc.Robot(me)
 	}
-	v, err := resolve(doc, staged.Robot, key, lists.Map(sv.Programs.Components, (*component.Runner).Name))
+	v, err := resolve(doc, staged.Robot, key, *sv.names.Load())
 	if err == nil {
 		v.document = staged.Document
 	}

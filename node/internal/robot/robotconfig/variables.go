@@ -35,9 +35,10 @@ func (sv *Service) localVariables() *variablesResponse {
 	if r := sv.Programs.Config.Load(); r != nil && r.Status().Running.Counter > 0 {
 		a.Version = r.Status().Running.Version
 	}
-	for _, r := range sv.Programs.Components {
+	all := sv.Programs.Components()
+	for _, r := range all {
 		p := sv.variablesOf(r)
-		bound(&p, sv.Cluster.Secrets.Redactor(), maxListedBytes/len(sv.Programs.Components))
+		bound(&p, sv.Cluster.Secrets.Redactor(), maxListedBytes/len(all))
 		a.Programs = append(a.Programs, p)
 	}
 	if len(a.Programs) == 0 {

@@ -86,7 +86,7 @@ func (d *Driver) Wanted(ctx context.Context, v *verified.View, name string) (upd
 	q := d.newQuery(v, name)
 	a, err := q.resolve(ctx)
 	for n := 0; err == nil && a.Prepare != nil; n++ {
-		if n == maxPreparations*len(d.Programs.Components) {
+		if n == maxPreparations*len(d.Programs.Components()) {
 			return nil, errors.New("the state of the robot keeps changing")
 		}
 		if err = q.prepare(ctx); err == nil {
@@ -196,7 +196,7 @@ func (d *Driver) newQuery(v *verified.View, name string) *query {
 func (q *query) decide() assign.Assignment {
 	f := q.base
 	f.Unwritable = q.storeErr != nil
-	for _, r := range q.Programs.Components {
+	for _, r := range q.Programs.Components() {
 		f.Programs = append(f.Programs, q.describe(r))
 	}
 	if r := q.Programs.Agent; r != nil {

@@ -88,7 +88,7 @@ func newDriverRig(t *testing.T) *driverRig {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	x.Driver = NewDriver(DriverConfig{
-		Cluster: c, Documents: &documents.Fetcher{Config: documents.Config{Cluster: c}}, Programs: &programs.Set{Components: []*component.Runner{r}},
+		Cluster: c, Documents: &documents.Fetcher{Config: documents.Config{Cluster: c}}, Programs: &programs.Set{Configured: []*component.Runner{r}},
 		Settings: x.settings, Windows: &Windows{}, Selections: func() rollout.Selections { return nil }, Log: log,
 	})
 	return x

@@ -113,7 +113,7 @@ func (ws *Windows) Check(v *verified.View, name string) (_ cause.Cause, valid ti
 func (ws *Windows) isFirstInstall(name string) bool {
 	installed := func(r *component.Runner) bool { return r == nil || !r.Status().Committed.IsZero() }
 	if name == fleetconfig.Component {
-		return !slices.ContainsFunc(ws.Programs.Components, installed)
+		return !slices.ContainsFunc(ws.Programs.Components(), installed)
 	}
 	return !installed(ws.Programs.Named(name))
 }
