@@ -83,4 +83,7 @@ const (
 	SkipOfflineUpdate = 8
 	// ExtraPins lets a roster hold a member's pins in addition to member.MaxLabels labels.
 	ExtraPins = 8
+
+	// SeveralComputers keeps the computers of one robot in one batch, and gives them one voter's seat.
+	SeveralComputers = 9
 )

@@ -30,8 +30,9 @@ const (
 	// Level is the highest feature level that this build supports. Level 2 adds transfer limits,
 	// level 3 adds robot selection and concurrent rollouts, level 4 adds metric comparisons,
 	// level 5 has stricter rules for deferred robots and rollbacks, level 6 adds update windows, and
-	// level 7 has the rules for fleets that are mostly switched off. Level 8 refuses outdated rollbacks.
-	Level = 8
+	// level 7 has the rules for fleets that are mostly switched off. Level 8 refuses outdated rollbacks,
+	// and level 9 knows robots with several computers.
+	Level = 9
 	// MaxBytes bounds an encoded order.
 	MaxBytes = 4 << 10
 	// MaxVoters bounds an electorate.

@@ -22,7 +22,8 @@ func (p *Plan) batchSize(n int) int {
 // chooseBatch selects the next batch from candidates. The batch is as large as the plan's batch
 // size and minimum availability (see Floor) allow. switching holds the robots that are already
 // switching, which count against both limits. Non-voters go first. A voter switches alone, and
-// never while another voter is switching. The result is nil if no robot may switch yet.
+// never while another voter is switching. The computers of one robot go together, even if they alone
+// exceed the batch size. The result is nil if no robot may switch yet.
 func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Electorate) member.Set {
 	if len(r.Plan.Choice.Together) > 0 {
 		if group := r.together(candidates, e); group.Count() > 1 {
@@ -34,7 +35,7 @@ func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Elector
 	}
 	room := r.Plan.batchSize(r.all().Count()) - switching.Count()
 	batch, away := member.Set(nil), switching.Clone()
-	voter := -1
+	var voter member.Set // the first voter, with the other computers of its robot
 	if rest := minus(candidates, r.Plan.Choice.Together); len(rest) > 0 {
 		candidates = rest
 	}
@@ -42,27 +43,38 @@ func (r *Rollout) chooseBatch(candidates, switching member.Set, e *order.Elector
 		if batch.Count() >= room {
 			break
 		}
+		robot := intersect(r.Plan.Choice.computersOf(member.Index(i)), candidates)
 		switch {
-		case switching.Has(i) || !r.floorsAllow(away, i):
-		case e.Has(member.Index(i)):
-			if voter < 0 {
-				voter = i
+		case len(intersect(robot, away)) > 0 || !r.floorsAllow(away, robot):
+		case votersIn(robot, e):
+			if voter == nil {
+				voter = withOneVoter(robot, e)
 			}
-		default:
-			batch, away = batch.With(i), away.With(i)
+		case len(batch) == 0 || batch.Count()+robot.Count() <= room:
+			batch, away = union(batch, robot), union(away, robot)
 		}
 	}
-	if len(batch) == 0 && voter >= 0 && room > 0 && !votersIn(switching, e) {
-		batch = batch.With(voter)
+	if len(batch) == 0 && room > 0 && !votersIn(switching, e) {
+		batch = voter
 	}
 	return normalize(batch)
 }
 
-// floorsAllow reports whether the availability floors let robot i switch. The set away holds the
-// robots that are already unavailable.
-func (r *Rollout) floorsAllow(away member.Set, i int) bool {
+// withOneVoter returns the robots without all voters but the first.
+func withOneVoter(robots member.Set, e *order.Electorate) (out member.Set) {
+	for _, i := range members(robots) {
+		if !e.Has(i) || !votersIn(out, e) {
+			out = out.With(int(i))
+		}
+	}
+	return out
+}
+
+// floorsAllow reports whether the availability floors let the robots in next switch. The set away
+// holds the robots that are already unavailable.
+func (r *Rollout) floorsAllow(away, next member.Set) bool {
 	for f, covered := range r.Extract.Floors {
-		if covered.Has(i) && covered.Count()-intersect(away, covered).Count() <= int(r.Plan.Floors[f].MinAvailable) {
+		if len(intersect(covered, next)) > 0 && minus(covered, union(away, next)).Count() < int(r.Plan.Floors[f].MinAvailable) {
 			return false
 		}
 	}

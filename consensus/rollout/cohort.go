@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -22,7 +23,8 @@ type candidate struct {
 // cohorts divides the robots into the canaries and one set per wave. It includes only robots for
 // which the release has a variant. Hardware-in-the-loop test benches are returned separately in
 // bench. Apart from the plan's Choice, the assignment is pseudorandom: robots are sorted by the
-// SHA-256 of the plan digest, the seed and the robot's key.
+// SHA-256 of the plan digest, the seed and the robot's key. The computers of one robot share their
+// rank and their cohort.
 func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (sets []member.Set, bench member.Set) {
 	var field []candidate
 	var together member.Set
@@ -35,8 +37,9 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 		case p.Choice.Together.Has(n):
 			together = together.With(n)
 		default:
-			c := candidate{i, st.Variant, e.Has(i), 0, rank(plan, p.Seed, x.Key(i))}
-			if p.Choice.Last.Has(n) {
+			robot := intersect(p.Choice.computersOf(i), x.Robots)
+			c := candidate{i, st.Variant, votersIn(robot, e), 0, rank(plan, p.Seed, x.Key(members(robot)[0]))}
+			if len(intersect(robot, p.Choice.Last)) > 0 {
 				c.late = 1
 			}
 			field = append(field, c)
@@ -47,19 +50,17 @@ func cohorts(p *Plan, plan manifest.Digest, x *Extract, e *order.Electorate) (se
 	})
 	canaries := pickCanaries(p, field)
 	if len(p.Choice.First) > 0 {
-		canaries = nil
-		for _, c := range field {
-			if p.Choice.First.Has(int(c.robot)) {
-				canaries = canaries.With(int(c.robot))
-			}
-		}
-		canaries = normalize(canaries)
+		canaries = p.Choice.First
 	}
+	canaries = intersect(p.Choice.WholeRobots(canaries), setOf(lists.Map(field, func(c candidate) member.Index { return c.robot })...))
 	sets = append(sets, canaries)
 	field = slices.DeleteFunc(field, func(c candidate) bool { return canaries.Has(int(c.robot)) })
 	from := 0
 	for _, share := range p.Waves {
-		to := ceilPermille(len(field), share)
+		to := max(from, ceilPermille(len(field), share))
+		for to > 0 && to < len(field) && field[to].rank == field[to-1].rank {
+			to++
+		}
 		var wave member.Set
 		for _, c := range field[from:to] {
 			wave = wave.With(int(c.robot))

@@ -240,6 +240,9 @@ func TestGolden(t *testing.T) {
 
 	g = golden(t, 8, apartLog)
 	require.Equal(t, "1.1", g.state.component("app").Active.Version)
+
+	g = golden(t, 9, computersLog)
+	require.Equal(t, order.Finished, g.state.Rollout.Status)
 }
 
 // apartLog builds a level 8 log, in which an outdated rollback arrives before and after a current one.

@@ -242,7 +242,12 @@ func (r *Rollout) replaceCanaries(gone, unavailable member.Set, e *order.Elector
 		}
 		return e.Has(member.Index(b)) && !e.Has(member.Index(a))
 	}
+	var spare []member.Index // further computers of the robots that have moved
 	for _, i := range members(gone) {
+		if at := slices.IndexFunc(spare, func(n member.Index) bool { return r.Extract.stratum(n).Variant == r.Extract.stratum(i).Variant }); at >= 0 {
+			spare = slices.Delete(spare, at, at+1)
+			continue
+		}
 		best, from := -1, 0
 		for w := 1; w < len(r.Cohorts); w++ {
 			for _, n := range minus(r.Cohorts[w], r.Plan.Choice.Together).All() {
@@ -252,7 +257,8 @@ func (r *Rollout) replaceCanaries(gone, unavailable member.Set, e *order.Elector
 			}
 		}
 		if best >= 0 {
-			one := setOf(member.Index(best))
+			one := intersect(r.Plan.Choice.computersOf(member.Index(best)), r.Cohorts[from])
+			spare = append(spare, members(minus(one, setOf(member.Index(best))))...)
 			r.Cohorts[0], r.Cohorts[from] = union(r.Cohorts[0], one), minus(r.Cohorts[from], one)
 		}
 	}

@@ -79,6 +79,6 @@ const (
 
 // stateFormat returns the state format for a feature level.
 func stateFormat(level uint) uint {
-	formats := [...]uint{0: 1, 1: 1, 2: 1, 3: 2, 4: 3, 5: 4, 6: 5, 7: StateFormat}
+	formats := [...]uint{0: 1, 1: 1, 2: 1, 3: 2, 4: 3, 5: 4, 6: 5, 7: 6, 8: 6, 9: StateFormat}
 	return formats[min(level, uint(len(formats)-1))]
 }

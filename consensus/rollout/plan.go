@@ -26,6 +26,8 @@ const (
 	// IntermittentPlanFormat is the format of a plan with OnSilence, Settings, Choice.Fixed or
 	// Choice.Substitutes.
 	IntermittentPlanFormat = 6
+	// ComputersPlanFormat is the format of a plan with Choice.Computers.
+	ComputersPlanFormat = 7
 	// MaxWaves bounds the waves of a plan.
 	MaxWaves = 16
 	// MaxFloors bounds the availability floors of a plan.
@@ -282,7 +284,7 @@ func (p *Plan) Seal() *envelope.Envelope {
 // given keys.
 func OpenPlan(data []byte, swarm string, keys envelope.Keys) (*Plan, *envelope.Envelope, error) {
 	var p Plan
-	e, err := open(data, envelope.Plan, swarm, keys, IntermittentPlanFormat, &p)
+	e, err := open(data, envelope.Plan, swarm, keys, ComputersPlanFormat, &p)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -331,11 +333,14 @@ type Choice struct {
 	// Substitutes, if not empty, are the only robots that may take the place of an offline canary.
 	// Otherwise any robot may, unless First names the canaries. It requires IntermittentPlanFormat.
 	Substitutes member.Set `cbor:"8,keyasint,omitempty" json:"-"`
+	// Computers lists the computers of each robot that has several, both in ascending order. They update in
+	// the same batch. It requires ComputersPlanFormat.
+	Computers [][]member.Index `cbor:"9,keyasint,omitempty" json:"-"`
 }
 
 // IsZero reports whether c selects nothing. A zero Choice is omitted from the plan's encoding.
 func (c Choice) IsZero() bool {
-	return c.Generation == 0 && len(c.First)+len(c.Last)+len(c.Only)+len(c.Together)+len(c.Fixed)+len(c.Substitutes) == 0 && c.Replaces == 0 && !c.InUse
+	return c.Generation == 0 && len(c.First)+len(c.Last)+len(c.Only)+len(c.Together)+len(c.Fixed)+len(c.Substitutes)+len(c.Computers) == 0 && c.Replaces == 0 && !c.InUse
 }
 
 // Choose sets the plan's Choice and updates its Format to match.
@@ -347,6 +352,8 @@ func (p *Plan) Choose(c Choice) {
 // minFormat returns the lowest format that can represent p.
 func (p *Plan) minFormat() uint {
 	switch {
+	case len(p.Choice.Computers) > 0:
+		return ComputersPlanFormat
 	case p.OnSilence != 0 || !p.Settings.IsZero() || len(p.Choice.Fixed)+len(p.Choice.Substitutes) > 0:
 		return IntermittentPlanFormat
 	case !p.Window.IsZero():
@@ -374,6 +381,7 @@ func (c *Choice) check(bad func(string, ...any)) {
 			bad("a set of robots has more than %d entries, or trailing zero bytes", member.MaxMembers)
 		}
 	}
+	c.checkComputers(bad)
 	if len(intersect(c.First, union(c.Last, c.Together))) > 0 {
 		bad("a robot that is selected to update first is also selected to update last or together with others")
 	}
@@ -392,6 +400,8 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 		return nil
 	case s.Level < feature.RobotSelection:
 		return fmt.Errorf("%w: selecting robots or replacing a rollout requires feature level %d, but the swarm is at level %d", ErrImpossible, feature.RobotSelection, s.Level)
+	case len(c.Computers) > 0 && s.Level < feature.SeveralComputers:
+		return fmt.Errorf("%w: robots with several computers require feature level %d, but the swarm is at level %d", ErrImpossible, feature.SeveralComputers, s.Level)
 	case c.Generation != s.Generation:
 		return fmt.Errorf("%w: the plan selects robots of generation %d, but the swarm is at generation %d; create a new plan", ErrStale, c.Generation, s.Generation)
 	}
@@ -403,8 +413,11 @@ func (s *State) mayChoose(c *Choice, x *Extract) error {
 
 // violatesVoterRule reports whether batch breaks the rule that a voter switches alone. A batch must
 // never contain two voters. It may contain one voter and other robots only if the plan requires all
-// of them to switch together.
+// of them to switch together, or if they are the computers of one robot.
 func (r *Rollout) violatesVoterRule(batch member.Set, e *order.Electorate) bool {
 	n := lists.Count(e.Voters, func(v order.Voter) bool { return batch.Has(int(v.Member)) })
-	return n > 1 || (n == 1 && batch.Count() > 1 && !subset(batch, r.Plan.Choice.Together))
+	if n != 1 || subset(batch, r.Plan.Choice.Together) {
+		return n > 1
+	}
+	return !subset(batch, r.Plan.Choice.computersOf(members(batch)[0]))
 }

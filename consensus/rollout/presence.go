@@ -74,15 +74,22 @@ func (s *State) fillVacancies() bool {
 	}
 	withdrawn, own := intersect(vacant, r.Open), r.cohortIndex()
 	online := r.rankSubstitutes(minus(r.substitutes(), s.confirmedOffline()), &s.Electorate)
-	for _, i := range members(intersect(vacant, s.confirmedOffline())) {
+	replaceable := intersect(vacant, s.confirmedOffline())
+	for _, i := range members(replaceable) {
+		out := intersect(r.Plan.Choice.computersOf(i), r.Cohorts[own])
+		if len(out) == 0 || !subset(out, replaceable) { // its robot has moved already, or is partly online
+			continue
+		}
 		at := slices.IndexFunc(online, func(c substitute) bool { return s.mayReplace(c.robot, i, vacant) })
 		if at < 0 || s.Offline.Has(int(online[at].robot)) {
 			continue
 		}
-		in, out, from := setOf(online[at].robot), setOf(i), online[at].wave
+		from := online[at].wave
+		in := intersect(r.Plan.Choice.computersOf(online[at].robot), r.Cohorts[from])
 		r.Cohorts = slices.Clone(r.Cohorts)
 		r.Cohorts[own], r.Cohorts[from] = union(minus(r.Cohorts[own], out), in), union(minus(r.Cohorts[from], in), out)
-		online, withdrawn, r.StageAt = slices.Delete(online, at, at+1), union(withdrawn, out), s.Clock
+		online = slices.DeleteFunc(online, func(c substitute) bool { return in.Has(int(c.robot)) })
+		withdrawn, r.StageAt = union(withdrawn, out), s.Clock
 	}
 	r.Open, r.Opened, r.Deferred = minus(r.Open, withdrawn), minus(r.Opened, withdrawn), minus(r.Deferred, withdrawn)
 	r.Records = slices.DeleteFunc(r.Records, func(rec Record) bool { return withdrawn.Has(int(rec.Robot)) })

@@ -170,6 +170,7 @@ func (p *Preview) warn(r *Rollout) {
 	share := r.Plan.CanaryPermille
 	drawn := minus(r.all(), r.Plan.Choice.Together).Count()
 	switch n, asked := p.Canaries.Count(), max(int(r.Plan.CanaryMin), ceilPermille(p.Robots, share)); {
+	case n > asked && len(r.Plan.Choice.Computers) > 0: // the computers of one robot are canaries together
 	case n > asked:
 		warnf("%d canaries instead of %d, because each variant needs its own canary", n, asked)
 	case len(r.Plan.Choice.First) == 0 && n < min(drawn, max(int(r.Plan.CanaryMin), ceilPermille(drawn, share))):

@@ -178,6 +178,11 @@ func (r *Rollout) checkFloors() error {
 			errs = append(errs, fmt.Errorf("%w: the availability floor keeps %d of %d robots with %s=%s in service, but %d of them must update together", ErrImpossible, f.MinAvailable, n, f.Label, f.Value, t))
 		}
 	}
+	for _, robot := range r.Plan.Choice.Computers {
+		if computers := intersect(setOf(robot...), r.all()); len(errs) == 0 && !r.floorsAllow(nil, computers) {
+			errs = append(errs, fmt.Errorf("%w: an availability floor keeps one of %s in service, but they are the computers of one robot", ErrImpossible, robots(computers)))
+		}
+	}
 	return errors.Join(errs...)
 }
 

@@ -26,7 +26,7 @@ import (
 
 const (
 	// StateFormat is the newest state format this build reads and writes.
-	StateFormat = 6
+	StateFormat = 7
 	// MaxStateBytes bounds an encoded state, and therefore a snapshot. A larger snapshot would
 	// exceed Raft's timeout on the slowest links.
 	MaxStateBytes = 128 << 10

@@ -29,6 +29,8 @@ const (
 	MaxSwarmBytes = 32
 	// PlatformLabel is the label that a robot reports itself, with a value such as "linux/arm64".
 	PlatformLabel = "platform"
+	// PartOfLabel names the robot of a computer, if that robot has several.
+	PartOfLabel = "part-of"
 )
 
 // ErrInvalid is wrapped by every error from Roster.Check and Health.Check.
@@ -42,6 +44,14 @@ type Index uint16
 
 // A Set is a set of members by Index.
 type Set = manifest.Bitmap
+
+// Robot returns a key that is equal for the computers of one robot, and otherwise unique. See PartOfLabel.
+func (m *Member) Robot() string {
+	if robot := m.Labels[PartOfLabel]; robot != "" {
+		return PartOfLabel + "=" + robot
+	}
+	return string(m.ID)
+}
 
 // A Role is the function of a member in the swarm.
 type Role uint8

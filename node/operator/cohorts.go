@@ -60,12 +60,17 @@ func (p *Planner) divide(plan *rollout.Plan, x rollout.Extract) (*rollout.Previe
 // that puts unavailable robots in the latest stages.
 func (p *Planner) searchSeed(plan *rollout.Plan, x rollout.Extract, voters order.Electorate) (best *rollout.Preview, err error) {
 	canaries, unavailable, candidate := p.Selection.Canaries, p.unavailable(plan.Component), *plan
+	selected, err := p.Swarm.Select("--canary", canaries)
+	if err != nil {
+		return nil, err
+	}
+	partners := plan.Choice.WholeRobots(selected).Minus(selected) // they follow the other computers of their robots
 	var bestCounts []int
 	for seeds, deadline := 0, time.Now().Add(maxSearch); seeds < maxSeeds && time.Now().Before(deadline); {
 		if _, err := io.ReadFull(cmp.Or(p.Random, rand.Reader), candidate.Seed[:]); err != nil {
 			return nil, fmt.Errorf("generate the plan's random seed: %w", err)
 		}
-		if !canaries.IsZero() && !canaries.accepts(p.Swarm.Roster, rollout.Canaries(&candidate, x, voters)) {
+		if !canaries.IsZero() && !canaries.accepts(p.Swarm.Roster, rollout.Canaries(&candidate, x, voters).Minus(partners)) {
 			continue
 		}
 		preview, err := rollout.NewPreview(&candidate, x, voters)

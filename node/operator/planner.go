@@ -114,6 +114,14 @@ func (p *Planner) selected(component string) (c rollout.Choice, err error) {
 	if c.Together, err = p.Swarm.Select("--together", s.Together); err != nil {
 		return c, err
 	}
+	if p.Swarm.Status.Order.Level >= feature.SeveralComputers {
+		c.Computers = severalComputers(p.Swarm.Roster)
+	}
+	if partners := c.WholeRobots(c.Together).Minus(c.Together); len(c.Only) == 0 {
+		c.Together = c.Together.Union(partners)
+	} else {
+		c.Together = c.Together.Union(intersect(partners, c.Only))
+	}
 	c.Together = c.Together.Minus(p.Swarm.Pinned(component)).Trim() // pinned robots would block the group
 	c.InUse = s.InUse
 	if err := s.CheckLevel(p.Swarm.Status); err != nil || !s.Replace {

@@ -20,7 +20,7 @@ import (
 
 // Warnings returns the warnings to show to a user before starting the rollout, one sentence each.
 func (p *Draft) Warnings(v *Operator) []string {
-	out := []string{p.Undeliverable, p.versionWarning(), p.settingsRolloutWarning(v), p.canaryWarning(v.Roster)}
+	out := []string{p.Undeliverable, p.versionWarning(), p.settingsRolloutWarning(v), p.canaryWarning(v.Roster), computersWarning(v)}
 
 	if r := p.mustRollBack(v); r != nil {
 		out = append(out, fmt.Sprintf("rollout %d will be rolled back first, which blocks %s %s: replacing a rollout directly requires feature level %d, but the swarm is at level %d",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -56,8 +57,8 @@ func (ad *Service) awaitFounders(ctx context.Context, want int) {
 			return
 		}
 		members := ad.Cluster.Members()
-		may := lists.Count(v.Roster.Members, func(m member.Member) bool { return cluster.MayVote(&m) && !members[m.Index].Relayed })
-		if len(founders(v, members, want)) >= min(want, may) {
+		may := lists.Filter(v.Roster.Members, func(m member.Member) bool { return cluster.MayVote(&m) && !members[m.Index].Relayed })
+		if len(founders(v, members, want)) >= min(want, len(lists.SetOf(may, func(m member.Member) string { return m.Robot() }))) {
 			return
 		}
 		select {
@@ -151,11 +152,16 @@ func (ad *Service) probeFounder(ctx context.Context, seat order.Voter) {
 func founders(v *verified.View, members map[member.Index]gossip.Member, want int) []order.Voter {
 	var out []order.Voter
 	for _, m := range v.Roster.Members {
-		if g, heard := members[m.Index]; cluster.MayVote(&m) && heard && g.State == gossip.Alive && !g.Relayed && len(out) < want {
+		if g, heard := members[m.Index]; cluster.MayVote(&m) && heard && g.State == gossip.Alive && !g.Relayed && len(out) < want && !hasSeat(v.Roster, out, &m) {
 			out = append(out, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 		}
 	}
 	return out
+}
+
+// hasSeat reports whether m, or another computer of its robot, has one of the seats.
+func hasSeat(roster *member.Roster, seats []order.Voter, m *member.Member) bool {
+	return slices.ContainsFunc(seats, func(s order.Voter) bool { return roster.Members[s.Member].Robot() == m.Robot() })
 }
 
 func (ad *Service) writeFirstGenesis(ctx context.Context, v *verified.View, voters []order.Voter, reason string) error {
@@ -205,7 +211,7 @@ func baseline(s *trust.Set) []order.Component {
 // generation can start.
 func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Member) (wait electorate.BootstrapWait) {
 	var off, relayed []string
-	may := 0
+	online := map[string]bool{} // by robot; one of its computers is enough
 	if v.Roster != nil {
 		for _, m := range v.Roster.Members {
 			if !cluster.MayVote(&m) {
@@ -215,13 +221,16 @@ func describeMissingVoters(v *verified.View, members map[member.Index]gossip.Mem
 				relayed = append(relayed, string(m.ID))
 				continue
 			}
-			may++
-			if g, heard := members[m.Index]; m.Index != v.Self && (!heard || g.State != gossip.Alive) {
+			g, heard := members[m.Index]
+			online[m.Robot()] = online[m.Robot()] || m.Index == v.Self || heard && g.State == gossip.Alive
+		}
+		for _, m := range v.Roster.Members {
+			if isOn, mayVote := online[m.Robot()]; mayVote && !isOn && cluster.MayVote(&m) {
 				off = append(off, string(m.ID))
 			}
 		}
 	}
-	on := may - len(off)
+	may, on := len(online), lists.Count(slices.Collect(maps.Values(online)), func(isOn bool) bool { return isOn })
 	first, founding := members[cluster.Founder]
 	founding = v.Self == cluster.Founder || (founding && first.State == gossip.Alive)
 	switch {

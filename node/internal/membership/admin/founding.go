@@ -51,6 +51,7 @@ type presence struct {
 
 // A candidate is a robot that is online and may vote.
 type candidate struct {
+	robot     string // see member.Member.Robot
 	seat      order.Voter
 	left      time.Duration // time until it has been online for the steady time
 	qualified bool
@@ -100,7 +101,7 @@ func (f *founding) candidates(now time.Time, v *verified.View, members map[membe
 		if !cluster.MayVote(&m) || !heard || g.Relayed || g.State == gossip.Left || now.Sub(p.last) >= f.steady {
 			continue
 		}
-		c := candidate{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}}
+		c := candidate{seat: order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)}, robot: m.Robot()}
 		c.left = max(0, f.steady-now.Sub(p.since))
 		c.qualified = g.State == gossip.Alive && now.Sub(g.Since) >= f.steady ||
 			c.left == 0 && now.Sub(p.responded) < f.steady/freshnessDivisor
@@ -113,9 +114,10 @@ func (f *founding) candidates(now time.Time, v *verified.View, members map[membe
 // candidates are qualified, it returns no voters, and the second result lists the candidates that
 // are worth probing.
 func chooseFounders(all []candidate) (voters, probe []order.Voter) {
+	seated := map[string]bool{}
 	for _, c := range all {
-		if c.qualified {
-			voters = append(voters, c.seat)
+		if c.qualified && !seated[c.robot] {
+			voters, seated[c.robot] = append(voters, c.seat), true
 		}
 		if c.left == 0 { // even if qualified: it needs a fresh response when its next fade begins
 			probe = append(probe, c.seat)

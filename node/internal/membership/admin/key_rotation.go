@@ -137,7 +137,7 @@ func rotatedGenesis(v *verified.View, roster *member.Roster, next model.Successo
 	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
 	if len(voters) == 0 && next.Stolen {
 		for _, m := range roster.Members {
-			if cluster.MayVote(&m) && len(voters) < electorate.InitialVoters {
+			if cluster.MayVote(&m) && len(voters) < electorate.InitialVoters && !hasSeat(roster, voters, &m) {
 				voters = append(voters, order.Voter{Member: m.Index, Key: m.Key, Server: string(m.ID)})
 			}
 		}

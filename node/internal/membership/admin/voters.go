@@ -174,6 +174,8 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 			return nil, fmt.Errorf("%w: %q", nodeerr.ErrNoMember, name)
 		case slices.ContainsFunc(seats, func(s order.Voter) bool { return s.Member == m.Index }):
 			why = "it is named twice"
+		case hasSeat(v.Roster, seats, m):
+			why = "another computer of its robot is named too, and they would fail together"
 		default:
 			why = whyNoVoter(v, m, members)
 		}

@@ -233,7 +233,7 @@ func (d Documents) Preference(o *order.Order) (p trust.Preference) {
 		p.InUse = append(p.InUse, r.Release.Digest)
 		var plan rollout.Plan // the order names it by digest, so its signature need not be checked
 		if data, err := d.read(join.PlanDocument, r.Plan); err == nil {
-			if e, err := envelope.Decode(data, envelope.Plan); err == nil && e.Open(rollout.IntermittentPlanFormat, &plan) == nil {
+			if e, err := envelope.Decode(data, envelope.Plan); err == nil && e.Open(rollout.ComputersPlanFormat, &plan) == nil {
 				p.InUse = append(p.InUse, plan.Settings.Digest)
 			}
 		}

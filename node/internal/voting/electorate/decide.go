@@ -16,7 +16,7 @@
 //
 // The leader is not trusted. A voter is removed only if a quorum of voters cannot reach it
 // themselves, have received its resignation, or find it revoked in the roster; only a base station
-// may take the seat of a robot that responds. Candidates are ranked by a hash that changes with each
+// may take the seat of a robot that responds, unless that robot has two seats. Candidates are ranked by a hash that changes with each
 // voter set, so a compromised leader cannot add its accomplices. CheckChange lets the leader skip at
 // most two candidates. The leader uses that freedom to prefer members that are usually online, so
 // the voters need not agree on their observations.
@@ -78,6 +78,7 @@ const (
 	becauseOperator Cause = 6 // the voter is an operator's node, and a robot can take over
 	becauseFew      Cause = 7 // there are fewer than InitialVoters voters
 	becauseBase     Cause = 8 // the voter is a robot, and a base station can take over
+	becauseShared   Cause = 9 // another computer of the same robot is a voter
 )
 
 func (c Cause) String() string {
@@ -90,6 +91,8 @@ func (c Cause) String() string {
 		return "a voter is shutting down"
 	case becauseBase:
 		return "a base station is online more often than a robot"
+	case becauseShared:
+		return "another computer of the same robot is a voter"
 	case becauseDead:
 		return "the voter was unreachable for too long"
 	case becauseTooFew, becauseFew:
@@ -267,6 +270,8 @@ func (s *Snapshot) cause(remove *member.Index) (Cause, error) {
 		return becauseLeaving, nil
 	case at.Unreachable >= timeout:
 		return becauseDead, nil
+	case !s.rolloutActive() && s.votesFor(*remove, func(v member.Index) bool { return v < *remove }):
+		return becauseShared, nil
 	case s.yieldsToBase(*remove):
 		return becauseBase, nil
 	case s.Roster.Members[*remove].Role != member.Operator:
@@ -284,6 +289,15 @@ func (s *Snapshot) Fixed() bool {
 		return policy.Of(s.Roster).FixedVoters
 	}
 	return policy.Of(s.Newest).FixedVoters
+}
+
+// votesFor reports whether a computer of the same robot as member i is among the voters that counts selects.
+func (s *Snapshot) votesFor(i member.Index, counts func(member.Index) bool) bool {
+	m := s.Newest.At(i)
+	return s.State.Level >= feature.SeveralComputers && m != nil && slices.ContainsFunc(s.State.Electorate.Voters, func(v order.Voter) bool {
+		other := s.Newest.At(v.Member)
+		return counts(v.Member) && other != nil && other.Robot() == m.Robot()
+	})
 }
 
 // rolloutActive reports whether a rollout is in progress.

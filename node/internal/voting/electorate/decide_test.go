@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -83,6 +84,14 @@ func (s *Snapshot) fix() {
 	policy.Policy{FixedVoters: true}.Store(s.Newest.Members)
 }
 
+// oneRobot makes members the computers of one robot.
+func (s *Snapshot) oneRobot(computers ...member.Index) {
+	s.State.Level = feature.SeveralComputers
+	for _, i := range computers {
+		s.Roster.Members[i].Labels = map[string]string{member.PartOfLabel: "cart"}
+	}
+}
+
 // asOperator makes a member the operator's node.
 func (s *Snapshot) asOperator(i member.Index) { s.Roster.Members[i].Role = member.Operator }
 
@@ -97,6 +106,10 @@ func TestDecide(t *testing.T) {
 		why      Cause
 	}{
 		{name: "all is well", n: 6, seats: 4, change: func(s *Snapshot) {}},
+		{name: "two computers of a robot vote", n: 5, seats: 4, change: func(s *Snapshot) { s.oneRobot(1, 3) }, want: "3>4", why: becauseShared},
+		{name: "two computers vote during a rollout", n: 5, seats: 4, change: func(s *Snapshot) { s.oneRobot(1, 3); s.rolling() }},
+		{name: "the only candidate is part of a voter's robot", n: 5, seats: 4, change: func(s *Snapshot) { s.oneRobot(1, 4); s.dead(2) }},
+		{name: "a computer takes the seat of its robot", n: 5, seats: 4, change: func(s *Snapshot) { s.oneRobot(2, 4); s.dead(2) }, want: "2>4", why: becauseDead},
 		{name: "a dead voter", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2) }, want: "2>4", why: becauseDead},
 		{name: "a dead voter during a rollout", n: 5, seats: 4, change: func(s *Snapshot) { s.dead(2); s.rolling() }, want: "2>4", why: becauseDead},
 		{name: "a voter that is silent for almost as long", n: 5, seats: 4, change: func(s *Snapshot) {

@@ -25,6 +25,8 @@ func (s *Snapshot) checkEligible(in order.Voter, remove *member.Index, why Cause
 		return fmt.Errorf("the member list does not allow %s to be a voter", m.ID)
 	case in != s.voter(m):
 		return fmt.Errorf("the Raft server ID of %s must be %q, not %q", m.ID, s.voter(m).Server, in.Server)
+	case !s.State.Electorate.Has(in.Member) && s.votesFor(in.Member, func(v member.Index) bool { return remove == nil || v != *remove }):
+		return fmt.Errorf("another computer of the same robot as %s is a voter", m.ID)
 	case why == becauseBase && m.Role != member.Base:
 		return fmt.Errorf("member %d responded, and only a base station may take its seat", *remove)
 	case m.Role == member.Operator && !s.operatorEligible(in.Member, remove, why):
@@ -46,7 +48,7 @@ func (s *Snapshot) operatorEligible(in member.Index, remove *member.Index, why C
 	switch {
 	case remove == nil:
 		return order.Quorum(len(seats)+1) == order.Quorum(len(seats))
-	case why == becauseOperator, why == becauseLeaving:
+	case why == becauseOperator, why == becauseLeaving, why == becauseShared:
 		return false
 	case *remove == in:
 		return true
