@@ -42,7 +42,7 @@ func Bugs() []Bug {
 		{"no-revert", "a failed trial goes on", "good-slot"},
 		{"other-cohorts", "robots are ranked by their key alone", "same-cohort"},
 		{"no-rejoin", "gossip never tries again whom it has lost", "same-members-at-last"},
-		{"keep-quarantined", "a robot keeps a release that was taken back", "converges-after-heal"},
+		{"keep-quarantined", "a robot keeps a release that was taken back", "refusal-lasts"},
 		{"wait-for-all", "a batch waits for robots that are off", "waits-for-nobody"},
 		{"dead-voters-stay", "a dead voter keeps its seat", "voters-at-last"},
 		{"forget-votes", "a voter that starts again has forgotten its term and vote", "one-leader"},
