@@ -3,7 +3,9 @@ package operator
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/gossip/member"
 )
@@ -25,10 +27,21 @@ func severalComputers(roster *member.Roster) (robots [][]member.Index) {
 	return robots
 }
 
-// computersWarning warns if the swarm's feature level makes a rollout ignore member.PartOfLabel.
+// computersWarning warns if the computers of a robot cannot update in one batch.
 func computersWarning(v *Operator) string {
-	if o := v.Status.Order; o == nil || o.Level >= feature.SeveralComputers || severalComputers(v.Roster) == nil {
+	robots := severalComputers(v.Roster)
+	if v.Status.Order == nil || robots == nil {
 		return ""
 	}
-	return fmt.Sprintf("the computers of one robot may update hours apart, because the label %s requires feature level %d; %s", member.PartOfLabel, feature.SeveralComputers, UpgradeHint)
+	if v.Status.Order.Level < feature.SeveralComputers {
+		return fmt.Sprintf("the computers of one robot may update hours apart, because the label %s requires feature level %d; %s", member.PartOfLabel, feature.SeveralComputers, UpgradeHint)
+	}
+	voters := v.Swarm().Voters()
+	for _, computers := range robots {
+		if seated := lists.Filter(computers, voters.Has); len(seated) > 1 {
+			names := lists.Map(seated, func(i member.Index) string { return string(v.Roster.Members[i].ID) })
+			return fmt.Sprintf("%s are computers of one robot, but update in separate batches, because they are voters and no other robot has taken a seat; to choose other voters, run: starling voters set", strings.Join(names, " and "))
+		}
+	}
+	return ""
 }

@@ -184,7 +184,7 @@ func (s *unmetNeed) remedy(v *Operator) string {
 		return "update Starling on these robots; if their robot.yaml sets fixed_components, add the component there"
 	}
 	if s.need.Counter == 0 {
-		return "add the component to the robots: ship it with --add"
+		return "add the component to the robots: build or ship the release with --add"
 	}
 	if version := needVersion(v.Trust, s.need); version != "" {
 		return fmt.Sprintf("roll out %s first: starling rollout start %s/%s", s.need.Component, s.need.Component, version)

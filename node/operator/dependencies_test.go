@@ -87,7 +87,7 @@ func TestPlanNamesRobotsWithoutTheComponent(t *testing.T) {
 	divide(t, v, p, all)
 	require.NoError(t, checkNeedsSatisfiable(v, p))
 	require.False(t, p.Preview.Canaries.Has(5) || p.Preview.Canaries.Has(6), "a canary that cannot switch would keep everybody waiting")
-	require.Contains(t, p.Warnings(v), "component app is not configured on r06 r07, which will delay the rollout; exclude these robots (--only, or variants), or add the component to the robots: ship it with --add")
+	require.Contains(t, p.Warnings(v), "component app is not configured on r06 r07, which will delay the rollout; exclude these robots (--only, or variants), or add the component to the robots: build or ship the release with --add")
 	p.unmet = restrictToRobots(p.unmet, []string{"r01", "r07"})
 	require.Equal(t, []string{"r07"}, p.unmet[0].without, "the others do not take part")
 	require.Empty(t, restrictToRobots(p.unmet, []string{"r01"}))

@@ -57,6 +57,7 @@ type Flags struct {
 	floor                                     uint64
 	plain, follow                             bool
 	addData                                   bool // Add applies if the release has no program
+	wasData                                   bool // the previous release of the added component had no program
 	requires                                  *Requirements
 
 	previousSource *string              // the revision of the release that is being rebuilt, or nil
@@ -316,8 +317,8 @@ func lookUpHistory(ctx context.Context, c *cli.Env, o *Flags, spec *bundle.Spec)
 		return problem.New(api.Refused, "build with a new --version", "%s %s was signed before, and has been removed from the list of releases", o.Component, o.Version)
 	}
 	spec.Counter = v.NextCounter(o.Component)
-	if !o.Add && o.Carry == nil && !isBuiltIn(o.Component) { // ship has called InheritAdd
-		if o.Add, err = IsAdded(ctx, v, o.Component); err != nil {
+	if o.Carry == nil && !isBuiltIn(o.Component) { // ship has called InheritAdd
+		if err := o.followEarlier(ctx, v); err != nil {
 			c.Warn("cannot read the active release; if it was built with --add, specify that flag again: %s", problem.Of(err).Reason)
 		}
 	}

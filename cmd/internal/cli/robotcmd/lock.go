@@ -177,7 +177,11 @@ func updateLock(ctx context.Context, c *cli.Env, component string, q *node.GateR
 	return c.Result(g, func() {
 		printLock(c, g)
 		if q != nil && q.Action == "release" && len(g.Leases) > 0 {
-			c.Hint("%s still has a %s on the update lock; to release it too, ask its owner first, then run: sudo starling lock release --owner %s", g.Leases[0].Owner, g.Mode, human.ShellQuote(g.Leases[0].Owner))
+			command := "sudo starling lock release --owner " + human.ShellQuote(g.Leases[0].Owner)
+			if q.Component != "" {
+				command += " --component " + q.Component
+			}
+			c.Hint("%s still has a %s on the update lock; to release it too, ask its owner first, then run: %s", g.Leases[0].Owner, g.Mode, command)
 		}
 	})
 }

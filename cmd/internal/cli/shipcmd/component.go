@@ -2,7 +2,6 @@ package shipcmd
 
 import (
 	"context"
-	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -44,9 +43,9 @@ stops the program, and keeps its STARLING_DATA. The rollout has the usual
 canaries and waves, respects update locks, and also reaches robots that are
 offline now.
 
-To undo the removal, run "starling rollback --component NAME", or ship a new
-release of the component.`,
-		Example:     "  starling component rm gripper\n  starling component rm models --now",
+To undo the removal, run "starling rollback --to NAME/VERSION" with the previous
+active version, or ship a new release of the component.`,
+		Example:     "  starling component rm gripper\n  starling component rm models --now\n  starling component rm gripper --careful --detach",
 		Args:        cobra.ExactArgs(1),
 		Annotations: cli.Endless,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -66,7 +65,17 @@ func removeComponent(ctx context.Context, c *cli.Env, k *planflags.Flags, opts s
 	if err != nil {
 		return err
 	}
-	if err := checkRemovable(ctx, v, k.Component); err != nil {
+	name, active := k.Component, v.Swarm().Active(k.Component)
+	rel, err := releasebuild.AddingRelease(ctx, v, name)
+	switch {
+	case err != nil:
+		return err
+	case rel == nil:
+		return problem.New(api.Refused, "to list the components, run: starling status; to remove one that robot.yaml defines, edit that file", "no release has added a component %s", name)
+	case rel.Ref() == active && releasebuild.IsRemoval(active):
+		return problem.New(api.Refused, "robots that were offline stop its program when they return; to see them, run: starling status", "component %s is already removed", name)
+	}
+	if err := checkNoDependents(ctx, v, name); err != nil {
 		return err
 	}
 	dir, err := safefile.TempDir("starling-empty-")
@@ -77,21 +86,16 @@ func removeComponent(ctx context.Context, c *cli.Env, k *planflags.Flags, opts s
 	if err := os.WriteFile(filepath.Join(dir, "REMOVED"), []byte("An operator has removed this component.\n"), 0o600); err != nil { // no image is empty
 		return err
 	}
-	o := &releasebuild.Flags{Component: k.Component, Counter: v.NextCounter(k.Component)}
-	o.Version = fmt.Sprint("removed.", o.Counter)
-	o.Empty()
+	o := releasebuild.Removal(name, v.NextCounter(name))
+	c.Note("Removing %s: robots install the release %s, which stops the program and keeps its data", name, o.Version)
+	if !active.IsZero() && !releasebuild.IsRemoval(active) {
+		c.Note("To undo the removal later, run: starling rollback --to %s/%s", name, active.Version)
+	}
 	return shipping.Run(ctx, c, []string{dir}, o, k, opts)
 }
 
-// checkRemovable refuses a component that no release has added, or on which another component depends.
-func checkRemovable(ctx context.Context, v *operator.Operator, component string) error {
-	added, err := releasebuild.IsAdded(ctx, v, component)
-	if err != nil {
-		return err
-	}
-	if !added {
-		return problem.New(api.Refused, "to list the components, run: starling status; to remove one that robot.yaml defines, edit that file", "no release has added a component %s", component)
-	}
+// checkNoDependents refuses to remove a component that an active release or an open rollout needs.
+func checkNoDependents(ctx context.Context, v *operator.Operator, component string) error {
 	for _, other := range v.Status.Components {
 		releases := []manifest.Ref{other.Active.Ref()}
 		if open := v.Swarm().OpenRollout(other.Name); open != nil {

@@ -232,7 +232,7 @@ func (b *builder) build(ctx context.Context, v *operator.Operator) (*Shipment, e
 			c.Note("Built %s", rel.Describe())
 		}
 	}
-	if rel.Adds() && v.Swarm().Active(rel.Component).IsZero() {
+	if rel.Adds() && !releasebuild.IsRemoval(rel.Ref()) && v.Swarm().Active(rel.Component).IsZero() {
 		c.Note("The release adds the component %s to the robots", rel.Component)
 	}
 	return &Shipment{Release: rel, File: b.file, Plan: k, prebuilt: o.Built != nil}, nil

@@ -224,7 +224,7 @@ func formerHint(name string) string {
 
 func warnFormerComponents(c *localCheck) {
 	for _, name := range c.machine.FormerComponents {
-		c.warn(true, "former_component", formerHint(name), "the program of component %s is still running unsupervised: the component was removed from robot.yaml, or its driver or directory was changed", name)
+		c.warn(true, "former_component", formerHint(name), "the program of component %s is still running unsupervised: the component was removed from robot.yaml, its driver or directory was changed, or fixed_components excludes it", name)
 	}
 }
 

@@ -36,7 +36,7 @@ func start(t *testing.T, cfg Config, components ...string) *machine {
 		m.notes <- fmt.Sprint(component, " ", over, " ", words)
 	}
 	m.Open(cfg)
-	m.run(func() error { return m.Run(t.Context(), components) })
+	m.run(func() error { return m.Run(t.Context(), func() []string { return components }) })
 	return m
 }
 
