@@ -35,11 +35,11 @@ const (
 // retries reports whether the failed release w is due for a retry. If a retry is allowed but not
 // due yet, the method schedules it.
 func (u *Updater) retries(w *Wanted) bool {
-	allowed := w.Kind == CatchUp && u.rec.Retries < MaxRetries
+	allowed := w.Kind == CatchUp && u.rec.Retries < MaxRetries // also if another first install was attempted since
 	if u.rec.HasCommitted {
-		allowed = w.Kind != Rollout && u.isRetryDue()
+		allowed = w.Kind != Rollout && u.isRetryDue() && w.Release.Digest == u.rec.Target.Digest
 	}
-	if !allowed || w.Release.Digest != u.rec.Target.Digest {
+	if !allowed {
 		u.retryAt = noTime
 		return false
 	}
