@@ -105,6 +105,7 @@ func TestStoppedByHandStaysStopped(t *testing.T) {
 	require.NoError(t, err)
 	r.start()
 	r.until("the reason after a restart", func(s component.Snapshot) bool { return s.Stopped == why })
+	<-r.node.cluster.Loaded() // a rollback has no trial before that
 	_, err = r.node.Rollback(t.Context(), "", "it drifts")
 	require.NoError(t, err)
 	r.until("back", func(s component.Snapshot) bool { return s.Phase == member.Trial && s.Running.Version == "1.0.0" })
