@@ -43,6 +43,7 @@ var plantedRuns = []plantedRun{
 	{"no-rejoin", "testdata/planted/no-rejoin.yaml", 0},
 	{"keep-quarantined", "paused-by-hand", 0},
 	{"wait-for-all", "testdata/planted/wait-for-all.yaml", 0},
+	{"no-catch-up", "testdata/planted/no-catch-up.yaml", 0},
 	{"dead-voters-stay", "testdata/planted/dead-voters-stay.yaml", 0},
 	{"forget-votes", "testdata/planted/forget-votes.yaml", 0},
 	{"second-genesis", "testdata/planted/second-genesis.yaml", 0},

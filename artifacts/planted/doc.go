@@ -44,6 +44,7 @@ func Bugs() []Bug {
 		{"no-rejoin", "gossip never tries again whom it has lost", "same-members-at-last"},
 		{"keep-quarantined", "a robot keeps a release that was taken back", "refusal-lasts"},
 		{"wait-for-all", "a batch waits for robots that are off", "waits-for-nobody"},
+		{"no-catch-up", "a robot that has missed a rollout keeps its release", "converges-after-heal"},
 		{"dead-voters-stay", "a dead voter keeps its seat", "voters-at-last"},
 		{"forget-votes", "a voter that starts again has forgotten its term and vote", "one-leader"},
 		{"second-genesis", "a genesis is written until the first decision, each time anew, and the last one counts", "one-generation"},
