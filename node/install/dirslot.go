@@ -250,7 +250,7 @@ func sendLatest[T any](c chan T, v T) {
 // prepares Python's bytecode cache. The files in the slot need no further installation.
 func (d *DirSlot) Install(ctx context.Context, p Payload) error {
 	ctx = d.config.redacting(ctx, p)
-	if err := d.slots.Install(ctx, p); err != nil {
+	if err := cmp.Or(d.unmarkEmpty(p.Slot), d.slots.Install(ctx, p)); err != nil {
 		return err
 	}
 	l, err := d.resolve(p)

@@ -60,6 +60,9 @@ func (d *DirSlot) prepare(ctx context.Context, p Payload) (*launch, error) {
 	if err := unit.CheckFormerUnits(ctx, d.dir, ""); err != nil {
 		return nil, err
 	}
+	if err := d.markEmpty(p); err != nil {
+		return nil, err
+	}
 	l, err := d.resolve(d.withCommitted(p))
 	if err != nil {
 		return nil, err

@@ -1,6 +1,10 @@
 package install
 
 import (
+	"errors"
+
+	"github.com/starling-swarm/starling/artifacts/durable"
+	"github.com/starling-swarm/starling/node/install/internal/fsutil"
 	"github.com/starling-swarm/starling/node/install/internal/outcome"
 	"github.com/starling-swarm/starling/node/install/internal/probe"
 	"github.com/starling-swarm/starling/node/update"
@@ -16,6 +20,28 @@ const (
 	ProgramsAndData
 	DataOnly
 )
+
+// emptySuffix names the file beside a slot that makes the slot count as a release without a program, whatever
+// was downloaded into it. The first release rolls back to such a slot.
+const emptySuffix = ".empty"
+
+// markEmpty prepares the slot of the placeholder update.Packaged. It does nothing for a release.
+func (d *DirSlot) markEmpty(p Payload) error {
+	dir := d.SlotDir(p.Slot)
+	if p.Release != update.Packaged || d.cfg.Contents == ProgramsOnly || !fsutil.Missing(dir+emptySuffix) {
+		return nil
+	}
+	return errors.Join(durable.MkdirAll(dir, 0o755), durable.WriteVital(dir+emptySuffix, nil, 0o644))
+}
+
+// unmarkEmpty precedes the installation of a release in a slot.
+func (d *DirSlot) unmarkEmpty(slot update.Slot) error {
+	marker := d.SlotDir(slot) + emptySuffix
+	if fsutil.Missing(marker) {
+		return nil
+	}
+	return errors.Join(fsutil.Remove(marker), durable.SyncDir(d.dir))
+}
 
 // checkContents defers a release of a kind that the driver does not accept.
 func (d *DirSlot) checkContents(l *launch) error {

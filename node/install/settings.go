@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"maps"
+	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -19,6 +20,9 @@ import (
 
 // settingsIn returns the settings of the release in dir, restricted by the robot's settings.
 func settingsIn(dir string, robot manifest.Settings) (manifest.Settings, error) {
+	if _, err := os.Lstat(dir + emptySuffix); err == nil {
+		return manifest.Settings{NoProgram: true}, nil
+	}
 	data, err := boundedio.ReadHead(filepath.Join(dir, manifest.SettingsFile), manifest.MaxSettingsBytes+1)
 	if errors.Is(err, fs.ErrNotExist) {
 		return manifest.Settings{}.Narrow(robot), nil

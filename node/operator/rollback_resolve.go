@@ -122,6 +122,9 @@ func (f *rollbackFacts) checkHasDefaultTarget() error {
 		next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
 	case fleetconfig.Component:
 		next = "remove the values with starling config unset, then run: starling config apply"
+	case manifest.DefaultComponent:
+	default:
+		next += " --component " + r.Component + "; to stop a component that a release has added, run: starling component rm " + r.Component
 	}
 	return problem(api.Refused, next, "cannot roll back: %s is the first release of %s, so the swarm has no rollback target", &r.Release, r.Component)
 }

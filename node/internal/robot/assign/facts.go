@@ -49,6 +49,8 @@ type Component struct {
 	Committed     manifest.Ref
 	CommittedName string
 	Installed     bool
+	// Added is true if a release has added the component. Its first release rolls back to nothing.
+	Added bool
 	// Phase, Release and Before are those of update.Status.
 	Phase           member.Phase
 	Release, Before manifest.Ref

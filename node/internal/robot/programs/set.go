@@ -73,6 +73,11 @@ func (ps *Set) Add(r *component.Runner) {
 	ps.withAdded.Store(new(append(slices.Clip(ps.Components()), r)))
 }
 
+// IsAdded reports whether a release has added the component.
+func (ps *Set) IsAdded(r *component.Runner) bool {
+	return slices.Contains(ps.Components()[len(ps.Configured):], r)
+}
+
 // Find returns the component with the given name. The name may be empty if only one component is
 // configured.
 func (ps *Set) Find(name string) (*component.Runner, error) {

@@ -215,7 +215,7 @@ func (q *query) describe(r *component.Runner) *assign.Component {
 		Standing:  standingOf(q.v, &s),
 		Committed: s.Committed, CommittedName: model.ReleaseByRef(r.Name(), s.Committed).String(), Installed: s.Installed(),
 		Phase: s.Phase, Release: s.Release, Before: s.Before, Failed: s.Failed(), RolledBackByHand: s.RolledBackByHand(),
-		Last: q.lastDelivered(r.Name()).wanted,
+		Last: q.lastDelivered(r.Name()).wanted, Added: q.Programs.IsAdded(r),
 	}
 	c.Manual, c.Outdated = manual, q.v.Order != nil && q.v.Order.Level > q.base.Level
 	return c
