@@ -87,6 +87,12 @@ func TestAContainerSeesALaterSocket(t *testing.T) {
 		r.t, r.root = t, t.TempDir()
 		d := r.driver()
 		p := r.write(update.A, `echo 0 > "$STARLING_DATA/up"; until [ -e "$STARLING_SOCKET" ]; do sleep 0.05; done; `+ready)
+		if r.composed { // only the compose files of current builds get variables and mounts
+			file := filepath.Join(d.SlotDir(update.A), "compose.yaml")
+			text, err := os.ReadFile(file)
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(file, append(text, "x-starling: {format: 1}\n"...), 0o644))
+		}
 		require.NoError(t, d.Install(bounded(t), p))
 		require.NoError(t, d.Activate(bounded(t), p, false))
 		require.Zero(t, r.up())
