@@ -169,7 +169,7 @@ func (s *Service) due(ctx context.Context, v *verified.View, name string) (*mani
 		return nil, nil
 	}
 	rel, err := s.Documents.Release(ctx, v, target)
-	if err != nil {
+	if err != nil || rel.Component != name { // compromised voters could name the release of a component that exists
 		return nil, err
 	}
 	if variant := rel.For(policy.LabelsWithPlatform(v.Me())); variant == nil || !slices.Contains(variant.Requires, manifest.AddRequirement) {
