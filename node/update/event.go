@@ -126,6 +126,8 @@ type Back struct {
 	// OrEmpty permits a rollback to the placeholder Packaged if the previous release is gone. The
 	// driver must then treat the other slot as empty.
 	OrEmpty bool
+	// SkipPrevious makes OrEmpty apply even if the previous release is intact.
+	SkipPrevious bool
 }
 
 // FetchDone signals that every chunk is in the slot and verified.

@@ -44,7 +44,7 @@ func (u *Updater) onBack(e Back) {
 	case u.rec.Phase == member.Trial:
 		u.revert(reason, result)
 	case u.rec.Phase != member.Reverting:
-		if e.OrEmpty && u.previous().IsZero() && u.rec.HasCommitted && u.rec.Slots[u.rec.Committed].Release != Packaged {
+		if e.OrEmpty && (e.SkipPrevious || u.previous().IsZero()) && u.rec.HasCommitted && u.rec.Slots[u.rec.Committed].Release != Packaged {
 			u.rec.Slots[u.rec.Committed.Other()] = SlotRecord{Release: Packaged, State: Whole, Good: true}
 		}
 		if !u.fallBack(reason, result) {

@@ -165,7 +165,7 @@ func (s *script) event(name, rest string, has func(string) bool) Event {
 	case "unwanted":
 		return Unwanted{rest}
 	case "back":
-		return Back{Reason: rest, ByHand: has("hand")}
+		return Back{Reason: rest, ByHand: has("hand"), OrEmpty: has("empty"), SkipPrevious: has("empty")}
 	case "fetched":
 		return FetchDone{s.ops["fetch"]}
 	case "progress":

@@ -29,10 +29,12 @@ func (f *Facts) alone(c *Component, settings uint64) Assignment {
 		return unwanted(course.Rule, course.Reason)
 	case !course.Release.IsZero():
 		return f.towards(c, course.Rule, course.Target, settings)
+	case c.Added:
+		return Assignment{Rule: Rollback, Event: update.Back{Reason: course.Reason, OrEmpty: true, SkipPrevious: f.Catalog.Withdrawn(c.Before.Digest)}}
 	case f.Catalog.Withdrawn(c.Before.Digest):
 		return unwanted(Withdrawn, "the previous release was withdrawn, so there is no release to roll back to")
 	}
-	return Assignment{Rule: Rollback, Event: update.Back{Reason: course.Reason, OrEmpty: c.Added || c.Name == fleetconfig.Component}}
+	return Assignment{Rule: Rollback, Event: update.Back{Reason: course.Reason, OrEmpty: c.Name == fleetconfig.Component}}
 }
 
 // towards returns the assignment that leads a component to a target.

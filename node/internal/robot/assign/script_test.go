@@ -84,6 +84,9 @@ func describeEvent(a Assignment) string {
 	case update.Unwanted:
 		return "no target (" + e.Reason + ")"
 	case update.Back:
+		if e.SkipPrevious {
+			return "return to an empty slot"
+		}
 		return "return to the previous slot"
 	case update.Wanted:
 		text := "download " + e.Release.Version

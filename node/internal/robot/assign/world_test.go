@@ -203,7 +203,7 @@ func (w *world) readRobot(l line) {
 	c := &Component{
 		Standing:  Standing{Robot: me, Name: l.component, Runs: runs, Outdated: w.Order != nil && w.outdated()},
 		Committed: runs, CommittedName: cmp.Or(runs.Version, "nothing"), Installed: !runs.IsZero(),
-		Phase: member.Committed, Release: cmp.Or(l.ref("release"), runs), Before: l.ref("before"), RolledBackByHand: l.has("by-hand"),
+		Phase: member.Committed, Release: cmp.Or(l.ref("release"), runs), Before: l.ref("before"), RolledBackByHand: l.has("by-hand"), Added: l.has("added"),
 	}
 	c.Last = update.Wanted{Release: c.Release, Variant: &manifest.Variant{}, MayArm: true}
 	for p := range member.Phase(member.Phases) {
