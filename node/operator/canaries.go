@@ -7,6 +7,7 @@ import (
 	"io"
 	mrand "math/rand/v2"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
@@ -189,4 +190,24 @@ func (p *Draft) canaryWarning(roster *member.Roster) string {
 		return fmt.Sprintf("no running program gets other values on %s, so the canary stage relies on %s", names(canaries.Minus(testers)), names(testers))
 	}
 	return ""
+}
+
+// omitIdleTrials corrects the times in the preview of a rollout of settings. A robot whose values stay the same
+// has nothing to try, so a batch of such robots takes no time.
+func (p *Draft) omitIdleTrials() {
+	affected := p.selection.Affected
+	if p.Plan.Component != fleetconfig.Component || affected.Count() == 0 {
+		return
+	}
+	var saved time.Duration
+	for i := range p.Preview.Stages {
+		s := &p.Preview.Stages[i]
+		s.Opens -= saved
+		if s.Batches > 0 {
+			tried := s.Robots.Count() - s.Robots.Minus(affected).Count()
+			saved += time.Duration(s.Batches-(tried+s.Largest-1)/s.Largest) * time.Duration(p.Plan.MinHealthySeconds) * time.Second
+		}
+		s.Ends -= saved
+	}
+	p.Preview.Earliest -= saved
 }

@@ -193,6 +193,7 @@ func checkDraft(ctx context.Context, v *Operator, p *Draft) (*Draft, error) {
 	if err != nil {
 		return nil, err
 	}
+	p.omitIdleTrials()
 	p.unmet = restrictToRobots(p.unmet, v.Roster.Names(participants(p.Preview)))
 	p.Packages = p.packages.groupsIn(v.Roster, p.Preview)
 	p.queryMetrics(ctx, v)

@@ -84,13 +84,23 @@ func (f *Facts) settings() Assignment {
 		if awaited != "" && w.Waits == "" {
 			w.WaitsCode, w.Waits = cause.AwaitsProgram, awaited
 		}
-		if slices.Contains(s.Ahead, w.Release) && !s.Restarts { // the programs have passed their trials with them
+		if !s.Restarts && (slices.Contains(s.Ahead, w.Release) || f.changesNoValue(w.Release)) { // the programs have passed their trials with them
 			w.MinHealthy = time.Second
 		}
 		a.Event = w
 	}
 	a.Prepare = prepare
 	return a
+}
+
+// changesNoValue reports whether a staged release of the settings gives each program the values that it has in
+// the committed one.
+func (f *Facts) changesNoValue(release manifest.Ref) bool {
+	return slices.Contains(f.Settings.Staged, release) && !slices.ContainsFunc(f.Programs, func(c *Component) bool {
+		was, wasKnown := c.Values[f.Settings.Runs]
+		is, known := c.Values[release]
+		return !wasKnown || !known || was.Values != is.Values
+	})
 }
 
 // program returns the assignment of a program on a robot with settings. A rollback needs the documents of
