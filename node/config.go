@@ -24,6 +24,8 @@ type Config struct {
 	FormerName string
 	// Invite is used to join a swarm if Dir does not belong to one yet.
 	Invite *join.Invite
+	// Applicant, if not nil, is sent to the node that admits this node. It is for an operator's invite.
+	Applicant *join.Applicant
 	// Network connects the node to other machines. The default is OSNetwork.
 	Network Network
 	// Gossip, Bulk and Control are the listen addresses, as "host:port". The default ports are

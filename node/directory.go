@@ -26,12 +26,20 @@ func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25
 }
 
 // FoundForDevelopment is like Found, but the operator's node is the swarm's only voter from its first start.
-// Such a swarm needs no bootstrap, and makes no decisions while that node is offline. Its robots
+// Such a swarm needs no bootstrap. Another operator's node takes the seat if it needs a decision while the
+// voter is offline. Its robots
 // keep a release after a trial of three seconds, unless a plan or their configuration sets that time.
 func FoundForDevelopment(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	founder := make([]member.Member, 1)
 	policy.Policy{FixedVoters: true, Development: true}.Store(founder)
 	return verified.InitSwarmWith(path, swarm, name, b, operatorKey, founder[0].Labels)
+}
+
+// IsDevelopment reports whether a state directory belongs to a swarm that FoundForDevelopment has created. It
+// is false if the directory has no readable member list.
+func IsDevelopment(path string) bool {
+	r, err := RosterOf(path)
+	return err == nil && policy.Of(r).Development
 }
 
 // LongestRest is the longest time for which a swarm is assumed to be idle. If a machine's clock is

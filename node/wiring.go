@@ -151,7 +151,7 @@ func (w *wiring) decisions() {
 	w.joinNow = joinNow
 	n.joiner = &enrol.Joiner{
 		Cluster: c, RPC: n.rpc, Discovery: n.discovery, Syncer: n.syncer, History: n.history, Log: log,
-		Invite: cfg.Invite, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named, RetryNow: retryJoin,
+		Invite: cfg.Invite, Applicant: cfg.Applicant, Name: cfg.Name, FormerName: cfg.FormerName, Named: cfg.Named, RetryNow: retryJoin,
 	}
 }
 

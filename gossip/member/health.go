@@ -324,15 +324,29 @@ const crashesMetric = "died"
 
 // SetNodeCrashes adds how often the robot's node has crashed recently. Call it last, because it does nothing if
 // the report has no space left.
-func (h *Health) SetNodeCrashes(n int) {
+func (h *Health) SetNodeCrashes(n int) { h.setCount(crashesMetric, n) }
+
+// NodeCrashes returns how often the robot's node has crashed recently, or 0 if the report does not state that.
+func (h *Health) NodeCrashes() int { return h.count(crashesMetric) }
+
+// exitsMetric holds the result of Exits. Older builds ignore it.
+const exitsMetric = "exits"
+
+// SetExits adds how often the running release has crashed since it passed its trial, during this boot. Like
+// SetNodeCrashes, it does nothing if the report has no space left.
+func (h *Health) SetExits(n int) { h.setCount(exitsMetric, n) }
+
+// Exits returns the count of SetExits, or 0 if the report does not state it.
+func (h *Health) Exits() int { return h.count(exitsMetric) }
+
+func (h *Health) setCount(metric string, n int) {
 	if n > 0 && len(h.Metrics) < MaxMetrics {
-		h.Metrics = append(h.Metrics, Metric{Name: crashesMetric, Value: int64(n)})
+		h.Metrics = append(h.Metrics, Metric{Name: metric, Value: int64(n)})
 	}
 }
 
-// NodeCrashes returns how often the robot's node has crashed recently, or 0 if the report does not state that.
-func (h *Health) NodeCrashes() int {
-	i := slices.IndexFunc(h.Metrics, func(m Metric) bool { return m.Name == crashesMetric })
+func (h *Health) count(metric string) int {
+	i := slices.IndexFunc(h.Metrics, func(m Metric) bool { return m.Name == metric })
 	if i < 0 {
 		return 0
 	}

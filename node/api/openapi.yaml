@@ -3701,6 +3701,9 @@ components:
         fixed:
           type: boolean
           description: the operator has chosen the voters
+        takes_turns:
+          type: boolean
+          description: '`takes_turns` reports that this laptop needs no quorum. It becomes the only voter of its development swarm with its next change, because the laptop that votes is offline.'
         text:
           type: string
           description: '`text` describes the quorum in one sentence. Without a quorum, it names the unreachable voters.'
@@ -3892,6 +3895,9 @@ components:
           type: boolean
         leaving:
           type: boolean
+        exits:
+          type: integer
+          description: '`exits` counts those of the `crashes` that `running` had after its trial. Older robots do not report it.'
         cause:
           $ref: '#/components/schemas/Cause'
           description: '`cause` is `reason` as a code with fields. `stop_cause` is the same for a manual stop of the program. Older agents send neither.'
@@ -4478,6 +4484,9 @@ components:
         development:
           type: boolean
           description: '`development` is true in a swarm for trying changes.'
+        starting:
+          type: boolean
+          description: '`starting` is true in the first seconds of this node, when a member that it has not seen may well be online.'
         quorum:
           $ref: '#/components/schemas/Quorum'
         members:

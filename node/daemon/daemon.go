@@ -33,6 +33,8 @@ type Options struct {
 	OperatorKey ed25519.PrivateKey
 	// Invite overrides the invite that the configuration names, unless it is nil.
 	Invite *join.Invite
+	// Applicant is sent with Invite; see node.Config.
+	Applicant *join.Applicant
 	// FailPoint is for tests; see node.Config.
 	FailPoint func(step string)
 	// Env is the environment, as from os.Environ. systemd's variables are read from it. It may be
@@ -87,7 +89,7 @@ func Run(ctx context.Context, c *config.Config, log *slog.Logger, opts Options) 
 		if err := checkSwarm(c, opts.Invite); err != nil {
 			return err
 		}
-		cfg.Invite = opts.Invite
+		cfg.Invite, cfg.Applicant = opts.Invite, opts.Applicant
 	}
 	cfg.OperatorKey, cfg.FailPoint, cfg.Warnings, cfg.AtOnce = opts.OperatorKey, opts.FailPoint, slices.Concat(warnings, volatileWarnings(c)), true
 	if _, err := node.SwarmOf(c.Dir); err == nil && programs > 0 {

@@ -44,6 +44,8 @@ type Entry struct {
 	// date from earlier generations.
 	Start   uint32 `json:"start,omitempty"`
 	Earlier int    `json:"earlier,omitempty"`
+	// Applicant is set when the person who has used an operator's invite has sent their keys.
+	Applicant *Applicant `json:"applicant,omitempty"`
 }
 
 // UsedEarlier reports whether a robot used the invite before the swarm's last re-bootstrap.

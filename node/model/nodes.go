@@ -119,6 +119,8 @@ type ReportView struct {
 	Order          string       `json:"order"` // the newest order that the robot has verified, such as "g1/42"
 	Held           bool         `json:"held"`
 	Leaving        bool         `json:"leaving"`
+	// Exits counts those of the Crashes that Running had after its trial. Older robots do not report it.
+	Exits int `json:"exits,omitempty"`
 
 	// ReasonCause is Reason as a code with fields. StopCause is the same for a manual stop of the program.
 	// Older agents send neither.

@@ -46,6 +46,8 @@ type Status struct {
 	IntermittentPower bool `json:"intermittent_power,omitempty"`
 	// Development is true in a swarm for trying changes.
 	Development bool `json:"development,omitempty"`
+	// Starting is true in the first seconds of this node, when a member that it has not seen may well be online.
+	Starting bool `json:"starting,omitempty"`
 
 	Quorum     Quorum           `json:"quorum"`
 	Members    MemberCounts     `json:"members"`
@@ -179,6 +181,9 @@ type Quorum struct {
 	Term   uint64    `json:"term,omitempty"`   // known to voters only
 	Voters []Voter   `json:"voters"`
 	Fixed  bool      `json:"fixed,omitempty"` // the operator has chosen the voters
+	// TakesTurns reports that this laptop needs no quorum. It becomes the only voter of its development swarm
+	// with its next change, because the laptop that votes is offline.
+	TakesTurns bool `json:"takes_turns,omitempty"`
 	// Text describes the quorum in one sentence. Without a quorum, it names the unreachable voters.
 	Text string `json:"text"`
 }

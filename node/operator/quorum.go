@@ -8,6 +8,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/internal/wording"
@@ -28,6 +29,9 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 	if v.Status.Order == nil || v.Status.Quorum.OK {
 		return nil
 	}
+	if v.Status.Quorum.TakesTurns {
+		return v.TakeTurn(ctx)
+	}
 	if !quorumPossible(&v.Status.Quorum) {
 		return noQuorum(v.Status, "nothing was changed")
 	}
@@ -46,6 +50,34 @@ func (v *Operator) AwaitQuorum(ctx context.Context) error {
 		return ended(ctx, "stopped waiting for quorum; nothing was changed")
 	}
 	return noQuorum(v.Status, "nothing was changed")
+}
+
+// TakeTurn makes this laptop the voter of a development swarm if the laptop that votes is offline, and otherwise
+// does nothing. AwaitQuorum calls it. Call it before drafting a plan, which is valid only for one set of voters.
+func (v *Operator) TakeTurn(ctx context.Context) error {
+	if !v.Status.Quorum.TakesTurns {
+		return nil
+	}
+	short, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	for s, err := range v.Client.Watch(short) {
+		if err != nil {
+			return err
+		}
+		if v.Status = s; !s.Quorum.TakesTurns {
+			return v.Refresh(ctx)
+		}
+		if s.Members.Alive > 1 || s.Members.Robots == 0 { // a laptop outside the lab would split the swarm's history
+			v.notify("%s is not online, so this laptop becomes the voter", s.Quorum.Voters[0].ID)
+			_, err := v.SetVoters(ctx, []member.ID{s.Self.ID})
+			return err
+		}
+	}
+	if ctx.Err() != nil {
+		return ended(ctx, "stopped waiting for a robot; nothing was changed")
+	}
+	return problem(api.NoQuorum, "switch on a robot, or connect this laptop to the robots' network; to continue without them, run: starling voters set laptop",
+		"nothing was changed: this laptop reaches neither a robot nor %s, which has the latest decisions", v.Status.Quorum.Voters[0].ID)
 }
 
 // quorumPossible reports whether the live voters and those not yet contacted would form a quorum.

@@ -54,6 +54,8 @@ func (u *Updater) processExit() {
 
 // countExit records an exit of the committed payload and detects a crash loop.
 func (u *Updater) countExit(reason string) {
+	s, _ := u.status()
+	u.exitedRelease, u.releaseExits = s.Running, bump(s.Exits)
 	if u.actTries >= failingExits {
 		u.markFailing()
 	}

@@ -32,6 +32,8 @@ type Status struct {
 	Crashes  uint16 // payload crashes since this Updater was created
 	Failures uint16 // failed probes since this Updater was created
 	Held     bool   // the gate is closed
+	// Exits counts those of the Crashes that Running had after its commit, unless they were excused.
+	Exits uint16
 	// Stopped is the reason why the payload was stopped externally or cannot be started. It is
 	// empty if the payload is running or has failed.
 	Stopped string
@@ -84,6 +86,9 @@ func (u *Updater) status() (Status, cause.Cause) {
 		s.Slot, s.Running = r.Current, r.Slots[r.Current].Release // the switch may not have happened yet
 	} else if ok {
 		s.Slot, s.Running = slot, r.Slots[slot].Release
+	}
+	if s.Running == u.exitedRelease {
+		s.Exits = u.releaseExits
 	}
 	if r.Phase == member.Trial && u.resumed && s.Result == member.Unknown {
 		// The swarm's deadlines run from the start of the trial, and this robot may have been off

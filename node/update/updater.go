@@ -162,8 +162,11 @@ type Updater struct {
 	markOp      uint32    // Op of the pending Commit
 	markAt      time.Time
 	crashes     uint16
-	failures    uint16
-	reportedAs  Status
+	// releaseExits counts the exits of exitedRelease after its commit; see Status.Exits.
+	releaseExits  uint16
+	exitedRelease manifest.Ref
+	failures      uint16
+	reportedAs    Status
 }
 
 // New returns an Updater that resumes from rec, which must come from NewRecord or pass Check.

@@ -61,6 +61,7 @@ func (rs *Service) Send(ctx context.Context) error {
 		h.SetCause(why)
 		rs.Causes.attach(h, why, status.ProgramCause)
 		h.SetNodeCrashes(rs.Cluster.Crashes.Recent(time.Now()))
+		h.SetExits(int(status.Exits))
 		sealed := h.Seal(v.Swarm).Sign(rs.Cluster.PrivateKey).Encode()
 		routine := v.IsVoter() && rs.Cluster.IsLarge(v) && rs.isRoutine(v, h)
 		direct := !isMetered || v.Order == nil || metered.isCritical(v, h)

@@ -127,6 +127,7 @@ func (a *assessor) caveats(s *model.Status) (out []string) {
 		}
 	}
 	switch {
+	case s.Quorum.TakesTurns:
 	case !s.Quorum.OK && s.IntermittentPower:
 		return append(out, "no quorum")
 	case !s.Quorum.OK:
@@ -153,6 +154,9 @@ func (a *assessor) headline(s *model.Status) (string, model.Verdict) {
 		return fmt.Sprintf("This node (%s in swarm %s) is not ready yet", s.Self.ID, s.Swarm), model.VerdictCaveat
 	case s.Halted:
 		return swarm + " is frozen: no updates are installed" + a.problemsOtherThan("halted"), model.VerdictCaveat
+	case s.Starting && len(a.Problems) == 0 && len(a.names(func(m *assessedMember) bool { return m.Robot && m.Presence == model.PresenceNotSeen })) > 0:
+		seen := len(a.names(func(m *assessedMember) bool { return m.Robot && m.Presence == model.PresenceOnline }))
+		return fmt.Sprintf("%s: this node has just started, and has found %d of %s so far", swarm, seen, human.Count(all, "robot")), model.VerdictCaveat
 	case s.Order == nil:
 		return swarm + " is not bootstrapped yet: " + robots + a.problemsOtherThan("no_voters"), model.VerdictCaveat
 	case len(a.Problems) > 0:
@@ -234,6 +238,10 @@ func warningsByRobot(all []model.Warning) map[string]*model.Warning {
 func assessMember(s *model.Status, w *model.NodeView, warning *model.Warning) assessedMember {
 	m := assessedMember{MemberHealth: model.MemberHealth{ID: w.ID, Presence: w.Presence(), Robot: w.RoleValue() == member.Robot && !w.Revoked}}
 	if w.Revoked {
+		return m
+	}
+	if m.Presence == model.PresenceNotSeen && s.Starting {
+		m.Health, m.State = model.HealthUnknown, string(m.Presence)
 		return m
 	}
 	if m.Presence != model.PresenceOnline {

@@ -147,7 +147,7 @@ var Conditions = []Condition{
 		Cause:  "The swarm does not accept this node's operator key.",
 		Remedy: "`starling key ls` shows the reason and the next command.",
 		warn: func(c *localCheck) {
-			c.warn(c.View.Me() != nil && c.machine.InvalidOperatorKey, "operator_key", "to see the reason and the next step, run: starling key ls",
+			c.warn(c.View.Me() != nil && c.machine.InvalidOperatorKey && !c.justStarted(), "operator_key", "to see the reason and the next step, run: starling key ls",
 				"the swarm does not accept this node's operator key, so this node cannot admit robots or publish changes")
 		},
 	},
@@ -194,7 +194,7 @@ var Conditions = []Condition{
 		Remedy: "Switch on a voter, or choose voters that are online, as with `starling voters set laptop`.",
 		warn: func(c *localCheck) {
 			q := &c.status.Quorum
-			missing := c.View.Order != nil && !q.OK && !c.stillDiscovering(q) && !mayLackQuorum(c.View, c.status)
+			missing := c.View.Order != nil && !q.OK && !q.TakesTurns && !c.stillDiscovering(q) && !mayLackQuorum(c.View, c.status)
 			c.warn(missing, "no_quorum", noQuorumHint(c.status, c.status.Warnings), "%s, so no rollout can start or advance", q.Text)
 		},
 		track: func(c *check) { trackLostQuorum(c, c.Monitor.QuorumFor) },

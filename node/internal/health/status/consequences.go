@@ -3,6 +3,7 @@ package status
 import (
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/node/model"
 )
@@ -31,14 +32,21 @@ var causation = []struct {
 	{causes: cutOff, effects: slices.Concat([]string{"silent", "quorum_at_risk"}, waitCodes), anyRobot: true},
 	{causes: []string{"secrets_unsealed"}, effects: slices.Concat(programCodes, updateCodes, waitCodes)},
 	{causes: []string{offlineCode, "silent", "disk_refuses", "robot_full", "no_inodes", "window_unusable", "robot_frozen"}, effects: waitCodes},
-	{causes: updateCodes, effects: slices.Concat([]string{"program_down"}, waitCodes)},
-	{causes: programCodes, effects: waitCodes},
+	{causes: updateCodes, effects: slices.Concat([]string{"program_down", "rollout_held"}, waitCodes)},
+	{causes: programCodes, effects: slices.Concat([]string{"rollout_held"}, waitCodes)},
 }
 
 // causeOf returns the index of the warning in all that is the most fundamental cause of w, or -1.
 func causeOf(all []model.Warning, w *model.Warning) int {
 	if w.Code == "silent" && w.About == nil { // from an older agent, so the problem about offline members includes its robots
 		if i := slices.IndexFunc(all, func(c model.Warning) bool { return c.Code == offlineCode }); i >= 0 {
+			return i
+		}
+	}
+	if w.About != nil && w.About.Component == fleetconfig.Component && slices.Contains(updateCodes, w.Code) { // the program also fails without those settings
+		if i := slices.IndexFunc(all, func(c model.Warning) bool {
+			return slices.Contains(programCodes, c.Code) && covers(c.About, &model.Subject{Robots: w.Robots()}) && c.About.Component != fleetconfig.Component
+		}); i >= 0 {
 			return i
 		}
 	}

@@ -106,11 +106,11 @@ func (sn *Snapshot) viewReport(v *verified.View, r member.Report) model.ReportVi
 		Component: r.Component, AgeSeconds: max(0, int64(sn.Now.Sub(at)/time.Second)), Running: releaseOf(v, r.Component, r.Running), Release: releaseOf(v, r.Component, r.Release),
 		Phase: r.Phase.String(), Progress: r.Progress, Result: r.Result.String(), HealthySeconds: r.Healthy,
 		Crashes: r.Crashes, Failures: r.Failures, Order: order.Pointer{Generation: r.Generation, Index: r.Order}.String(),
-		Held: r.Held, Leaving: r.Leaving, Program: r.Program(), Modified: r.Modified(),
+		Held: r.Held, Leaving: r.Leaving, Program: r.Program(), Modified: r.Modified(), Exits: r.Exits(),
 	}
 	view.Unlisted = v.Trust != nil && view.Running != nil && view.Running.Version == ""
 	if r.Component == fleetconfig.Component { // these fields mirror the programs, which have their own reports
-		view.Program, view.Crashes, view.Failures = member.ProgramNone, 0, 0
+		view.Program, view.Crashes, view.Failures, view.Exits = member.ProgramNone, 0, 0, 0
 	}
 	return view
 }

@@ -47,6 +47,7 @@ func (sn *Snapshot) Status(m *Machine) *model.Status {
 	}
 	s.Quorum, s.Members = sn.Quorum(), CountMembers(v, sn.Members)
 	s.IntermittentPower, s.Development = policy.ExpectsPowerCuts(v.Roster, v.Electorate), policy.Of(v.Roster).Development
+	s.Starting = sn.justStarted()
 	s.Self.Voter, s.Self.Relayed = v.IsVoter(), sn.Members[v.Self].Relayed
 	for _, i := range m.Relay.Relays {
 		s.Self.Relays = append(s.Self.Relays, member.ID(v.NameOf(i)))
@@ -232,8 +233,11 @@ func (sn *Snapshot) Quorum() model.Quorum {
 	q.Need = order.Quorum(len(q.Voters))
 	q.OK = q.Alive >= q.Need
 	q.Term, q.Fixed = sn.Term, policy.Of(v.Roster).FixedVoters
+	q.TakesTurns = !q.OK && sn.OperatorNode && v.Me() != nil && v.Me().Role == member.Operator && policy.LaptopsTakeTurns(v.Roster, v.Electorate)
 	voters := human.Count(len(q.Voters), "voter")
 	switch {
+	case q.TakesTurns:
+		q.Text = fmt.Sprintf("this laptop replaces %s, which is not online, at its next change", q.Voters[0].ID)
 	case sn.stillDiscovering(&q):
 		q.Text = fmt.Sprintf("%d of %d voters seen so far; this node has just started", q.Alive, len(q.Voters))
 	case !q.OK:
@@ -259,5 +263,8 @@ func offlineVoters(q *model.Quorum) []string {
 // started and has not contacted all voters yet.
 func (sn *Snapshot) stillDiscovering(q *model.Quorum) bool {
 	may := q.Alive + lists.Count(q.Voters, func(w model.Voter) bool { return !w.Alive && w.State == model.Unheard })
-	return !q.OK && may >= q.Need && sn.Now.Sub(sn.Started) < discoveryGrace
+	return !q.OK && may >= q.Need && sn.justStarted()
 }
+
+// justStarted reports whether this node may not have found the other members yet.
+func (sn *Snapshot) justStarted() bool { return sn.Now.Sub(sn.Started) < discoveryGrace }

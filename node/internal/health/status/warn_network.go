@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/peers/network"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/wording"
@@ -73,7 +74,7 @@ func (sn *Snapshot) warnNetwork(m *Machine, s *model.Status, warn warnFunc) {
 			"other members cannot connect to this node (NAT or a firewall), and it has no relay, so they see it as offline; last attempt: %s", m.Relay.Problem)
 		return
 	}
-	if !m.Alone || sn.Now.Sub(sn.Started) < discoveryGrace {
+	if !m.Alone || sn.justStarted() {
 		return
 	}
 	self, all, text := m.Address, m.Unreachable, ""
@@ -152,7 +153,10 @@ func warnRelayedVoters(c *localCheck) {
 	names := voterNames(&c.status.Quorum, func(w model.Voter) bool {
 		return c.Members[w.Index].Relayed && c.Members[w.Index].State <= gossip.Suspect
 	})
-	c.warn(len(names) > 0, "voter_relayed",
-		"a robot or base station that accepts connections replaces such a voter within 5 to 10 minutes; if there is none, add one, or return the voter to the network of the other voters",
+	next := "a robot or base station that accepts connections replaces such a voter within 5 to 10 minutes; if there is none, add one, or return the voter to the network of the other voters"
+	if c.status.Quorum.Fixed {
+		next = "return the voter to the network of the robots, or choose voters that accept connections: starling voters set NAME"
+	}
+	c.warn(len(names) > 0 && !policy.LaptopsTakeTurns(c.View.Roster, c.View.Electorate), "voter_relayed", next,
 		"these voters are online only through relays, so decisions depend on those relays: %s", robotList(names))
 }

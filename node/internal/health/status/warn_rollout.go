@@ -35,7 +35,10 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	}
 	r, text := v.Order.Rollout, sn.rolloutText(v)
 	if r.Status == order.Held {
-		warn(true, "rollout_held", rolloutHint(r), "%s", text)
+		held := warn(true, "rollout_held", rolloutHint(r), "%s", text)
+		if failed := failedRobots(r.Why(v.Roster)); len(failed) > 0 { // their own warnings are then its cause
+			held.warning.About = &model.Subject{Robots: failed, Component: r.Component}
+		}
 		return
 	}
 	p := sn.Plans[r.Plan]
@@ -75,6 +78,16 @@ func (sn *Snapshot) warnRollout(v *verified.View, all func() *model.Nodes, warn 
 	blockers := lists.Map(way, func(x model.Explanation) string { return string(x.Node) })
 	next, why := stallReason(r, way, soak)
 	warn(next != "", "rollout_stands", next, "%s; no progress for %s%s", text, human.FormatDuration(still.Round(time.Minute)), why).about(blockers...)
+}
+
+// failedRobots returns the robots whose failures a rollout's reason names.
+func failedRobots(why cause.Reason) (names []string) {
+	for _, c := range why {
+		if c.Code == cause.NoteRobotFailed {
+			names = append(names, c.Robots...)
+		}
+	}
+	return names
 }
 
 // warnPending warns about online robots that are still pending long after the last rollout has

@@ -23,6 +23,7 @@ func (ad *Service) CatchUp(ctx context.Context) (*model.Knowledge, error) {
 	if !follows && ad.OutdatedSince(v) != nil && !ad.Syncer.CatchUp(ctx) {
 		out.OutdatedSince = ad.OutdatedSince(v)
 	}
+	awaitVotingLaptop(ctx, ad)
 	if err := ad.awaitMerge(ctx); err != nil {
 		return nil, err
 	}

@@ -112,7 +112,7 @@ func rotatedRoster(v *verified.View, to model.Successors, docs *join.MetaReply) 
 		to.Members(next.Members)
 	}
 	stays := func(s order.Voter) bool { return next.ByKey(s.Key) != nil }
-	if p := policy.Of(next); p.FixedVoters && v.Electorate != nil && (len(to.Voters) > 0 || !slices.ContainsFunc(v.Electorate.Voters, stays)) {
+	if p := policy.Of(next); p.FixedVoters && v.Electorate != nil && nextTurn(v, next, to) == nil && (len(to.Voters) > 0 || !slices.ContainsFunc(v.Electorate.Voters, stays)) {
 		p.FixedVoters = false // the operator has not named the next voters
 		p.Store(next.Members)
 	}
@@ -129,12 +129,23 @@ func rotatedRoster(v *verified.View, to model.Successors, docs *join.MetaReply) 
 	return next, nil
 }
 
+// nextTurn returns the caller's laptop if it replaces the revoked voter of a development swarm, and otherwise nil.
+func nextTurn(v *verified.View, next *member.Roster, to model.Successors) *member.Member {
+	if len(to.Voters) > 0 || !policy.LaptopsTakeTurns(v.Roster, v.Electorate) || next.ByKey(v.Electorate.Voters[0].Key) != nil {
+		return nil
+	}
+	return next.ByKey(to.Node)
+}
+
 func rotatedGenesis(v *verified.View, roster *member.Roster, next model.Successors) (*order.Genesis, error) {
 	voters := next.Voters
 	if len(voters) == 0 {
 		voters = v.Electorate.Voters
 	}
 	voters = slices.DeleteFunc(slices.Clone(voters), func(s order.Voter) bool { return roster.ByKey(s.Key) == nil })
+	if m := nextTurn(v, roster, next); m != nil {
+		voters = []order.Voter{{Member: m.Index, Key: m.Key, Server: string(m.ID)}}
+	}
 	if len(voters) == 0 && next.Stolen {
 		for _, m := range roster.Members {
 			if cluster.MayVote(&m) && len(voters) < electorate.InitialVoters && !hasSeat(roster, voters, &m) {

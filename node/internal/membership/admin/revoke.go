@@ -14,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/nodeerr"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/wording"
@@ -57,7 +58,7 @@ func (ad *Service) revokeOnce(ctx context.Context, v *verified.View, id member.I
 	}
 	out.Epoch = ad.Cluster.View().RosterRef.Epoch
 	out.Text = fmt.Sprintf("%s is revoked. The other members switch to a new gossip key in %s", id, verified.KeyPropagationPulls*ad.Cluster.Timing.Pull)
-	if out.WasVoter {
+	if out.WasVoter && !policy.LaptopsTakeTurns(v.Roster, v.Electorate) { // otherwise this laptop takes the seat
 		out.Text += ". " + describeLostVoter(len(v.Electorate.Voters))
 	}
 	if len(v.GossipKeys) == gossip.MaxKeys {

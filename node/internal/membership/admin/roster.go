@@ -8,6 +8,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/envelope"
@@ -186,8 +187,31 @@ func (ad *Service) labelOnce(ctx context.Context, v *verified.View, id member.ID
 	if err := ad.SignRoster(ctx, v, next); err != nil {
 		return err
 	}
-	ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(policy.OrdinaryLabels(labels)), "empty"))})
+	ad.History.Record(model.Event{Kind: "labels", Member: string(id), Text: describeLabels(id, m.Labels, labels)})
 	return nil
+}
+
+// describeLabels describes a change of a member's labels. Pins are stored as labels, but users do not see them so.
+func describeLabels(id member.ID, before, after map[string]string) string {
+	var parts []string
+	was, is := maps.Clone(policy.OrdinaryLabels(before)), maps.Clone(policy.OrdinaryLabels(after))
+	for _, key := range slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Collect(maps.Keys(was)), maps.Keys(is))))) {
+		component, isPin := strings.CutPrefix(key, member.PinLabel(""))
+		if !isPin {
+			continue
+		}
+		if pin, err := member.ParsePin(is[key]); was[key] != is[key] && err == nil {
+			parts = append(parts, fmt.Sprintf("%s on %s is %s", component, id, pin))
+		} else if was[key] != is[key] {
+			parts = append(parts, fmt.Sprintf("%s on %s is no longer pinned", component, id))
+		}
+		delete(was, key)
+		delete(is, key)
+	}
+	if len(parts) == 0 || !maps.Equal(was, is) {
+		parts = append(parts, fmt.Sprintf("the labels of %s are now %s", id, cmp.Or(human.FormatLabels(is), "empty")))
+	}
+	return strings.Join(parts, "; ")
 }
 
 // nextRoster returns a copy of r with its own Members slice. The label maps are shared.

@@ -112,6 +112,7 @@ func (ad *Service) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: join.Protocol, Bulk: true, Urgent: true, MaxRequest: join.MaxRequestBytes, Handler: ad.handleJoin},
 		{Name: RenameProtocol, MaxRequest: MaxNameBytes, Handler: ad.handleRename},
+		ApplyMethod.Serve(ad.handleApplication),
 	}
 }
 
@@ -123,6 +124,7 @@ func (ad *Service) Run(ctx context.Context) error {
 	g.Go(func() error { return ad.serve(ctx) })
 	g.Go(func() error { return ad.publisher.run(ctx) })
 	g.Go(func() error { return ad.finishRestore(ctx) })
+	g.Go(func() error { return (&turnTaker{ad: ad}).run(ctx) })
 	return g.Wait()
 }
 
@@ -192,6 +194,9 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 	}
 	if !ad.Cluster.IsReady() {
 		return nodeerr.ErrNotReady
+	}
+	if !ad.KeyIsValid(ad.Cluster.View()) { // an owner may have authorized it while this node was offline
+		ad.Syncer.CatchUp(ctx)
 	}
 	if !ad.KeyIsValid(ad.Cluster.View()) {
 		return cause.Errorf(cause.Cause{Code: cause.OperatorKeyInvalid}, "%w: %s; for details, run: starling key ls", nodeerr.ErrRequest, legacy.OperatorKeyInvalidText)

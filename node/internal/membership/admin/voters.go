@@ -177,7 +177,7 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 		case hasSeat(v.Roster, seats, m):
 			why = "another computer of its robot is named too, and they would fail together"
 		default:
-			why = whyNoVoter(v, m, members)
+			why = whyNoVoter(v, m, members, len(names) == 1)
 		}
 		if why != "" {
 			return nil, fmt.Errorf("%w: %s cannot be a voter: %s", nodeerr.ErrRequest, m.ID, why)
@@ -193,13 +193,14 @@ func requestedVoters(v *verified.View, members map[member.Index]gossip.Member, n
 
 // whyNoVoter returns the reason why an operator cannot make m a voter, or "". Further operators' laptops
 // join with NoVote, which only keeps the voters from choosing them.
-func whyNoVoter(v *verified.View, m *member.Member, members map[member.Index]gossip.Member) string {
+// alone means that m would be the only voter.
+func whyNoVoter(v *verified.View, m *member.Member, members map[member.Index]gossip.Member, alone bool) string {
 	switch {
 	case m == nil || cluster.IsJob(m) || m.NoVote && m.Role != member.Operator:
 		return "it has joined without the right to vote; name another member"
 	case cluster.IsSpare(m) && m.Index != v.Self: // a restored laptop is a spare until it reaches a member
 		return "it is the spare node of a backup; name another member"
-	case members[m.Index].Relayed:
+	case members[m.Index].Relayed && !(alone && m.Index == v.Self && policy.Of(v.Roster).Development): // it needs no connections from other voters
 		return "it is behind NAT or on a metered link; name a member that accepts connections, such as a base station"
 	}
 	return ""
@@ -209,12 +210,12 @@ func whyNoVoter(v *verified.View, m *member.Member, members map[member.Index]gos
 // are online, in that order. Two voters would tolerate no failure, so this node joins them. It also
 // votes if no other member can.
 func automaticVoters(v *verified.View, members map[member.Index]gossip.Member) (names []member.ID) {
-	seats := slices.DeleteFunc(founders(v, members, member.MaxMembers), func(s order.Voter) bool { return whyNoVoter(v, v.Roster.At(s.Member), members) != "" })
+	seats := slices.DeleteFunc(founders(v, members, member.MaxMembers), func(s order.Voter) bool { return whyNoVoter(v, v.Roster.At(s.Member), members, false) != "" })
 	slices.SortStableFunc(seats, func(a, b order.Voter) int { return cmp.Compare(v.Roster.At(b.Member).Role, v.Roster.At(a.Member).Role) })
 	for _, s := range seats[:min(len(seats), electorate.InitialVoters)] {
 		names = append(names, v.Roster.At(s.Member).ID)
 	}
-	if (len(names) == 0 || len(names) == 2) && whyNoVoter(v, v.Me(), members) == "" {
+	if (len(names) == 0 || len(names) == 2) && whyNoVoter(v, v.Me(), members, false) == "" {
 		names = append(names, v.ID)
 	}
 	return names

@@ -48,6 +48,7 @@ type Joiner struct {
 	Log       *slog.Logger
 
 	Invite           *join.Invite
+	Applicant        *join.Applicant
 	Name, FormerName string
 	Named            bool
 	// RetryNow signals that the operator's node has connected. The next request uses that connection.
@@ -84,6 +85,7 @@ func (jn *Joiner) Join(ctx context.Context) error {
 		pause := time.After(async.Jitter(retryDelay(jn.Cluster.Timing, time.Since(lastResponse)))) // start now, so that a timed-out attempt is retried at once
 		r, addr, err := jn.requestJoin(ctx, i, q, search)
 		if err == nil {
+			jn.sendApplication(ctx, addr)
 			return jn.saveMembership(i, r, addr)
 		}
 		if errors.Is(err, nodeerr.ErrRefused) {

@@ -104,3 +104,13 @@ func LabelsWithPlatform(m *member.Member) map[string]string {
 	maps.Copy(out, OrdinaryLabels(m.Labels))
 	return out
 }
+
+// LaptopsTakeTurns reports whether the swarm is a development swarm whose only voter is a laptop. Any other
+// laptop then takes the seat when it needs a decision and that voter is offline. Both arguments may be nil.
+func LaptopsTakeTurns(r *member.Roster, e *order.Electorate) bool {
+	if p := Of(r); !p.Development || !p.FixedVoters || e == nil || len(e.Voters) != 1 {
+		return false
+	}
+	i := int(e.Voters[0].Member)
+	return i < len(r.Members) && r.Members[i].Role == member.Operator
+}

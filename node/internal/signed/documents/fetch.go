@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/canonical"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
@@ -133,6 +134,10 @@ func (df *Fetcher) Get(ctx context.Context, k join.DocumentKind, d manifest.Dige
 func (df *Fetcher) fetch(ctx context.Context, k join.DocumentKind, d manifest.Digest, check func([]byte) error) ([]byte, error) {
 	defer df.pending.begin(d)()
 	from := df.Sources(df.Cluster.View())
+	// A person may be waiting for the result of a laptop that has not found the other members yet.
+	for c := df.Cluster; len(from) == 0 && c.OperatorNode && time.Since(c.Started) < c.Timing.Call && async.Sleep(ctx, c.Timing.Retry/8); {
+		from = df.Sources(c.View())
+	}
 	from = from[:min(len(from), maxSources)]
 	data, err := rpc.Hedge(ctx, from, df.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to envelope.Key) ([]byte, error) {
 		data, err := df.Request(ctx, to, k, d)
