@@ -50,7 +50,7 @@ type Request struct {
 	Kind      Kind     `json:"-"`
 	Rollout   uint64   `json:"rollout,omitempty"`
 	Reason    string   `json:"reason,omitempty"`
-	Release   string   `json:"release,omitempty"` // COMPONENT/VERSION
+	Release   string   `json:"release,omitempty"` // COMPONENT/VERSION: the release to ship, or the target of a rollback
 	Preset    string   `json:"preset,omitempty"`  // "quick", "careful" or empty
 	Replace   bool     `json:"replace,omitempty"` // the new rollout replaces the component's open one
 	Only      string   `json:"only,omitempty"`    // the robots of a rollout or a setting, as in --only
@@ -62,15 +62,12 @@ type Request struct {
 	Uses      string   `json:"uses,omitempty"`
 }
 
-// EditsSettings reports whether the commands of an action use a source file of the fleet configuration.
-func (k Kind) EditsSettings() bool { return k == Set || k == Unset || k == Apply }
-
 // Invites reports whether the standard output of an action is an invite.
 func (k Kind) Invites() bool { return k == Invite || k == Replace }
 
-// Commands returns the command lines of r, without the program's name. file is the source file for
-// settings. No value can become a flag: each is joined to its flag, or follows "--".
-func (r Request) Commands(file string) (lines [][]string, err error) {
+// Commands returns the command lines of r, without the program's name. No value can become a flag:
+// each is joined to its flag, or follows "--".
+func (r Request) Commands() (lines [][]string, err error) {
 	add := func(words string, parts ...[]string) {
 		lines = append(lines, slices.Concat(strings.Fields(words), slices.Concat(parts...)))
 	}
@@ -81,7 +78,8 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 		return []string{"--" + name + "=" + value}
 	}
 	args := func(all ...string) []string { return append([]string{"--"}, all...) }
-	reason, component, only, source := flag("reason", r.Reason), flag("component", r.Component), flag("only", r.Only), flag("file", file)
+	reason, component, only := flag("reason", r.Reason), flag("component", r.Component), flag("only", r.Only)
+	scope := slices.Concat(flag("for", r.Only), flag("for-component", r.Component))
 	rollout, robots := args(strconv.FormatUint(r.Rollout, 10)), flag("only", strings.Join(r.Robots, ","))
 	plan, known := map[string][]string{"": nil, "quick": {"--quick"}, "careful": {"--careful"}}[r.Preset]
 	if !known {
@@ -101,6 +99,9 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 	case Pause, Resume:
 		add("rollout "+string(r.Kind), reason, rollout)
 	case Rollback:
+		if r.Release != "" {
+			rollout = flag("to", r.Release)
+		}
 		add("rollback --detach", reason, rollout)
 	case Ship:
 		add("rollout start", plan, only, args(r.Release))
@@ -109,14 +110,11 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 	case Renew:
 		add("key renew")
 	case Set:
-		add("config set", source, only, component, args(r.Name+"="+r.Value))
+		add("config change", plan, scope, args(r.Name+"="+r.Value))
 	case Unset:
-		add("config unset", source, only, component, args(r.Name))
+		add("config change --unset", plan, scope, args(r.Name))
 	case Apply:
-		add("config pull", source)
-	}
-	if r.Kind.EditsSettings() {
-		add("config apply --detach", source, plan)
+		add("config change", plan)
 	}
 	if lines != nil {
 		return lines, nil
@@ -141,7 +139,7 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 		case Unpin:
 			add("pin --clear", component, args(robot))
 		case Label:
-			add("node label", args(robot, r.Name+"="+strconv.Quote(r.Value)))
+			add("node label", args(robot, strings.TrimSpace(r.Name)+"="+strconv.Quote(strings.TrimSpace(r.Value))))
 		case Revoke:
 			add("node revoke", args(robot))
 		case Replace:
@@ -160,7 +158,7 @@ func (r Request) Commands(file string) (lines [][]string, err error) {
 
 // String returns the first command, for messages.
 func (r Request) String() string {
-	lines, err := r.Commands("")
+	lines, err := r.Commands()
 	if err != nil {
 		return string(r.Kind)
 	}
@@ -170,6 +168,8 @@ func (r Request) String() string {
 // A Dialog connects the commands of an action to the user.
 type Dialog struct {
 	Out, Err io.Writer
+	// Show, if not nil, receives the tables, warnings and differences, in order with the text in Out and Err.
+	Show func(Block)
 	// Confirm returns the answer to a command's question. If it is nil, every answer is yes.
 	Confirm func(question string) bool
 }
@@ -184,3 +184,14 @@ type Open func(passphrase []byte) (Run, error)
 
 // A Func performs an action without prompting, and returns its output.
 type Func func(ctx context.Context, passphrase []byte, r Request) (string, error)
+
+// A Stored is a setting as the swarm's latest version stores it, which the actions Set and Unset can change. A
+// robot reports its values escaped and shortened, so those are only for display.
+type Stored struct {
+	Program string `json:"program"` // the component whose program gets the value
+	Name    string `json:"name"`
+	Value   string `json:"value"`
+	// Only and Component are the value's scope, as in a Request.
+	Only      string `json:"only"`
+	Component string `json:"component"`
+}

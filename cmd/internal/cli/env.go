@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/legacy"
 	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -57,6 +58,8 @@ type Env struct {
 
 	// Ask, if not nil, replaces the terminal for confirmations. The user then has no terminal, so hints are omitted.
 	Ask func(question string) bool
+	// Show, if not nil, lays out tables and warnings on the web page. Its user knows no files and no flags.
+	Show func(action.Block)
 
 	FlagWarnings []string // warnings about repeated flags
 

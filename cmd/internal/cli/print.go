@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
+	"regexp"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -13,6 +14,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -79,12 +81,21 @@ func (c *Env) Hint(format string, args ...any) {
 // WithSwarm adds --swarm to the laptop's commands in a hint, if they would otherwise act on another swarm.
 func WithSwarm[S ~string](c *Env, hint S) S {
 	h, err := c.Home()
-	// any wording: it only looks for commands
-	if err != nil || c.Swarm == "" || strings.Contains(string(hint), "--swarm") {
+	if err != nil || c.Swarm == "" {
 		return hint
 	}
-	return S(strings.NewReplacer("sudo starling ", "sudo starling ", "starling ", "starling"+c.DirFlag(h)+" ").Replace(string(hint)))
+	addFlag := strings.NewReplacer("sudo starling ", "sudo starling ", "starling ", "starling"+c.DirFlag(h)+" ")
+	// any wording: it only looks for commands
+	return S(hintClause.ReplaceAllStringFunc(string(hint), func(clause string) string {
+		if strings.Contains(clause, "--swarm") { // any wording: likewise
+			return clause
+		}
+		return addFlag.Replace(clause)
+	}))
 }
+
+// hintClause matches a part of a hint that no command extends beyond.
+var hintClause = regexp.MustCompile(`[^;"\n]+`)
 
 // HintFor prints the next step of an explanation, unless no action is needed.
 func (c *Env) HintFor(x *node.Explanation) {
@@ -95,7 +106,20 @@ func (c *Env) HintFor(x *node.Explanation) {
 
 // Warn prints a warning to standard error, even if --quiet is set.
 func (c *Env) Warn(format string, args ...any) {
+	if c.Show != nil {
+		c.Show(action.Block{Kind: action.Warning, Text: string(plain.Sprintf(format, args...))})
+		return
+	}
 	plain.Fprintf(c.Err, "warning: "+format+"\n", args...)
+}
+
+// PrintWarning prints a warning as part of the result, on standard output.
+func PrintWarning(c *Env, text string) {
+	if c.Show != nil {
+		c.Warn("%s", plain.Lines(text))
+		return
+	}
+	c.Print("%s %s", c.Color(Yellow, "warning:"), plain.Lines(text))
 }
 
 // Note prints progress to standard error, unless --quiet is set.
@@ -107,6 +131,10 @@ func (c *Env) Note(format string, args ...any) {
 
 // Table prints rows in aligned columns. The first row is the header.
 func (c *Env) Table(rows [][]string) {
+	if c.Show != nil {
+		c.Show(action.Block{Kind: action.Table, Rows: lists.Map(rows, func(r []string) []string { return lists.Map(r, human.Printable) })})
+		return
+	}
 	var aligned strings.Builder
 	w := tabwriter.NewWriter(&aligned, 0, 4, 3, ' ', 0)
 	for _, r := range rows {

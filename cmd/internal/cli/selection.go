@@ -11,6 +11,10 @@ import (
 
 // selectSwarm sets c.Swarm from the environment or the default, unless a flag or $STARLING_HOME selects the swarm.
 func selectSwarm(c *Env) error {
+	if h := c.GivenHome(); h != "" && c.Swarm != "" && h.Swarm() == c.Swarm { // a command from another laptop names its swarm
+		c.Swarm = ""
+		return nil
+	}
 	if c.Swarm != "" && c.Dir != "" {
 		return errors.New("--swarm cannot be used with --dir: both select the swarm")
 	}

@@ -48,6 +48,26 @@ func offerNode(c *Env, cl *api.Client) error {
 	return StartNode(c.Signal, c, h)
 }
 
+// EnsureNode selects the swarm directory h for the rest of the command, starts its node unless that is running,
+// and returns the client for it.
+func EnsureNode(ctx context.Context, c *Env, h swarmdir.Dir) (*api.Client, error) {
+	selected := *c
+	selected.Dir, selected.Swarm, selected.Addr = string(h), "", ""
+	socket, err := selected.Socket()
+	if err != nil {
+		return nil, err
+	}
+	probe := api.Dial(socket)
+	defer probe.Close()
+	if _, err := probe.Health(ctx); background.NoListener(err) {
+		if err := StartNode(ctx, c, h); err != nil {
+			return nil, err
+		}
+	}
+	c.Dir, c.Swarm, c.Addr = string(h), "", ""
+	return c.Client()
+}
+
 // StartNode starts the operator's node of h as a detached process, and returns when it is ready.
 func StartNode(ctx context.Context, c *Env, h swarmdir.Dir) error {
 	dir, err := filepath.Abs(h.Path())

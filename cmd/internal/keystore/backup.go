@@ -37,6 +37,14 @@ type Backup struct {
 	// Documents are the swarm's documents from a node.Handover, as of Made (Unix seconds).
 	Documents []byte `cbor:"8,keyasint"`
 	Made      int64  `cbor:"9,keyasint"`
+
+	passphrase []byte // set by OpenBackup
+}
+
+// OwnerKey decrypts the owner key of a backup from OpenBackup. Owner must not be empty.
+func (b *Backup) OwnerKey() (key ed25519.PrivateKey, err error) {
+	err = phrase.Try(b.passphrase, func(p []byte) (err error) { key, _, err = trust.OpenKey(b.Owner, p); return err })
+	return key, err
 }
 
 // BackupFormat is the newest format of a backup that this build reads and writes.
@@ -100,7 +108,7 @@ func (s *Store) OpenBackup(file, secret string) (*Backup, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", file, err)
 	}
-	var b Backup
+	b := Backup{passphrase: p}
 	if err := canonical.DecodeFormat(plain, trust.MaxBackupBytes, "backup", BackupFormat, &b); err != nil {
 		return nil, err
 	}

@@ -15,15 +15,12 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
 )
-
-// DevelopmentFile is an empty file that marks the directory of a development swarm.
-const DevelopmentFile = "development"
 
 // IsDevelopment reports whether dir is the directory of a development swarm.
 func IsDevelopment(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, DevelopmentFile))
-	return err == nil
+	return node.IsDevelopment(filepath.Join(dir, "node"))
 }
 
 // CacheForLogin puts the keys of a development swarm into the key cache, if the user has just typed

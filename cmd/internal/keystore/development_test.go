@@ -1,6 +1,7 @@
 package keystore
 
 import (
+	"crypto/ed25519"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -12,8 +13,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
+	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/keyagent"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/node"
 )
 
 // TestMain also acts as "starling key hold DIRECTORY". It saves its input there and exits.
@@ -34,7 +38,11 @@ func TestKeysAreCachedForADayWithoutALoginDirectory(t *testing.T) {
 		t.Setenv("XDG_RUNTIME_DIR", login)
 		h := swarmdir.Dir(t.TempDir())
 		require.NoError(t, os.Mkdir(h.Path("keys"), 0o700))
-		require.NoError(t, os.WriteFile(h.Path(DevelopmentFile), nil, 0o600))
+		owner, operator := NewKey(), NewKey()
+		signers := trust.Signers{Owner: []ed25519.PrivateKey{owner}, Operator: []ed25519.PrivateKey{operator}}
+		b, err := trust.Init([]envelope.Key{envelope.KeyOf(owner)}, 1, []envelope.Key{envelope.KeyOf(operator)}, signers, time.Now())
+		require.NoError(t, err)
+		require.NoError(t, node.FoundForDevelopment(h.Path("node"), "lab.abcdef", "lee", b, operator))
 		var out strings.Builder
 		(&Store{Warn: t.Errorf, Err: &out, typed: []byte("long enough")}).CacheForLogin(h)
 		require.Equal(t, untilLogout, strings.Contains(out.String(), "until you log out"), login)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -169,7 +170,12 @@ func (p *People) AddReleaseKey(name string, key envelope.Key) error {
 	if has, _ := p.Find(p.Release, name); has == key {
 		return nil
 	}
-	r, err := RoleNamed(ReleaseRole)
+	return p.AddTo(ReleaseRole, name, key)
+}
+
+// AddTo is like Add, for the role with the given name.
+func (p *People) AddTo(role, name string, key envelope.Key) error {
+	r, err := RoleNamed(role)
 	if err != nil {
 		return err
 	}
@@ -218,6 +224,14 @@ func (p *People) Remove(r Role, name string) error {
 	return nil
 }
 
+// RolesOf returns the roles for which the named person has a key.
+func (p *People) RolesOf(name string) []Role {
+	return lists.Filter(Roles, func(r Role) bool {
+		_, has := p.Find(r.Keys(&p.Keyring).Keys, name)
+		return has
+	})
+}
+
 // CheckName returns an error if name is not valid for a person.
 func CheckName(name string) error {
 	if !manifest.ValidName(name) {
@@ -228,6 +242,46 @@ func CheckName(name string) error {
 
 // FormatKey returns a public key with a four-digit checksum, for people to copy.
 func FormatKey(k envelope.Key) string { return k.String() + manifest.Sum(k[:]).String()[:4] }
+
+// FormatKeyFor is like FormatKey, and appends the ID of the only swarm that may authorize the key. If that
+// ID is empty, any swarm may.
+func FormatKeyFor(k envelope.Key, swarm string) string {
+	return strings.TrimSuffix(FormatKey(k)+"@"+swarm, "@")
+}
+
+// FormatSecondKey is like FormatKeyFor, with a hyphen in the middle. Scripts take the only long hexadecimal
+// number in the output of "operator join" for the operator key, so the owner key must look different.
+func FormatSecondKey(k envelope.Key, swarm string) string {
+	text := FormatKeyFor(k, swarm)
+	return text[:len(k)] + "-" + text[len(k):]
+}
+
+// keyWithSwarm matches the results of FormatKeyFor and FormatSecondKey.
+var keyWithSwarm = regexp.MustCompile(`^([0-9A-Fa-f]{30,})-?([0-9A-Fa-f]{30,})@(\S+)$`)
+
+// A GivenKey is a public key that a person has sent.
+type GivenKey struct {
+	key   envelope.Key
+	swarm string // empty if the text names none
+}
+
+// ParseGivenKey parses the result of FormatKeyFor, or anything that ParseKey accepts.
+func ParseGivenKey(text string) (g GivenKey, err error) {
+	if m := keyWithSwarm.FindStringSubmatch(text); m != nil {
+		text, g.swarm = m[1]+m[2], m[3]
+	}
+	g.key, err = ParseKey(text)
+	return g, err
+}
+
+// For returns the key, or an error if it was created for another swarm. The zero GivenKey has the zero key.
+func (g GivenKey) For(swarm string) (envelope.Key, error) {
+	if g.swarm != "" && g.swarm != swarm {
+		return envelope.Key{}, problem.New(api.Refused, "select that swarm with --swarm "+human.ShellQuote(g.swarm),
+			"nothing was changed: key %s was created for swarm %s, but this is swarm %s", g.key.Short(), g.swarm, swarm)
+	}
+	return g.key, nil
+}
 
 // ParseKey parses the result of FormatKey, or a key without a checksum. text may also be an OpenSSH
 // public key, or the path of a public key file.

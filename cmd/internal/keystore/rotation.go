@@ -65,10 +65,18 @@ func finishPendingRotation(h swarmdir.Dir, role string) error {
 	return err
 }
 
-// OpenAmong decrypts a role's current key and, during a key rotation, the replacement key. It
-// decrypts only keys whose public keys are in the list wanted.
+// OpenAmong decrypts a role's current key, the replacement key during a key rotation, and the keys of
+// KeepOwnerKey. It decrypts only keys whose public keys are in the list wanted.
 func (s *Store) OpenAmong(h swarmdir.Dir, role string, wanted []envelope.Key) (keys []ed25519.PrivateKey, err error) {
-	for _, path := range []string{h.KeyFile(role), h.NextKeyFile(role)} {
+	paths := []string{h.KeyFile(role), h.NextKeyFile(role)}
+	if role == trust.RoleOwner {
+		others, err := otherOwnerFiles(h)
+		if err != nil {
+			return nil, err
+		}
+		paths = append(paths, others...)
+	}
+	for _, path := range paths {
 		public, err := PublicKey(path)
 		if err != nil {
 			return nil, err
@@ -136,11 +144,6 @@ func MayHaveSecrets(h swarmdir.Dir, set *trust.Set) bool {
 	return !safefile.Missing(h.FleetConfig()) || slices.ContainsFunc(set.Releases(), func(l trust.Listed) bool { return l.Component == fleetconfig.Component })
 }
 
-// ChangesOwners reports whether a line of DescribeChange adds or removes an owner key.
-func ChangesOwners(line string) bool {
-	return strings.HasPrefix(line, "role owner: add ") || strings.HasPrefix(line, "role owner: remove ")
-}
-
 // retire copies the owner key at path to a file next to it, so that a key on a USB stick stays there.
 func retire(path string) error {
 	data, err := ReadFile(path)
@@ -153,7 +156,21 @@ func retire(path string) error {
 	if err != nil {
 		return nil // a damaged key decrypts nothing, and may be the reason for the rotation
 	}
-	return safefile.Write(filepath.Join(filepath.Dir(path), retiredPrefix+public.Short()+retiredSuffix), data, 0o600)
+	return safefile.Write(retiredFile(path, public), data, 0o600)
+}
+
+func retiredFile(ownerFile string, key envelope.Key) string {
+	return filepath.Join(filepath.Dir(ownerFile), retiredPrefix+key.Short()+retiredSuffix)
+}
+
+// KeepOwnerKey stores the owner key of a lost laptop beside the retired keys, unless it is there. It then
+// decrypts secrets, and signs drafts for as long as it is valid.
+func (s *Store) KeepOwnerKey(h swarmdir.Dir, key ed25519.PrivateKey) error {
+	path := retiredFile(safefile.Resolve(h.KeyFile(trust.RoleOwner)), envelope.KeyOf(key))
+	if !safefile.Missing(path) {
+		return nil
+	}
+	return s.Save(h, trust.RoleOwner, path, key)
 }
 
 // An OwnerKey is the file of an owner key on this laptop.
@@ -169,18 +186,11 @@ func OwnerKeys(h swarmdir.Dir, set *trust.Set) (all []OwnerKey, err error) {
 	if _, err := FinishRotation(h, trust.RoleOwner, set); err != nil {
 		return nil, err
 	}
-	paths := []string{h.KeyFile(trust.RoleOwner)}
-	dir := filepath.Dir(safefile.Resolve(paths[0]))
-	entries, err := os.ReadDir(dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	others, err := otherOwnerFiles(h)
+	if err != nil {
 		return nil, err
 	}
-	for _, e := range entries {
-		if strings.HasPrefix(e.Name(), retiredPrefix) && strings.HasSuffix(e.Name(), retiredSuffix) {
-			paths = append(paths, filepath.Join(dir, e.Name()))
-		}
-	}
-	for _, path := range paths {
+	for _, path := range append([]string{h.KeyFile(trust.RoleOwner)}, others...) {
 		public, err := PublicKey(path)
 		if err != nil {
 			return nil, err
@@ -190,4 +200,19 @@ func OwnerKeys(h swarmdir.Dir, set *trust.Set) (all []OwnerKey, err error) {
 		}
 	}
 	return all, nil
+}
+
+// otherOwnerFiles returns the paths of the owner keys that were retired or restored.
+func otherOwnerFiles(h swarmdir.Dir) (paths []string, err error) {
+	dir := filepath.Dir(safefile.Resolve(h.KeyFile(trust.RoleOwner)))
+	entries, err := os.ReadDir(dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), retiredPrefix) && strings.HasSuffix(e.Name(), retiredSuffix) {
+			paths = append(paths, filepath.Join(dir, e.Name()))
+		}
+	}
+	return paths, nil
 }

@@ -76,7 +76,7 @@ func (s *Store) givenPassphrase() ([]byte, error) {
 func (s *Store) NewPassphrase() ([]byte, error) {
 	p, err := s.givenPassphrase()
 	if err == nil && p == nil {
-		p, err = s.AskNew("New passphrase for owner.key and operator.key")
+		p, err = s.AskNew("New passphrase for your keys")
 		s.typed = p
 	} else if s.PassphraseFile != "" {
 		p = phrase.Normalize(p)

@@ -121,6 +121,18 @@ func (h Dir) WriteOperatorConfig(swarm, name, links string) error {
 	return safefile.Write(h.Path(OperatorFile), []byte(text), 0o600)
 }
 
+// Swarm returns the ID of the directory's swarm, or "" if it is unknown. A directory that only holds keys has
+// it in its configuration.
+func (h Dir) Swarm() string {
+	if id, err := node.SwarmOf(h.Path("node")); err == nil {
+		return id
+	}
+	if cfg, err := config.Load(h.Path(OperatorFile), nil); err == nil {
+		return cfg.Swarm
+	}
+	return ""
+}
+
 // ShortName returns a swarm's ID without its random suffix.
 func ShortName(swarm string) string {
 	if i := strings.LastIndexByte(swarm, '.'); i > 0 {

@@ -3,6 +3,7 @@ package ui
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -23,8 +24,8 @@ const (
 
 // A Job is the state of an action.
 type Job struct {
-	ID   string `json:"id"`
-	Text string `json:"text"` // the output since the last answer
+	ID     string         `json:"id"`
+	Output []action.Block `json:"output"` // since the last answer
 	// Question is set while the action waits for the answer "yes" or "no".
 	Question string       `json:"question,omitempty"`
 	Ended    bool         `json:"ended"`
@@ -43,10 +44,11 @@ type job struct {
 
 	mu    sync.Mutex
 	state Job
+	line  string // the text since the last line break
 }
 
 func newJob(id string) *job {
-	return &job{changed: make(chan struct{}, 1), polled: make(chan struct{}, 1), answer: make(chan bool, 1), state: Job{ID: id}}
+	return &job{changed: make(chan struct{}, 1), polled: make(chan struct{}, 1), answer: make(chan bool, 1), state: Job{ID: id, Output: []action.Block{}}}
 }
 
 func (j *job) update(change func(*Job)) Job {
@@ -56,15 +58,32 @@ func (j *job) update(change func(*Job)) Job {
 	return j.state
 }
 
-// Write adds to the job's output.
+// Write adds each complete line to the job's output.
 func (j *job) Write(text []byte) (int, error) {
-	j.update(func(s *Job) { s.Text += string(text) })
+	j.update(func(s *Job) {
+		lines := strings.Split(j.line+string(text), "\n")
+		j.line = lines[len(lines)-1]
+		for _, line := range lines[:len(lines)-1] {
+			if line = strings.TrimSpace(line); line != "" {
+				s.Output = append(s.Output, action.Block{Kind: action.Text, Text: line})
+			}
+		}
+	})
 	return len(text), nil
+}
+
+// show adds a block to the job's output. Several steps of a command may warn about the same cause.
+func (j *job) show(b action.Block) {
+	j.update(func(s *Job) {
+		if b.Kind != action.Warning || !slices.ContainsFunc(s.Output, func(o action.Block) bool { return o.Kind == b.Kind && o.Text == b.Text }) {
+			s.Output = append(s.Output, b)
+		}
+	})
 }
 
 func (j *job) run(ctx context.Context, run action.Run, q action.Request) {
 	var invite strings.Builder
-	d := action.Dialog{Out: j, Err: j, Confirm: func(question string) bool { return j.confirm(ctx, question) }}
+	d := action.Dialog{Out: j, Err: j, Show: j.show, Confirm: func(question string) bool { return j.confirm(ctx, question) }}
 	if q.Kind.Invites() {
 		d.Out = &invite
 	}
@@ -101,7 +120,7 @@ func (j *job) poll(ctx context.Context, answer string) Job {
 	async.Signal(j.polled)
 	if s := j.update(func(s *Job) {
 		if s.Question != "" && answer != "" {
-			s.Question, s.Text = "", ""
+			s.Question, s.Output = "", []action.Block{}
 			j.answer <- answer == "yes"
 		}
 	}); !s.Ended {

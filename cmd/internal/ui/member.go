@@ -65,6 +65,7 @@ type Settings struct {
 	Version     string                  `json:"version"`
 	Active      string                  `json:"active"`
 	Programs    []node.ProgramVariables `json:"programs"`
+	Stored      []action.Stored         `json:"stored"`
 }
 
 // query runs an action about the request's member, and decodes its output.

@@ -61,7 +61,7 @@ func TestTypesOfThePageAreCurrent(t *testing.T) {
 		}
 		return of.Name()
 	}
-	for _, v := range []any{Hello{}, viewmodel.Change{}, viewmodel.Curves{}, Found{}, Wish{}, Job{}, Settings{}, Selector{}, api.Problem{}, node.Explanation{}, node.MetricsView{}, node.Logs{}} {
+	for _, v := range []any{Hello{}, viewmodel.Change{}, viewmodel.Curves{}, Found{}, Wish{}, Job{}, Settings{}, SettingsChange{}, Selector{}, api.Problem{}, node.Explanation{}, node.MetricsView{}, node.Logs{}} {
 		name(reflect.TypeOf(v))
 	}
 	for i := 0; i < len(todo); i++ {

@@ -85,6 +85,7 @@ func (p *Page) handler(life context.Context, d *Listener) http.Handler {
 	handle("GET /api/selector", parseSelector)
 	for pattern, f := range map[string]func(*http.Request) (any, error){
 		"GET /api/members/{name}/settings": p.settings,
+		"GET /api/members/{name}/changes":  p.ofMember(settingsHistory),
 		"GET /api/members/{name}/audit":    p.audit,
 		"POST /api/actions/{name}":         func(r *http.Request) (any, error) { return p.act(life, d, r) },
 		"POST /api/jobs/{id}":              p.continueJob,

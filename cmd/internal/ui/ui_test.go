@@ -45,7 +45,7 @@ func visitAt(t *testing.T, d *Listener, err error) *visit {
 	v := &visit{door: d, page: &Page{History: viewmodel.NewHistory(1 << 20)}}
 	run := func(_ context.Context, q action.Request, d action.Dialog) error {
 		if q.Kind == action.Revoke {
-			if fmt.Fprint(d.Err, "before"); !d.Confirm("sure?") {
+			if fmt.Fprintln(d.Err, "before"); !d.Confirm("sure?") {
 				return errors.New("declined")
 			}
 		}
@@ -109,7 +109,7 @@ func TestCrossOriginRequestsAreRefused(t *testing.T) {
 			for _, action := range actions {
 				require.Equal(t, c.status, v.ask("/api/actions/"+action, signed, c.headers...).Code, "%s: %s", name, action)
 			}
-			for _, path := range []string{"hello", "stream", "events", "rollouts/1/curves", "members/a", "members/a/metrics", "members/a/logs", "members/a/settings", "members/a/audit", "selector", "jobs/1"} {
+			for _, path := range []string{"hello", "stream", "events", "rollouts/1/curves", "members/a", "members/a/metrics", "members/a/logs", "members/a/settings", "members/a/changes", "members/a/audit", "selector", "jobs/1"} {
 				require.Equal(t, c.status, v.ask("/api/"+path, "", c.headers...).Code, "%s: %s", name, path)
 			}
 		}
@@ -133,14 +133,14 @@ func TestAJobWaitsForItsAnswer(t *testing.T) {
 	v := local(t)
 	synctest.Test(t, func(t *testing.T) {
 		j := v.job(t, "/api/actions/revoke", signed)
-		require.Equal(t, Job{ID: j.ID, Text: "before", Question: "sure?"}, j)
+		require.Equal(t, Job{ID: j.ID, Output: []action.Block{{Kind: action.Text, Text: "before"}}, Question: "sure?"}, j)
 		for range 2 * abandonAfter / pollWait {
 			require.Equal(t, j, v.job(t, "/api/jobs/"+j.ID, "{}"))
 		}
 		require.True(t, v.job(t, "/api/actions/freeze", signed).Ended, "a freeze waits for no other action")
 		require.Len(t, v.ran, 1)
 		for range 2 { // a repeated answer has no effect
-			require.Equal(t, Job{ID: j.ID, Text: "output\n", Ended: true}, v.job(t, "/api/jobs/"+j.ID+"?answer=yes", "{}"))
+			require.Equal(t, Job{ID: j.ID, Output: []action.Block{{Kind: action.Text, Text: "output"}}, Ended: true}, v.job(t, "/api/jobs/"+j.ID+"?answer=yes", "{}"))
 		}
 
 		declined, abandoned := v.job(t, "/api/actions/revoke", signed), v.job(t, "/api/actions/revoke", signed)
@@ -156,7 +156,7 @@ func TestAJobWaitsForItsAnswer(t *testing.T) {
 
 func TestAnInviteIsSeparateFromTheOutput(t *testing.T) {
 	j := local(t).job(t, "/api/actions/invite", signed)
-	require.Equal(t, Job{ID: j.ID, Ended: true, Invite: "output", QRPath: j.QRPath, QRSize: 21}, j)
+	require.Equal(t, Job{ID: j.ID, Output: []action.Block{}, Ended: true, Invite: "output", QRPath: j.QRPath, QRSize: 21}, j)
 	require.True(t, strings.HasPrefix(j.QRPath, "M0 0h1v1h-1zM1 0h1v1h-1z"), "a QR code starts with a finder pattern")
 }
 

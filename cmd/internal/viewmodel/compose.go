@@ -110,7 +110,7 @@ func releases(all *node.Releases) []Release {
 		case r.Counter < active[r.Component]:
 			standing = "older"
 		}
-		out = append(out, Release{Component: r.Component, Version: r.Version, State: standing, Notes: r.Notes})
+		out = append(out, Release{Component: r.Component, Version: r.Version, State: standing, Notes: r.Notes, Previous: r.Previous, Missing: standing == "new" && len(r.Held) == 0})
 	}
 	return out
 }

@@ -77,6 +77,10 @@ type Release struct {
 	// State is "active", "rolling out", "blocked", "older" or "new".
 	State string `json:"standing"`
 	Notes string `json:"notes,omitempty"`
+	// Previous marks the rollback target of the active release.
+	Previous bool `json:"previous,omitempty"`
+	// Missing is set for a new release whose images the node lacks, so that it cannot roll it out.
+	Missing bool `json:"missing,omitempty"`
 }
 
 // The states of releases that affect the health of robots.

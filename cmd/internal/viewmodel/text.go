@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/cause"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/consensus/order"
@@ -72,6 +73,8 @@ func DescribeReport(rep *node.ReportView) string {
 			return rep.Describe() + ", with which a program is unhealthy" + why
 		}
 		return fmt.Sprintf("runs %s, which is unhealthy%s", running, why)
+	case rep.ResultValue() == member.Failed && rep.Cause().Code == cause.ManualRollback:
+		return fmt.Sprintf("has left %s and %s%s", release, rep.Describe(), why)
 	case rep.ResultValue() == member.Failed:
 		return fmt.Sprintf("failed to update to %s and %s%s", release, rep.Describe(), why)
 	case rep.PhaseValue() == member.Committed:

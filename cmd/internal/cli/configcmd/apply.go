@@ -40,8 +40,9 @@ If the swarm has a newer version than the file, the command first merges that
 version into the file. If the changes conflict, it lists them and stops, even
 with --yes; see "starling config pull".
 
-The default plan is much shorter than that of a release. If your previous change
-is still rolling out, the new version replaces that rollout.
+The default plan is much shorter than that of a release. A change for one robot is
+complete when that robot has passed its trial. If your previous change is still
+rolling out, the new version replaces that rollout.
 
 Secrets are encrypted for the robots that use them, so run this command again
 after you have added, replaced or relabelled a robot.
@@ -105,7 +106,7 @@ func (s *session) apply(ctx context.Context, k *planflags.Flags, detach, overwri
 		return err
 	}
 	planflags.NotePreset(s.c, k)
-	k.Affected = p.Affected
+	k.Affect(p.Affected)
 	p.Shipment.Plan, p.Shipment.Detach = k, detach
 	p.Shipment.Started = func(*node.RolloutView) { p.Record(ctx) }
 	return p.Explain(p.Shipment.Send(ctx, s.c, s.v))

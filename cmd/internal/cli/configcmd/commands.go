@@ -45,7 +45,7 @@ func withSession(c *cli.Env, cmd *cobra.Command, run func(ctx context.Context, s
 // NewConfig returns "starling config".
 func NewConfig(c *cli.Env) *cobra.Command {
 	return cli.Group("config", "Give settings to the robots' programs",
-		configSet(c), configImport(c), configShow(c), configApply(c), configPull(c), configUnset(c), configDiff(c))
+		configSet(c), configImport(c), configShow(c), configApply(c), configPull(c), configUnset(c), configDiff(c), configChange(c))
 }
 
 // NewSecret returns "starling secret".

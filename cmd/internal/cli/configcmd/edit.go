@@ -38,21 +38,24 @@ the fleet. For passwords, use "starling secret set".`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	o.define(cmd)
-	return withSession(c, cmd, func(ctx context.Context, s *session, args []string) error {
-		scopes, err := o.scopes()
-		if err != nil {
-			return err
+	return withSession(c, cmd, func(ctx context.Context, s *session, args []string) error { return s.set(ctx, &o, args) })
+}
+
+// set sets the variables that are given as NAME=VALUE.
+func (s *session) set(ctx context.Context, o *scopeFlags, args []string) error {
+	scopes, err := o.scopes()
+	if err != nil {
+		return err
+	}
+	var changes []configfile.Assignment
+	for _, arg := range args {
+		name, value, ok := strings.Cut(arg, "=")
+		if !ok {
+			return problem.New(api.Usage, "write no spaces around =, and put a value with spaces in quotes", "invalid argument %.60q: expected NAME=VALUE", arg)
 		}
-		var changes []configfile.Assignment
-		for _, arg := range args {
-			name, value, ok := strings.Cut(arg, "=")
-			if !ok {
-				return problem.New(api.Usage, "write no spaces around =, and put a value with spaces in quotes", "invalid argument %.60q: expected NAME=VALUE", arg)
-			}
-			changes = append(changes, assign(fleetconfig.Entry{Name: name, Value: value}, scopes)...)
-		}
-		return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) { return f.Edit(changes, s.v.Roster.Robots()) })
-	})
+		changes = append(changes, assign(fleetconfig.Entry{Name: name, Value: value}, scopes)...)
+	}
+	return s.Edit(ctx, func(f *configfile.File) (*configfile.File, error) { return f.Edit(changes, s.v.Roster.Robots()) })
 }
 
 // assign returns the changes that set a variable in each of the scopes.

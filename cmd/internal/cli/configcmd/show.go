@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
+	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/settingsbuild"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -68,6 +70,8 @@ type ShowResult struct {
 	// Pending lists what the source file would change in the robot's values of the active version.
 	Pending  []settingsbuild.Change `json:"pending"`
 	Warnings []string               `json:"warnings"`
+	// Stored has the exact settings behind Programs, on an operator's laptop.
+	Stored []action.Stored `json:"stored,omitempty"`
 
 	repeats bool // the source file still has the values of a version that was rolled back
 }
@@ -96,6 +100,9 @@ func (s *session) showRobot(ctx context.Context, id member.ID) (*ShowResult, err
 	}
 	if own == nil {
 		out.Version, out.Programs = active.Version, explain(doc, m)
+	}
+	if err == nil {
+		out.Stored, err = s.Stored(ctx, m, lists.Map(out.Programs, func(p node.ProgramVariables) string { return p.Component }))
 	}
 	if err == nil {
 		var changes []settingsbuild.Change

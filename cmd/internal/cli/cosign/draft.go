@@ -104,7 +104,7 @@ func (d *Draft) VerifyBase(known *trust.Set) (*trust.Set, error) {
 	}
 	set, err := trust.Open(known.Root(), b, nil, time.Time{})
 	if err != nil {
-		return nil, problem.New(api.BadSignature, "select that swarm's directory with --dir", "the draft is for swarm %q and does not match the local swarm's trust metadata: %v", d.Swarm, err)
+		return nil, problem.New(api.BadSignature, "select that swarm with --swarm "+human.ShellQuote(d.Swarm), "the draft is for swarm %q and does not match the local swarm's trust metadata: %v", d.Swarm, err)
 	}
 	if set.Ref().Targets <= known.Ref().Targets {
 		return known, nil
@@ -266,14 +266,14 @@ func HandOver(d *Draft, r *Review, file, then string) error {
 	if err := d.Write(file); err != nil {
 		return err
 	}
-	p := problem.Because(cause.SignaturesMissing, api.BadSignature, HandOverHint(file, then), "nothing was changed yet: the draft %s has %s", file, r.Missing())
+	p := problem.Because(cause.SignaturesMissing, api.BadSignature, HandOverHint(d.Swarm, file, then), "nothing was changed yet: the draft %s has %s", file, r.Missing())
 	p.Cause.Detail = file
 	return p
 }
 
 // HandOverHint explains how to collect the signatures of a draft. then is the command that uses them.
-func HandOverHint(file, then string) string {
-	return fmt.Sprintf("send the draft to each signer, who runs \"starling key cosign %s\". When the signed draft is back, run: %s", human.ShellQuote(file), then)
+func HandOverHint(swarm, file, then string) string {
+	return fmt.Sprintf("send the draft to each signer, who runs \"starling key cosign %s --swarm %s\". When the signed draft is back, run: %s", human.ShellQuote(file), human.ShellQuote(swarm), then)
 }
 
 // reviewResult implements Review for the result of a simulation or a bench test.

@@ -148,6 +148,10 @@ func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	if i.base {
 		machine = "base station"
 	}
+	if c.Show != nil {
+		showInvite(c, i, machine, secrets)
+		return
+	}
 	say("%s lets %s join swarm %s until %s", what, human.Count(i.Uses, machine), i.Swarm, i.Expires.Local().Format("2006-01-02 15:04"))
 	say("address: %s, labels: %s", strings.Join(i.Addrs, " or "), cli.OrDash(human.FormatLabels(i.Labels)))
 	say("keep it secret: %s", theftOf(i))
@@ -160,6 +164,15 @@ func PrintInvite(c *cli.Env, i *Invitation, secrets bool) {
 	}
 	if secrets && !i.base {
 		hint("when it has joined, seal the secrets for it on this laptop: starling config apply")
+	}
+}
+
+// showInvite is PrintInvite for the web page, which shows the text invite itself.
+func showInvite(c *cli.Env, i *Invitation, machine string, secrets bool) {
+	c.Note("The invite lets %s join until %s. Keep it secret; to cancel it, run: starling invite rm %s",
+		human.Count(i.Uses, machine), i.Expires.Local().Format("2006-01-02 15:04"), i.ID)
+	if secrets && !i.base {
+		c.Note("The robot receives its secrets with the next change of settings after it has joined.")
 	}
 }
 

@@ -47,10 +47,16 @@ type JoinResult struct {
 // JoinedSchema is the schema of a JoinResult.
 const JoinedSchema = "starling.join/v1"
 
+// JoinOptions adapt Join.
+type JoinOptions struct {
+	AsNew     bool            // join as a new member; see LeaveSwarm
+	Applicant *join.Applicant // the keys of an invited operator, or nil
+}
+
 // Join joins the swarm with the invite i. It runs a node that manages no components, and returns
 // once that node has become a member.
-func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, asNew bool) (*JoinResult, error) {
-	if err := LeaveSwarm(c, cfg.Dir, asNew); err != nil {
+func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, o JoinOptions) (*JoinResult, error) {
+	if err := LeaveSwarm(c, cfg.Dir, o.AsNew); err != nil {
 		return nil, err
 	}
 	c.Note("joining swarm %s through %s", i.Swarm, strings.Join(i.Addrs, " or "))
@@ -62,7 +68,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 	defer stop()
 	in := make(chan *JoinResult, 1) // sent at most once, before inner is stopped
 	var robot *node.Node
-	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Started: func(n *node.Node) {
+	err := daemon.Run(inner, &bare, slog.New(log), daemon.Options{Invite: i, Applicant: o.Applicant, Started: func(n *node.Node) {
 		robot = n
 		go func() { // exits when the node is ready or stopped
 			select {
@@ -85,7 +91,7 @@ func Join(ctx context.Context, c *cli.Env, cfg *config.Config, i *join.Invite, a
 		return out, nil
 	default:
 		again := "run the command again"
-		if asNew { // repeating --rejoin would create yet another member
+		if o.AsNew { // repeating --rejoin would create yet another member
 			again += " without --rejoin"
 		}
 		return nil, notJoined(ctx, robot.Status(), log.cause(), i, again)

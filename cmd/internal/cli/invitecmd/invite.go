@@ -75,7 +75,16 @@ func runInvite(ctx context.Context, c *cli.Env, o enroll.InviteOptions) error {
 	if err != nil {
 		return err
 	}
-	return c.Result(out, func() { enroll.PrintInvite(c, &out, enroll.MayHaveSecrets(ctx, cl)) })
+	s, err := cl.Status(ctx)
+	if err != nil {
+		return err
+	}
+	return c.Result(out, func() {
+		enroll.PrintInvite(c, &out, enroll.MayHaveSecrets(ctx, cl))
+		if s.Members.Total == 1 && len(o.Addrs) == 0 && c.Ask == nil { // only another member could detect NAT, or relay a join
+			c.Note("hint: %s", cli.WithSwarm(c, "if this laptop is behind NAT, as in WSL2 or a virtual machine, the first robot cannot reach it; while that robot waits, run here: starling node reach ROBOT_ADDRESS"))
+		}
+	})
 }
 
 // InviteList is the output of "starling invite ls" and "starling invite rm". It holds no secrets.

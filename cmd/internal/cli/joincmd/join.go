@@ -160,7 +160,7 @@ func runJoin(ctx context.Context, c *cli.Env, args []string, o joinOptions) erro
 		}
 		return daemon.Run(ctx, cfg, log, daemon.Options{Invite: i, Env: os.Environ()})
 	}
-	out, err := enroll.Join(ctx, c, cfg, i, o.asNew)
+	out, err := enroll.Join(ctx, c, cfg, i, enroll.JoinOptions{AsNew: o.asNew})
 	if err != nil {
 		return err
 	}

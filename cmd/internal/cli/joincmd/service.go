@@ -152,7 +152,7 @@ func printServiceSetup(c *cli.Env, out *enroll.JoinResult, o joinOptions) {
 	case out.Pending == "" && o.base:
 		c.Hint("this base station now downloads the current releases for the robots; to check it, run: sudo starling status")
 	case out.Pending == "":
-		c.Hint("this robot now installs the releases that the operator ships; to check it, run: starling status")
+		c.Hint("this robot now installs the releases that the operator ships; to check it, run: sudo starling status")
 	}
 	out.HintSecrets(c)
 }

@@ -50,6 +50,8 @@ type Change struct {
 	submitted bool
 	// Confirmed is called after the user has confirmed the change, before it is signed. It may be nil.
 	Confirmed func() error
+	// Report, if not nil, prints the result of an applied change in place of the usual output.
+	Report func(*Result) error
 }
 
 // Result is the output of the commands that change keys.
@@ -58,6 +60,8 @@ type Result struct {
 	Changes []string `json:"changes"`
 	Revoked []string `json:"revoked,omitempty"` // names of revoked operator nodes
 	Text    string   `json:"text"`
+	// Remaining lists what the user must still do, one sentence each.
+	Remaining []string `json:"remaining,omitempty"`
 }
 
 // StolenFlag defines --stolen.
@@ -212,11 +216,12 @@ func (a *Change) apply(ctx context.Context, d *cosign.Draft, r *cosign.Review) e
 	if err != nil {
 		return err
 	}
+	before := keystore.PeopleOf(a.Operator.Trust, a.Operator.Roster)
 	done, err := a.reviewed(r).Apply(ctx, b, keys, a.now)
 	if a.submitted = done != nil; err != nil {
 		return a.ExplainConflict(ctx, err)
 	}
-	out := &Result{Changes: r.Lines, Revoked: done.Revoked, Text: "the swarm has accepted the change"}
+	out := &Result{Changes: r.Lines, Revoked: done.Revoked, Text: "the swarm has accepted the change", Remaining: a.remaining(ctx, before)}
 	if done.Rebootstrap {
 		out.Text = "the change is being sent to all online members. Offline members receive it when they reconnect"
 	}
@@ -260,6 +265,9 @@ func (a *Change) finish(ctx context.Context, out *Result) error {
 		}
 	}
 	out.Schema = "starling.amended/v1"
+	if a.Report != nil {
+		return a.Report(out)
+	}
 	return a.c.Result(out, func() {
 		a.c.Print("Done: %s.", out.Text)
 		if a.stolen {
@@ -267,13 +275,19 @@ func (a *Change) finish(ctx context.Context, out *Result) error {
 			if a.releases.ForgetVersions {
 				changes = "Other changes"
 			}
-			a.c.Print("%s made with the stolen key are NOT undone. Review them with:\n  starling node ls\n  starling release ls\n  starling invite ls", changes)
+			a.c.Print("%s made with the stolen key are NOT undone. Review them with:", changes)
+			for _, command := range []string{"node ls", "release ls", "invite ls", "key ls"} {
+				a.c.Print("  %s", cli.WithSwarm(a.c, "starling "+command))
+			}
 		}
 		if operator {
 			a.c.Print("Freeze files signed with the old key no longer work. To create a new file, run: starling freeze --prepare FILE")
 		}
-		if (owner || slices.ContainsFunc(out.Changes, keystore.ChangesOwners)) && keystore.MayHaveSecrets(a.Home, a.Operator.Trust) {
-			a.c.Print("Secrets are still encrypted for the previous owner keys. Run: starling secret seal, then starling config apply\nA stolen or removed key can decrypt the current values, so change them too.")
+		if len(out.Remaining) > 0 {
+			a.c.Print("What remains to do:")
+		}
+		for _, step := range out.Remaining {
+			a.c.Print("  - %s", cli.WithSwarm(a.c, step))
 		}
 		if owner || operator {
 			a.c.Hint("your backup contains the old key. To create a new backup, run: starling key backup FILE")

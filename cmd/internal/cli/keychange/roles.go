@@ -29,13 +29,21 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 	if err != nil {
 		return err
 	}
-	var key envelope.Key
+	var sent keystore.GivenKey
 	if len(given) > 0 {
-		if key, err = keystore.ParseKey(given[0]); err != nil {
+		if sent, err = keystore.ParseGivenKey(given[0]); err != nil {
 			return err
 		}
 	}
-	return Edit(ctx, c, func(p *keystore.People) error {
+	a, err := Begin(ctx, c, false)
+	if err != nil {
+		return err
+	}
+	key, err := sent.For(a.Operator.Status.Swarm)
+	if err != nil {
+		return err
+	}
+	return a.Edit(ctx, func(p *keystore.People) error {
 		for _, place := range p.Delegated() {
 			if has, ok := p.Find(place.Keys, name); ok && key.IsZero() && role != trust.RoleOwner && role != keystore.ReleaseRole {
 				key = has
@@ -45,45 +53,6 @@ func AddKey(ctx context.Context, c *cli.Env, role, name string, given []string) 
 			return problem.New(api.Usage, "starling help key add", "missing KEY argument: the swarm has no key for %s that can be used for this role", name)
 		}
 		return p.Add(r, name, key)
-	})
-}
-
-// RemoveKey removes a person from a role. If a release key was stolen, it also withdraws the releases
-// that the key has signed after those that after names.
-func RemoveKey(ctx context.Context, c *cli.Env, role, name string, stolen bool, after []string) error {
-	r, err := keystore.RoleNamed(role)
-	if err != nil {
-		return err
-	}
-	theft := stolen && role == keystore.ReleaseRole
-	if len(after) > 0 && !theft {
-		return problem.Usage("--after is only for: starling key rm release NAME --stolen")
-	}
-	a, err := Begin(ctx, c, stolen)
-	if err != nil {
-		return err
-	}
-	return a.Edit(ctx, func(p *keystore.People) error {
-		if theft || stolen && role == trust.RoleOperator && len(p.Release) > 0 {
-			a.restoreRoles()
-		}
-		if key, ok := p.Find(p.Release, name); ok && theft {
-			if err := a.withdrawStolen(ctx, key, after); err != nil {
-				return err
-			}
-		}
-		if _, has := p.Find(r.Keys(&p.Keyring).Keys, name); stolen && !has && p.Distrust(name) {
-			if theft {
-				c.Warn("the key was removed earlier, so its releases are not withdrawn; review them with: starling release ls")
-			}
-			a.renewRoot = true // like every removal of a key
-			return nil
-		}
-		if err := p.Remove(r, name); err != nil {
-			return err
-		}
-		p.RecordRemovals(a.Operator.Trust.Keyring(), stolen)
-		return nil
 	})
 }
 

@@ -157,7 +157,7 @@ func describeKeyFile(h swarmdir.Dir, p *keystore.People, role, path string) loca
 	case next:
 		k.Text = `not published yet: run "starling key publish" with the draft, or repeat: starling key rotate ` + role
 	default:
-		k.Text = fmt.Sprintf("not valid in this swarm: ask an owner to run: starling key add %s NAME %s", role, keystore.FormatKey(key))
+		k.Text = "not valid in this swarm: ask an owner to run: " + addCommand(h, role, ownName(h, p), key)
 	}
 	return k
 }

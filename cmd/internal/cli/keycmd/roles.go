@@ -1,6 +1,7 @@
 package keycmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strings"
@@ -97,14 +98,26 @@ func newRoleKey(c *cli.Env, role string) error {
 	if err != nil {
 		return err
 	}
-	name := "NAME"
-	if mine, err := keystore.PublicKey(h.KeyFile(trust.RoleOperator)); err == nil && p.Holders[mine] != "" {
-		name = p.Holders[mine]
-	}
 	return c.Result(NewKeyResult{"starling.key/v1", role, path, key}, func() {
 		c.Print("The key %s is not authorized yet.\nSend this command to an owner, over a channel that proves your identity:", path)
-		c.Print("  starling key add %s %s %s", role, human.ShellQuote(name), keystore.FormatKey(key))
+		c.Print("  %s", addCommand(h, role, ownName(h, p), key))
 	})
+}
+
+// ownName returns the name of the holder of the directory's operator key, or a placeholder.
+func ownName(h swarmdir.Dir, p *keystore.People) string {
+	mine, _ := keystore.PublicKey(h.KeyFile(trust.RoleOperator)) // an unreadable key has no holder
+	return cmp.Or(p.Holders[mine], "NAME")
+}
+
+// addCommand returns the command with which an owner authorizes a key of the directory h.
+func addCommand(h swarmdir.Dir, role, name string, key envelope.Key) string {
+	swarm := h.Swarm()
+	command := fmt.Sprintf("starling key add %s %s %s", role, human.ShellQuote(name), keystore.FormatKeyFor(key, swarm))
+	if swarm != "" {
+		command += " --swarm " + human.ShellQuote(swarm)
+	}
+	return command
 }
 
 func keyAdd(c *cli.Env) *cobra.Command {
@@ -113,7 +126,8 @@ func keyAdd(c *cli.Env) *cobra.Command {
 		Short: "Grant a role to a person's key",
 		Long: `Grant a role to a person's key. ROLE is owner, release, operator, freeze,
 unfreeze or report. KEY is the public key that "starling key new" or "starling
-operator join" printed on that person's laptop.
+operator join" printed on that person's laptop. It ends with the ID of its swarm,
+and any other swarm refuses it.
 
 For a key in ssh-agent or behind a signing command, KEY is the path of its public
 key: an Ed25519 key in OpenSSH or PEM format. Such a key can have the role owner,
@@ -138,8 +152,8 @@ func keyRm(c *cli.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rm ROLE NAME",
 		Short: "Remove a person's key from a role",
-		Long: `Remove a person's key from a role. For the role "operator", this is the same as
-"starling operator rm".
+		Long: `Remove a person's key from a role. For the role "operator", this also revokes
+the person's laptops. To remove all keys of a person, use "starling operator rm".
 
 For the role "release", --stolen also withdraws the releases that the key has
 signed, rolls them back, and repairs the roles, the release counters and the

@@ -2,14 +2,13 @@ package logtail
 
 import (
 	"context"
-	"fmt"
-	"io"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -18,7 +17,7 @@ import (
 )
 
 const (
-	// maxFollowed limits the robots that FollowPrograms polls.
+	// maxFollowed limits the robots that one command polls.
 	maxFollowed = 20
 	// openTimeout bounds the first request to a robot, which delays the caller.
 	openTimeout = 3 * time.Second
@@ -35,15 +34,11 @@ func FollowPrograms(ctx context.Context, c *cli.Env, cl *api.Client, component s
 		c.Warn("showing the output of only %d of %d robots; to choose them, add --only", maxFollowed, len(robots))
 		robots = robots[:maxFollowed]
 	}
-	mu, width := &sync.Mutex{}, 0
-	c.Out, c.Err = lockedWriter{mu, c.Out}, lockedWriter{mu, c.Err} // this also disables progress bars
-	for _, n := range robots {
-		width = max(width, len(n.ID))
-	}
+	prefixes := shareOutput(c, lists.Map(robots, func(n *node.NodeView) string { return string(n.ID) }))
 	var opened, running sync.WaitGroup
-	for _, n := range robots {
+	for i, n := range robots {
 		r := New(c, cl, node.LogsRequest{Node: string(n.ID), Component: component})
-		r.prefix = fmt.Sprintf("%-*s | ", width, n.ID)
+		r.prefix = prefixes[i]
 		opened.Add(1)
 		running.Go(func() {
 			limited, cancel := context.WithTimeout(ctx, openTimeout)
@@ -61,18 +56,6 @@ func FollowPrograms(ctx context.Context, c *cli.Env, cl *api.Client, component s
 	}
 	opened.Wait()
 	return running.Wait
-}
-
-// A lockedWriter serializes writes.
-type lockedWriter struct {
-	mu *sync.Mutex
-	w  io.Writer
-}
-
-func (l lockedWriter) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.w.Write(p)
 }
 
 // ShowFailure prints the last output on one robot on which the rollout's release has failed, if there is one.

@@ -171,11 +171,11 @@ func (r *Reader) print(page *node.Logs) {
 			continue
 		}
 		if l.Unread != was && l.Unread != "" {
-			plain.Fprintf(r.c.Err, "-- %s: %s\n", l.Name, l.Unread)
+			plain.Fprintf(r.c.Err, "-- %s%s: %s\n", r.prefix, l.Name, l.Unread)
 		}
 		for _, line := range l.Lines {
 			if line.Gap {
-				plain.Fprintf(r.c.Err, "-- %s: %s\n", l.Name, line.Text)
+				plain.Fprintf(r.c.Err, "-- %s%s: %s\n", r.prefix, l.Name, line.Text)
 				continue
 			}
 			text := line.Text

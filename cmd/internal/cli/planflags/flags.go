@@ -24,6 +24,7 @@ import (
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/planopts"
 	"github.com/starling-swarm/starling/consensus/rollout"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
@@ -54,6 +55,7 @@ type Flags struct {
 
 	swarm  *node.Status      // see PlanFor; nil if unknown
 	lines  map[string]string // the position of each flag in File, such as field.yaml:3
+	narrow bool              // see Affect
 	noKeys bool              // File was read, and sets nothing
 }
 
@@ -252,6 +254,13 @@ var settingsDefaults = map[string]string{
 	"soak": "5m", "robot-hours": "0", "waves": "25%,100%", "wave-soak": "2m", "final-soak": "5m", "install-deadline": "10m",
 }
 
+// narrowDefaults amend settingsDefaults for a version that changes at most one robot. That robot's trial is the
+// only test there is, and the next person's change has to wait for the end of the rollout.
+var narrowDefaults = map[string]string{"soak": "0s", "waves": "100%", "batch": "100%", "wave-soak": "0s", "final-soak": "0s"}
+
+// Affect names the robots on which a version of the settings changes a value.
+func (k *Flags) Affect(robots member.Set) { k.Affected, k.narrow = robots, robots.Count() <= 1 }
+
 // ForSettings makes k the flags of a rollout of the settings, and shows their defaults in the help.
 func (k *Flags) ForSettings() {
 	k.Component = fleetconfig.Component
@@ -289,6 +298,9 @@ func (k *Flags) preset() error {
 	}
 	if k.hasSettingsDefaults() {
 		maps.Copy(defaults, settingsDefaults)
+	}
+	if k.hasSettingsDefaults() && k.narrow {
+		maps.Copy(defaults, narrowDefaults)
 	}
 	// Below IntermittentLevel, only deadlines keep a batch from waiting for an offline robot. From
 	// RecoveryLevel on, a short install deadline is harmless, because a slow robot gets an extra turn.
@@ -330,6 +342,7 @@ func (k *Flags) preset() error {
 func NotePreset(c *cli.Env, k *Flags) {
 	k.warnOfNoKeys(c)
 	switch {
+	case c.Show != nil: // the page describes the presets where they are chosen
 	case k.quick:
 		c.Note("Using --quick: canaries soak for only %s. This shows whether the release starts, not whether it is stable. Omit --quick in production.", k.soak)
 	case k.careful:

@@ -133,7 +133,9 @@ func Open(ctx context.Context, v *operator.Operator, path string, data []byte, k
 
 // NoteFrozen warns, if updates are frozen, that no robot will install the release yet.
 func NoteFrozen(c *cli.Env, v *operator.Operator) {
-	if v.Status.Halted {
+	if v.Status.Halted && c.Show != nil {
+		c.Warn("updates are frozen (%s), so no robot will update until the freeze is cleared", v.Status.Halt)
+	} else if v.Status.Halted {
 		c.Warn("updates are frozen (%s), so no robot will install the release until you run: starling freeze --clear", v.Status.Halt)
 	}
 	for _, w := range v.Status.Warnings {
@@ -148,6 +150,9 @@ func NoteFrozen(c *cli.Env, v *operator.Operator) {
 func ConfirmAndStart(ctx context.Context, c *cli.Env, draft func(context.Context, *operator.Operator) (*Plan, error)) error {
 	v, err := cli.CatchUp(ctx, c)
 	if err != nil {
+		return err
+	}
+	if err := v.TakeTurn(ctx); err != nil {
 		return err
 	}
 	p, err := draft(ctx, v)

@@ -28,6 +28,10 @@ const maxPackageGroups = 10
 
 // Print prints a heading, the table of stages, the estimates and the warnings of a plan.
 func Print(c *cli.Env, v *operator.Operator, p *Plan) {
+	if c.Show != nil {
+		show(c, v, p)
+		return
+	}
 	c.Print("Rollout plan: %s\n", p.heading(v))
 	c.Table(p.stageRows(v, c.Verbose))
 	c.Print("")
@@ -77,14 +81,11 @@ func Print(c *cli.Env, v *operator.Operator, p *Plan) {
 	}
 	buildverify.PrintForPlan(c, p.Built, buildverify.PlanDependencies)
 	for _, w := range p.risks(v) {
-		printWarning(c, w)
+		cli.PrintWarning(c, w)
 	}
 	suggestUSBDrive(c, &p.Cost, p.Release)
 	c.Print("")
 }
-
-// printWarning prints a warning as part of a plan, on standard output.
-func printWarning(c *cli.Env, text string) { c.Print("%s %s", c.Color(cli.Yellow, "warning:"), text) }
 
 // heading returns text such as "app 1.0 → 1.1 (1.9 MiB) on 4 robots, one at a time".
 func (p *Plan) heading(v *operator.Operator) string {
@@ -192,7 +193,7 @@ func suggestUSBDrive(c *cli.Env, x *operator.Cost, rel *manifest.Release) {
 	star := rel.Component + "-" + rel.Version + ".star"
 	byHand := time.Duration(x.StickSeconds) * time.Second
 	if d, _ := x.Duration(); byHand < d {
-		printWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, human.Count(x.Robots, "robot")))
+		cli.PrintWarning(c, fmt.Sprintf("a USB drive would be faster than the network: about %s to copy %s to %s", cli.FormatEstimate(byHand), star, human.Count(x.Robots, "robot")))
 		c.Hint("to use a USB drive, run starling release export %s -o %s here, and on each robot: starling release import %[2]s", rel.Target(), star)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -28,6 +29,7 @@ type evidence struct {
 	active  bool
 	blocked bool
 	rollout *node.RolloutView // the release's latest rollout, or nil
+	soaked  bool              // that rollout has completed, after a soak time
 	robots  int               // in the swarm
 	runs    []run             // failures first
 	builder string
@@ -52,12 +54,29 @@ func (s *source) evidence(ctx context.Context) (*evidence, error) {
 		return nil, err
 	}
 	e.rollout = lists.FirstPointer(rollouts.Rollouts, func(r node.RolloutView) bool { return r.Release.Digest == ref.Digest })
+	if e.rollout != nil && e.rollout.StatusValue() == order.Finished {
+		detail, err := s.v.Client.Rollout(ctx, e.rollout.ID)
+		if err != nil {
+			return nil, err
+		}
+		e.soaked = hasSoaked(detail.Events)
+	}
 	all, err := s.v.Client.Nodes(ctx)
 	if err != nil {
 		return nil, err
 	}
 	e.addRobots(all.Nodes)
 	return e, nil
+}
+
+// minFinalSoak distinguishes a final soak from the moment that a plan without one spends in that stage.
+const minFinalSoak = time.Minute
+
+// hasSoaked reports whether the events of a completed rollout show canaries or a final soak. Its plan may be gone.
+func hasSoaked(events []node.Event) bool {
+	return slices.ContainsFunc(events, func(e node.Event) bool {
+		return e.Stage == order.Canary.String() || e.Stage == order.Soak.String() && events[len(events)-1].Time.Sub(e.Time) >= minFinalSoak
+	})
 }
 
 func (e *evidence) addRobots(all []node.NodeView) {
@@ -70,7 +89,7 @@ func (e *evidence) addRobots(all []node.NodeView) {
 		e.robots++
 		for _, r := range n.Reports {
 			running, subject := r.Running.Ref().Digest == digest, r.Release.Ref().Digest == digest
-			x := run{robot: n, report: r, failed: subject && r.ResultValue() == member.Failed || running && r.Program.Failing()}
+			x := run{robot: n, report: r, failed: subject && r.ResultValue() == member.Failed || running && (r.Program.Failing() || r.Exits > 0)}
 			x.passed = running && !x.failed && !(subject && (r.PhaseValue() == member.Trial || r.PhaseValue() == member.Reverting))
 			if x.failed {
 				e.runs = slices.Insert(e.runs, 0, x)
@@ -98,6 +117,8 @@ func (e *evidence) print(c *cli.Env) {
 	for _, x := range e.runs[:min(len(e.runs), maxListed)] {
 		r, healthy, state := &x.report, "-", "on trial"
 		switch {
+		case r.Exits > 0 && !r.Program.Failing() && r.Running.Ref() == e.release.Ref():
+			healthy, state = human.FormatAge(int64(r.HealthySeconds)), "exited "+human.Count(r.Exits, "time")+" since its trial"
 		case x.failed && r.Running.Ref() == e.release.Ref():
 			state = human.WithCause(string(r.Program), cmp.Or(r.ProgramCause, r.Why()))
 		case x.failed:
@@ -124,6 +145,8 @@ func (e *evidence) doubt() string {
 		return fmt.Sprintf("%s was rolled back in swarm %s", subject, e.swarm)
 	case len(failed) > 0:
 		return fmt.Sprintf("%s has failed in swarm %s, on %s", subject, e.swarm, human.JoinFirst(failed, maxListed, ", "))
+	case superseded && !e.soaked && e.passed() == 0:
+		return fmt.Sprintf("%s is not known to have stayed healthy in swarm %s: no robot runs it now, and this laptop has seen no soak time in its rollout", subject, e.swarm)
 	case !superseded && e.passed() == 0:
 		return fmt.Sprintf("no robot of swarm %s has reported that %s has passed its trial", e.swarm, subject)
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 )
@@ -27,6 +28,23 @@ func TestOnlyAPassedTrialWithoutAFailureCounts(t *testing.T) {
 	require.Empty(t, observed(member.Committed, member.ProgramRunning).doubt())
 	require.Contains(t, observed(member.Trial, member.ProgramRunning).doubt(), "no robot")
 	require.Contains(t, observed(member.Committed, member.ProgramCrashLooping).doubt(), "has failed in swarm lab, on l01")
+}
+
+func TestAReleaseMustHaveStayedHealthy(t *testing.T) {
+	e := observed(member.Committed, member.ProgramRunning)
+	robot := *e.runs[0].robot
+	robot.Reports[0].Crashes = 3
+	e.runs = nil
+	e.addRobots([]node.NodeView{robot})
+	require.Empty(t, e.doubt(), "the crashes were those of an earlier release")
+	robot.Reports[0].Exits, e.runs = 1, nil
+	e.addRobots([]node.NodeView{robot})
+	require.Contains(t, e.doubt(), "has failed in swarm lab, on l01")
+
+	e.runs, e.active, e.rollout = nil, false, &node.RolloutView{Status: order.Finished.String()}
+	require.Contains(t, e.doubt(), "no soak time")
+	e.soaked = true
+	require.Empty(t, e.doubt())
 }
 
 func TestADependencyNeedsItsCounterpart(t *testing.T) {

@@ -9,9 +9,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
-	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipflow"
 	"github.com/starling-swarm/starling/cmd/internal/flagrules"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/node/api"
@@ -20,10 +18,9 @@ import (
 
 // A promotion holds the flags of the command.
 type promotion struct {
-	from, release    string
-	untested, detach bool
-	build            releasebuild.Flags
-	plan             planflags.Flags
+	from, release string
+	untested      bool
+	flow          shipflow.Flow
 }
 
 // New returns "starling promote".
@@ -36,18 +33,20 @@ func New(c *cli.Env) *cobra.Command {
 of this swarm. The nodes of both swarms must be running on this laptop.
 
 The command shows the robots that run the release in the other swarm, and then
-continues like "starling ship", with this swarm's keys and your plan flags. It
-refuses a release that is not known to have run there, or has failed or been
+continues like "starling ship", with this swarm's keys and the same flags. It
+refuses a release that is not known to have stayed healthy there, or has been
 rolled back, unless you add --allow-untested.
 
-Settings and secrets are not copied. Neither are references to other releases:
-name this swarm's releases with --needs, --upgrade-from, --fallback and
---security-floor. The provenance keeps its revision and names the original
-release, and this laptop's builder key signs it. --require-provenance checks
-the original builder.`,
+Settings and secrets are not copied, but the command warns if their names differ.
+To roll out this swarm's unapplied settings with the release, add --with-config.
+
+References to other releases are not copied either: name this swarm's releases
+with --needs, --upgrade-from, --fallback and --security-floor. The provenance
+keeps its revision and names the original release, and this laptop's builder key
+signs it. --require-provenance checks the original builder.`,
 		Example: `  starling promote --from lab --swarm farm --version 1.4
   starling promote --from staging --swarm farm --component maps --version 7 --careful
-  starling promote --from lab --release dev.17 --swarm farm --version 1.4 --replace`,
+  starling promote --from lab --release dev.17 --swarm farm --version 1.4 --with-config`,
 		Args:        cobra.NoArgs,
 		Annotations: cli.Endless,
 		RunE:        func(cmd *cobra.Command, _ []string) error { return p.run(cmd.Context(), c) },
@@ -56,20 +55,16 @@ the original builder.`,
 	f.StringVar(&p.from, "from", "", "the `swarm` in which the release has run")
 	f.StringVar(&p.release, "release", "", "promote this `version` of the other swarm (default its active release)")
 	flagrules.RequireValue(f.Lookup("release"))
-	f.BoolVar(&p.untested, "allow-untested", false, "promote a release that has not run in the other swarm, or has failed there")
-	p.build.DefineForImages(cmd)
-	p.plan.Define(cmd)
-	c.SignerFlag(cmd)
-	f.StringVar(&p.plan.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
-	f.StringVarP(&p.build.Out, "out", "o", "", "also keep the release as this .star `file`")
-	f.BoolVar(&p.detach, "detach", false, "exit when the rollout has started, without showing its progress")
+	f.BoolVar(&p.untested, "allow-untested", false, "promote a release that is not known to have stayed healthy in the other swarm")
+	p.flow.Build.DefineForImages(cmd)
+	p.flow.Define(c, cmd)
 	return cmd
 }
 
 func (p *promotion) run(ctx context.Context, c *cli.Env) error {
-	o := &p.build
-	switch p.plan.Component = o.Component; {
-	case p.from == "" || o.Version == "":
+	o := &p.flow.Build
+	switch {
+	case p.from == "" || o.Version == "" && !p.flow.Plan.Immediate(c):
 		return problem.New(api.Usage, "name the other swarm, and the version in this swarm: starling promote --from lab --version 1.4", "--from and --version are required")
 	case o.Component == fleetconfig.Component:
 		return problem.New(api.Usage, "starling config apply", "settings cannot be promoted, because they name robots and hold secrets of one swarm")
@@ -106,9 +101,11 @@ func (p *promotion) run(ctx context.Context, c *cli.Env) error {
 		return err
 	}
 	o.Existing = s.copyTo
-	checkBuild := func(context.Context, *operator.Operator) (*shipping.Shipment, error) {
-		defer p.plan.Demand.SkipBuilderKeys()                 // the new release has this laptop's key
-		return nil, p.plan.Demand.Check(o.Component, s.build) // not earlier, because the plan file may add demands
+	p.flow.Check = func(ctx context.Context, v *operator.Operator, settings *fleetconfig.Document) error {
+		s.compareSettings(ctx, c, v, settings)
+		demand := &p.flow.Plan.Demand  // not read earlier, because the plan file may add demands
+		defer demand.SkipBuilderKeys() // the new release has this laptop's key
+		return demand.Check(o.Component, s.build)
 	}
-	return shipping.Run(ctx, c, nil, o, &p.plan, shipping.Options{Detach: p.detach, Settings: checkBuild})
+	return p.flow.Run(ctx, c, nil)
 }

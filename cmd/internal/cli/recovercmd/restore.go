@@ -60,6 +60,10 @@ is revoked as soon as the new node connects to the swarm.
 
 FILE is a backup from "starling key backup". Nothing else is needed.
 
+If this laptop already operates that swarm under another name, it keeps its node,
+keys and passphrase. The command then adds the backup's owner key, uses it to make
+you an owner, and revokes the lost laptop.
+
 KEYS is a plain copy of the "keys" directory. In that case, a member of the
 swarm must add the new node. Forward that member's agent socket, and pass it
 with --addr:
@@ -90,23 +94,27 @@ func runRestore(ctx context.Context, c *cli.Env, args []string, o *restoreOption
 			return fmt.Errorf("read the backup: %w", err)
 		}
 		if !info.IsDir() {
-			return restoreFile(c, args[0], o)
+			return restoreFile(ctx, c, args[0], o)
 		}
 	}
 	return restoreKeys(ctx, c, args, o)
 }
 
-// restoreFile creates a swarm directory from a backup file, without contacting the swarm.
-func restoreFile(c *cli.Env, file string, o *restoreOptions) error {
+// restoreFile creates a swarm directory from a backup file, without contacting the swarm. If the user has one
+// already, the backup is merged into it.
+func restoreFile(ctx context.Context, c *cli.Env, file string, o *restoreOptions) error {
 	b, err := c.Keys().OpenBackup(file, o.passphraseFile)
 	if err != nil {
 		return err
+	}
+	o.replaces = cmp.Or(o.replaces, string(b.Replaces))
+	if h := colleaguesHome(c, b); h != "" {
+		return restoreInto(ctx, c, h, b, o.replaces)
 	}
 	h, err := c.NewHome(swarmdir.ShortName(b.Swarm))
 	if err != nil {
 		return err
 	}
-	o.replaces = cmp.Or(o.replaces, string(b.Replaces))
 	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: b.Swarm, Dir: string(h), OwnerKey: len(b.Owner) > 0}
 	err = h.Create(func(half swarmdir.Dir) error {
 		for role, key := range map[string][]byte{trust.RoleOwner: b.Owner, trust.RoleOperator: b.Operator} {

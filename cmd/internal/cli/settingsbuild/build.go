@@ -40,7 +40,7 @@ func (s *Source) build(ctx context.Context, p *proposal) (*shipping.Shipment, er
 		}
 	}
 	fileOf := func(counter uint64) shipping.Output {
-		return shipping.DefaultOutput(s.c, s.home, fleetconfig.Component, strconv.FormatUint(counter, 10))
+		return shipping.DefaultOutput(s.c, s.home, fleetconfig.Component, strconv.FormatUint(counter, 10)+s.fileSuffix())
 	}
 	if h.unused {
 		file := fileOf(h.newest)
@@ -199,7 +199,11 @@ func (s *Source) readHistory(ctx context.Context, current, next *fleetconfig.Doc
 			h.open = doc
 		}
 		if blocked && keepsChanges(EntriesOf(current), doc.Entries, next.Entries) {
-			h.repeats = append(h.repeats, fmt.Sprintf("%s still has the values of version %s, which was rolled back; if a value was the cause, correct it before you apply the file", s.Path, l.Ref.Version))
+			text := fmt.Sprintf("%s still has the values of version %s, which was rolled back; if a value was the cause, correct it before you apply the file", s.Path, l.Ref.Version)
+			if s.draft != nil {
+				text = fmt.Sprintf("the same values were rolled back in %s", fleetconfig.DescribeVersion(l.Ref.Version))
+			}
+			h.repeats = append(h.repeats, text)
 		}
 	}
 	return h, nil

@@ -40,9 +40,14 @@ func (s *Source) Edit(ctx context.Context, edit func(*configfile.File) (*configf
 		}
 	}
 	out := &EditResult{Schema: EditSchema, File: s.Path, Changes: changesOf(differences)}
-	s.printEdit(out)
+	if s.draft == nil {
+		s.printEdit(out)
+	}
 	for _, name := range inClear {
 		s.c.Warn("%s is stored in clear, and every robot can read it; to encrypt it, use starling secret set", name)
+	}
+	if s.draft != nil { // it is applied next, which shows the rest
+		return nil
 	}
 	s.Warn(slices.Concat(before.Misread(differences), configfile.Unexpanded(differences)))
 	components, err := s.components(ctx)
@@ -50,7 +55,7 @@ func (s *Source) Edit(ctx context.Context, edit func(*configfile.File) (*configf
 		s.c.Warn("cannot check the names of components: %v", err)
 	}
 	s.Warn(slices.Concat(s.unusedScopes(set, components), s.outdated(after)))
-	if _, problems := after.Document(s.v.Roster.Robots()); len(problems) > 0 {
+	if _, _, problems := s.document(ctx, after); len(problems) > 0 {
 		p := problem.Of(s.Refusal(problems))
 		s.c.Warn("the file cannot be applied yet:\n%s", p.Reason)
 		if i := slices.IndexFunc(problems, func(p configfile.Problem) bool { return p.UnknownRobot != "" }); i >= 0 {

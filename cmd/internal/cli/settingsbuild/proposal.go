@@ -14,7 +14,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
 	"github.com/starling-swarm/starling/cmd/internal/configfile"
-	"github.com/starling-swarm/starling/cmd/internal/plain"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -58,7 +57,7 @@ func (s *Source) PendingFor(ctx context.Context, active *fleetconfig.Document, m
 	if err != nil || refusal != nil {
 		return nil, nil, cmp.Or(err, refusal)
 	}
-	next, problems := merged.after.Document(s.v.Roster.Robots())
+	next, _, problems := s.document(ctx, merged.after)
 	if len(problems) > 0 {
 		return nil, nil, problems
 	}
@@ -131,7 +130,8 @@ func (s *Source) propose(ctx context.Context, overwrite bool) (p *proposal, err 
 		}
 	}
 	var problems configfile.Problems
-	if p.next, problems = p.merge.after.Document(robots); len(problems) > 0 {
+	var former []string
+	if p.next, former, problems = s.document(ctx, p.merge.after); len(problems) > 0 {
 		if p.refusal != nil {
 			return nil, p.refusal
 		}
@@ -179,7 +179,16 @@ func (s *Source) propose(ctx context.Context, overwrite bool) (p *proposal, err 
 	if len(p.unsealable) > 0 {
 		p.Warnings = append(p.Warnings, p.describeUnsealable()+"; "+sealElsewhere)
 	}
-	p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries, keys), s.exposed(p.active, p.next))...)
+	if s.draft == nil {
+		p.Warnings = append(p.Warnings, slices.Concat(p.removals(), s.unusedScopes(p.next.Entries, p.components), s.unsealed(p.next.Entries, keys), s.exposed(p.active, p.next))...)
+	} else { // its user is concerned only with the change
+		var changed []fleetconfig.Entry
+		for _, d := range p.differences {
+			changed = append(changed, *cmp.Or(d.New, d.Old))
+		}
+		p.Warnings = append(p.Warnings, slices.Concat(s.unusedScopes(changed, p.components), s.overriddenLocally(ctx, p))...)
+	}
+	p.Warnings = append(p.Warnings, slices.Concat(s.ineffective(p), s.describeFormer(former))...)
 	return p, nil
 }
 
@@ -267,6 +276,10 @@ func (p *proposal) removals() []string {
 }
 
 func (p *proposal) print(c *cli.Env) {
+	if c.Show != nil {
+		p.show(c)
+		return
+	}
 	switch {
 	case !p.Pending && p.Active == "":
 		c.Print("Nothing to change: %s has no values, and the swarm has no configuration", p.File)
@@ -296,7 +309,7 @@ func (p *proposal) print(c *cli.Env) {
 		c.Print("No program restarts")
 	}
 	for _, w := range p.Warnings {
-		c.Print("%s %s", c.Color(cli.Yellow, "warning:"), plain.Lines(w))
+		cli.PrintWarning(c, w)
 	}
 }
 

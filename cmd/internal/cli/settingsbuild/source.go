@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gofrs/flock"
@@ -16,6 +17,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/bounded"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/human"
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/yamlfile"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -36,6 +38,8 @@ type Source struct {
 	Path string // the source file
 	// named is set if the user has selected the file.
 	named bool
+	// draft replaces the file if it is not nil; see Detach.
+	draft *configfile.File
 }
 
 // Open returns the source with the given file. An empty name selects the default file. The file need
@@ -80,6 +84,9 @@ func (s *Source) Fetch(ctx context.Context, version manifest.Ref) (*fleetconfig.
 // Read returns the source file. If the file does not exist, the result has the swarm's values, so
 // that the first change on another laptop does not remove them.
 func (s *Source) Read(ctx context.Context) (*configfile.File, error) {
+	if s.draft != nil {
+		return s.draft, nil
+	}
 	data, err := bounded.ReadFile(s.Path, "a YAML file", yamlfile.MaxLargeBytes)
 	if errors.Is(err, fs.ErrNotExist) {
 		doc, err := s.Fetch(ctx, s.latest())
@@ -106,6 +113,12 @@ const lockPoll = 20 * time.Millisecond
 func (s *Source) update(ctx context.Context, edit func(*configfile.File) (*configfile.File, error)) (before, after *configfile.File, err error) {
 	if safefile.Missing(s.home.Path(swarmdir.OperatorFile)) && !s.named {
 		return nil, nil, problem.New(api.Refused, "on the operator's laptop, run: "+s.c.CommandLine, "the fleet configuration cannot be changed on a robot")
+	}
+	if before = s.draft; before != nil {
+		if after, err = edit(before); err == nil {
+			s.draft = after
+		}
+		return before, after, err
 	}
 	lock := flock.New(s.home.Path("fleet-config.lock")) // not next to the file, which may be in a repository
 	defer lock.Close()                                  //nolint:errcheck // nothing is written to it
@@ -140,6 +153,9 @@ func (s *Source) Refusal(err error) error {
 	all, ok := errors.AsType[configfile.Problems](err)
 	if !ok {
 		return err
+	}
+	if s.draft != nil { // it has no lines that the user could edit
+		return problem.Usage(strings.Join(lists.Map(all, func(p configfile.Problem) string { return p.Text }), "\n"))
 	}
 	next := "nothing was changed; correct the input and run the command again"
 	if i := slices.IndexFunc(all, func(p configfile.Problem) bool { return p.UnknownRobot != "" }); i >= 0 {

@@ -40,10 +40,11 @@ func (s *Source) Unapplied(ctx context.Context) (bool, error) {
 
 // Continues reports whether the file has further changes to a version that was applied from it, and that
 // is rolling out. The next version may then replace that rollout without --replace. A held rollout does
-// not count, because it waits for a person's decision.
+// not count, because it waits for a person's decision. Nor does a draft continue anything: the earlier change
+// may be another person's, and would be rolled back with it.
 func (s *Source) Continues(ctx context.Context) (bool, error) {
 	r := s.v.Swarm().OpenRollout(fleetconfig.Component)
-	if r == nil || r.StatusValue() != order.Running || !s.appliedHere(r.Release.Ref()) {
+	if r == nil || r.StatusValue() != order.Running || s.draft != nil || !s.appliedHere(r.Release.Ref()) {
 		return false, nil
 	}
 	f, err := s.Read(ctx)
@@ -51,7 +52,7 @@ func (s *Source) Continues(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	open, err := s.Fetch(ctx, r.Release.Ref())
-	next, _ := f.Document(s.v.Roster.Robots()) // Prepare reports the problems
+	next, _, _ := s.document(ctx, f) // Prepare reports the problems
 	return err == nil && f.BasedOn == r.Release.Counter && !sameDocument(open, next), err
 }
 
@@ -122,6 +123,9 @@ func (s *Source) Prepare(ctx context.Context, o Options) (*Version, error) {
 	return v, nil
 }
 
+// Document returns the version's entries and robots.
+func (v *Version) Document() *fleetconfig.Document { return v.proposal.next }
+
 // verify returns an error if the swarm's settings have changed since the merge, or if the version's number
 // has gone to other values. The voters refuse a plan after a still later change, because it names the
 // active release and the rollout that it replaces.
@@ -179,6 +183,9 @@ func (v *Version) Record(ctx context.Context) {
 
 // recordVersion notes in the source file that the swarm has its values as this version.
 func (s *Source) recordVersion(ctx context.Context, applied *configfile.File, version manifest.Ref, appliedFrom string) {
+	if s.draft != nil {
+		return
+	}
 	s.storeBase(version, applied.Values(), appliedFrom)
 	_, _, err := s.update(ctx, func(f *configfile.File) (*configfile.File, error) {
 		if safefile.Missing(s.Path) {
@@ -210,7 +217,7 @@ func (v *Version) Explain(err error) error {
 	adapted := *p
 	switch why := cause.Of(p); why.Code {
 	case cause.SignaturesMissing:
-		adapted.Next = cosign.HandOverHint(why.Detail, s.c.CommandLine)
+		adapted.Next = cosign.HandOverHint(s.v.Status.Swarm, why.Detail, s.c.CommandLine)
 	case cause.ProvenanceMissing:
 		adapted.Next = fmt.Sprintf("commit %s to a git repository without other changes, and apply it on a machine whose builder key the plan accepts", s.Path)
 	case cause.ShipNeedsQuorum:

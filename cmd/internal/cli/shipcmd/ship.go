@@ -8,8 +8,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
-	"github.com/starling-swarm/starling/cmd/internal/cli/planflags"
-	"github.com/starling-swarm/starling/cmd/internal/cli/releasebuild"
+	"github.com/starling-swarm/starling/cmd/internal/cli/shipflow"
 	"github.com/starling-swarm/starling/cmd/internal/cli/shipping"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
@@ -18,10 +17,9 @@ import (
 
 // NewShip returns "starling ship".
 func NewShip(c *cli.Env) *cobra.Command {
-	o, k := &releasebuild.Flags{}, &planflags.Flags{}
+	flow := &shipflow.Flow{}
+	o, k := &flow.Build, &flow.Plan
 	var ci jobFlags
-	settings := &pendingSettings{c: c, plan: k}
-	opts := shipping.Options{Settings: settings.prepare}
 	cmd := &cobra.Command{
 		Use:   "ship [PATH] [--version V]",
 		Short: "Build, sign and roll out a release in one step",
@@ -76,20 +74,13 @@ A repeated job continues where the earlier job stopped. Its exit codes are:
 			case cred != nil:
 				return shipping.RunJob(cmd.Context(), c, args, o, k, cred, ci.JobOptions)
 			}
-			return settings.explain(shipping.Run(cmd.Context(), c, args, o, k, opts))
+			return flow.Run(cmd.Context(), c, args)
 		},
 	}
 	o.Define(cmd)
-	k.Define(cmd)
+	flow.Define(c, cmd)
 	ci.define(cmd)
-	settings.define(cmd)
-	c.SignerFlag(cmd)
-	cmd.Flags().StringVar(&k.File, "plan", "", "read plan flags from `FILE.yaml`; to create the file, use rollout plan --write")
-	cmd.Flags().StringVarP(&o.Out, "out", "o", "", "also keep the release as this .star `file` (by default the node stores only the changed data; see starling release export)")
-	cmd.Flags().BoolVar(&opts.Detach, "detach", false, "exit when the rollout has started, without showing its progress")
-	cmd.Flags().BoolVar(&opts.Logs, "logs", false, "show the output of the robots' programs, until Ctrl-C")
-	cmd.Flags().BoolVar(&opts.NoCache, "no-cache", false, "read every file again, even if its size and times are the same as in the previous build")
-	cmd.MarkFlagsMutuallyExclusive("detach", "logs")
+	cmd.Flags().BoolVar(&flow.NoCache, "no-cache", false, "read every file again, even if its size and times are the same as in the previous build")
 	return cmd
 }
 

@@ -99,6 +99,9 @@ func (s *Shipment) Send(ctx context.Context, c *cli.Env, v *operator.Operator) e
 				return nil
 			}
 			action := fmt.Sprintf("Sign %s and roll it out to %s", subject, human.Count(p.Preview.Robots, "robot"))
+			if c.Show != nil && fleetconfig.IsRelease(rel) { // most of the robots do not notice it
+				action = "Apply this change as " + fleetconfig.DescribeVersion(rel.Version)
+			}
 			if old := v.Swarm().OpenRollout(rel.Component); old != nil {
 				action += fmt.Sprintf(" in place of rollout %d (%s)", old.ID, old.Subject())
 			}
@@ -138,7 +141,11 @@ func (s *Shipment) await(ctx context.Context, c *cli.Env, v *operator.Operator, 
 	s.pooled.release()
 	if s.Detach {
 		follow.NoteIfNeeded(ctx, c, v.Client)
-		return c.Result(follow.NewRolloutResult(r), func() { c.Hint("starling rollout watch %d", r.ID) })
+		return c.Result(follow.NewRolloutResult(r), func() {
+			if c.Hint("starling rollout watch %d", r.ID); c.Show != nil {
+				c.Print("Rollout %d has started.", r.ID)
+			}
+		})
 	}
 	r, err = follow.Rollout(ctx, c, v.Client, r.ID, []string{order.Held.String()})
 	if err != nil {
@@ -205,7 +212,9 @@ func (s *Shipment) signAndImport(ctx context.Context, c *cli.Env, v *operator.Op
 	if err := s.verify(ctx); err != nil {
 		return err
 	}
-	c.Note("Signed and published %s %s", rel.Component, rel.Version)
+	if c.Show == nil {
+		c.Note("Signed and published %s %s", rel.Component, rel.Version)
+	}
 	return importFile(ctx, c, file.Path)
 }
 
@@ -215,7 +224,7 @@ func (s *Shipment) sign(ctx context.Context) (*SignResult, error) {
 			return nil, err
 		}
 	}
-	return s.File.sign(ctx)
+	return s.File.sign(ctx, s.Release)
 }
 
 func (s *Shipment) verify(ctx context.Context) error {
@@ -234,7 +243,9 @@ func importFile(ctx context.Context, c *cli.Env, file string) error {
 	if err != nil {
 		return err
 	}
-	c.Note("%s", out.Text)
+	if c.Show == nil {
+		c.Note("%s", out.Text)
+	}
 	return nil
 }
 
@@ -273,8 +284,8 @@ func (f Output) Written() {
 }
 
 // sign signs the release, which rewrites the file.
-func (f Output) sign(ctx context.Context) (*SignResult, error) {
-	out, err := Sign(ctx, f.c, f.Path)
+func (f Output) sign(ctx context.Context, rel *manifest.Release) (*SignResult, error) {
+	out, err := signExpected(ctx, f.c, f.Path, rel)
 	if err == nil {
 		f.Written()
 	}
@@ -311,7 +322,7 @@ func (f Output) removeObsolete(ctx context.Context, cl *api.Client) {
 	if err == nil {
 		files, err = f.home.RemoveReleaseFiles(files, false)
 		for _, r := range files {
-			if !f.quiet {
+			if !f.quiet && f.c.Show == nil {
 				f.c.Note("Removed obsolete release file %s (%s)", filepath.Base(r.Path), human.FormatBytes(r.Bytes))
 			}
 		}

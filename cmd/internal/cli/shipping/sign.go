@@ -14,8 +14,10 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/cosign"
 	"github.com/starling-swarm/starling/cmd/internal/cli/keychange"
 	"github.com/starling-swarm/starling/cmd/internal/cli/ownersign"
+	"github.com/starling-swarm/starling/cmd/internal/problem"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/node"
+	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
 
@@ -30,6 +32,12 @@ type SignResult struct {
 
 // Sign publishes the release in a .star file under the owner's key.
 func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
+	return signExpected(ctx, c, file, nil)
+}
+
+// signExpected is like Sign, but signs nothing unless the file has the release that the user has confirmed. Another
+// command may have replaced the file during the prompt. confirmed may be nil.
+func signExpected(ctx context.Context, c *cli.Env, file string, confirmed *manifest.Release) (*SignResult, error) {
 	b, err := bundle.Open(file)
 	if err != nil {
 		return nil, err
@@ -37,6 +45,9 @@ func Sign(ctx context.Context, c *cli.Env, file string) (*SignResult, error) {
 	rel := b.Release()
 	if err := b.Close(); err != nil {
 		return nil, err
+	}
+	if confirmed != nil && rel.Ref() != confirmed.Ref() {
+		return nil, problem.New(api.Refused, "run the command again", "nothing was signed: another command has replaced %s since its plan was shown", file)
 	}
 	t, err := keychange.LoadCurrent(ctx, c)
 	if err != nil {

@@ -1,9 +1,11 @@
 package swarmcmd
 
 import (
+	"cmp"
 	"crypto/ed25519"
 	"crypto/rand"
 	"fmt"
+	"os/user"
 	"strings"
 	"time"
 
@@ -15,7 +17,6 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
-	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/gossip/member"
@@ -60,19 +61,33 @@ generates two keys and encrypts them with a passphrase:
 It also creates the trust root, which both keys sign, and the state of the
 operator's node. It never overwrites an existing directory.
 
-With --development, the swarm is for trying changes on lab robots. This laptop is
+With --development, the swarm is for trying changes on lab robots. A laptop is
 its only voter, so one robot is enough. "starling ship" then needs no version and
-no confirmation, and updates all robots at once.`,
+no confirmation, and updates all robots at once, from every operator's laptop.`,
 		Example: `  starling init orchard
   starling init lab --development
   starling init trial --dir ./trial --profile local`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(_ *cobra.Command, args []string) error { return runInit(c, args[0], o) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if !cmd.Flags().Changed("operator") && cli.Attended(c) { // scripts rely on the default
+				o.operator = cmp.Or(loginName(), o.operator)
+			}
+			return runInit(c, args[0], o)
+		},
 	}
-	cmd.Flags().StringVar(&o.operator, "operator", "operator", "`name` of the operator's node in the swarm")
+	cmd.Flags().StringVar(&o.operator, "operator", "operator", "your `name` in the swarm, and that of this laptop; on a terminal, the default is your login name")
 	cmd.Flags().BoolVar(&o.development, "development", false, "create a swarm for lab robots, in which ship updates all robots within seconds")
 	cli.NetworkFlags(&o.links, cmd)
 	return cmd
+}
+
+// loginName returns the name of this machine's user, or "" if it is not usable as the name of a person.
+func loginName() string {
+	u, err := user.Current()
+	if err != nil || u.Uid == "0" || !manifest.ValidName(strings.ToLower(u.Username)) {
+		return ""
+	}
+	return strings.ToLower(u.Username)
 }
 
 func runInit(c *cli.Env, name string, o initOptions) error {
@@ -142,9 +157,6 @@ func createSwarm(h swarmdir.Dir, name string, o initOptions, passphrase []byte, 
 	found := node.Found
 	if o.development {
 		found = node.FoundForDevelopment
-		if err := safefile.Write(h.Path(keystore.DevelopmentFile), nil, 0o600); err != nil {
-			return nil, err
-		}
 	}
 	if err := found(h.Path("node"), out.Swarm, member.ID(o.operator), b, oper); err != nil {
 		return nil, err

@@ -5,13 +5,9 @@ import (
 	"context"
 	"errors"
 	"io"
-	"os"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
-	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/cmd/internal/action"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
@@ -20,19 +16,10 @@ import (
 	"github.com/starling-swarm/starling/node/api"
 )
 
-// pageSettingsFile is the source file for changes of settings on the page. Each change starts from the
-// swarm's values, so it neither ships the operator's unapplied edits nor leaves a canceled edit behind.
-const pageSettingsFile = "fleet-config.page.yaml"
-
-// editWait is enough for a change of settings to end after the user has canceled it.
-const editWait = 3 * time.Second
-
 // A Runner runs the commands of the actions that the web page and the terminal's tree view request.
 type Runner struct {
 	Env  *cli.Env
 	Root func(*cli.Env) *cobra.Command // returns all commands
-
-	editing sync.Mutex // held while an action uses pageSettingsFile
 }
 
 // Open implements action.Open. A wrong passphrase yields ui.ErrPassphrase.
@@ -51,36 +38,20 @@ func (r *Runner) Open(passphrase []byte) (action.Run, error) {
 	}
 	c.Keys() // before a command's flags reset PassphraseFile
 	return func(ctx context.Context, q action.Request, d action.Dialog) error {
-		file := h.Path(pageSettingsFile)
-		lines, err := q.Commands(file)
+		lines, err := q.Commands()
 		if err != nil {
 			return problem.Usage("invalid request: " + err.Error())
 		}
-		if q.Kind.EditsSettings() {
-			wait, cancel := context.WithTimeout(ctx, editWait)
-			defer cancel()
-			if async.Poll(wait, editWait/30, r.editing.TryLock) != nil {
-				return problem.New(api.Locked, "try again when that change is confirmed or canceled", "another change of settings is in progress on this page")
-			}
-			defer r.editing.Unlock()
-			if err := os.RemoveAll(file); err != nil {
-				return problem.Of(err)
-			}
-		}
-		c.Signal, c.Err, c.Ask, c.Keys().CommandLine = ctx, d.Err, d.Confirm, q.String()
-		return r.run(ctx, c, lines, d.Out, q.Kind.EditsSettings())
+		c.Signal, c.Err, c.Ask, c.Show, c.Keys().CommandLine = ctx, d.Err, d.Confirm, d.Show, q.String()
+		return r.run(ctx, c, lines, d.Out)
 	}, nil
 }
 
-// run runs command lines. If they are steps, it stops at an error, and shows only the last one's result.
-// Otherwise each is for one robot, and it prints the errors of all.
-func (r *Runner) run(ctx context.Context, c *cli.Env, lines [][]string, out io.Writer, steps bool) (first error) {
-	for i, line := range lines {
+// run runs command lines. If there are several, each is for one robot, and it prints the errors of all.
+func (r *Runner) run(ctx context.Context, c *cli.Env, lines [][]string, out io.Writer) (first error) {
+	for _, line := range lines {
 		root := r.Root(c)
 		c.Args, c.Dir, c.Swarm, c.Addr, c.Yes, c.Out = line, r.Env.Dir, r.Env.Swarm, r.Env.Addr, c.Ask == nil, out
-		if steps && i < len(lines)-1 {
-			c.Out, c.Quiet = io.Discard, true
-		}
 		err := c.Run(ctx, root)
 		if o, printed := errors.AsType[problem.Outcome](err); printed && o.Code != api.Done {
 			return problem.New(o.Code, "", "the command has not succeeded; see its output")
@@ -88,7 +59,7 @@ func (r *Runner) run(ctx context.Context, c *cli.Env, lines [][]string, out io.W
 			continue
 		}
 		p := problem.Display(c.ExplainUnreachable(problem.Of(err)))
-		if steps || len(lines) == 1 || p.Code == api.Interrupted {
+		if len(lines) == 1 || p.Code == api.Interrupted {
 			return p
 		}
 		c.Print("error: %s", p.Reason)

@@ -75,6 +75,9 @@ func printVoters(c *cli.Env, q *node.Quorum, nodes []node.NodeView) {
 	switch {
 	case q.OK:
 		c.Print("Quorum: yes (%d of %s online, %d needed)", q.Alive, human.Count(len(q.Voters), "voter"), q.Need)
+	case q.TakesTurns:
+		c.Print("No quorum is needed in this development swarm: %s", q.Text)
+		return
 	case len(q.Voters) == 0:
 		c.Print("No voters yet: %s", q.Text)
 	default:

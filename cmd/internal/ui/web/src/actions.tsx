@@ -5,10 +5,12 @@ import { Link } from "./address";
 import { type Field, Fields, newReleases, type Target } from "./fields";
 import type { Frame } from "./frames";
 import { useJob } from "./jobs";
+import { Output } from "./output";
 import { Trouble } from "./parts";
 import { Sheet } from "./sheet";
 import { type Hello, type Job, settingsComponent, type Wish } from "./types";
-import { count } from "./words";
+import { valueOf } from "./value";
+import { count, plain, releaseName } from "./words";
 
 export type Action = keyof typeof actions;
 export type Act = (action: Action, target?: Target) => void;
@@ -29,7 +31,7 @@ const actions = {
   unfreeze: { title: "Clear the freeze", about: "Robots resume their downloads and updates." },
   pause: { title: "Pause", about: "No more robots are updated until you resume the rollout.", fields: ["reason"] },
   resume: { title: "Resume", about: "The rollout continues, even if it was held by a failed check.", fields: ["reason"] },
-  rollback: { title: "Roll back", about: "Robots return to the previous release. The release of this rollout is blocked.", fields: ["reason"] },
+  rollback: { title: "Roll back", about: "Robots return to the previous release. The release that they leave is blocked.", fields: ["reason"] },
   ship: { title: "Ship a release", about: "You can review the plan before the rollout starts.", fields: ["release", "only", "preset"], review: plan },
   invite: { title: "Add a robot", about: "Anyone who has the invite can join the swarm, so keep it secret. The robot joins while this laptop's node is running.", fields: ["invite"], submit: "Create the invite" },
   renew: { title: "Renew the trust metadata", about: "Robots accept new releases only while the trust metadata is valid." },
@@ -56,21 +58,23 @@ const takeFocus = (element: HTMLElement | null) => element?.focus();
 export function ActionSheet(p: { action: Action; target: Target; hello: Hello; frame?: Frame; act: Act; close: () => void }) {
   const form: Form = actions[p.action];
   const [{ job, active, problem }, start, confirm] = useJob(p.action);
-  const { rollout, robots = [], component } = p.target;
+  const { rollout, release, robots = [], component } = p.target;
   const head = p.frame?.head;
   const on = robots.length > 3 ? count(robots.length, "robot") : robots.join(", ");
-  const title = rollout ? `${form.title} rollout ${rollout.id} (${rollout.component} ${rollout.to})` : !on ? form.title : component && form.fields?.includes("component") ? `${form.title} ${component} on ${on}` : `${form.title}: ${on}`;
+  const title = rollout ? `${form.title} rollout ${rollout.id} (${releaseName(rollout.component, rollout.to)})` : release ? `${form.title} ${releaseName(release.component, release.version)}` : !on ? form.title : component && form.fields?.includes("component") ? `${form.title} ${component} on ${on}` : `${form.title}: ${on}`;
   const done = job?.ended && !problem;
   const noRelease = p.action === "ship" && !active && !job && !newReleases(head).length;
-  const cannot = p.hello.read_only ?? (noRelease ? "There is no new signed release to ship. To build, sign and ship a release, run: starling ship PATH --version V" : "");
+  const cannot = p.hello.read_only ?? (noRelease ? "There is no new release to ship. A developer must first build and sign one, and import it on this laptop." : "");
   const hasSettings = head?.releases.some((r) => r.component === settingsComponent && r.standing === "active");
 
   function submit(e: SubmitEvent) {
     e.preventDefault();
-    const filled = new FormData(e.currentTarget as HTMLFormElement);
+    const element = e.currentTarget as HTMLFormElement;
+    const filled = new FormData(element);
+    const value = element.querySelector<HTMLTextAreaElement>("textarea[name=value]");
     // The robot of a setting becomes the canary, which an offline robot cannot be.
     const named = form.fields?.includes("scope") ? robots.filter((name) => p.frame?.members.some((m) => m.name === name && m.mark !== "away")) : robots;
-    if (!active) start({ passphrase: "", rollout: rollout?.id, robots: named, component, ...(Object.fromEntries(filled) as Partial<Wish>), replace: filled.has("replace") });
+    if (!active) start({ passphrase: "", rollout: rollout?.id, release: release && `${release.component}/${release.previous}`, robots: named, component, ...(Object.fromEntries(filled) as Partial<Wish>), ...(value && { value: valueOf(value, p.target.value) }), replace: filled.has("replace") });
   }
 
   return (
@@ -95,15 +99,15 @@ export function ActionSheet(p: { action: Action; target: Target; hello: Hello; f
         </form>
       )}
       {job?.invite && <Invite job={job} />}
-      {job?.text && (
-        <pre key={job.ended} class="plan" role="status" aria-label="Output" tabIndex={0} ref={done ? takeFocus : undefined}>
-          {job.text.trim()}
-        </pre>
+      {!!job?.output.length && (
+        <div key={job.ended} class="output" role="status" aria-label="Output" tabIndex={-1} ref={done ? takeFocus : undefined}>
+          <Output blocks={job.output} />
+        </div>
       )}
       {active && job && !job.question && <p class="faint">Working… This continues if you close the dialog.</p>}
       {job?.question && (
         <div class="question" role="group" aria-label="Confirmation" tabIndex={-1} ref={takeFocus}>
-          <p class="verdict">{job.question}</p>
+          <p class="verdict">{plain(job.question)}</p>
           <p class="buttons">
             <button class="primary" onClick={confirm}>
               Confirm
@@ -143,6 +147,9 @@ function Invite({ job }: { job: Job }) {
           <path d={job.qr_path} />
         </svg>
       )}
+      <p>
+        On the robot, run <code>sudo starling join - --service</code> and paste the invite.
+      </p>
       <textarea readOnly rows={4} aria-label="Invite" value={job.invite} onFocus={(e) => e.currentTarget.select()} />
       <p>
         <button onClick={copy}>Copy the invite</button> <span role="status">{copied}</span>

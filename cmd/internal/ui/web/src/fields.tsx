@@ -3,8 +3,9 @@ import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import type { Frame } from "./frames";
 import { labelEntries, programsOf } from "./health";
-import { type Head, type Member, type Release, type Rollout, settingsComponent } from "./types";
-import { count, statusName } from "./words";
+import { type Head, type Member, type Release, type Rollout, settingsComponent, type Stored } from "./types";
+import { ValueField } from "./value";
+import { count, releaseName, statusName } from "./words";
 
 export type Field = "release" | "only" | "preset" | "invite" | "name" | "value" | "scope" | "label" | "component" | "reason" | "justification";
 
@@ -16,12 +17,16 @@ export interface Target {
   only?: string;
   name?: string;
   value?: string;
-  /** Where the setting to remove is set. The user then selects that scope. */
-  source?: string;
+  /** The setting to change or remove, if the swarm stores it. */
+  stored?: Stored;
+  /** Explains the value's field. */
+  note?: string;
+  /** The active release to roll back, and its target. */
+  release?: { component: string; version: string; previous: string };
 }
 
 /** Returns the releases that can be rolled out, newest first. */
-export const newReleases = (head?: Head): Release[] => (head?.releases ?? []).filter((r) => r.standing === "new" && r.component !== settingsComponent).reverse();
+export const newReleases = (head?: Head): Release[] => (head?.releases ?? []).filter((r) => r.standing === "new" && !r.missing && r.component !== settingsComponent).reverse();
 
 /** Renders the fields, with the children after the essential ones. */
 export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; children: ComponentChildren }) {
@@ -29,7 +34,7 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
   const { target } = p;
   const names = new Set(target.robots);
   const robots = (p.frame?.members ?? []).filter((m) => names.has(m.name));
-  const components = [...new Set(robots.flatMap((m) => programsOf(m).map((x) => x.component)))];
+  const components = [...new Set(robots.flatMap((m) => programsOf(m).map((x) => x.component)).concat(target.stored?.component || []))];
   const open = (p.frame?.head.rollouts ?? []).filter((r) => ["running", "held"].includes(r.status) && (r.component === settingsComponent) !== has("release"));
   const options = components.map((c) => <option key={c}>{c}</option>);
   return (
@@ -52,26 +57,28 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
           <input name="uses" type="number" min={1} defaultValue="1" required />
         </label>
       )}
-      {has("name") && <Text label="Name" name="name" initial={target.name} pattern="[^=]+" required first={!target.name} />}
-      {has("value") && <Text label="Value" name="value" initial={target.value} first />}
+      {has("name") && <Text label="Name" name="name" initial={target.name} pattern="[^=]+" required fixed={!!target.name} first={!target.name} />}
+      {has("value") && <ValueField initial={target.value} note={target.note} />}
       {has("scope") && (
         <>
           <label>
             Applies to
-            <select name="only" required={!!target.source}>
-              {target.source && <option value="">{`Select where it is set: ${target.source}`}</option>}
-              <option value={target.robots!.join(",")}>{names.size > 1 ? `The ${names.size} selected robots` : `Only ${target.robots![0]}`}</option>
-              {sharedLabels(robots).map(([key, value]) => (
-                <option key={key} value={`${key}=${JSON.stringify(value)}`}>{`All robots with ${key}=${value}`}</option>
+            <select name="only">
+              {scopesOf(target, robots).map(([only, text]) => (
+                <option key={text} value={only}>
+                  {text}
+                </option>
               ))}
-              <option value="">The whole fleet</option>
             </select>
           </label>
           <label>
             Component
             <select name="component">
-              <option value="">All components</option>
-              {options}
+              {[...new Set([target.stored?.component ?? "", "", ...components])].map((c) => (
+                <option key={c} value={c}>
+                  {c || "All components"}
+                </option>
+              ))}
             </select>
           </label>
         </>
@@ -94,31 +101,55 @@ export function Fields(p: { fields: Field[]; target: Target; frame?: Frame; chil
         </label>
       )}
       {has("preset") && open.length > 0 && (
-        <label class="check">
-          <input type="checkbox" name="replace" defaultChecked={!has("release") && open[0]!.status === "held"} />
-          Replace {open.map((r) => `rollout ${r.id} (${r.component} ${r.to}, ${statusName(r.status)})`).join(" or ")}
-        </label>
+        <>
+          <label class="check">
+            <input type="checkbox" name="replace" />
+            Replace {open.map((r) => `rollout ${r.id} (${releaseName(r.component, r.to)}, ${statusName(r.status)})`).join(" or ")}
+          </label>
+          {!has("release") && <p class="faint">Only one change of the settings is rolled out at a time. Wait until that rollout has ended, or replace it. Its change then becomes part of yours, and a failure undoes both.</p>}
+        </>
       )}
       {has("justification") && <Text label="Reason" name="reason" required first />}
       {p.children}
       {has("reason") && (
         <label>
           Reason (optional)
-          <input name="reason" maxLength={100} autocomplete="off" data-first />
+          <input name="reason" autocomplete="off" data-first onInput={(e) => clip(e.currentTarget)} />
         </label>
       )}
     </>
   );
 }
 
+/** The limit of a reason. It counts bytes, so a reason in Greek or Japanese has fewer characters. */
+const maxReasonBytes = 100;
+
+/** Does what maxLength would do, in bytes. A long reason must not delay a freeze. */
+function clip(field: HTMLInputElement): void {
+  const { read } = new TextEncoder().encodeInto(field.value, new Uint8Array(maxReasonBytes));
+  if (read < field.value.length) field.value = field.value.slice(0, read);
+}
+
+/** Returns the scopes for a setting, as in --only and as text. The scope of a stored value comes first. */
+function scopesOf({ robots: names = [], stored }: Target, robots: Member[]): [only: string, text: string][] {
+  const all = new Map([
+    [names.length > 1 ? `The ${names.length} selected robots` : `Only ${names[0]}`, names.join(",")],
+    ...sharedLabels(robots).map(([key, value]): [string, string] => [`All robots with ${key}=${value}`, `${key}=${JSON.stringify(value)}`]),
+    ["The whole fleet", ""],
+  ]);
+  const own = stored && ([...all].find(([text, only]) => only === stored.only || text === `All robots with ${stored.only}`)?.[0] ?? `All robots with ${stored.only}`);
+  const others = [...all].filter(([text]) => text !== own).map(([text, only]): [string, string] => [only, text]);
+  return own ? [[stored.only, own], ...others] : others;
+}
+
 const sharedLabels = (robots: Member[]) => (robots[0] ? labelEntries(robots[0]) : []).filter(([key, value]) => robots.every((m) => m.labels?.[key] === value));
 
 /** A field whose text a phone's keyboard must not correct. */
-function Text(p: { label: string; name: string; initial?: string; placeholder?: string; pattern?: string; required?: boolean; first?: boolean; changed?: (text: string) => void }) {
+function Text(p: { label: string; name: string; initial?: string; placeholder?: string; pattern?: string; required?: boolean; fixed?: boolean; first?: boolean; changed?: (text: string) => void }) {
   return (
     <label>
       {p.label}
-      <input name={p.name} defaultValue={p.initial} placeholder={p.placeholder} pattern={p.pattern} required={p.required} data-first={p.first || undefined} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => p.changed?.(e.currentTarget.value)} />
+      <input name={p.name} defaultValue={p.initial} placeholder={p.placeholder} pattern={p.pattern} required={p.required} readOnly={p.fixed} data-first={p.first || undefined} autocomplete="off" autocapitalize="off" spellcheck={false} onInput={(e) => p.changed?.(e.currentTarget.value)} />
     </label>
   );
 }
@@ -133,8 +164,8 @@ function Label({ target, robots }: { target: Target; robots: Member[] }) {
   }
   return (
     <>
-      <Text label="Label" name="name" initial={target.name} placeholder="site" pattern="[^=]+" required first={!target.name} changed={setName} />
-      <Text label="Value" name="value" initial={target.value} first changed={setValue} />
+      <Text label="Label" name="name" initial={target.name} placeholder="site" pattern="[^=]+" required first={!target.name} changed={(text) => setName(text.trim())} />
+      <Text label="Value" name="value" initial={target.value} first changed={(text) => setValue(text.trim())} />
       <div class="plan" role="status">
         {before.size === 0 && "No change"}
         {[...before].map(([old, n]) => (

@@ -8,7 +8,7 @@ import { RobotsPanel, type Select } from "./robots";
 import { running } from "./rollout";
 import type { Rollout, Verdict } from "./types";
 import { Warnings } from "./warnings";
-import { ago, count } from "./words";
+import { ago, count, plain, releaseName } from "./words";
 
 // The number of robots that a phone's first screen lists.
 const firstScreen = 4;
@@ -54,7 +54,7 @@ const verdictMarks: Record<Verdict, Shape> = { healthy: "done", updating: "busy"
 function Summary(p: Props) {
   const { robots, counts } = p.fleet;
   const { headline, verdict } = p.frame.head;
-  const [mark, text]: [Shape, string] = p.stale ? ["away", "The current health is unknown"] : [verdictMarks[verdict] ?? "idle", headline];
+  const [mark, text]: [Shape, string] = p.stale ? ["away", "The current health is unknown"] : [verdictMarks[verdict] ?? "idle", plain(headline)];
   const order = [...groupNames].reverse();
   const troubled = groupNames.flatMap((g) => robots.filter((m) => healthOf(m) === g && needsAttention(m, !!p.frame.head.intermittent_power)));
   return (
@@ -104,10 +104,7 @@ function Current({ rollout: r, frozen, fleet, show }: { rollout: Rollout; frozen
   return (
     <div class="brief">
       <p class="headline">
-        <strong>
-          {r.component} {r.from && `${r.from} → `}
-          {r.to}
-        </strong>
+        <strong>{releaseName(r.component, r.to, r.from)}</strong>
         <span class={"status " + mark}>
           <Sign mark={mark} /> {text}
         </span>
@@ -116,7 +113,7 @@ function Current({ rollout: r, frozen, fleet, show }: { rollout: Rollout; frozen
         {r.run > 0 && <i class={mark} style={{ flexGrow: r.run }} />}
         {r.robots > r.run && <i style={{ flexGrow: r.robots - r.run }} />}
       </div>
-      <p class="clamped">{r.text}</p>
+      <p class="clamped">{plain(r.text)}</p>
       <p class="spread">
         <span class="faint">{running(r)}</span>
         <button onClick={show}>Open rollout {r.id}</button>

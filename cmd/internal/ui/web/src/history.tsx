@@ -1,10 +1,11 @@
 // The history of one member.
 import { useState } from "preact/hooks";
 import type { Frame } from "./frames";
+import { Output } from "./output";
 import { Panel, Sign, Trouble } from "./parts";
 import { useAnswer } from "./server";
-import type { Event, Found } from "./types";
-import { clock, day } from "./words";
+import { type Event, type Found, type SettingsChange, settingsComponent } from "./types";
+import { clock, day, plain, releaseName, statusName } from "./words";
 
 /** Lists the events that the page has observed. The audit log goes back further, but is a large download. */
 export function HistoryPanel(p: { member: string; frame: Frame; present: boolean; audited: boolean }) {
@@ -17,7 +18,7 @@ export function HistoryPanel(p: { member: string; frame: Frame; present: boolean
     <li>
       <time class="faint">{(day(e.time) === today ? "" : day(e.time) + " ") + clock(e.time)}</time>
       {e.mark ? <Sign mark={e.mark} /> : <span class="sign" />}
-      <span>{e.text}</span>
+      <span>{plain(e.text)}</span>
     </li>
   );
   return (
@@ -35,6 +36,26 @@ export function HistoryPanel(p: { member: string; frame: Frame; present: boolean
           <button onClick={() => want(wanted + 1)}>{wanted && !audit.problem ? "Loading…" : "Load earlier events"}</button>
         </p>
       )}
+    </Panel>
+  );
+}
+
+/** Lists what the latest rollouts of the settings have changed for a robot. latest identifies their state. */
+export function ChangesPanel({ member, latest }: { member: string; latest: string }) {
+  const { value: all, problem } = useAnswer<SettingsChange[]>(`members/${encodeURIComponent(member)}/changes?for=${encodeURIComponent(latest)}`, 0);
+  if (!problem && !all?.length) return null;
+  return (
+    <Panel name="history" title="Recent changes" source="From the last ten rollouts of the settings, newest first.">
+      {problem && <Trouble problem={problem} />}
+      <div class="course output" tabIndex={0} role="group" aria-label="Versions">
+        {all?.map((x) => (
+          <>
+            <h3>{`${releaseName(settingsComponent, x.version)}: ${statusName(x.status)}`}</h3>
+            {x.changes.length === 0 && <p class="empty">The changes are unknown, because no online member has this version.</p>}
+            <Output blocks={x.changes} />
+          </>
+        ))}
+      </div>
     </Panel>
   );
 }

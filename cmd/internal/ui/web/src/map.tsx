@@ -5,7 +5,7 @@ import { linksOf, median, type Places, reported, useLayout } from "./layout";
 import { type Choose, marks, markWords, Panel, saidBetween, Sign } from "./parts";
 import { useWidth } from "./size";
 import type { Member } from "./types";
-import { ago, count, number } from "./words";
+import { ago, count, number, plain } from "./words";
 
 const margin = 28;
 // A link is slow if its round trip exceeds both slowTimes times the median and slowMicros.
@@ -70,7 +70,7 @@ function Dot(p: { member: Member; x: number; y: number; size: number; chosen: bo
   return useMemo(
     () => (
       <g class={"dot " + m.mark + (p.chosen ? " chosen" : "")} transform={`translate(${p.x} ${p.y})`} onClick={() => p.choose(m.name)}>
-        <title>{`${m.name} ${m.text}`}</title>
+        <title>{`${m.name} ${plain(m.text)}`}</title>
         <g transform={`scale(${p.size})`}>
           <circle r="14" class={m.leader ? "ring leader" : m.voter ? "ring" : "reach"} />
           {m.robot || m.mark === "away" ? <use href={"#" + m.mark} /> : <path class="station" d="M-7-6h14v9h-14zM-9.5 6h19" />}

@@ -1,16 +1,17 @@
 // The page of one member.
 import type { ComponentChildren } from "preact";
+import { useRef } from "preact/hooks";
 import type { Act } from "./actions";
 import type { Frame } from "./frames";
 import { groups, healthOf, labelEntries, programsOf } from "./health";
-import { HistoryPanel } from "./history";
+import { ChangesPanel, HistoryPanel } from "./history";
 import { LogsPanel } from "./logs";
 import { Next, Panel, Sign } from "./parts";
 import { useAnswer } from "./server";
 import { SettingsPanel } from "./settings";
 import { type Explanation, type Member, type MetricsView, type MetricView, type OwnView, settingsComponent } from "./types";
 import { Warnings } from "./warnings";
-import { ago, bytes, count, millis, number, span } from "./words";
+import { ago, bytes, count, millis, number, plain, span } from "./words";
 
 const takeFocus = (element: HTMLElement | null) => element?.focus({ preventScroll: true });
 
@@ -23,9 +24,13 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
   const explained = p.present ? why.value : undefined;
   const metrics = p.present ? measured.value : undefined;
   const settings = m.programs.find((x) => x.component === settingsComponent);
+  const latest = frame.head.rollouts.map((r) => r.id + r.status).join();
+  // The layout must not jump while a crashing program restarts.
+  const hasFailed = useRef(false);
+  hasFailed.current ||= healthOf(m) === "failing";
   const { mark } = groups[healthOf(m)];
   return (
-    <div class="panels member">
+    <div class={"panels member" + (hasFailed.current ? " failing" : "")}>
       <section class="panel overview" aria-label={m.name}>
         <div class="headline">
           <h2 tabIndex={-1} ref={takeFocus}>
@@ -37,10 +42,12 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
             </span>
           )}
         </div>
-        <p class="verdict">{explained?.text ?? `${m.name} ${m.text}`}</p>
+        <p class="verdict">{plain(explained?.text ?? `${m.name} ${m.text}`)}</p>
         {explained?.until && <p>until {explained.until}</p>}
-        {explained?.details.map((line) => <p>{line}</p>)}
+        {explained?.details.map((line) => <p>{plain(line)}</p>)}
         <Next text={explained?.next} folded={!!act} />
+      </section>
+      <section class="panel state" aria-label="State and actions">
         {act && m.robot && <RobotActions member={m} act={act} />}
         <dl>
           <Fact name="Role">{m.role}</Fact>
@@ -68,7 +75,7 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
           {settings && (
             <Fact name="Settings">
               {settings.runs ? `version ${settings.runs}` : "none"}
-              {settings.mark !== "done" && settings.mark !== "idle" && `; ${settings.text}`}
+              {settings.mark !== "done" && settings.mark !== "idle" && `; ${plain(settings.text)}`}
             </Fact>
           )}
           {m.programs.filter((x) => x !== settings).map((x) => (
@@ -91,7 +98,8 @@ export function MemberView(p: { frame: Frame; member: Member; present: boolean; 
           <p class="empty">{p.present ? `Logs are unavailable while ${m.name} is offline.` : `Logs are not recorded. To read them from the robot, run: starling logs ${m.name}`}</p>
         </Panel>
       )}
-      {act && m.robot && <SettingsPanel member={m} act={act} />}
+      {act && m.robot && <SettingsPanel member={m} latest={latest} act={act} />}
+      {act && m.robot && <ChangesPanel member={m.name} latest={latest} />}
       <HistoryPanel member={m.name} frame={frame} present={p.present} audited={!!act && m.robot} />
       <Panel name="facts" title="Details">
         {m.unsaid && <p class="empty">Cannot get details from {m.name}: {m.unsaid}</p>}

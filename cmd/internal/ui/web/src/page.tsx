@@ -14,14 +14,14 @@ import { MemberView } from "./member";
 import "./page.css";
 import { type Choose, Next, Panel, Shapes, Sign, Trouble } from "./parts";
 import { PiecesPanel } from "./pieces";
-import { ReleasesView } from "./releases";
+import { EarlierRollout, ReleasesView } from "./releases";
 import { RolloutPanel } from "./rollout";
 import { useAnswer } from "./server";
 import { ThemeNow, useTheme } from "./theme";
 import { Slider, TimelinePanel } from "./timeline";
 import type { Hello, Problem } from "./types";
 import { Warnings } from "./warnings";
-import { ago, clock } from "./words";
+import { ago, clock, releaseName } from "./words";
 
 const newest: Position = { speed: 0 };
 
@@ -37,7 +37,7 @@ function Page() {
   const act: Act = (action, target = {}) => setWish((before) => ({ action, target, turn: (before?.turn ?? 0) + 1 }));
   useEffect(() => {
     const halt = (e: KeyboardEvent) => {
-      if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range], [type=checkbox]), select")) return;
+      if (e.key !== "H" || e.ctrlKey || e.metaKey || e.altKey || (e.target as Element).closest("input:not([type=range], [type=checkbox]), textarea, select")) return;
       e.preventDefault();
       act("freeze");
     };
@@ -198,7 +198,7 @@ function Panels(p: PanelsProps) {
     case "fleet":
       return <FleetView frame={frame} fleet={fleet} stale={p.stale} address={address} selected={selected} select={select} act={p.act} showRollout={showRollout} />;
     case "releases":
-      return <ReleasesView frame={frame} fleet={fleet} showRollout={showRollout} />;
+      return <ReleasesView frame={frame} fleet={fleet} showRollout={showRollout} act={p.act} />;
     case "map":
       return (
         <div class="panels">
@@ -208,6 +208,7 @@ function Panels(p: PanelsProps) {
       );
   }
   const all = frame.head.rollouts;
+  if (address.rollout && !all.some((r) => r.id === Number(address.rollout))) return <EarlierRollout head={frame.head} id={address.rollout} act={p.act} />;
   const rollout = all.find((r) => r.id === Number(address.rollout)) ?? all.find((r) => !r.final) ?? all[0];
   return (
     <>
@@ -218,7 +219,7 @@ function Panels(p: PanelsProps) {
             const { mark, text } = statusOf(r, frame.head.frozen, fleet);
             return (
               <button key={r.id} aria-pressed={r === rollout} onClick={() => amend({ ...address, rollout: String(r.id) })}>
-                <Sign mark={mark} label={text} /> {r.component} {r.to}
+                <Sign mark={mark} label={text} /> {releaseName(r.component, r.to)}
               </button>
             );
           })}

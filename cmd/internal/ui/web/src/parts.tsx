@@ -1,6 +1,7 @@
 // Small components that the panels share.
 import type { ComponentChildren } from "preact";
 import type { Mark, Member, Problem } from "./types";
+import { needsTerminal, sentence, splitAdvice } from "./words";
 
 /** The status marks in legend order, with their descriptions. */
 export const markWords: Record<Mark, string> = {
@@ -83,10 +84,21 @@ export function Next({ text, folded }: { text?: string; folded?: boolean }) {
 
 export const Trouble = ({ problem }: { problem: Problem }) => (
   <div class="trouble" role="alert">
-    <p>{problem.reason}</p>
-    <Next text={problem.next} />
+    <Message text={problem.reason} />
+    {problem.next && !needsTerminal(problem.next) ? <p>{sentence(problem.next)}</p> : <Next text={problem.next} folded />}
   </div>
 );
+
+/** A message of a command or a node. Its advice for a terminal is folded. */
+export function Message({ text }: { text: string }) {
+  const { message, advice } = splitAdvice(text);
+  return (
+    <>
+      <p class="lines">{sentence(message)}</p>
+      <Next text={advice} folded />
+    </>
+  );
+}
 
 /** Opens a member's page. */
 export type Choose = (name: string) => void;

@@ -4,7 +4,7 @@ import type { Frame } from "./frames";
 import { type Choose, Panel, saidBetween } from "./parts";
 import { colour, ThemeNow } from "./theme";
 import type { Rollout } from "./types";
-import { ago, count } from "./words";
+import { ago, count, plain } from "./words";
 
 const columns = 64;
 // Rows are labelled if there are at most this many robots.
@@ -71,7 +71,7 @@ export function PiecesPanel(p: { frame: Frame; rollout: Rollout; choose: Choose 
         <li><i class="key block has" /> verified</li>
         <li><i class="key block" /> missing</li>
         {rows.some((row) => !row.parts) && <li><i class="key untold" /> no report</li>}
-        <li>{at ? `${at.member.name} ${at.member.text}` : summary}</li>
+        <li>{at ? `${at.member.name} ${plain(at.member.text)}` : summary}</li>
       </ul>
     </Panel>
   );

@@ -9,7 +9,7 @@ import { SelectionBar } from "./selection";
 import { useAnswer } from "./server";
 import type { Health, Member, Selector } from "./types";
 import { robotsOf } from "./warnings";
-import { ago, count } from "./words";
+import { ago, count, plain } from "./words";
 
 // The number of rows that are shown until the user expands the table.
 const listed = 50;
@@ -197,7 +197,7 @@ function Row({ robot: r, now, self, withSettings, selected, select }: { robot: R
           <span class={"status " + mark}>
             <Sign mark={mark} /> {m.state}
           </span>
-          {m.detail && <small class="clamped">{m.detail}</small>}
+          {m.detail && <small class="clamped">{plain(m.detail)}</small>}
         </td>
         <td data-name="Version">
           {r.versions.map((v) => <div>{v}</div>)}

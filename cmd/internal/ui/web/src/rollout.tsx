@@ -5,7 +5,7 @@ import { byName, type Frame } from "./frames";
 import { type Fleet, statusOf } from "./health";
 import { Chip, type Choose, Next, Panel, programOf, Sign } from "./parts";
 import type { Mark, Member, Rollout, Stage } from "./types";
-import { ago, count, span } from "./words";
+import { ago, count, plain, releaseName, span } from "./words";
 
 const stageWords: Record<Mark, string> = { done: "passed", busy: "in progress", waiting: "held", idle: "not started", failed: "stopped in this stage", away: "" };
 const urgency: Mark[] = ["failed", "away", "busy", "waiting", "idle", "done"];
@@ -25,10 +25,7 @@ export function RolloutPanel(p: { frame: Frame; fleet: Fleet; rollout: Rollout; 
   return (
     <Panel name="rollout" title={`Rollout ${r.id}`} source={source.join(" ")}>
       <p class="headline">
-        <strong>
-          {r.component} {r.from && `${r.from} → `}
-          {r.to}
-        </strong>
+        <strong>{releaseName(r.component, r.to, r.from)}</strong>
         <span class={"status " + status.mark}>
           <Sign mark={status.mark} /> {status.text}
         </span>
@@ -42,7 +39,7 @@ export function RolloutPanel(p: { frame: Frame; fleet: Fleet; rollout: Rollout; 
         </p>
       )}
       <p class="verdict" role="status">
-        {r.text}
+        {plain(r.text)}
       </p>
       <div class="course" tabIndex={0} role="group" aria-label="Stages">
         <ol class="stages">
@@ -53,7 +50,7 @@ export function RolloutPanel(p: { frame: Frame; fleet: Fleet; rollout: Rollout; 
         {r.details.length > 0 && (
           <ul class="details">
             {r.details.map((line) => (
-              <li>{line}</li>
+              <li>{plain(line)}</li>
             ))}
           </ul>
         )}
@@ -101,7 +98,7 @@ function StageRow(p: { stage: Stage; rollout: Rollout; members: Map<string, Memb
           <p key={x.name} class="step">
             <Chip name={x.name} mark={x.mark} choose={p.choose} />
             {x.mark === "busy" && x.program?.phase === "fetching" && <progress max={1000} value={x.program.progress_permille} aria-label={`download progress of ${x.name}`} />}
-            <span>{x.text}</span>
+            <span>{plain(x.text ?? "")}</span>
           </p>
         ))}
         {rest.length > 0 && (

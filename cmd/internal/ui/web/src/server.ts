@@ -4,12 +4,16 @@ import type { Change, Problem } from "./types";
 
 // The token moves from the address bar to the browser's storage. It then survives a reload, lets bookmarks
 // and new tabs work, and does not appear in screenshots. It is valid only for this run of the command.
-const token = (() => {
+// A URL of an earlier run therefore replaces the stored token only if the server accepts it.
+const token = (async () => {
   const given = location.hash.slice(1);
   try {
-    if (given) localStorage.setItem("token", given);
+    const stored = localStorage.getItem("token") ?? "";
     history.replaceState(null, "", location.pathname + location.search);
-    return localStorage.getItem("token") ?? "";
+    if (!given || given === stored) return stored;
+    if (stored && (await fetch("api/hello", { headers: { Authorization: "Bearer " + given } })).status === 401) return stored;
+    localStorage.setItem("token", given);
+    return given;
   } catch {
     return given; // without storage, the token stays in the address bar
   }
@@ -27,7 +31,7 @@ export const problemOf = (thrown: unknown): Problem =>
   typeof thrown === "object" && thrown !== null && "reason" in thrown ? (thrown as Problem) : silent;
 
 async function open(path: string, init: RequestInit): Promise<Response> {
-  const answer = await fetch("api/" + path, { ...init, headers: { Authorization: "Bearer " + token } });
+  const answer = await fetch("api/" + path, { ...init, headers: { Authorization: "Bearer " + (await token) } });
   if (!answer.ok) throw await answer.json();
   return answer;
 }

@@ -2,11 +2,11 @@
 import type { Act } from "./actions";
 import { Panel, Trouble } from "./parts";
 import { useAnswer } from "./server";
-import type { Member, Origin, Settings, Variable } from "./types";
+import type { Member, Origin, Settings, Stored, Variable } from "./types";
 
-export function SettingsPanel({ member: m, act }: { member: Member; act: Act }) {
-  // The query makes a new version or release load at once.
-  const versions = encodeURIComponent(m.programs.map((x) => x.runs).join());
+export function SettingsPanel({ member: m, latest, act }: { member: Member; latest: string; act: Act }) {
+  // The query makes a new version or release load at once. latest identifies the state of the swarm's rollouts.
+  const versions = encodeURIComponent([...m.programs.map((x) => x.runs), latest].join());
   const { value: s, problem } = useAnswer<Settings>(`members/${encodeURIComponent(m.name)}/settings?for=${versions}`, 15_000);
   const robots = [m.name];
   const source = s && (s.unavailable ? `${s.unavailable}. These are the values of the active version, which the robot may not have yet.` : `Version on the robot: ${s.version || "none"}. Active version: ${s.active || "none"}.`);
@@ -20,7 +20,7 @@ export function SettingsPanel({ member: m, act }: { member: Member; act: Act }) 
           {p.variables.length === 0 && <p class="empty">No settings.</p>}
           <ul>
             {p.variables.map((v) => (
-              <Row key={v.name} variable={v} edit={() => act("set", { robots, name: v.name, value: v.origins[0]!.value })} remove={() => act("unset", { robots, name: v.name, source: v.origins[0]!.source })} />
+              <Row key={v.name} variable={v} robots={robots} stored={s.stored?.find((x) => x.program === p.component && x.name === v.name)} act={act} />
             ))}
           </ul>
           {p.notes.map((note) => (
@@ -37,8 +37,15 @@ export function SettingsPanel({ member: m, act }: { member: Member; act: Act }) 
 
 const valueOf = (o: Origin) => (o.secret ? "(secret)" : o.value || "(empty)");
 
-function Row({ variable: v, edit, remove }: { variable: Variable; edit: () => void; remove: () => void }) {
+/** Reports whether a robot's display of a value is the value itself, without escapes, cuts or redactions. */
+const isVerbatim = (shown: string): boolean => shown.length < 200 && !/[\\[…\uFFFD]/.test(shown);
+
+function Row({ variable: v, robots, stored, act }: { variable: Variable; robots: string[]; stored?: Stored; act: Act }) {
   const [won, ...overridden] = v.origins as [Origin, ...Origin[]];
+  const { name } = v;
+  const unknown = "The swarm does not store this value, and the robot reports it only in part. Enter the whole new value.";
+  const edit = () => act("set", stored ? { robots, name, stored, value: stored.value } : isVerbatim(won.value) ? { robots, name, value: won.value } : { robots, name, note: unknown });
+  const remove = () => act("unset", { robots, name, stored });
   return (
     <li>
       <div>
@@ -55,7 +62,7 @@ function Row({ variable: v, edit, remove }: { variable: Variable; edit: () => vo
           <button onClick={edit} aria-label={`Edit ${v.name}`}>
             Edit
           </button>
-          {won.source !== "release" && (
+          {stored && (
             <button onClick={remove} aria-label={`Remove ${v.name}`}>
               Remove
             </button>

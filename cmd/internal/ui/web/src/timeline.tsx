@@ -4,7 +4,7 @@ import type { Frame, Position } from "./frames";
 import { Panel, Sign, Trouble } from "./parts";
 import { useAnswer } from "./server";
 import type { Found, Hello } from "./types";
-import { clock, count, day } from "./words";
+import { clock, count, day, plain } from "./words";
 
 export function TimelinePanel(p: { frame: Frame; position: Position; living: boolean; go: (to: Position) => void }) {
   const [query, ask] = useState("");
@@ -26,7 +26,7 @@ export function TimelinePanel(p: { frame: Frame; position: Position; living: boo
                 {clock(e.time)}
               </button>
               {e.mark ? <Sign mark={e.mark} /> : <span class="sign" />}
-              <span>{e.text}</span>
+              <span>{plain(e.text)}</span>
             </li>
           );
         })}

@@ -69,7 +69,7 @@ export interface Wish {
 
 export interface Job {
   id: string;
-  text: string;
+  output: Block[];
   question?: string;
   ended: boolean;
   problem?: Problem;
@@ -83,6 +83,13 @@ export interface Settings {
   version: string;
   active: string;
   programs: ProgramVariables[];
+  stored: Stored[];
+}
+
+export interface SettingsChange {
+  version: string;
+  status: string;
+  changes: Block[];
 }
 
 export interface Selector {
@@ -194,10 +201,26 @@ export interface Point {
   metrics?: Record<string, Groups> | null;
 }
 
+export interface Block {
+  kind: string;
+  text?: string;
+  rows?: string[][];
+  old?: string;
+  new?: string;
+}
+
 export interface ProgramVariables {
   component: string;
   variables: Variable[];
   notes: string[];
+}
+
+export interface Stored {
+  program: string;
+  name: string;
+  value: string;
+  only: string;
+  component: string;
 }
 
 export interface Cause {
@@ -257,6 +280,8 @@ export interface Release {
   version: string;
   standing: string;
   notes?: string;
+  previous?: boolean;
+  missing?: boolean;
 }
 
 export interface Rollout {

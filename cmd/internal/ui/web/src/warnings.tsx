@@ -4,6 +4,7 @@ import { Link, open } from "./address";
 import type { Frame } from "./frames";
 import { Next } from "./parts";
 import { type Head, type HealthProblem, settingsComponent } from "./types";
+import { count, needsTerminal, plain, splitAdvice } from "./words";
 
 // The number of robots that a warning links to by name.
 const named = 6;
@@ -42,12 +43,20 @@ export function Warnings({ frame: { head, members }, robot, act }: { frame: Fram
       {shown.map((w) => {
         const robots = robot ? [] : robotsOf(w).filter((name) => present.has(name));
         const buttons = act ? [w, ...(w.consequences ?? [])].flatMap((x) => remedies(x, head, act, robot)) : [];
+        const held = w.consequences?.find((c) => c.code === "rollout_held"); // it waits for a decision, so it stays visible
+        const others = (w.consequences ?? []).filter((c) => c !== held);
         return (
           <div class="notice waiting">
             <strong class="sign">!</strong>
             <div>
-              <p>{w.text}</p>
-              {w.consequences?.map((c) => <p class="faint">related: {c.text}</p>)}
+              <p>{plain(splitAdvice(w.text).message)}</p>
+              {held && <p>{plain(held.text)}</p>}
+              {others.length > 0 && (
+                <details class="faint">
+                  <summary>{count(others.length, "consequence")}</summary>
+                  {others.map((c) => <p>{plain(c.text)}</p>)}
+                </details>
+              )}
               <p class="buttons">
                 {robots.slice(0, named).map((name) => (
                   <Link key={name} class="name" to={{ robot: name }}>
@@ -55,14 +64,14 @@ export function Warnings({ frame: { head, members }, robot, act }: { frame: Fram
                   </Link>
                 ))}
                 {robots.length > 1 && <Link class="name" to={{ warning: w.code }}>{`List all ${robots.length}`}</Link>}
-                {aboutRollouts.includes(w.code) && <Link class="name" to={{ view: "rollout" }}>Open the rollout</Link>}
+                {(held || aboutRollouts.includes(w.code)) && <Link class="name" to={{ view: "rollout" }}>Open the rollout</Link>}
                 {[...new Map(buttons)].map(([text, run]) => (
                   <button key={text} onClick={run}>
                     {text}
                   </button>
                 ))}
               </p>
-              <Next text={w.next} folded={buttons.length > 0} />
+              <Next text={[splitAdvice(w.text).advice, w.next].filter(Boolean).join("; ")} folded={!!act && (buttons.length > 0 || needsTerminal(w.next))} />
             </div>
           </div>
         );

@@ -1,5 +1,5 @@
 // Formats numbers for display, in the same units as the command line.
-import { statusNames } from "./types";
+import { settingsComponent, statusNames } from "./types";
 
 export function span(seconds: number): string {
   const s = Math.max(0, Math.round(seconds));
@@ -28,6 +28,33 @@ export const count = (n: number, thing: string): string => `${n} ${thing}${n ===
 
 /** Returns the display name of a rollout's status. */
 export const statusName = (status: string): string => statusNames[status] ?? status;
+
+/** Names a release, or the change from one to another. To a technician, the settings are no component. */
+export const releaseName = (component: string, version: string, from?: string): string => `${component === settingsComponent ? "settings version" : component} ${from ? from + " → " : ""}${version}`;
+
+const settingsName = new RegExp(`(?<![\\w/-])${settingsComponent}(?:[ /](?:version )?(?=\\d)|(?![\\w-]|\\.\\w))`, "g");
+
+/** Rewords a sentence of the server in the same way. */
+export const plain = (text: string): string => text.replace(settingsName, (found) => (found === settingsComponent ? "settings" : "settings version "));
+
+const forTerminal = /\bstarling [a-z]|(?:^|[\s("])--[a-z]/;
+
+/** Reports whether a text names a command or a flag. */
+export const needsTerminal = (text: string): boolean => forTerminal.test(text);
+
+/** Separates a message from the advice in it that only helps in a terminal. */
+export function splitAdvice(text: string): { message: string; advice: string } {
+  const advice: string[] = [];
+  const keep = (part: string) => !needsTerminal(part) || !advice.push(part.trim());
+  const [first = "", ...rest] = text.replace(/ \(([^()]*)\)/g, (whole, inner: string) => (keep(inner) ? whole : "")).split(/(?<=;) |(?<=\.) (?=[A-Z])/);
+  return { message: [first, ...rest.filter(keep)].join(" ").replace(/;$/, ""), advice: advice.join(" ") };
+}
+
+/** Returns a message as a sentence. It capitalizes only common first words, because others may be names. */
+export const sentence = (text: string): string =>
+  plain(text)
+    .replace(/^(?:the|this|these|a|no|not|nothing|only|updates|rollout|cannot|pinned|another|some|all|try|to)\b(?= )/, (word) => word[0]!.toUpperCase() + word.slice(1))
+    .replace(/(?<![.:?!])$/, ".");
 
 const two = (n: number) => String(n).padStart(2, "0");
 

@@ -2,7 +2,7 @@
 // setting LIDAR_PORT names.
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, writeFileSync } from "node:fs";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as wait } from "node:timers/promises";
 import { atEnd, run, scratch, starling } from "./harness.js";
@@ -51,6 +51,7 @@ export function source(version) {
   const program = `#!/bin/sh
 cd "$(dirname "$0")"
 lidar="${devices}/$STARLING_ROBOT"
+cat /proc/$$/environ >"$lidar.new" && mv "$lidar.new" "$lidar.environ"
 echo "rover ${version} starts"
 cat markup
 seq -f 'self-test %g passed' 300
@@ -62,15 +63,27 @@ exit 1
   return dir;
 }
 
-/** Starts the swarm with release 1.0, a setting and a secret. Returns the robots' processes by name. */
-export async function startLab() {
-  await command("init", "lab", "--profile", "local");
+/** Returns the environment that a robot's program has started with, as bytes by name. */
+export function environmentOf(robot) {
+  const entries = readFileSync(join(devices, robot + ".environ"), "latin1").split("\0");
+  return new Map(entries.map((entry) => [entry.slice(0, entry.indexOf("=")), Buffer.from(entry.slice(entry.indexOf("=") + 1), "latin1")]));
+}
+
+/** Creates a swarm with the flags of init, and robots in the given areas. Returns their processes by name. */
+export async function startSwarm(areas, ...flags) {
+  await command("init", "lab", "--profile", "local", ...flags);
   start(["agent"], { ...env, STARLING_PASSPHRASE: passphrase });
   await until(() => command("node", "ls"));
   const robots = {};
-  for (const [name, area] of Object.entries({ r1: "hall 2", r2: "hall 2", r3: "hall 3", r4: "hall 3" })) {
-    robots[name] = startRobot(name, await command("invite", "--text", "--label", "area=" + area));
+  for (const [name, area] of Object.entries(areas)) {
+    robots[name] = startRobot(name, await command("invite", "--text", "--label", "area=" + JSON.stringify(area)));
   }
+  return robots;
+}
+
+/** Starts the swarm with release 1.0, a setting and a secret. Returns the robots' processes by name. */
+export async function startLab() {
+  const robots = await startSwarm({ r1: "hall 2", r2: "hall 2", r3: "hall 3", r4: "hall 3" });
   await until(async () => (await json("status")).quorum.voters.filter((v) => v.alive).length === 4);
   await command("ship", source("1.0"), "--version", "1.0", "--now", "--min-healthy", "1s", "--yes");
   await command("config", "set", "GREETING=" + markup);

@@ -35,15 +35,25 @@ const close = () => button(sheet, "Close").click();
 
 /** Fills in the open dialog, and submits it with the passphrase. */
 async function submit(fields = {}) {
-  for (const [label, value] of Object.entries(fields)) await sheet.getByLabel(label, { exact: true }).fill(value);
+  for (const [name, value] of Object.entries(fields)) await sheet.getByRole("textbox", { name, exact: true }).fill(value);
   await sheet.getByLabel("Passphrase").fill(passphrase);
   await sheet.getByLabel("Passphrase").press("Enter");
 }
 
 async function confirm(question, result) {
   await sees(sheet.getByRole("group", { name: "Confirmation" }), question);
+  await speaksPlainly();
   await button(sheet, "Confirm").click();
-  await sees(sheet, result);
+  await reads(result);
+  await speaksPlainly();
+}
+
+/** Waits until the dialog has a text, which may span several paragraphs. */
+const reads = (text) => sheet.filter({ hasText: text }).waitFor();
+
+/** Fails if the visible text has a command, a flag, a path of the laptop, or the settings' internal name. */
+async function speaksPlainly(within = sheet) {
+  assert.doesNotMatch((await within.innerText()).replaceAll(/sudo starling join.*/g, ""), /starling [a-z]|\s--[a-z]|starling-page-|fleet-config/);
 }
 
 /** Ends the open rollout without its soak times. */
@@ -108,6 +118,8 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await photograph(page, "failing-fleet");
   await link(warning, "r2").click();
   await sees(panel(page, "Logs"), "cannot open the lidar at ttyUSB0; found: ttyUSB1");
+  await page.setViewportSize(narrow);
+  await until(async () => (await panel(page, "Logs").boundingBox()).y < narrow.height / 2);
   await photograph(page, "failing-robot");
 
   await button(page, "Edit LIDAR_PORT").click();
@@ -118,16 +130,23 @@ task("a technician finds why a robot fails, corrects its setting, and sees it re
   await button(sheet, "Confirm").waitFor();
   await page.reload();
   await button(page, "Edit LIDAR_PORT").click();
-  await sheet.getByLabel("Preset").selectOption("quick");
   await submit({ Value: "ttyUSB1" });
-  await sees(sheet, /LIDAR_PORT.*ttyUSB1/);
+  await sees(sheet.locator(".difference"), "ttyUSB1");
   await button(sheet, "Confirm").waitFor();
   assert.doesNotMatch(await sheet.innerText(), /DRAFT|wrong/);
   await photograph(page, "setting-plan");
-  await confirm(/Sign fleet-config 2 and roll it out/, "Follow the rollout");
+  await confirm("Apply this change as settings version 2?", "Follow the rollout");
   await close();
+
+  // Until r2 has passed, another change must not join this one. Nothing else delays the end.
+  await button(page, "Add a setting").click();
+  await submit({ Name: "TYPO", Value: "1" });
+  await sees(sheet.getByRole("alert"), /rollout 3 \(settings version 2\) has not ended/);
+  await close();
+  await command("rollout", "wait", "--timeout", "110s");
   await sees(panel(page, "r2").locator(".status"), "healthy");
-  await sees(panel(page, "History"), /^r2, fleet-config: /);
+  await sees(panel(page, "History"), /^r2, settings: /);
+  await sees(panel(page, "Recent changes"), "LIDAR_PORT is added for r2.");
   assert.equal(await panel(page, "History").getByText(/^r1\b/).count(), 0);
   await sees(panel(page, "Settings"), "from robot r2; overrides release: ttyUSB0");
   assert.equal(await valueOf("r1", "LIDAR_PORT"), "ttyUSB0");
@@ -142,9 +161,9 @@ task("a colleague's concurrent change is refused, and kept by the next attempt",
   await button(sheet, "Confirm").click();
   await sees(sheet.getByRole("alert"), "the swarm has received another change in the meantime");
   await button(sheet, "Show the plan").click();
-  await confirm(/Sign fleet-config 4/, "Follow the rollout");
+  await confirm("settings version 4", "Follow the rollout");
   await link(sheet, "Follow the rollout").click();
-  await sees(page.locator(".rollout"), "fleet-config 3 → 4");
+  await sees(page.locator(".rollout"), "settings version 3 → 4");
   await until(async () => (await valueOf("r1", "MAX_SPEED")) === "0.4");
   assert.deepEqual([await valueOf("r1", "DRAFT"), await valueOf("r2", "LIDAR_PORT")], ["unapplied", "ttyUSB1"]);
   await rollBack();
@@ -153,15 +172,16 @@ task("a colleague's concurrent change is refused, and kept by the next attempt",
 task("a label is changed after its difference is shown, and a setting is removed", async () => {
   await visit("?robot=r4");
   await button(page, "Edit the label area=hall 3").click();
-  await sheet.getByLabel("Value").fill("dock, east");
+  await sheet.getByLabel("Value").fill("dock, east ");
   await sees(sheet, "area: hall 3 → dock, east on 1 robot");
   await submit();
   await button(sheet, "Apply the settings").click();
   assert.equal((await nodeOf("r4")).labels.area, "dock, east");
   await submit();
-  await sees(sheet, "Updates the name or labels of 1 robot: r4");
-  await confirm(/Sign fleet-config/, "Follow the rollout");
+  await sees(sheet, "for their new names or labels: r4");
+  await confirm("Apply this change", "Follow the rollout");
   await close();
+  await command("rollout", "wait");
 
   await button(page, "Remove DRAFT").click();
   await sheet.getByLabel("Applies to").selectOption("Only r4");
@@ -169,26 +189,32 @@ task("a label is changed after its difference is shown, and a setting is removed
   await sees(sheet.getByRole("alert"), "DRAFT is not set for robot r4");
   await sheet.getByLabel("Applies to").selectOption("The whole fleet");
   await button(sheet, "Show the plan").click();
-  await sees(sheet, "this REMOVES 1 value");
-  await confirm(/Sign fleet-config/, "Follow the rollout");
+  await sees(sheet, "DRAFT is removed for the whole fleet.");
+  await confirm("Apply this change", "Follow the rollout");
   await close();
 
-  // A correction replaces a held rollout, and its robot goes first.
+  // A correction can replace a held rollout, and its robot goes first.
   await command("rollout", "pause");
   await visit("");
   await button(page, /^Resume rollout \d+/).waitFor();
   await visit("?robot=r3");
   await button(page, "Edit GREETING").click();
-  assert.ok(await sheet.getByLabel(/^Replace rollout/).isChecked());
+  await sheet.getByLabel(/^Replace rollout/).check();
+  await sheet.getByLabel("Applies to").selectOption("Only r3");
   await submit({ Value: "hello" });
-  await sees(sheet, /canary +r3 /);
+  await sheet.getByRole("row", { name: /^canary r3 / }).waitFor();
   await confirm(/in place of rollout \d+/, "Follow the rollout");
   await rollBack();
 });
 
 task("selected robots are shipped to, rolled back, retried, pinned and restarted", async () => {
   const dir = source("1.1");
-  for (const args of [["build", "--version", "1.1", "-o", dir + ".star", dir], ["sign", dir + ".star"], ["import", dir + ".star"]]) await command("release", ...args);
+  for (const args of [["build", "--version", "1.1", "-o", dir + ".star", dir], ["sign", dir + ".star"]]) await command("release", ...args);
+  await visit("?view=releases");
+  await sees(panel(page, "Releases"), "not imported");
+  await button(page, "Ship").click();
+  await sees(sheet, "There is no new release to ship");
+  await command("release", "import", dir + ".star");
   await visit("?find=area%3Dhall+2");
   await button(page, "Ship to this label").click();
   assert.equal(await sheet.getByLabel("Robots").inputValue(), "area=hall 2");
@@ -207,17 +233,39 @@ task("selected robots are shipped to, rolled back, retried, pinned and restarted
   const act = async (name, result, question) => {
     await button(bar, name).click();
     await submit();
-    await (question ? confirm(question, result) : sees(sheet, result));
+    await (question ? confirm(question, result) : reads(result));
     await close();
   };
-  await act("Pin", /r1 is pinned to 1\.2\s+r2 is pinned/);
+  await act("Pin", /r1 is pinned to 1\.2[^]*r2 is pinned/);
   await act("Unpin", "r2 is no longer pinned");
   await command("program", "stop", "--addr", "unix:" + join(devices, "../r1/api.sock"));
   await act("Restart", /a person at the robot has stopped[^]*succeeded on 1 of 2 robots; refused: r1[^]*/);
   await command("program", "start", "--addr", "unix:" + join(devices, "../r1/api.sock"));
   assert.match(await command("audit", "r2"), /requests a restart of app; done/);
   await act("Roll back", /r2 has rolled back app from 1\.2 to[^]*succeeded on 2 of 2/, "Roll back 2 robots (r1, r2)");
+  await visit("?robot=r1");
+  await sees(page, /has left 1\.2 and /);
+  await sees(panel(page, "History"), "app on r1 is no longer pinned");
+  assert.doesNotMatch(await page.getByRole("main").innerText(), /failed to update|pin\.app/);
+  await page.goBack();
+  await page.getByLabel("Select all 2").check();
   await act("Retry update", /r1 is \w+ .*app 1\.2[^]*r2 is /);
+});
+
+task("after a change of settings, the active release can be rolled back, also from its rollout's URL", async () => {
+  const { id } = (await json("status")).rollout;
+  await command("config", "pull", "--theirs");
+  await command("config", "set", "LATER=1", "--only", "r4");
+  await command("config", "apply", "--now", "--min-healthy", "1s", "--yes");
+  await visit(`?view=rollout&rollout=${id}`);
+  await button(panel(page, `Rollout ${id}`), "Roll back app 1.2").waitFor();
+  await show(page, "Releases");
+  await speaksPlainly(page.getByRole("main"));
+  await photograph(page, "releases");
+  await button(page, "Roll back app 1.2").click();
+  await submit();
+  await sees(sheet.getByRole("group", { name: "Confirmation" }), "Roll back app from 1.2 to 1.0");
+  await button(sheet, "Cancel").click();
 });
 
 task("a robot is added, replaced and revoked", async () => {

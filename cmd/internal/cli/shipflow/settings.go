@@ -1,4 +1,4 @@
-package shipcmd
+package shipflow
 
 import (
 	"cmp"
