@@ -180,7 +180,11 @@ func (v *Operator) Enroll(ctx context.Context, signer crypto.Signer, key envelop
 		var signerKey envelope.Key
 		copy(signerKey[:], public)
 		if name := v.Trust.Holder(signerKey); name != "" {
-			next.ByKey(key).Labels[PersonLabel] = name
+			m := next.ByKey(key)
+			m.Labels[PersonLabel] = name
+			if laptop := v.Roster.ByID(member.ID(name)); laptop != nil && laptop.Labels[PersonLabel] == name {
+				m.ID = rostermerge.FreeName(v.Roster, laptop.ID) // not after the founder's laptop
+			}
 		}
 		err = v.publishRoster(ctx, signer, nil, next, cmp.Or(v.ownNode(), key))
 		if err != nil && (try == publishTries || !v.Overtaken(ctx, err)) {

@@ -18,6 +18,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/config"
@@ -71,7 +72,7 @@ func (c *Env) ExplainRevoked(ctx context.Context, err error) error {
 	return err
 }
 
-// Revocation returns a warning if the local operator's key has been revoked, or if the local node
+// Revocation returns a warning if the local operator's key is revoked or unconfirmed, or if the local node
 // knows or suspects that its own membership has been revoked. It returns nil on a robot. It also
 // returns nil if the node does not respond quickly.
 func (c *Env) Revocation(ctx context.Context) *node.Warning {
@@ -100,14 +101,26 @@ func (c *Env) Revocation(ctx context.Context) *node.Warning {
 	}
 	p := keystore.PeopleOf(set, nil)
 	key, err := keystore.PublicKey(h.KeyFile(trust.RoleOperator))
-	if err != nil || p.Holders[key] == "" || p.HasRole(key) || !safefile.Missing(h.NextKeyFile(trust.RoleOperator)) {
+	if err != nil || p.HasRole(key) || !safefile.Missing(h.NextKeyFile(trust.RoleOperator)) {
 		return nil
+	}
+	if p.Holders[key] == "" {
+		return unconfirmed(ctx, cl, v.Status)
 	}
 	name := p.Name(key)
 	if _, is := p.Find(p.Operator, name); is {
 		return &node.Warning{Text: "the operator key of " + name + " on this machine has been replaced by a newer key", Next: "use the laptop that has the new key, or restore a backup that contains it"}
 	}
 	return &node.Warning{Text: "the operator key of " + name + " has been removed from the swarm", Next: "to rejoin, ask another operator to run: starling operator invite " + name}
+}
+
+// unconfirmed returns a warning if the node is the laptop of an invited person, whose key the swarm does not know.
+func unconfirmed(ctx context.Context, cl *api.Client, s *node.Status) *node.Warning {
+	self, err := cl.Node(ctx, s.Self.ID)
+	if err != nil || self.Role != member.Base.String() || self.Labels[operator.PersonLabel] == "" {
+		return nil
+	}
+	return &node.Warning{Text: "your keys are not confirmed yet", Next: "ask the person who invited you to run: starling operator accept " + self.Labels[operator.PersonLabel]}
 }
 
 // ExplainUnreachable adds the likely cause to an error about an unreachable local node. The cause

@@ -46,6 +46,8 @@ const (
 	RobotFile = "robot.yaml"
 	// FreezeExpiryFile holds the date on which the last freeze file from this laptop expires.
 	FreezeExpiryFile = "freeze-file.expires"
+	// InviteIDFile holds the ID of the invite with which a colleague's laptop has joined.
+	InviteIDFile = "invite-id"
 )
 
 // The source file of the fleet configuration.

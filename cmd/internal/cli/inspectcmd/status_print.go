@@ -104,7 +104,7 @@ func swarmRows(s *node.Status, members []node.NodeView, a *node.Assessment) [][]
 		voters = "none yet"
 	}
 	remedy := ""
-	if s.Order != nil && !s.Quorum.OK && s.IntermittentPower && (!s.Quorum.Fixed || s.Self.Operator) && !s.Warns("no_quorum") {
+	if s.Order != nil && !s.Quorum.OK && !s.Quorum.TakesTurns && s.IntermittentPower && (!s.Quorum.Fixed || s.Self.Operator) && !s.Warns("no_quorum") {
 		remedy = "to ship without these voters, run: starling voters set laptop"
 	}
 	rows := slices.Concat(labelled("Robots", a.DescribePresence()), labelled("Health", health), labelled("Relayed", nameList(relayed)), labelled("Metered", nameList(metered)),

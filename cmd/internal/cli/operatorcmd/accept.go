@@ -100,6 +100,8 @@ func accept(ctx context.Context, c *cli.Env, name string, sent *sentKeys) error 
 			"nothing was changed: no laptop of %s has joined swarm %s", name, v.Status.Swarm)
 	case keys == nil:
 		return problem.New(api.Refused, "ask "+name+" for the command that \"starling operator join\" has printed, and run that", "this laptop has not received the keys of %s", name)
+	case slices.Contains(v.Trust.Operator().Keys, keys.Operator) && (keys.Owner.IsZero() || slices.Contains(v.Trust.Owner().Keys, keys.Owner)):
+		return problem.New(api.Refused, "to see everyone's roles, run: starling operator ls", "nothing was changed: the keys of %s are already confirmed", name)
 	case sent == nil:
 		c.Note("A laptop has joined as %s. Confirm only if the screen of %[1]s shows the same fingerprints.", name)
 	}

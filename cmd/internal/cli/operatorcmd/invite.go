@@ -11,6 +11,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/api"
 	"github.com/starling-swarm/starling/node/operator"
 )
@@ -96,6 +97,9 @@ func inviteOperator(ctx context.Context, c *cli.Env, name string, o enroll.Invit
 	}
 	if nodes := laptopsOf(v.Roster, name); len(nodes) > 0 {
 		return problem.New(api.Refused, `to finish, run "starling operator accept `+name+`". To start over, run: starling node revoke `+string(nodes[0].ID), "a laptop of %s has already joined as member %s", name, nodes[0].ID)
+	}
+	if m := v.Roster.ByID(member.ID(name)); m != nil && m.Role == member.Robot {
+		return problem.New(api.Refused, "choose another name for the person", "%s is the name of a robot", name)
 	}
 	i, err := v.Client.Invite(ctx, q)
 	if err != nil {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"slices"
 	"strings"
 
@@ -19,6 +21,7 @@ import (
 	"github.com/starling-swarm/starling/cmd/internal/cli/enroll"
 	"github.com/starling-swarm/starling/cmd/internal/keystore"
 	"github.com/starling-swarm/starling/cmd/internal/problem"
+	"github.com/starling-swarm/starling/cmd/internal/safefile"
 	"github.com/starling-swarm/starling/cmd/internal/setup"
 	"github.com/starling-swarm/starling/cmd/internal/swarmdir"
 	"github.com/starling-swarm/starling/node"
@@ -87,26 +90,40 @@ func joinOperator(ctx context.Context, c *cli.Env, args []string, links setup.Ne
 	if keys.Owner, err = keystore.PublicKey(h.KeyFile(trust.RoleOwner)); err != nil {
 		return err
 	}
-	if _, err := node.SwarmOf(h.Path("node")); err != nil {
-		err := h.OnFreePorts(func(env []string, started func() error) error {
-			cfg, err := config.Load(h.Path(swarmdir.OperatorFile), env)
-			if err != nil {
-				return err
-			}
-			if _, err := enroll.Join(ctx, c, cfg, i, enroll.JoinOptions{Applicant: &keys}); err != nil {
-				return err
-			}
-			return started()
-		})
-		if err != nil {
-			return err
-		}
+	if err := joinOnce(ctx, c, h, i, &keys); err != nil {
+		return err
 	}
 	out := &JoinResult{"starling.operator/v1", i.Swarm, string(h), name, keys.Operator, keys.Owner}
 	if err := c.Result(out, func() { printJoined(c, h, out, wait) }); err != nil || !wait {
 		return err
 	}
 	return awaitAcceptance(ctx, c, h, out)
+}
+
+// joinOnce makes the node of h a member, unless it has already joined with this invite.
+func joinOnce(ctx context.Context, c *cli.Env, h swarmdir.Dir, i *join.Invite, keys *join.Applicant) error {
+	if _, err := node.SwarmOf(h.Path("node")); err == nil {
+		used, err := os.ReadFile(h.Path(swarmdir.InviteIDFile))
+		if string(used) == i.ID || err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		old := "~/starling-" + swarmdir.ShortName(i.Swarm) + ".old"
+		return problem.New(api.Refused, fmt.Sprintf("if you were removed, you need new keys: stop the node (starling agent stop%s), then run: mv %s %s && %s", c.DirFlag(h), human.ShellQuote(string(h)), old, c.CommandLine),
+			"this invite was not used: %s has already joined swarm %s with an earlier invite", h, i.Swarm)
+	}
+	if err := safefile.Write(h.Path(swarmdir.InviteIDFile), []byte(i.ID), 0o600); err != nil {
+		return err
+	}
+	return h.OnFreePorts(func(env []string, started func() error) error {
+		cfg, err := config.Load(h.Path(swarmdir.OperatorFile), env)
+		if err != nil {
+			return err
+		}
+		if _, err := enroll.Join(ctx, c, cfg, i, enroll.JoinOptions{Applicant: keys}); err != nil {
+			return err
+		}
+		return started()
+	})
 }
 
 func printJoined(c *cli.Env, h swarmdir.Dir, out *JoinResult, waits bool) {

@@ -64,8 +64,10 @@ signs it. --require-provenance checks the original builder.`,
 func (p *promotion) run(ctx context.Context, c *cli.Env) error {
 	o := &p.flow.Build
 	switch {
-	case p.from == "" || o.Version == "" && !p.flow.Plan.Immediate(c):
-		return problem.New(api.Usage, "name the other swarm, and the version in this swarm: starling promote --from lab --version 1.4", "--from and --version are required")
+	case p.from == "":
+		return problem.New(api.Usage, "name the other swarm, and the version in this swarm: starling promote --from lab --version 1.4", "--from is required")
+	case o.Version == "" && !p.flow.Plan.Immediate(c):
+		return problem.New(api.Usage, "name the release's version in this swarm, as in: --version 1.4", "--version is required")
 	case o.Component == fleetconfig.Component:
 		return problem.New(api.Usage, "starling config apply", "settings cannot be promoted, because they name robots and hold secrets of one swarm")
 	case o.Component == manifest.AgentComponent:
@@ -73,7 +75,7 @@ func (p *promotion) run(ctx context.Context, c *cli.Env) error {
 	}
 	other, err := cli.OpenSwarm(c, p.from)
 	if err != nil {
-		return err
+		return problem.New(problem.Of(err).Code, "to list this laptop's swarms, run: starling swarm ls", "--from: %s", problem.Of(err).Reason)
 	}
 	defer cli.Disconnect(other)
 	target, err := cli.CatchUp(ctx, c)

@@ -56,6 +56,13 @@ func restoreInto(ctx context.Context, c *cli.Env, h swarmdir.Dir, b *keystore.Ba
 	if !slices.Contains(people.Operator, mine) {
 		return problem.New(api.Refused, "restore the backup into a new directory with --dir", "cannot restore into %s: the swarm does not accept its operator key", h)
 	}
+	if w := c.Revocation(ctx); w != nil {
+		return problem.New(api.Refused, w.Next, "cannot restore into %s: %s", h, w.Text)
+	}
+	revokes := replaces != "none" && v.Roster.ByID(member.ID(replaces)) != nil
+	if err := confirmRestore(c, b, replaces, revokes); err != nil {
+		return err
+	}
 	if len(b.Owner) > 0 {
 		if err := inheritOwner(ctx, c, a, b, people.Name(mine)); err != nil {
 			return err
@@ -66,7 +73,7 @@ func restoreInto(ctx context.Context, c *cli.Env, h swarmdir.Dir, b *keystore.Ba
 		return err
 	}
 	out := &RestoreResult{Schema: "starling.restored/v1", Swarm: b.Swarm, Dir: string(h), Operator: string(v.Status.Self.ID), OwnerKey: slices.Contains(v.Trust.Owner().Keys, owner)}
-	if replaces != "none" && v.Roster.ByID(member.ID(replaces)) != nil {
+	if revokes {
 		if err := v.TakeTurn(ctx); err != nil {
 			return err
 		}
@@ -87,9 +94,31 @@ func restoreInto(ctx context.Context, c *cli.Env, h swarmdir.Dir, b *keystore.Ba
 		}
 		if lost, _, err := trust.PublicOf(b.Operator); err == nil && people.HasRole(lost) {
 			c.Print("The keys of %s stay valid, so that %[1]s can restore the backup on a new laptop.", people.Name(lost))
+			if len(b.Owner) > 0 {
+				c.Print("This laptop now has a copy of that owner key. To make the copy invalid, %s runs there: starling key rotate owner", people.Name(lost))
+			}
 			c.Print("If the laptop was stolen, remove them: starling operator rm%s %s --stolen", flag, human.ShellQuote(people.Name(lost)))
 		}
 	})
+}
+
+// confirmRestore prompts once for all steps of restoreInto.
+func confirmRestore(c *cli.Env, b *keystore.Backup, replaces string, revokes bool) error {
+	var steps []string
+	if len(b.Owner) > 0 {
+		steps = append(steps, "store the backup's owner key on this laptop, and make you an owner")
+	}
+	if revokes {
+		steps = append(steps, "permanently revoke the laptop "+replaces)
+	}
+	if len(steps) == 0 {
+		return nil
+	}
+	if err := c.ConfirmChange(steps, "Restore the backup?"); err != nil {
+		return err
+	}
+	c.Yes = true
+	return nil
 }
 
 // inheritOwner stores the backup's owner key. If the named user is no owner yet, it also authorizes a key of

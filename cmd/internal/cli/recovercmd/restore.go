@@ -109,6 +109,9 @@ func restoreFile(ctx context.Context, c *cli.Env, file string, o *restoreOptions
 	}
 	o.replaces = cmp.Or(o.replaces, string(b.Replaces))
 	if h := colleaguesHome(c, b); h != "" {
+		if named, err := swarmdir.Find(c.Swarm); c.Swarm != "" && c.Swarm != b.Swarm && (err != nil || !named.Dir.Same(h)) {
+			return problem.New(api.Refused, "check the file, or omit --swarm", "nothing was restored: %s is a backup of swarm %s, not of %s", file, b.Swarm, c.Swarm)
+		}
 		return restoreInto(ctx, c, h, b, o.replaces)
 	}
 	h, err := c.NewHome(swarmdir.ShortName(b.Swarm))

@@ -72,7 +72,8 @@ func (sn *Snapshot) countRollout(v *verified.View, r *order.Rollout) (c *model.R
 			c.NotRunning++
 		case hasCommitted(&h, r): // even while the robot is installing another release
 			updated = append(updated, string(m.ID))
-			if c.Committed++; !sn.isOnline(v, m.Index) {
+			c.Committed++
+			if _, seen := sn.Members[m.Index]; !sn.isOnline(v, m.Index) && (seen || !sn.justStarted()) {
 				c.Offline++
 			}
 		case !about:

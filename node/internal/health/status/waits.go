@@ -60,7 +60,7 @@ func (sn *Snapshot) rolloutWait(v *verified.View, r *order.Rollout) model.Wait {
 		return model.Wait{Reason: "updates are suspended", Until: "an operator runs: starling recover"}
 	case v.Halted:
 		return model.Wait{Reason: "updates are frozen", Until: untilUnfrozen}
-	case !q.OK:
+	case !q.OK && !q.TakesTurns:
 		return model.Wait{Reason: fmt.Sprintf("no quorum: %d of %d voters reachable, %d needed", q.Alive, len(q.Voters), q.Need), Until: untilQuorum}
 	case r.Status == order.Held:
 		state := "held"

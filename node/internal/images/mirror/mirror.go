@@ -19,6 +19,7 @@ import (
 	"github.com/starling-swarm/starling/node/internal/images/transfer"
 	"github.com/starling-swarm/starling/node/internal/inspect/history"
 	"github.com/starling-swarm/starling/node/internal/membership/cluster"
+	"github.com/starling-swarm/starling/node/internal/membership/policy"
 	"github.com/starling-swarm/starling/node/internal/signed/documents"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
 	"github.com/starling-swarm/starling/node/internal/wording"
@@ -39,7 +40,7 @@ type Config struct {
 }
 
 // A Mirror downloads the images of the current releases into the cache, if this node is a base station
-// or a laptop that votes. It is safe for concurrent use.
+// or a laptop that votes or may take its turn. It is safe for concurrent use.
 type Mirror struct {
 	Config
 	replan chan struct{}    // capacity 1; a release document has arrived
@@ -71,7 +72,7 @@ func (m *Mirror) Run(ctx context.Context) error {
 		v := m.Cluster.View()
 		var wanted []target
 		var again <-chan time.Time // health reports and concurrent rollouts change without a new view
-		if m.isBase(v) || m.Cluster.OperatorNode && v.IsVoter() {
+		if m.isBase(v) || m.Cluster.OperatorNode && (v.IsVoter() || policy.LaptopsTakeTurns(v.Roster, v.Electorate)) {
 			wanted, again = m.targets(v), time.After(m.Cluster.Timing.Pull)
 		}
 		if !slices.Equal(wanted, current) {

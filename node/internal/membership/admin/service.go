@@ -195,7 +195,7 @@ func (ad *Service) Do(ctx context.Context, do func(ctx context.Context, v *verif
 	if !ad.Cluster.IsReady() {
 		return nodeerr.ErrNotReady
 	}
-	if !ad.KeyIsValid(ad.Cluster.View()) { // an owner may have authorized it while this node was offline
+	if v := ad.Cluster.View(); !ad.KeyIsValid(v) && len(v.Roster.Members) > 1 { // an owner may have authorized it while this node was offline
 		ad.Syncer.CatchUp(ctx)
 	}
 	if !ad.KeyIsValid(ad.Cluster.View()) {
