@@ -48,7 +48,7 @@ test("a healthy fleet is green, and its laptops and base stations are set apart"
   assert.equal(await panel(page, "Robots").getByRole("rowheader").count(), 4);
   assert.deepEqual(await panel(page, "Laptops and base stations").getByRole("link").allInnerTexts(), ["base", "laptop", "spare-laptop"]);
   await row(page, "r1").getByRole("link").click();
-  await sees(panel(page, "r1"), "version 12");
+  await sees(panel(page, "State and actions"), "version 12");
   assert.deepEqual(page.faults, []);
   await page.close();
 });
