@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -77,6 +78,10 @@ func TestDelta(t *testing.T) {
 	}
 	chunks := row("starling, chunks")
 	require.Less(t, row("starling, pack")*2, chunks, "%s", out.String())
+	if _, err := exec.LookPath("zsync"); err != nil {
+		t.Skip("the rest needs zsync")
+	}
+	require.Less(t, row("zsync -z"), row("zsync"), "%s", out.String())
 }
 
 func TestCommandRefuses(t *testing.T) {

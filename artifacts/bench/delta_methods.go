@@ -30,6 +30,8 @@ var deltaMethods = []deltaMethod{
 	{"starling, pack", starlingPack},
 	{"starling, chunks", starlingChunks},
 	{"rsync -z", rsyncDelta},
+	{"zsync", zsyncPlain},
+	{"zsync -z", zsyncPacked},
 	{"zstd --patch-from -3", zstdPatch("-3")},
 	{"zstd --patch-from -19", zstdPatch("-19")},
 	{"bsdiff", bsdiffPatch},
