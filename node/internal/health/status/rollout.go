@@ -143,8 +143,13 @@ func (sn *Snapshot) mayHaveMissedUpdate(v *verified.View, r *order.Rollout, h *m
 	if p == nil || sn.Started.Unix() <= p.Created || sn.isOnline(v, h.Robot) {
 		return false
 	}
-	if _, seen := sn.Members[h.Robot]; !r.Opened.Has(int(h.Robot)) {
-		return r.Stage == order.Done && !seen // it may have caught up
+	_, seen := sn.Members[h.Robot]
+	opened, deferred := r.Opened.Has(int(h.Robot)), h.Release == r.Release.Digest && h.Result != member.Failed
+	if r.Stage == order.Done && !seen && (!opened || deferred) {
+		return true // it may have caught up
+	}
+	if !opened {
+		return false
 	}
 	if s := sn.State; s != nil && s.Rollout != nil && s.Rollout.ID == r.ID && len(s.Rollout.Records) > 0 {
 		return slices.ContainsFunc(s.Rollout.Records, func(x rollout.Record) bool { return x.Robot == h.Robot && x.Running && x.Sequence > h.Sequence })

@@ -145,4 +145,9 @@ func TestRobotWithoutAReportIsPendingAfterARollback(t *testing.T) {
 	f.Plans = map[manifest.Digest]*rollout.Plan{r.Plan: {Created: f.Started.Unix() - 60}}
 	r.Stage, r.Opened = order.Done, nil
 	require.Equal(t, []string{"r01", "r02"}, f.rolloutOf(f.View).Missing, "they may have caught up while this node was off")
+
+	r.Opened = member.Set(nil).With(1).With(2)
+	f.report(1, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: member.Staged, Result: member.Deferred, Generation: 99})
+	f.report(2, member.ProgramRunning, member.Health{Running: release10, Release: release11, Phase: member.Reverted, Result: member.Failed, Generation: 99})
+	require.Equal(t, []string{"r01"}, f.rolloutOf(f.View).Missing, "so may a robot that its batch has deferred, unless it has failed")
 }
