@@ -266,7 +266,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		return nil
 	}
 	follows := p.isSettings() && c.followsProgram(p.Robot, to) // the program's switch was checked
-	h.formality = follows
+	h.formality = follows || p.isSettings() && changesNoValue(p.Robot, was.Committed, to)
 	installed := slices.ContainsFunc(p.Robot.Payloads, func(q *Payload) bool { return !q.isSettings() && len(c.historyOf(q).good) > 0 })
 	if was.Committed.IsZero() || follows || !installed { // the switch takes no program out of service
 		h.out = 0

@@ -168,6 +168,11 @@ func (c *Checker) followsProgram(m *Machine, settings manifest.Ref) bool {
 	})
 }
 
+// changesNoValue reports whether each program of robot m has the same values in both versions of the settings.
+func changesNoValue(m *Machine, from, to manifest.Ref) bool {
+	return !slices.ContainsFunc(m.Payloads, func(p *Payload) bool { return !p.isSettings() && !maps.Equal(p.Values(from), p.Values(to)) })
+}
+
 // keepsLastGoodPair reports whether the active release of a program has failed on robot m, and the active
 // settings would change that program's values. These settings then wait. The caller holds mu.
 func (c *Checker) keepsLastGoodPair(m *Machine, o *order.Order) bool {

@@ -26,8 +26,8 @@ type payloadHistory struct {
 	wrongSince time.Duration // since when it has run an uncommitted release; 0 if it does not
 	// interrupted is set if a person has stopped the program, or the node has restarted, during its last trial.
 	interrupted bool
-	// formality is set while settings that follow a joint switch have changed no values. Their trial
-	// then has nothing to test.
+	// formality is set while a switch of the settings has changed no values, as after a joint switch. Its
+	// trial then has nothing to test.
 	formality bool
 	// leftByHand is the release that an operator has rolled back on this robot only, until the robot commits
 	// it again or a newer one.
