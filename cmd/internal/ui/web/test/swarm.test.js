@@ -148,7 +148,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await show(page, "Releases");
   await sees(panel(page, "Rollouts").getByRole("row", { name: /^1: app 1\.1 \d{4}-/ }), "completed");
   await sees(panel(page, "Rollouts").getByRole("row", { name: /^2: app 1\.2 / }), "navigation lost its heartbeat");
-  await panel(page, "Releases").getByRole("row", { name: "app 1.1 active 12" }).waitFor();
+  await panel(page, "Releases").getByRole("row", { name: /^app 1\.1 active .*oll back.* 12$/ }).waitFor();
   await show(page, "Fleet");
 
   // The demo's canaries are random, and a robot that has failed a release gives another answer to a retry.
@@ -157,7 +157,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   const row = panel(page, "Robots").getByRole("row", { name: new RegExp(`${robot}, `) });
   await row.getByRole("link").click();
   const sign = async (what, title, phrase, result) => {
-    await button(panel(page, robot), what).click();
+    await button(panel(page, "State and actions"), what).click();
     const sheet = page.getByRole("dialog", { name: title });
     await sheet.getByLabel("Passphrase").fill(phrase);
     await button(sheet, /now$/).click();
@@ -168,7 +168,7 @@ test("a person lists past rollouts, and manages one robot", async () => {
   await sign("Pin app", `Pin app on ${robot}`, "not the one", "wrong passphrase");
   assert.equal((await labels())["pin.app"], undefined);
   await sign("Pin app", `Pin app on ${robot}`, passphrase, `${robot} is pinned to 1.1`);
-  await sees(panel(page, robot), "pinned to 1.1");
+  await sees(panel(page, "State and actions"), "pinned to 1.1");
   assert.equal((await labels())["pin.app"], "1.1 -");
   await accessible(page);
   await page.screenshot({ path: join(pictures, "robot.png") });
