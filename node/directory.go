@@ -27,8 +27,8 @@ func Found(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25
 
 // FoundForDevelopment is like Found, but the operator's node is the swarm's only voter from its first start.
 // Such a swarm needs no bootstrap. Another operator's node takes the seat if it needs a decision while the
-// voter is offline. Its robots
-// keep a release after a trial of three seconds, unless a plan or their configuration sets that time.
+// voter is offline. The robots keep a release after a trial of three seconds, unless a plan or their
+// configuration sets that time.
 func FoundForDevelopment(path, swarm string, name member.ID, b *trust.Bundle, operatorKey ed25519.PrivateKey) error {
 	founder := make([]member.Member, 1)
 	policy.Policy{FixedVoters: true, Development: true}.Store(founder)
