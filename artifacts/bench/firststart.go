@@ -87,7 +87,7 @@ func (b *bench) firstStartRound(ctx context.Context, s system, round int) (r fir
 	if err != nil {
 		return r, err
 	}
-	f, err := b.newOperator(ctx, self, network)
+	f, err := b.newOperator(ctx, self, network, node.DefaultProfile)
 	if err != nil {
 		return r, err
 	}

@@ -20,12 +20,13 @@ import (
 
 // fleet is an operator's node and its robots, each in its own network namespace.
 type fleet struct {
-	b      *bench
-	dir    string
-	self   string // path of the starling command
-	robots int
-	netns  *netnsNetwork
-	nodes  []*exec.Cmd // by member; 0 is the operator's
+	b       *bench
+	dir     string
+	self    string // path of the starling command
+	robots  int
+	profile string // the network profile of all members
+	netns   *netnsNetwork
+	nodes   []*exec.Cmd // by member; 0 is the operator's
 }
 
 // starling returns the path of the starling command built from this source tree. Unless b.rtoMax is set,
@@ -54,13 +55,13 @@ func (b *bench) newFleet(ctx context.Context, self string, robots int, uplink in
 	if err != nil {
 		return nil, err
 	}
-	return b.newFleetOn(ctx, self, network)
+	return b.newFleetOn(ctx, self, network, node.DefaultProfile)
 }
 
 // newFleetOn is like newFleet, but uses the given network. The fleet takes ownership of the
-// network. initFlags are further flags for "starling init".
-func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork, initFlags ...string) (*fleet, error) {
-	f, err := b.newOperator(ctx, self, network, initFlags...)
+// network.
+func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwork, profile string) (*fleet, error) {
+	f, err := b.newOperator(ctx, self, network, profile)
 	if err != nil {
 		return nil, err
 	}
@@ -75,13 +76,13 @@ func (b *bench) newFleetOn(ctx context.Context, self string, network *netnsNetwo
 
 // newOperator creates a fleet whose robots have not been started yet. The fleet takes ownership of
 // network.
-func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork, initFlags ...string) (*fleet, error) {
+func (b *bench) newOperator(ctx context.Context, self string, network *netnsNetwork, profile string) (*fleet, error) {
 	dir, err := os.MkdirTemp(b.dir, "fleet-")
 	if err != nil {
 		return nil, errors.Join(err, network.close())
 	}
-	f := &fleet{b: b, dir: dir, self: self, robots: len(network.members) - 1, netns: network}
-	if err := f.bootstrap(ctx, initFlags); err != nil {
+	f := &fleet{b: b, dir: dir, self: self, robots: len(network.members) - 1, netns: network, profile: profile}
+	if err := f.bootstrap(ctx); err != nil {
 		return nil, errors.Join(err, f.close())
 	}
 	return f, nil
@@ -109,8 +110,8 @@ func (f *fleet) socket(i int) string {
 }
 
 // bootstrap starts the operator's node, ships release 1.0 and writes an invite.
-func (f *fleet) bootstrap(ctx context.Context, initFlags []string) error {
-	if _, err := f.run(ctx, append([]string{"init", "orchard", "--dir", f.home()}, initFlags...)...); err != nil {
+func (f *fleet) bootstrap(ctx context.Context) error {
+	if _, err := f.run(ctx, "init", "orchard", "--dir", f.home(), "--profile", f.profile); err != nil {
 		return err
 	}
 	if err := f.start(0, "agent", "--dir", f.home()); err != nil {
@@ -133,11 +134,11 @@ func (f *fleet) bootstrap(ctx context.Context, initFlags []string) error {
 func (f *fleet) invite() string { return filepath.Join(f.dir, "invite.json") }
 
 // shortenFirstTrial configures the robots to commit release 1.0 after it has been healthy for one
-// second instead of one minute. The robots have no other custom setting. For later releases, the
-// rollout plan sets this duration.
+// second instead of one minute. For later releases, the rollout plan sets this duration. The file also
+// has the swarm's profile, because "starling join" does not add it to an existing file.
 func (f *fleet) shortenFirstTrial() (err error) {
 	for i := 1; i <= f.robots; i++ {
-		config := fmt.Sprintf("dir: node\nname: r%d\ncomponents:\n  app:\n    min_healthy: 1s\n", i)
+		config := fmt.Sprintf("dir: node\nname: r%d\nprofile: %s\ncomponents:\n  app:\n    min_healthy: 1s\n", i, f.profile)
 		err = errors.Join(err, os.MkdirAll(f.robot(i), 0o700), os.WriteFile(filepath.Join(f.robot(i), "robot.yaml"), []byte(config), 0o600))
 	}
 	return err

@@ -192,7 +192,7 @@ func (b *bench) round(ctx context.Context, c forecast, round int) (r forecastRou
 	if err != nil {
 		return r, err
 	}
-	f, err := b.newFleetOn(ctx, self, network)
+	f, err := b.newFleetOn(ctx, self, network, node.DefaultProfile)
 	if err != nil {
 		return r, err
 	}

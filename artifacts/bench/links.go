@@ -22,8 +22,8 @@ type linkCase struct {
 	sizeMiB     int
 	// robots is the size of the fleet. Zero means linkRobots.
 	robots int
-	// initFlags are further flags for "starling init".
-	initFlags []string
+	// profile is the network profile of all members. Empty means the default.
+	profile string
 	// canary limits the transfer to the first robot, which downloads alone.
 	canary bool
 	// aim is the target time as a multiple of the best possible time. Zero means no target.
@@ -80,7 +80,7 @@ var (
 	}
 	slowCase = linkCase{
 		name: "link-slow", about: "12 MiB, 2 Mbit/s, 600 ms round trip, 3 % loss, profile mesh", aim: 1.4, rivals: mainRivals,
-		sizeMiB: 12, uplink: radioUplink(2), link: link{Delay: 300 * ms, Loss: 0.03}, initFlags: []string{"--profile", "mesh"},
+		sizeMiB: 12, uplink: radioUplink(2), link: link{Delay: 300 * ms, Loss: 0.03}, profile: "mesh",
 	}
 	weakUplinksCase = linkCase{
 		name: "weak-uplinks", about: "24 MiB to 6 robots that send 1 Mbit/s, the laptop 40 Mbit/s, 50 ms round trip, 1 % loss",

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -126,7 +127,7 @@ func (c linkCase) prepareNodes(ctx context.Context, b *bench, s system, im *imag
 	if err != nil {
 		return nil, err
 	}
-	f, err := b.newFleetOn(ctx, self, network, c.initFlags...)
+	f, err := b.newFleetOn(ctx, self, network, cmp.Or(c.profile, node.DefaultProfile))
 	if err != nil {
 		return nil, err
 	}
