@@ -19,6 +19,10 @@ const (
 	// a shorter time resends much data that TCP would have delivered.
 	stallRTTs  = 8
 	stallSlack = 300 * time.Millisecond
+	// idleStallRTTs and idleStallSlack replace them while the stream has no new data to send. The other
+	// lanes are then idle, and the peer cannot read on until the late segment arrives.
+	idleStallRTTs  = 3
+	idleStallSlack = 150 * time.Millisecond
 	// overdueStalls is how many stall timeouts a segment may take on a lane that does make progress.
 	overdueStalls = 3
 )
@@ -96,6 +100,9 @@ func (c *Conn) backlogged(now time.Time) bool {
 // no lane and resends nothing. c.mu is held.
 func (c *Conn) findStalls(now time.Time) {
 	timeout := stallRTTs*c.path.rtt + stallSlack
+	if c.out.sent == c.out.written {
+		timeout = idleStallRTTs*c.path.rtt + idleStallSlack
+	}
 	stalled := func(l *lane) bool { return len(l.flights) > 0 && now.Sub(l.progress) > timeout }
 	working := slices.ContainsFunc(c.lanes, func(l *lane) bool { return !stalled(l) })
 	for _, l := range c.lanes {

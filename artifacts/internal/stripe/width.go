@@ -13,6 +13,10 @@ const (
 	// streams of a node therefore share these numbers of lanes.
 	nodeBBRLanes       = 8
 	nodeLossBasedLanes = 60
+	// Under heavy loss, a BBR connection spends much of its time in retransmission timeouts. These
+	// limits then replace maxBBRLanes and nodeBBRLanes.
+	heavyLossBBRLanes     = 6
+	nodeHeavyLossBBRLanes = 24
 	// A round-trip time of at most 4/3 of its minimum plus queueSlack shows that the link is not
 	// saturated.
 	queueSlack = 10 * time.Millisecond
@@ -58,14 +62,24 @@ func (w *width) grow(now time.Time, p *path, lanes int, backlogged bool, senders
 	if !hasRoom && !(mayBeJitter && mayGain) {
 		return false
 	}
-	most := min(maxBBRLanes, nodeBBRLanes/senders)
-	if w.lossBased {
-		most = min(maxLossBasedLanes, nodeLossBasedLanes/senders)
+	want := min(w.limit(p, senders), lanes+spare)
+	if !p.losesHeavily() { // otherwise each step would take seconds, because handshakes lose packets too
+		want = min(want, max(4, 2*w.want))
 	}
-	want := min(max(4, 2*w.want), most, lanes+spare)
 	if want <= w.want {
 		return false
 	}
 	w.want, w.grown, w.rate = want, now, rate
 	return true
+}
+
+// limit returns the most lanes that a stream may request, if the node has this many sending streams.
+func (w *width) limit(p *path, senders int) int {
+	switch {
+	case w.lossBased:
+		return min(maxLossBasedLanes, nodeLossBasedLanes/senders)
+	case p.losesHeavily():
+		return min(heavyLossBBRLanes, nodeHeavyLossBBRLanes/senders)
+	}
+	return min(maxBBRLanes, nodeBBRLanes/senders)
 }

@@ -35,3 +35,21 @@ func TestLaneCountWithoutBBR(t *testing.T) {
 		require.Equal(t, c.want, w.want, name)
 	}
 }
+
+func TestHeavyLossOpensAllLanesInOneStep(t *testing.T) {
+	for name, c := range map[string]struct {
+		lossBased     bool
+		retransmitted int64
+		senders, want int
+	}{
+		"light loss":           {true, 20, 4, 4},
+		"heavy loss":           {true, 100, 4, nodeLossBasedLanes / 4},
+		"light loss, with BBR": {false, 20, 4, nodeBBRLanes / 4},
+		"heavy loss, with BBR": {false, 100, 4, nodeHeavyLossBBRLanes / 4},
+	} {
+		w := width{want: 1, lossBased: c.lossBased}
+		p := path{minRTT: 60 * time.Millisecond, rtt: 65 * time.Millisecond, packets: 1000, retransmitted: c.retransmitted}
+		require.True(t, w.grow(time.Unix(1000, 0), &p, 1, true, c.senders, maxEndpointLanes), name)
+		require.Equal(t, c.want, w.want, name)
+	}
+}
