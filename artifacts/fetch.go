@@ -28,6 +28,7 @@ type fetch struct {
 	retries      map[envelope.Key]retry // retry state of members without a session
 	began        time.Time
 	deferring    bool            // expensive candidates are not tried, in favor of cheaper ones
+	peers        int             // the number of candidates at the last lookup, with or without a session
 	nextLookup   time.Time       // when to list the candidates again
 	checked      time.Time       // when checkStalls last ran
 	dial         context.Context // for dials only; canceled when the image is complete

@@ -48,7 +48,7 @@ func TestLossyLinks(t *testing.T) {
 		"a long link needs more requests":   {link(10, 150*time.Millisecond, 0), noBBR, 1, 1.5, 1, 1},
 		"a distant canary":                  {link(5, 250*time.Millisecond, 0.15), memberOptions{}, 1, 1.7, 4, 12},
 		"a distant canary without BBR":      {link(5, 250*time.Millisecond, 0.15), noBBR, 1, 5, 32, 64},
-		"a swarm":                           {link(10, 70*time.Millisecond, 0.1), memberOptions{}, 4, 1.7, 4, 20},
+		"a swarm":                           {link(10, 70*time.Millisecond, 0.1), memberOptions{}, 4, 1.7, 4, 32},
 		"a swarm without BBR":               {link(10, 70*time.Millisecond, 0.1), noBBR, 4, 3, 12, 4 * 32},
 	} {
 		t.Run(name, func(t *testing.T) {

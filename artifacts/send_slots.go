@@ -44,7 +44,7 @@ const distantRTT = 20 * time.Millisecond
 // slotShare pieces in its pipeline. Only that fraction of the pipelined pieces is being uploaded at
 // any time and needs a slot. The rest of the pipeline consists of offers and requests in transit,
 // and of headroom that lets the throughput grow.
-const slotShare = 3
+const slotShare = 1.5
 
 // allSlots is how many pieces a node must have uploaded before all maxSendSlots slots are open. It
 // starts with one slot and opens one more after each piece.

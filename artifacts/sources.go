@@ -48,7 +48,9 @@ func (f *fetch) tiers() (tiers []*tier) {
 		}
 		return tiers[i]
 	}
-	for _, k := range f.x.cfg.Peers.Candidates() {
+	candidates := f.x.cfg.Peers.Candidates()
+	f.peers = len(candidates)
+	for _, k := range candidates {
 		if f.live[k] == nil && !f.scheduler.Out(peerOf(k)) {
 			t := of(k)
 			t.candidates = append(t.candidates, k)
@@ -159,7 +161,7 @@ func (f *fetch) fill(ctx context.Context, g *errgroup.Group, t *tier, limit int,
 		if !f.isDue(k, now) {
 			continue
 		}
-		if t.opening() >= maxOpening {
+		if t.opening() >= max(maxOpening, swarmOpening/f.peers) {
 			return
 		}
 		if len(t.live) >= limit {

@@ -147,3 +147,23 @@ func TestRemotePeersGetRepeatsOnlyIfTheyForwardSlowly(t *testing.T) {
 		require.Equal(t, map[bool]int{false: 3 * pieces, true: pieces}[forward], sent)
 	}
 }
+
+// On a long link, the seed learns late of the pieces that members forward. Repeats would then take
+// its uplink from pieces that no member has yet.
+func TestNoRepeatsWhileForwardedPiecesMayBeInTransit(t *testing.T) {
+	const pieces = 24
+	o := NewOffers(pieces, rand.New(rand.NewPCG(1, 2)))
+	o.Mine(all(pieces))
+	for _, p := range []Peer{"a", "b", "c"} {
+		o.Join(p, nil)
+		o.SetPipeline(p, MaxPipeline)
+	}
+	offers := o.Next()
+	require.Len(t, offers, pieces)
+	for _, of := range offers[:pieces/2] {
+		o.Has(of.Peer, []uint32{uint32(of.Piece)})
+		require.Empty(t, o.Next())
+	}
+	o.Has(offers[pieces/2].Peer, []uint32{uint32(offers[pieces/2].Piece)})
+	require.NotEmpty(t, o.Next(), "no member has forwarded anything")
+}

@@ -67,7 +67,9 @@ func (o *Offers) HoldRepeats(hold bool) { o.noRepeats = hold }
 // Remote peers may share the link to their site, so they must forward far less than the seed sends.
 func (o *Offers) repeatsAt(c Cost) manifest.Bitmap {
 	const behindPercent, leastShare = 60, 5 // of what they could have forwarded; the inverse of the seed's share
-	slow := 100*o.forwarded < behindPercent*(len(o.peers)-1)*o.completed && o.completed+o.forwarded < leastShare*o.completed
+	// A forwarded piece spends about as long in transit as an offered one, so the newest pieces do not count.
+	forwardable := (len(o.peers) - 1) * (o.completed - o.inTransit())
+	slow := 100*o.forwarded < behindPercent*forwardable && o.completed+o.forwarded < leastShare*o.completed
 	if c >= Remote {
 		slow = o.completed >= staleOfferAge && o.forwarded < o.completed/2
 	}
@@ -75,6 +77,14 @@ func (o *Offers) repeatsAt(c Cost) manifest.Bitmap {
 		return nil
 	}
 	return o.lacking()
+}
+
+// inTransit returns the number of outstanding offers.
+func (o *Offers) inTransit() (n int) {
+	for _, t := range o.peers {
+		n += t.offered.Count()
+	}
+	return n
 }
 
 // remoteIdleRounds is how many periods without progress must pass before a seed first repeats
