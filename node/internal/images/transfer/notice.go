@@ -31,24 +31,22 @@ const nearbyRTT = 5 * time.Millisecond
 // images, from local storage or from a few members. Unlike other documents, a notice is requested
 // by the pair of images instead of by its digest, so it is verified before it is stored.
 //
-// A download waits for this call. A node that favours low latency (see cluster.State.IsEager)
-// therefore gives up as soon as an operator's node responds that it has no notice. AwaitNotice can
-// still find the notice later.
+// A download waits for this call. It therefore gives up as soon as an operator's node responds that it
+// has no notice. AwaitNotice can still find the notice later.
 func (ts *Service) Notice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
 	v := ts.Cluster.View()
 	if x, err := ts.Cache.Notice(v, from, to); err == nil {
 		return x, nil
 	}
-	return ts.requestNotice(ctx, v, ts.Cluster.Candidates(), from, to, ts.Cluster.IsEager(v))
+	return ts.requestNotice(ctx, v, ts.Cluster.Candidates(), from, to, true)
 }
 
 // AwaitNotice waits for the notice of a pack that is still being built. Only operator nodes build
 // packs, so it polls them with exponential backoff.
 func (ts *Service) AwaitNotice(ctx context.Context, from, to manifest.Digest) (*delta.Notice, error) {
-	if v := ts.Cluster.View(); ts.Cluster.IsEager(v) { // a robot may have imported a pack that no operator has
-		if x, err := ts.requestNotice(ctx, v, ts.Cluster.Candidates(), from, to, false); err == nil {
-			return x, nil
-		}
+	// A robot may have imported a pack that no operator has.
+	if x, err := ts.requestNotice(ctx, ts.Cluster.View(), ts.Cluster.Candidates(), from, to, false); err == nil {
+		return x, nil
 	}
 	for pause := ts.Cluster.Timing.Call / noticePollDivisor; async.Sleep(ctx, pause); pause *= 2 {
 		v := ts.Cluster.View()
