@@ -151,7 +151,7 @@ const (
 	// would congest the shared radio channel and have to retry.
 	maxOpening = 2
 	// swarmOpening raises that limit in a small swarm, to about this many sessions for all members
-	// together. On a long or lossy link, each handshake takes seconds.
+	// together, and at most one for each missing piece. On a long or lossy link, each handshake takes seconds.
 	swarmOpening = 16
 	// MaxServed limits the streams that are served concurrently, and MaxServedPerPeer limits those
 	// of one member. Further streams are reset, and their peers retry later.

@@ -161,7 +161,7 @@ func (f *fetch) fill(ctx context.Context, g *errgroup.Group, t *tier, limit int,
 		if !f.isDue(k, now) {
 			continue
 		}
-		if t.opening() >= max(maxOpening, swarmOpening/f.peers) {
+		if t.opening() >= max(maxOpening, min(swarmOpening/f.peers, f.scheduler.Missing())) {
 			return
 		}
 		if len(t.live) >= limit {
