@@ -139,7 +139,8 @@ type doubt struct {
 // inspect compares entry e with the manifest without reading it. It returns nil if that is sufficient.
 func (c *alterationCheck) inspect(e int) (*doubt, error) {
 	entry := &c.img.m.Entries[e]
-	differs := c.img.compareEntry(c.t, entry)
+	s, err := c.t.stat(entry.Path) // after an error, the stamp is zero and the file is read
+	differs := c.img.compareEntry(c.t, entry, s, err)
 	if errors.Is(differs, ErrDamaged) {
 		c.altered = c.altered.With(e)
 	} else if differs != nil {
@@ -148,7 +149,6 @@ func (c *alterationCheck) inspect(e int) (*doubt, error) {
 	if entry.Bytes == 0 {
 		return nil, nil
 	}
-	s, _ := c.t.stat(entry.Path) // after an error, the stamp is zero and the file is read
 	c.modified[e] = s.modified
 	verified, changed := c.compareStamp(e, s)
 	if verified && differs == nil && !c.readAll {

@@ -275,18 +275,20 @@ func (b *contents) compareShape() error {
 		return err
 	}
 	for e := range b.m.Entries {
-		if err := b.compareEntry(t, &b.m.Entries[e]); err != nil {
+		entry := &b.m.Entries[e]
+		s, unread := t.stat(entry.Path)
+		if err := b.compareEntry(t, entry, s, unread); err != nil {
 			return err
 		}
 	}
 	return b.strays(t, func(p string) error { return fmt.Errorf("%w: %q is not in the manifest", ErrDamaged, p) })
 }
 
-func (b *contents) compareEntry(t *tree, e *manifest.Entry) error {
+// compareEntry compares e with s and err, the results of stat for its path.
+func (b *contents) compareEntry(t *tree, e *manifest.Entry, s status, err error) error {
 	if t.isPlaceholder(e) {
 		return nil
 	}
-	s, err := t.stat(e.Path)
 	if err != nil {
 		if transient(err) {
 			return err
