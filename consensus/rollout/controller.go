@@ -195,7 +195,7 @@ func (s *State) batches() uint64 {
 
 // observe proposes a decision that writes the relevant health reports to the log. To combine
 // several reports in one decision, it waits until the first report has been pending for BatchDelay,
-// or until MaxObserved reports are pending.
+// or until MaxObserved reports are pending. It does not wait if a robot switches alone, as voters do.
 func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}
@@ -214,11 +214,18 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	case c.since.IsZero():
 		c.since = now
 	}
-	if !c.noneProposed(now, KindObserve) || (now.Sub(c.since) < BatchDelay && len(worth) < MaxObserved) {
+	reported, is := e.(Reported)
+	alone := is && c.state.switchesAlone(reported.Health.Robot)
+	if !c.noneProposed(now, KindObserve) || (now.Sub(c.since) < BatchDelay && len(worth) < MaxObserved && !alone) {
 		return Decision{}, false
 	}
 	c.since = time.Time{}
 	return c.propose(now, Decision{Kind: KindObserve, Observe: worth}), true
+}
+
+// switchesAlone reports whether the open batch of the current rollout consists of this robot.
+func (s *State) switchesAlone(robot member.Index) bool {
+	return !s.Rollout.ended() && s.Rollout.Open.Count() == 1 && s.Rollout.Open.Has(int(robot))
 }
 
 // advance proposes a decision that advances the rollouts if a transition is due. To find out, it

@@ -4,10 +4,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip/member"
-	"github.com/stretchr/testify/require"
 )
 
 // leader drives a Controller against a real state, using only the Controller's deadlines.
@@ -110,6 +111,21 @@ func TestControllerFailure(t *testing.T) {
 	require.GreaterOrEqual(t, g.state.Rollout.Status, order.RollingOff)
 	require.Contains(t, g.state.Rollout.Reason, "canary failed: 1 of 2")
 	require.Equal(t, 1, l.proposals[KindObserve])
+}
+
+// No other robot's report can join that of a robot that switches alone.
+func TestControllerLogsASingleRobotsReportAtOnce(t *testing.T) {
+	for canaries, observed := range map[int]int{1: 1, 2: 0} {
+		g := newRig(t, 10, 4, 1)
+		g.installed("app", "1.0.0", 1)
+		g.release("1.1.0", 2)
+		g.plan.CanaryMin = uint16(canaries)
+		require.NoError(t, g.apply(g.startOf("1.1.0")))
+		l := newLeader(g)
+		require.Equal(t, canaries, g.state.Rollout.Open.Count())
+		l.say(g.health(members(g.state.Rollout.Open)[0], func(h *member.Health) { h.Phase = member.Armed }))
+		require.Equal(t, observed, l.proposals[KindObserve])
+	}
 }
 
 // TestControllerSilence checks that silent robots fail at the deadline, and that the pulse keeps

@@ -194,9 +194,14 @@ func (ab *arbiter) isUnlogged(v *verified.View, a *order.Armed) bool {
 func (ab *arbiter) awaitLogged(ctx context.Context, a *order.Armed) {
 	ctx, cancel := context.WithTimeout(ctx, ab.Cluster.Timing.Call/2)
 	defer cancel()
-	for range async.Every(ctx, ab.Cluster.Timing.Heartbeat/30) {
-		if ctx.Err() != nil || !ab.isUnlogged(ab.Cluster.View(), a) {
+	recheck := time.NewTicker(ab.Cluster.Timing.Heartbeat / 30) // for a new order, replica or snapshot
+	defer recheck.Stop()
+	for applied := ab.Voter.applied.Next(); ab.isUnlogged(ab.Cluster.View(), a); applied = ab.Voter.applied.Next() {
+		select {
+		case <-ctx.Done():
 			return
+		case <-applied:
+		case <-recheck.C:
 		}
 	}
 }

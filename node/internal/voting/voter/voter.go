@@ -107,6 +107,7 @@ type Voter struct {
 	streams     atomic.Pointer[raftStreams]
 	reports     chan rollout.Reported // for the leader's controller; robots resend dropped reports
 	seatChanged *async.Broadcast      // Serving or seating has changed
+	applied     async.Broadcast       // the replica has applied a decision
 	wasUpToDate atomic.Bool           // the voter knows which order is the newest
 	seating     seating
 	carryWait   carryWait
@@ -239,6 +240,7 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v), FirstStart: first,
 		Streams: streams, Checker: vt.check, Push: vt.pushSignature, Heartbeat: vt.Cluster.Timing.Heartbeat, Log: vt.Log,
 		Applied: func(index uint64, decision []byte) {
+			vt.applied.Wake()
 			vt.Audit.RecordApplied(v.Generation(), index, decision)
 			select {
 			case applied <- decision:
