@@ -18,9 +18,10 @@ import (
 // Slots holds the images in a component's two slots and its most recent delta pack. They are served
 // to other members while they are on disk.
 type Slots struct {
-	cache *Cache
-	dir   func(update.Slot) string // returns the driver's directory for a slot
-	state string                   // the component's state directory, for journals and the pack
+	cache    *Cache
+	dir      func(update.Slot) string // returns the driver's directory for a slot
+	state    string                   // the component's state directory, for journals and the pack
+	prefills [2]prefillGuard
 
 	mu   sync.Mutex // guards the fields below; never held across I/O
 	held [2]servedImage
@@ -58,10 +59,7 @@ func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*
 	if err := s.drop(slot); err != nil {
 		return nil, err
 	}
-	img, err := store.Open(store.Config{
-		Dir: s.dir(slot), Journal: s.journal(slot), Index: filepath.Join(s.state, "index-"+slot.String()), Manifest: m, Log: s.cache.log,
-		ReadOnly: readOnly,
-	})
+	img, err := s.openImage(slot, m, readOnly)
 	if err != nil {
 		return nil, err
 	}
@@ -72,12 +70,20 @@ func (s *Slots) Reopen(slot update.Slot, m *manifest.Manifest, readOnly bool) (*
 	return img, nil
 }
 
+func (s *Slots) openImage(slot update.Slot, m *manifest.Manifest, readOnly bool) (*store.Image, error) {
+	return store.Open(store.Config{
+		Dir: s.dir(slot), Journal: s.journal(slot), Index: filepath.Join(s.state, "index-"+slot.String()), Manifest: m, Log: s.cache.log,
+		ReadOnly: readOnly,
+	})
+}
+
 func (s *Slots) journal(slot update.Slot) string {
 	return filepath.Join(s.state, "journal-"+slot.String())
 }
 
-// drop stops serving the image in the slot.
+// drop stops serving the image in the slot. It precedes every other use of the slot's directory.
 func (s *Slots) drop(slot update.Slot) error {
+	s.prefills[slot].stop()
 	s.mu.Lock()
 	h := s.held[slot]
 	s.held[slot] = servedImage{}

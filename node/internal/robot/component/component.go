@@ -95,8 +95,8 @@ func New(c Config, env Env, n Node) (*Runner, error) {
 	r = &Runner{
 		node: n, env: env, cfg: c, log: env.Log.With("component", c.Name), record: recordfile.New(filepath.Join(env.Dir, "record"), c.Name),
 		probes: probes, images: env.Cache.Slots(c.Installer.SlotDir, env.Dir), events: make(chan update.Event), reconcileNow: make(chan struct{}, 1), committed: make(chan struct{}, 1),
-		probeFailed: make(chan struct{}, 1),
-		checking:    make(chan struct{}, 1), shutdown: make(chan struct{}), ready: make(chan struct{}), started: make(chan struct{}),
+		probeFailed: make(chan struct{}, 1), mayPrefill: make(chan struct{}, 1),
+		checking: make(chan struct{}, 1), shutdown: make(chan struct{}), ready: make(chan struct{}), started: make(chan struct{}),
 	}
 	r.repairer = &Repairer{r: r, requested: make(chan struct{}, 1)}
 	rec, err := r.record.Load()

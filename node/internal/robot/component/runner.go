@@ -52,6 +52,7 @@ type Runner struct {
 	events       chan update.Event
 	reconcileNow chan struct{} // capacity 1; wakes reconcile after this or another component changed
 	committed    chan struct{} // capacity 1; signals that the committed slot has other content
+	mayPrefill   chan struct{} // capacity 1; signals a commit to prefillSpareSlot
 	probeFailed  chan struct{} // capacity 1; see ProbeFailed
 	checking     chan struct{} // capacity 1; a semaphore for CheckImage
 	shutdown     chan struct{} // closed by Shutdown at a clean shutdown
@@ -149,6 +150,7 @@ func (r *Runner) publish() {
 		r.Reconcile()
 		r.node.Targets.OnCommit(r.cfg.Name)
 		async.Signal(r.committed)
+		async.Signal(r.mayPrefill)
 	}
 }
 
@@ -225,6 +227,7 @@ func (r *Runner) Run(ctx context.Context) error {
 	g.Go(func() error { return r.cfg.Installer.Run(ctx) })
 	g.Go(func() error { return r.eventLoop(ctx, g, found) })
 	g.Go(func() error { return r.watchImage(ctx) })
+	g.Go(func() error { return r.prefillSpareSlot(ctx) })
 	g.Go(func() error { return r.repairer.run(ctx) })
 	g.Go(func() error { r.cfg.Gate.Run(ctx, r.log); return nil })
 	return g.Wait()
