@@ -12,18 +12,29 @@ type profile struct {
 	absence  string // after this time, all members consider an unreachable robot offline
 }
 
+var meshProfile = profile{"mesh", "55m", "90s", "3m"}
+
 func (d *draft) profile() profile {
 	switch {
 	case d.hasLongAbsence():
+	case d.isLargeSwarm():
+		if d.has("profile-mesh", 20) || d.hasRadios() { // the faster timers would saturate a shared radio
+			return meshProfile
+		}
 	case d.has("profile-local", 2): // its short timers make a run expensive
 		return profile{"local", "20m", "30s", "40s"}
 	case d.has("profile-narrow", 6):
 		return profile{"narrow", "70m", "4m", "6m"}
 	case d.has("profile-mesh", 20):
-		return profile{"mesh", "55m", "90s", "3m"}
+		return meshProfile
 	}
 	return profile{"lan", "35m", "45s", "90s"}
 }
+
+// isLargeSwarm reports whether the swarm has at least 64 robots. From that size on, a robot reports to
+// only one voter, and nodes send no extra packets to save time. The percentage makes up for the scenarios
+// of [Apart], which are always small.
+func (d *draft) isLargeSwarm() bool { return d.has("large-swarm", 11) }
 
 // hasSites reports whether the network has sites and NAT routers.
 func (d *draft) hasSites() bool {
@@ -49,6 +60,8 @@ func (d *draft) world() {
 
 	carts, tugs, bases := d.between(4, 6), 0, 0
 	switch {
+	case d.isLargeSwarm():
+		carts = d.between(65, 72)
 	case d.has("large-fleet", 6):
 		carts = d.between(8, 11)
 	case d.has("small-fleet", 12):
