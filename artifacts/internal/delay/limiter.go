@@ -37,6 +37,11 @@ const (
 	strictTrigger = 25 * time.Millisecond
 	strictTarget  = 20 * time.Millisecond
 	nearRTT       = 5 * time.Millisecond
+	// localTrigger and localTarget apply to a Strict limiter on any other path below localRTT. That is
+	// usually a shared channel, where other traffic waits in the queues of both ends.
+	localTrigger = 40 * time.Millisecond
+	localTarget  = 25 * time.Millisecond
+	localRTT     = 10 * time.Millisecond
 	// noisyLoss is the loss rate above which lost acknowledgements raise the round-trip time by
 	// more than strictTrigger.
 	noisyLoss = 0.02
@@ -179,6 +184,9 @@ func (l *Limiter) update(now time.Time, t *stream) {
 		if !strict && other.RTT-other.MinRTT < s.RTT-s.MinRTT { // on a strict path, this would hide the bursts
 			s = other.Stats
 		}
+	}
+	if l.Strict && s.MinRTT < localRTT {
+		goal, threshold = localTarget, localTrigger
 	}
 	if threshold += s.MinRTT / 4; strict {
 		goal, threshold = strictTarget, strictTrigger

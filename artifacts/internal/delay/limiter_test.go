@@ -203,3 +203,10 @@ func TestStrictLimiterYieldsSoonerOnShortPaths(t *testing.T) {
 		require.Equal(t, c.limited, l.Limit(now) > 0, "%+v", c)
 	}
 }
+
+// A lossy channel's round trip is too noisy for the strictest limit, but its other traffic needs a short queue too.
+func TestStrictLimiterKeepsALocalChannelsQueueShort(t *testing.T) {
+	used, p95 := link{capacity: func(time.Duration) float64 { return 2.5e6 }, rtt: 6 * ms, maxQueue: time.Second, senders: 8}.run(true)
+	require.Greater(t, used, 0.95)
+	require.Less(t, p95, target)
+}
