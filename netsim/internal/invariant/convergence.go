@@ -48,6 +48,7 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		plan := c.planOf(r)
 		waits := r.Status == order.Running && r.Stage > order.HIL && plan != nil && len(c.connectedVoters(&o.Electorate)) >= quorumOf(len(o.Electorate.Voters)) && c.allReachable(r, plan.plan.HoldsOnSilence()) && !c.windowClosed(o)
 		waits = waits && slices.ContainsFunc(c.robotsOf(r, plan), func(x rolloutRobot) bool { return x.present || !plan.plan.HoldsOnSilence() })
+		waits = waits && !(plan.plan.HoldsOnSilence() && c.lacksIrreplaceableCanary(r, plan))
 		if plan != nil && c.overdue("waits-for-nobody", "", !waits, now, since, stallLimit(plan.plan)) {
 			list = append(list, newFinding("waits-for-nobody", "rollout %d made no progress at swarm state %s in %s for %s", r.ID, o.Pointer(), format.Stage(r), stallLimit(plan.plan)))
 		}
@@ -67,6 +68,15 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 		}
 	}
 	return list
+}
+
+// lacksIrreplaceableCanary reports whether the canary stage needs a robot that is unreachable, and that no
+// other robot may replace.
+func (c *Checker) lacksIrreplaceableCanary(r *order.Rollout, plan *signedPlan) bool {
+	return r.Stage == order.Canary && slices.ContainsFunc(c.robots(), func(m *Machine) bool {
+		v := m.LastView()
+		return v != nil && !slices.Contains(c.live.core, m) && plan.isIrreplaceable(int(v.Self))
+	})
 }
 
 // windowClosed reports whether the plan of the order's rollout has an update window that is closed, and

@@ -45,7 +45,7 @@ func (c *Checker) groupOf(p *Payload, s *switching) (others []*Payload, open tim
 func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	others, open := c.groupOf(p, s)
 	now, release := c.now(), s.to.Digest
-	if len(others) == 0 {
+	if len(others) == 0 || c.groupHasSwitched(p, s) {
 		return ""
 	}
 	c.cfg.World.Exercised("in-step")
@@ -53,8 +53,6 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 	g := &group{release: s.to, began: now, due: map[*Payload]int{}}
 	for _, q := range others {
 		switch ready := c.historyOf(q).release(release); {
-		case ready.activated:
-			return "" // p is not the first
 		case ready.installed && q.Robot.WasOn(reachWindow): // the leader may not know yet that it has gone offline
 			g.due[q] = q.Robot.Starts()
 		case !q.Robot.Left(): // the group does not wait for a robot that has announced its shutdown
@@ -67,6 +65,24 @@ func (c *Checker) outOfStep(p *Payload, s *switching) string {
 		return ""
 	}
 	return fmt.Sprintf("%s activates %s, but other robots of its \"together\" group could not activate it: %s", s.robot, s.to, strings.Join(late, ", "))
+}
+
+// groupHasSwitched reports whether another robot of p's group has activated the release. That may have
+// been in an earlier batch, whose deferred robots follow without waiting for each other. The caller holds mu.
+func (c *Checker) groupHasSwitched(p *Payload, s *switching) bool {
+	together := c.plans[s.rollout().Plan].plan.Choice.Together
+	for _, robot := range c.robots() {
+		v := robot.LastView()
+		if v == nil || v.Self == s.me || !together.Has(int(v.Self)) {
+			continue
+		}
+		for _, q := range robot.Payloads {
+			if q.Component == p.Component && c.historyOf(q).release(s.to.Digest).activated {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // checkGroupsFollow checks the groups of robots that must switch together. After the first robot of
