@@ -50,13 +50,15 @@ func BenchmarkRollback(b *testing.B) {
 	for b.Loop() { // the first call discards earlier metrics
 		b.ReportMetric(joined.Seconds(), "join-s")
 		s.reportIdle()
-		began = time.Now()
-		s.reportGrowth("rollout-cpu-s", func(n *idleNode) float64 { return n.cpu(b).Seconds() }, s.ship)
-		b.ReportMetric(time.Since(began).Seconds(), "rollout-s")
-		began = time.Now()
-		s.starling("rollback", "--yes", "--reason", "benchmark")
-		s.awaitAll("rolled back", runsFirstRelease)
-		b.ReportMetric(time.Since(began).Seconds(), "rollback-s")
+		watchForFalseAlarms(b, s.operator.socket(), func() {
+			began = time.Now()
+			s.reportGrowth("rollout-cpu-s", func(n *idleNode) float64 { return n.cpu(b).Seconds() }, s.ship)
+			b.ReportMetric(time.Since(began).Seconds(), "rollout-s")
+			began = time.Now()
+			s.starling("rollback", "--yes", "--reason", "benchmark")
+			s.awaitAll("rolled back", runsFirstRelease)
+			b.ReportMetric(time.Since(began).Seconds(), "rollback-s")
+		})
 		b.ReportMetric(s.freeze().Seconds(), "freeze-s")
 		s.starling("freeze", "--clear", "--yes")
 	}
