@@ -215,7 +215,7 @@ func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 		c.since = now
 	}
 	reported, is := e.(Reported)
-	alone := is && c.state.switchesAlone(reported.Health.Robot)
+	alone := is && c.state.switchesAlone(reported.Health.Robot) && reported.Health.Phase != member.Trial // nothing waits for that report
 	if !c.noneProposed(now, KindObserve) || (now.Sub(c.since) < BatchDelay && len(worth) < MaxObserved && !alone) {
 		return Decision{}, false
 	}

@@ -125,6 +125,8 @@ func TestControllerLogsASingleRobotsReportAtOnce(t *testing.T) {
 		require.Equal(t, canaries, g.state.Rollout.Open.Count())
 		l.say(g.health(members(g.state.Rollout.Open)[0], func(h *member.Health) { h.Phase = member.Armed }))
 		require.Equal(t, observed, l.proposals[KindObserve])
+		l.say(g.health(members(g.state.Rollout.Open)[0], func(h *member.Health) { h.Phase, h.Running = member.Trial, h.Release }))
+		require.Equal(t, observed, l.proposals[KindObserve], "nothing waits for the start of a trial")
 	}
 }
 
