@@ -195,7 +195,8 @@ func (s *State) batches() uint64 {
 
 // observe proposes a decision that writes the relevant health reports to the log. To combine
 // several reports in one decision, it waits until the first report has been pending for BatchDelay,
-// or until MaxObserved reports are pending. It does not wait if a robot switches alone, as voters do.
+// or until MaxObserved reports are pending. It does not wait for the request or the result of a robot that
+// switches alone, as voters do.
 func (c *Controller) observe(now time.Time, e Event) (Decision, bool) {
 	if !c.live() {
 		c.since = time.Time{}

@@ -26,7 +26,7 @@ const (
 // is not served, and never runs.
 //
 // Prefill does nothing for a small image, or if the disk has little room. Any other use of the slot
-// cancels it.
+// cancels it. An interrupted copy is not resumed.
 func (s *Slots) Prefill(ctx context.Context, slot update.Slot) error {
 	from := s.At(slot.Other())
 	if from == nil || !from.Sealed() || len(from.Manifest().Entries) < minPrefillEntries {
@@ -48,11 +48,13 @@ func (s *Slots) Prefill(ctx context.Context, slot update.Slot) error {
 	if err != nil {
 		return err
 	}
-	if err = copyAndClose(ctx, img, from); ctx.Err() != nil {
+	if err = copyAndClose(ctx, img, from); err == nil {
+		s.cache.log.Info("copied the release into the unused slot, so that the next update is faster", "path", dir, "bytes", m.Bytes())
+	} else if ctx.Err() != nil {
 		err = nil
 	}
-	// The image may have private files, which a driver hides only when it installs them. Without a journal,
-	// the next Open restores the mode even for the same image.
+	// The image may have private files, which a driver hides only at its next start or installation. Without a
+	// journal, the next Open restores the mode even for the same image.
 	return errors.Join(err, os.Chmod(dir, 0o700), statedir.Remove(s.journal(slot)))
 }
 

@@ -114,8 +114,10 @@ func TestAnUpdateTakesTheSlotFromAPrefill(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	newSmallFiles(2, "2.0").install(r, update.B)
-	require.Error(t, ctx.Err())
+	_, err := r.slots.Open(update.B, newSmallFiles(2, "2.0").m)
+	require.NoError(t, err)
+	prefill.Wait()
+	require.NoFileExists(t, filepath.Join(r.slots.dir(update.B), "late"), "Open empties the slot after the prefill has ended")
 }
 
 func TestAnInterruptedPrefillIsNoFailure(t *testing.T) {
