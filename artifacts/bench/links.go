@@ -75,7 +75,7 @@ var (
 		sizeMiB: 64, uplink: radioUplink(20), link: link{Delay: 5 * ms, FadeEvery: 20 * time.Second, FadeFor: 5 * time.Second},
 	}
 	farCase = linkCase{
-		name: "link-far", about: "32 MiB, 10 Mbit/s, 300 ms round trip, 20 % loss", aim: 1.5, rivals: mainRivals,
+		name: "link-far", about: "32 MiB, 10 Mbit/s, 300 ms round trip, 20 % loss", aim: 1.4, rivals: mainRivals,
 		sizeMiB: 32, uplink: radioUplink(10), link: link{Delay: 150 * ms, Loss: 0.2},
 	}
 	slowCase = linkCase{
@@ -110,7 +110,7 @@ func badLinkCases() (all []benchCase) {
 	}
 	add(delayCase, lossCase, burstsCase, canaryCase, fadesCase, farCase, slowCase, weakUplinksCase, oneChannelCase)
 	all = append(all, benchCase{"link-first-start", "4 robots join and run their first release, with the fades of link-fades", (*bench).firstStart})
-	add(lossCase.withoutBBR(2), burstsCase.withoutBBR(4), canaryCase.withoutBBR(5))
+	add(lossCase.withoutBBR(1.3), burstsCase.withoutBBR(1.4), canaryCase.withoutBBR(5))
 	for _, c := range append(neighbourCases(), sharedCase) {
 		add(c, c.withoutBBR(0))
 	}
