@@ -54,8 +54,8 @@ func (s *Slots) Prefill(ctx context.Context, slot update.Slot) error {
 		err = nil
 	}
 	// The image may have private files, which a driver hides only at its next start or installation. Without a
-	// journal, the next Open restores the mode even for the same image.
-	return errors.Join(err, os.Chmod(dir, 0o700), statedir.Remove(s.journal(slot)))
+	// journal, the next Open restores the mode even for the same image, so the journal is removed first.
+	return errors.Join(err, statedir.Remove(s.journal(slot)), os.Chmod(dir, 0o700))
 }
 
 // copyAndClose fills and seals img, and closes it.
