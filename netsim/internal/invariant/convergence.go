@@ -71,11 +71,14 @@ func (c *Checker) checkConvergence(now time.Duration, o *order.Order, within lim
 }
 
 // lacksIrreplaceableCanary reports whether the canary stage needs a robot that is unreachable, and that no
-// other robot may replace.
+// other robot may replace. A robot that the operator has skipped is not needed.
 func (c *Checker) lacksIrreplaceableCanary(r *order.Rollout, plan *signedPlan) bool {
+	c.mu.Lock()
+	skipped := c.skipped[keyOf(r)]
+	c.mu.Unlock()
 	return r.Stage == order.Canary && slices.ContainsFunc(c.robots(), func(m *Machine) bool {
 		v := m.LastView()
-		return v != nil && !slices.Contains(c.live.core, m) && plan.isIrreplaceable(int(v.Self))
+		return v != nil && !slices.Contains(c.live.core, m) && !skipped.Has(int(v.Self)) && plan.isIrreplaceable(int(v.Self))
 	})
 }
 
