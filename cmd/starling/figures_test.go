@@ -41,7 +41,7 @@ func TestReadmeHasTheFiguresOfTheBenchmark(t *testing.T) {
 		return 0
 	}
 	for link, row := range map[string]string{"2% loss": "`link-loss`", "10% loss in bursts": "`link-bursts`"} {
-		require.Contains(t, readme, fmt.Sprintf("| %s | %.2g | %.2g | %.2g | %.2g |", link,
+		require.Contains(t, readme, fmt.Sprintf("| %s | %.2f | %.2f | %.2g | %.2g |", link,
 			figure(row, "Without BBR"), figure(row, "Starling"), figure(row, "Plain server"), figure(row, "aria2")))
 	}
 	for claim, row := range map[string]string{"uplinks are weak": "`weak-uplinks`", "share one channel": "`one-channel`"} {
