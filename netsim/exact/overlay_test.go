@@ -121,7 +121,7 @@ func TestTheNextGoRelease(t *testing.T) {
 	if err != nil {
 		t.Skip("no go command here: ", err)
 	}
-	next := toolchain{root: t.TempDir(), version: "go1.27.1"}
+	next := toolchain{root: t.TempDir(), version: "go1.99.1"}
 	for _, p := range patches {
 		data, err := os.ReadFile(filepath.Join(tc.root, "src", p.File))
 		if err != nil {
@@ -135,7 +135,7 @@ func TestTheNextGoRelease(t *testing.T) {
 	_, _, err = next.overlay(t.TempDir(), patches)
 	require.ErrorIs(t, err, ErrUnfit)
 	for _, says := range []string{
-		fmt.Sprintf("exact replay needs %d patches to the Go runtime, written for %s, and %d of them apply to go1.27.1", len(patches), madeFor, len(patches)-1),
+		fmt.Sprintf("exact replay needs %d patches to the Go runtime, written for %s, and %d of them apply to go1.99.1", len(patches), madeFor, len(patches)-1),
 		"failed: retake in runtime/proc.go: after 10 ms of real time a goroutine is preempted",
 		"the same seed may give different results", "GOTOOLCHAIN=" + madeFor,
 	} {

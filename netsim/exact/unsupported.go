@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// madeFor is the Go release with which the patches were tested.
-const madeFor = "go1.26.8"
+// madeFor is the Go release with which the patches were tested: the toolchain in go.mod.
+const madeFor = "go1.27.3"
 
 // ErrUnfit is wrapped by the UnfitError that Overlay returns when a patch does not apply to the
 // installed toolchain, usually because of another Go version. The caller should build without the
