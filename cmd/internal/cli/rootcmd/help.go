@@ -103,7 +103,8 @@ const rootFooter = `
 Run "starling COMMAND --help" for a command's flags and examples, and
 "starling help exit-codes" for the exit codes.
 
-The manual is in /usr/share/doc/starling/cmd/docs, or cmd/docs in the source.
+The manual is in share/doc/starling/cmd/docs below /usr or /usr/local, and in
+cmd/docs in the source.
 `
 
 // helpWidth returns the number of columns for help that is written to out.
