@@ -12,6 +12,16 @@ concurrency:
   group: ${{ github.workflow }}
 
 jobs:
+  vulnerabilities:
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+      - run: bash .ci/release/vulnerabilities
+
   list:
     runs-on: ubuntu-latest
     timeout-minutes: 5
