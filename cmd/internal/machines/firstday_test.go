@@ -19,7 +19,9 @@ func TestFirstDay(t *testing.T) {
 	equip(s.robots...)
 	s.Boot(s.all()...)
 	start := time.Now()
-	reached := func(what, screen string) { t.Logf("%5.2f min: %s\n%s", time.Since(start).Minutes(), what, indent(screen)) }
+	reached := func(what, screen string) {
+		t.Logf("%5.2f min: %s\n%s", time.Since(start).Minutes(), what, indent(screen))
+	}
 	for _, m := range s.all() {
 		m.Run("! command -v go && cp /opt/1.0.0.deb " + filepath.Base(packaged(t, "1.0.0")))
 		m.Type(s.readmeInstall())
