@@ -151,6 +151,10 @@ func (p Profile) memberlist() *memberlist.Config {
 		// and a dead member is detected in 18 s (TestIdleTraffic).
 		c.ProbeInterval = 2 * time.Second
 		c.PushPullInterval = time.Minute
+		// If most members lose power together, the others take the missing responses for a fault of their
+		// own, and multiply the probe interval by this. With the default of 8, they would report 64 such
+		// members as alive for a quarter of an hour.
+		c.AwarenessMaxMultiplier = 3
 	case Mesh:
 		c.ProbeInterval = 3 * time.Second
 		// Responses take seconds on a congested radio, and a probe that times out adds four

@@ -65,6 +65,7 @@ type Membership struct {
 	count         counters
 	roundTrips    roundTrips
 	dialErrors    dialErrors
+	latency       latencyMonitor // used only with the profile LAN
 	newcomers     newcomers
 	meta          atomic.Pointer[Meta]
 	list          atomic.Pointer[memberlist.Memberlist] // nil until Run creates it
@@ -159,8 +160,11 @@ func (m *Membership) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	t := newTransport(ctx, &m.cfg, &m.count, m.dialErrors.record)
 	t.requiredKey = m.requiredKey
+	if m.cfg.Profile == LAN {
+		t.dial = m.latency.measure(t.dial, func() { notify(m.moved) })
+	}
 	bridge := newBridge(m.log, &m.count, m.suspect)
-	list, err := m.create(t, bridge)
+	list, err := m.create(t, bridge, false)
 	if err != nil {
 		return errors.Join(fmt.Errorf("gossip: start memberlist: %w", err), t.Shutdown())
 	}

@@ -6,17 +6,24 @@ import (
 	"net"
 	"net/netip"
 	"sync"
+	"sync/atomic"
 	"time"
+
+	"github.com/starling-swarm/starling/artifacts/async"
 )
 
-// A memnet is a small in-memory network. Packets take a millisecond and may be lost, and streams
-// are pipes. Traffic to an unreachable address is silently dropped. It uses channels, so that it
+// A memnet is a small in-memory network. Packets take a millisecond by default and may be lost, and
+// streams are pipes. Traffic to an unreachable address is silently dropped. It uses channels, so that it
 // works in a synctest bubble.
 type memnet struct {
 	mu    sync.Mutex
 	hosts map[netip.AddrPort]*memhost
 	cut   func(from, to netip.AddrPort) bool // nil: nothing is lost
+	extra atomic.Int64                       // nanoseconds of additional one-way delay
 }
+
+// delay adds a one-way delay to packets, and a round trip to dials.
+func (n *memnet) delay(d time.Duration) { n.extra.Store(int64(d)) }
 
 func newMemnet() *memnet { return &memnet{hosts: map[netip.AddrPort]*memhost{}} }
 
@@ -101,7 +108,7 @@ func (h *memhost) WriteTo(b []byte, addr net.Addr) (int, error) {
 	}
 	p := mempacket{data: append([]byte(nil), b...), from: net.UDPAddrFromAddrPort(h.addr)}
 	if to := h.net.reach(h.addr, addr.(*net.UDPAddr).AddrPort()); to != nil {
-		time.AfterFunc(time.Millisecond, func() {
+		time.AfterFunc(time.Millisecond+time.Duration(h.net.extra.Load()), func() {
 			select {
 			case to.packets <- p:
 			default:
@@ -115,6 +122,9 @@ func (h *memhost) dial(ctx context.Context, addr string) (net.Conn, error) {
 	to := h.net.reach(h.addr, netip.MustParseAddrPort(addr))
 	if to == nil {
 		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	if delay := time.Duration(h.net.extra.Load()); delay > 0 && !async.Sleep(ctx, 2*delay) {
 		return nil, ctx.Err()
 	}
 	near, far := net.Pipe()

@@ -64,20 +64,28 @@ func (m *Membership) applyIndex() {
 // runMemberlists keeps a memberlist running, and replaces it after each Move. A memberlist cannot
 // change its address, and peers accept a new address only from a member that has left or is dead.
 // While this node is relayed, its memberlist is cut off from the network and has no other members.
+//
+// A memberlist cannot change its timers either, so a change of the latency also replaces it. Other
+// members do not notice that.
 func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge, list *memberlist.Memberlist) error {
-	for at, relayed := *m.advertise.Load(), false; ; {
-		if err := m.runMemberlist(ctx, list, at, relayed); err != nil {
+	for at, relayed, slow := *m.advertise.Load(), false, false; ; {
+		if err := m.runMemberlist(ctx, list, at, relayed, slow); err != nil {
 			return errors.Join(err, list.Shutdown())
 		}
 		if ctx.Err() != nil {
 			b.mute.Store(true)
 			return list.Shutdown()
 		}
+		leaves := m.hasMoved(at, relayed)
 		if now := *m.advertise.Load(); now != at {
 			at = now
 			m.log.Info("switching to a new address", "addr", at)
 		}
-		if !m.left.Load() {
+		if slow != m.latency.isHigh() {
+			slow = !slow
+			m.log.Info("adjusting the probe interval to the round-trip time", "slow", slow)
+		}
+		if leaves && !m.left.Load() {
 			// If this is lost, peers detect the old address as dead, or resolveConflicts replaces it.
 			if err := list.Leave(moveLeaveRounds * m.cfg.Profile.memberlist().GossipInterval); err != nil {
 				m.log.Debug("cannot announce the new address to any member", "err", err)
@@ -89,7 +97,7 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 		t.muted.Store(relayed)
 		m.table.setRelayed(relayed, m.client.isMetered())
 		if err == nil {
-			list, err = m.create(t, b)
+			list, err = m.create(t, b, slow)
 		}
 		if err != nil {
 			return fmt.Errorf("gossip: restart memberlist: %w", err)
@@ -98,9 +106,14 @@ func (m *Membership) runMemberlists(ctx context.Context, t *transport, b *bridge
 	}
 }
 
+// hasMoved reports whether the given address or relayed state, or this node's index, is outdated.
+func (m *Membership) hasMoved(at netip.AddrPort, relayed bool) bool {
+	return *m.advertise.Load() != at || m.client.active() != relayed || m.wanted.get() != m.self()
+}
+
 // runMemberlist runs the goroutines that use the given memberlist. It returns when ctx ends, or
-// when the given address or the given relayed state is outdated.
-func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort, relayed bool) error {
+// when the memberlist must be replaced.
+func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberlist, at netip.AddrPort, relayed, slow bool) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	g, ctx := errgroup.WithContext(ctx)
@@ -119,7 +132,7 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 		defer end()
 		for {
 			holdEnds := m.client.holdEnds()
-			if !m.left.Load() && (*m.advertise.Load() != at || m.client.active() != relayed || m.wanted.get() != m.self()) { // ignore changes after Leave
+			if !m.left.Load() && (m.hasMoved(at, relayed) || slow != m.latency.isHigh()) { // ignore changes after Leave
 				return nil
 			}
 			select {
@@ -133,10 +146,13 @@ func (m *Membership) runMemberlist(ctx context.Context, list *memberlist.Memberl
 	return g.Wait()
 }
 
-// create starts a memberlist at the current address.
-func (m *Membership) create(t *transport, b *bridge) (*memberlist.Memberlist, error) {
+// create starts a memberlist at the current address. slow selects the timers for long round trips.
+func (m *Membership) create(t *transport, b *bridge, slow bool) (*memberlist.Memberlist, error) {
 	at := *m.advertise.Load()
 	c := m.cfg.Profile.memberlist()
+	if slow {
+		allowLongRoundTrips(c)
+	}
 	c.Name = strconv.Itoa(int(m.self()))
 	c.Label = m.cfg.Swarm
 	c.Keyring = m.keyring

@@ -1,0 +1,60 @@
+package gossip
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestLatencyChangesOnlyAfterSeveralDials(t *testing.T) {
+	var l latencyMonitor
+	const short, retransmitted, long = time.Millisecond, 1100 * time.Millisecond, 2 * time.Second
+	for _, took := range []time.Duration{long, retransmitted, retransmitted, retransmitted, long, short} {
+		require.False(t, l.record(took))
+	}
+	require.True(t, l.record(long))
+	for range 7 {
+		require.False(t, l.record(short))
+		require.True(t, l.isHigh())
+	}
+	require.True(t, l.record(short))
+	require.False(t, l.isHigh())
+}
+
+func TestMembersStayAliveWithLongRoundTrips(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		nodes := s.startAll(12)
+		s.within(settle, "all are alive", func() bool { return allAlive(nodes) })
+		s.net.delay(1200 * time.Millisecond)
+		time.Sleep(settle)
+		for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
+			require.True(t, allAlive(nodes))
+		}
+		s.halt(nodes[11])
+		s.within(2*time.Minute, "a failure is still detected", func() bool { return nodes[0].sees(11, Dead) })
+
+		nodes = nodes[:11]
+		s.net.delay(time.Millisecond)
+		s.within(2*settle, "the usual timers return", func() bool {
+			for _, n := range nodes {
+				require.True(t, n.sees(3, Alive), "a restart for other timers is invisible")
+			}
+			return !slices.ContainsFunc(nodes, func(n *node) bool { return n.latency.isHigh() })
+		})
+	})
+}
+
+// When most members lose power together, memberlist attributes the missing responses to this node, and
+// probes less often.
+func TestSurvivorNoticesThatTheFleetIsOff(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		nodes := s.startAll(30)
+		s.within(settle, "all are alive", func() bool { return allAlive(nodes) })
+		for _, n := range nodes[1:] {
+			s.halt(n)
+		}
+		s.within(5*time.Minute, "all others are dead", func() bool { return nodes[0].Stats().Alive == 1 })
+	})
+}
