@@ -138,7 +138,7 @@ func (s *State) nextBatch() (batch member.Set, why string, closed bool) {
 	if why, closed := s.takeTurn(); why != "" || closed {
 		return nil, why, closed
 	}
-	switching := union(s.switchingFor(), s.interruptedRobots())
+	switching := union(union(s.switchingFor(), s.interruptedRobots()), s.leavingFailedTrial())
 	if batch = r.chooseBatch(candidates, switching, &s.Electorate); len(batch) == 0 {
 		why = fmt.Sprintf("%s: waiting for %s (of an earlier batch) to finish updating", stageDisplayName(r.Stage, r.Wave), robots(switching))
 	}

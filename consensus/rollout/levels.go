@@ -75,6 +75,9 @@ const (
 
 	// rejectsOvertaken rejects a withdrawal if a later rollout has replaced its release.
 	rejectsOvertaken = 8
+
+	// countsFailedUntilRolledBack counts a failed robot against the batch size while it is rolling back.
+	countsFailedUntilRolledBack = 9
 )
 
 // stateFormat returns the state format for a feature level.

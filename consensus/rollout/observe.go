@@ -349,6 +349,21 @@ func (s *State) switching() member.Set {
 	return s.robotsWith(s.Rollout.Opened, inFlight)
 }
 
+// leavingFailedTrial returns the online robots that have failed their trial and are still rolling back.
+// They are out of service, although they no longer keep their batch open. Like a trial, this counts for
+// the silence deadline at most.
+func (s *State) leavingFailedTrial() (out member.Set) {
+	r := s.Rollout
+	for _, i := range members(s.robotsWith(r.Opened, failed)) {
+		rec := s.onlineRecord(i)
+		rollsBack := rec != nil && rec.Phase == member.Reverting && s.Clock-rec.ArmedAt < int64(r.Plan.SilenceDeadlineSeconds)
+		if rollsBack && s.Level >= countsFailedUntilRolledBack {
+			out = out.With(int(i))
+		}
+	}
+	return out
+}
+
 // robotsWith returns the robots in set that have one of the wanted statuses.
 func (s *State) robotsWith(set member.Set, want ...robotStatus) member.Set {
 	var out member.Set
