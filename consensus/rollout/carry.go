@@ -161,7 +161,11 @@ func (s *State) Follow(o *order.Order) *State {
 // followShown sets the progress of s.Rollout to what an order shows.
 func (s *State) followShown(to *order.Rollout) {
 	r := s.Rollout
-	r.Stage, r.Wave, r.Batch, r.StageAt, r.BatchAt = to.Stage, to.Wave, to.Batch, s.Clock, s.Clock
+	// A state that a voter has just sent may be ahead of the order. Its robots have already been in a batch.
+	if to.Stage > r.Stage || to.Stage == r.Stage && to.Wave > r.Wave {
+		r.Stage, r.Wave = to.Stage, to.Wave
+	}
+	r.Batch, r.StageAt, r.BatchAt = max(r.Batch, to.Batch), s.Clock, s.Clock
 	if r.Stage != order.Verify {
 		r.Awaited = nil
 	}

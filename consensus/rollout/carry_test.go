@@ -133,6 +133,19 @@ func TestFollowKeepsACanaryThatMayHaveSwitched(t *testing.T) {
 	require.Equal(t, canaries, g.state.Rollout.Opened)
 }
 
+func TestFollowKeepsAStageThatIsAheadOfTheOrder(t *testing.T) {
+	g := newRig(t, 10, 4, 1)
+	g.at(IntermittentLevel)
+	g.release("1", 1)
+	require.NoError(t, g.apply(g.startOf("1")))
+	outdated := g.state.Order()
+	require.NoError(t, g.advance())
+
+	r := g.state.Follow(outdated).Rollout
+	require.Equal(t, order.Canary, r.Stage)
+	require.Equal(t, g.state.Rollout.Opened, r.Opened)
+}
+
 func TestFollow(t *testing.T) {
 	base, canary := canaryRig(t)
 	intent := func(g *rig, verb Verb) {
