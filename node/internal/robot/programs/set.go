@@ -68,6 +68,11 @@ func (ps *Set) Components() []*component.Runner {
 	return ps.Configured
 }
 
+// AnyInstalled reports whether any of the Components has a committed release.
+func (ps *Set) AnyInstalled() bool {
+	return slices.ContainsFunc(ps.Components(), func(r *component.Runner) bool { return r.Status().Installed() })
+}
+
 // Add appends a component that a release has added. After Start, the caller must run it. Calls must not overlap.
 func (ps *Set) Add(r *component.Runner) {
 	ps.withAdded.Store(new(append(slices.Clip(ps.Components()), r)))

@@ -204,11 +204,7 @@ func (p permits) Arm(ctx context.Context, name string, to manifest.Ref, _ bool) 
 	if v := p.sv.Cluster.View(); p.sv.follows(to) && !v.Frozen() && !plans.InOpenBatch(v, to) {
 		return nil
 	}
-	installed := slices.ContainsFunc(p.sv.Programs.Components(), func(r *component.Runner) bool {
-		s := r.Status()
-		return s.Installed()
-	})
-	return p.Permits.Arm(ctx, name, to, !installed)
+	return p.Permits.Arm(ctx, name, to, !p.sv.Programs.AnyInstalled())
 }
 
 func (sv *Service) activeSlot() update.Slot { return update.Slot(sv.active.Load()) }

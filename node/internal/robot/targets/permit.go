@@ -142,8 +142,11 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 			others = append(others, voters[i])
 		}
 	}
-	if i := slices.IndexFunc(voters, func(s order.Voter) bool { return s.Member == v.Self }); i >= 0 {
-		others = append(others, voters[i]) // a first install must not wait for the other voters
+	// A robot without any program must not wait for the other voters. A working robot does, even to add a
+	// component, because its own order may be outdated.
+	self := slices.IndexFunc(voters, func(s order.Voter) bool { return s.Member == v.Self })
+	if self >= 0 && (len(others) == 0 || !pm.Programs.AnyInstalled()) {
+		others = append(others, voters[self])
 	}
 	if pm.Cluster.IsEager(v) {
 		return pm.requestAnyAck(ctx, v, others, sealed)
