@@ -32,6 +32,9 @@ func (d Dir) Key() (ed25519.PrivateKey, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create the robot's key: %w", err)
 	}
+	if err := d.recordNewKey(); err != nil {
+		return nil, fmt.Errorf("create the robot's key: %w", err)
+	}
 	return key, d.SaveKey(key)
 }
 

@@ -234,10 +234,14 @@ func (vt *Voter) runReplica(ctx context.Context, v *verified.View, server string
 			return err
 		}
 	}
+	newKey, err := vt.Cluster.Dir.RecordReplicaStart()
+	if err != nil {
+		return err
+	}
 	streams, applied := newRaftStreams(vt.RPC.Control), make(chan []byte, appliedDepth)
 	r, err := consensus.New(consensus.Config{
 		Dir: dir, Key: vt.Cluster.PrivateKey, Self: v.Self, Server: server,
-		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v), FirstStart: first,
+		Genesis: v.Genesis, GenesisDigest: v.GenesisRef, TrustRoot: v.Root, Known: KnownOrders(v), FirstStart: first || newKey,
 		Streams: streams, Checker: vt.check, Push: vt.pushSignature, Heartbeat: vt.Cluster.Timing.Heartbeat, Log: vt.Log,
 		Applied: func(index uint64, decision []byte) {
 			vt.applied.Wake()
