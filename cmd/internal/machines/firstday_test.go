@@ -44,7 +44,7 @@ func TestFirstDay(t *testing.T) {
 	screen = s.shipBy(s.readme(shipSecond))
 	s.arrives("1.2")
 	reached("all robots run the second release", screen)
-	screen = s.laptop.Type(s.readme(rollBack), "[y/N]", "y")
+	screen = s.laptop.Type(s.readme(rollBack), "[y/N]", "y", "assphrase", passphrase)
 	s.arrives("1.1")
 	reached("all robots have rolled back", screen)
 }

@@ -73,8 +73,8 @@ func TestUpdateFromReleasedPackage(t *testing.T) {
 	s.laptop.Run("sudo dpkg -i /opt/1.0.0.deb && starling agent stop")
 	s.laptop.Type("starling agent --detach", "assphrase", passphrase)
 	s.answers()
-	daemon := s.laptop.Run("sha256sum </usr/bin/starlingd")
-	const running = "sudo cat /proc/$(systemctl show --value --property=MainPID starlingd)/exe | sha256sum"
+	daemon := s.laptop.Run("sha256sum </usr/bin/starlingd | cut -c -64")
+	const running = "sudo cat /proc/$(systemctl show --value --property=MainPID starlingd)/exe | sha256sum | cut -c -64"
 	require.NotEqual(t, daemon, s.robots[0].Run(running))
 	began := time.Now()
 	s.shipAgent("/opt/1.0.0.deb", "1.0.0")
