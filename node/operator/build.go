@@ -79,6 +79,8 @@ type Inspection struct {
 
 	// Platforms maps the variants that are container images to their platforms.
 	Platforms map[string]string
+	// ProgramPlatforms maps the variants whose command is a Linux binary in the image to its platform.
+	ProgramPlatforms map[string]string
 
 	// Images lists the distinct inputs of the variants.
 	Images []InspectedImage
@@ -96,7 +98,7 @@ type InspectedImage struct {
 // command if they are missing. If the parameter all is true, it also determines what the images
 // require from the robots' operating systems.
 func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error) {
-	out := &Inspection{Platforms: map[string]string{}, scanned: map[string]scannedImage{}}
+	out := &Inspection{Platforms: map[string]string{}, ProgramPlatforms: map[string]string{}, scanned: map[string]scannedImage{}}
 	seen := map[string]*bundle.Found{}
 	trees := s.Examined
 	if trees == nil {
@@ -166,6 +168,9 @@ func Inspect(ctx context.Context, s *bundle.Spec, all bool) (*Inspection, error)
 		unloadable, foreign, err := inspectAddons(found, v)
 		if err != nil {
 			return nil, err
+		}
+		if len(v.Run) > 0 && strings.HasPrefix(found.Program(v.Run[0]).Platform, "linux/") {
+			out.ProgramPlatforms[v.Name] = found.Program(v.Run[0]).Platform
 		}
 		out.scanned[v.Name] = scanImage(found, v)
 		out.Warnings, out.SystemNeeds = slices.Concat(out.Warnings, odd, unloadable), slices.Concat(out.SystemNeeds, system, foreign)

@@ -151,6 +151,7 @@ func Build(ctx context.Context, c *cli.Env, args []string, o *Flags) (*manifest.
 			openFiles = append(openFiles, image.Found.OpenFiles...)
 		}
 		warnings = slices.Concat(o.staged.warnings(spec.Variants), lists.Map(found.Warnings, func(w bundle.Warning) string { return w.String() }), gathered)
+		warnings = append(warnings, processorWarnings(spec.Variants, found.ProgramPlatforms, o.Robots)...)
 		if slices.ContainsFunc(spec.Variants, hasEmptySettings) {
 			warnings = append(warnings, "the release's settings file sets no keys, so the release has no probes or limits of its own")
 		}

@@ -3,6 +3,7 @@ package releasebuild
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"slices"
@@ -225,15 +226,42 @@ func checkProcessor(v *bundle.VariantSpec, source, platform string, robots []mem
 		return nil
 	}
 	platform = parts[0] + "/" + parts[1] // robots do not report a variant such as v7
+	robot := robotOfOtherPlatform(v, platform, robots)
+	if robot == nil {
+		return nil
+	}
+	has := robot.Labels[member.PlatformLabel]
+	return problem.New(api.Failed, "pull or build the images with --platform "+has+
+		"; for a mixed fleet, use one --variant NAME=PATH,platform=OS/ARCH for each platform",
+		"the images of %s are for %s, but %s is %s", source, platform, robot.ID, has)
+}
+
+// processorWarnings warns if a variant matches a robot that cannot run the variant's program. That is no
+// error, because the robot may have an emulator, or its configuration may name another command.
+func processorWarnings(variants []bundle.VariantSpec, platforms map[string]string, robots []member.Member) (warnings []string) {
+	for _, v := range variants {
+		platform := platforms[v.Name]
+		if platform == "" {
+			continue
+		}
+		if robot := robotOfOtherPlatform(&v, platform, robots); robot != nil {
+			has := robot.Labels[member.PlatformLabel]
+			warnings = append(warnings, fmt.Sprintf("the program in %s is built for %s, but %s is %s; build it for %[4]s, "+
+				"or use one --variant NAME=PATH,platform=OS/ARCH for each platform", v.Path, platform, robot.ID, has))
+		}
+	}
+	return warnings
+}
+
+// robotOfOtherPlatform returns a robot that the variant matches and that cannot run code for the platform, or nil.
+func robotOfOtherPlatform(v *bundle.VariantSpec, platform string, robots []member.Member) *member.Member {
 	for _, robot := range robots {
 		has := robot.Labels[member.PlatformLabel]
 		// The label describes the node's build, which may be 32-bit on a 64-bit system.
 		if has == "" || !lists.HasAll(robot.Labels, v.Robots()) || compose.CanRun(has, platform) || compose.CanRun(platform, has) {
 			continue
 		}
-		return problem.New(api.Failed, "pull or build the images with --platform "+has+
-			"; for a mixed fleet, use one --variant NAME=PATH,platform=OS/ARCH for each platform",
-			"the images of %s are for %s, but %s is %s", source, platform, robot.ID, has)
+		return &robot
 	}
 	return nil
 }

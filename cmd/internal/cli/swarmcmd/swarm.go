@@ -31,6 +31,10 @@ Higher levels enable:
   - concurrent rollouts, --only, --replace, --together and "rollout skip"
   - rollouts that compare metrics
   - waves that wait for busy robots, and rollbacks that respect --needs
+  - update windows in plans
+  - rollouts that use the robots that are online, and "ship --with-config"
+  - protection against rollbacks from a laptop that has missed a newer release
+  - rollouts that update the computers of one robot together
 
 This cannot be undone. Afterwards, a member with an older Starling keeps running
 its current releases, and installs only Starling updates (component agent).

@@ -53,6 +53,7 @@ var levelFeatures = map[uint]string{
 	6: "update windows in plans, and stages that wait for the update windows of their robots",
 	7: "rollouts that use the robots that are online, and voters and selections that outlast robots that are switched off",
 	8: "protection against rollbacks from a laptop that has missed a newer release",
+	9: "rollouts that update the computers of one robot together",
 }
 
 // FirstLevel returns the feature level of a new swarm: the highest level that this build and all

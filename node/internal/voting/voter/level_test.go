@@ -209,3 +209,9 @@ func TestOnlyAnUnfinishedRolloutDelaysTheFeatureLevel(t *testing.T) {
 	}
 	require.Nil(t, vt.leaderLevels(&rollout.State{Roster: order.RosterRef{Epoch: 99}}), "the leader lacks the newest members")
 }
+
+func TestEveryFeatureLevelIsDescribed(t *testing.T) {
+	for level := uint(2); level <= order.Level; level++ {
+		require.NotEmpty(t, levelFeatures[level], level)
+	}
+}
