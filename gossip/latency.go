@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// longRoundTrip is close to the probe interval of the LAN profile. A probe with a longer round trip
-	// fails, so members on two satellite links would suspect each other all the time. The limit is above
-	// one second, which a dial takes if its first packet is lost.
-	longRoundTrip = 1500 * time.Millisecond
-	// longDials is how many of the last eight dials must be long before the node probes more slowly.
-	longDials = 3
+	// longRoundTrip is the longest round trip with which an indirect probe fits into the probe interval of
+	// the LAN profile. Above it, as between two satellite links, every lost packet causes a suspicion.
+	longRoundTrip = 750 * time.Millisecond
+	// The latency becomes high if highFrom of the last eight dials were long, and stays high while highWhile
+	// were. A few long dials mean nothing, because a dial whose first packet is lost takes a second.
+	highFrom, highWhile = 7, 3
 )
 
 // A latencyMonitor detects that the round trips to other members are too long for the LAN profile. It
@@ -41,8 +41,7 @@ func (l *latencyMonitor) measure(dial dialFunc, changed func()) dialFunc {
 	}
 }
 
-// record adds the duration of a dial, and reports whether isHigh has changed. The latency stays high
-// until no recent dial was long, because each change restarts memberlist.
+// record adds the duration of a dial, and reports whether isHigh has changed.
 func (l *latencyMonitor) record(took time.Duration) (changed bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -51,7 +50,7 @@ func (l *latencyMonitor) record(took time.Duration) (changed bool) {
 		l.recent |= 1
 	}
 	was, long := l.high, bits.OnesCount8(l.recent)
-	l.high = long >= longDials || was && long > 0
+	l.high = long >= highFrom || was && long >= highWhile
 	return l.high != was
 }
 
@@ -61,11 +60,11 @@ func (l *latencyMonitor) isHigh() bool {
 	return l.high
 }
 
-// allowLongRoundTrips changes the timers of the LAN profile for round trips of up to dialTimeout. Only
-// this node's own probes and suspicions change, so other members may keep the usual timers.
+// allowLongRoundTrips changes the timers of the LAN profile for round trips of up to two seconds. Other
+// members may keep the usual timers.
 func allowLongRoundTrips(c *memberlist.Config) {
-	c.ProbeInterval = c.ProbeTimeout + 2*dialTimeout // an indirect probe takes two round trips
-	c.DisableTcpPings = true                         // they would repeat every probe
+	c.ProbeTimeout = 2 * time.Second     // also limits the probes that this node makes for other members
+	c.ProbeInterval = 3 * c.ProbeTimeout // an indirect probe takes two more round trips
 	// Both of these multiply the probe interval, which is long already.
 	c.AwarenessMaxMultiplier = 1
 	c.SuspicionMult = 3

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"net/netip"
 	"slices"
 	"testing"
 	"time"
@@ -10,12 +11,12 @@ import (
 
 func TestLatencyChangesOnlyAfterSeveralDials(t *testing.T) {
 	var l latencyMonitor
-	const short, retransmitted, long = time.Millisecond, 1100 * time.Millisecond, 2 * time.Second
-	for _, took := range []time.Duration{long, retransmitted, retransmitted, retransmitted, long, short} {
-		require.False(t, l.record(took))
+	const short, long = time.Millisecond, 1200 * time.Millisecond
+	for _, took := range []time.Duration{long, short, long, long, short, long, long, long, long} {
+		require.False(t, l.record(took), "a lossy link")
 	}
 	require.True(t, l.record(long))
-	for range 7 {
+	for range 5 {
 		require.False(t, l.record(short))
 		require.True(t, l.isHigh())
 	}
@@ -27,7 +28,9 @@ func TestMembersStayAliveWithLongRoundTrips(t *testing.T) {
 	inBubble(t, func(t *testing.T, s *swarm) {
 		nodes := s.startAll(12)
 		s.within(settle, "all are alive", func() bool { return allAlive(nodes) })
-		s.net.delay(1200 * time.Millisecond)
+		s.net.delay(600 * time.Millisecond)
+		packets := 0
+		s.net.lose(func(_, _ netip.AddrPort) bool { packets++; return packets%50 == 0 })
 		time.Sleep(settle)
 		for end := time.Now().Add(5 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
 			require.True(t, allAlive(nodes))
@@ -37,6 +40,7 @@ func TestMembersStayAliveWithLongRoundTrips(t *testing.T) {
 
 		nodes = nodes[:11]
 		s.net.delay(time.Millisecond)
+		s.net.lose(nil)
 		s.within(2*settle, "the usual timers return", func() bool {
 			for _, n := range nodes {
 				require.True(t, n.sees(3, Alive), "a restart for other timers is invisible")
