@@ -4,6 +4,7 @@ package machines
 
 import (
 	"os"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,16 +74,16 @@ func TestUpdateFromReleasedPackage(t *testing.T) {
 	s.laptop.Run("sudo dpkg -i /opt/1.0.0.deb && starling agent stop")
 	s.laptop.Type("starling agent --detach", "assphrase", passphrase)
 	s.answers()
-	daemon := s.laptop.Run("sha256sum </usr/bin/starlingd | cut -c -64")
+	daemon := strings.Fields(s.laptop.Run("sha256sum </usr/bin/starlingd"))[0]
 	const running = "sudo cat /proc/$(systemctl show --value --property=MainPID starlingd)/exe | sha256sum | cut -c -64"
-	require.NotEqual(t, daemon, s.robots[0].Run(running))
+	require.NotContains(t, s.robots[0].Run(running), daemon)
 	began := time.Now()
 	s.shipAgent("/opt/1.0.0.deb", "1.0.0")
 	s.over("1.0.0", "done")
 	s.agentsAre("1.0.0")
 	t.Logf("all robots run the new daemon after %s", time.Since(began).Round(time.Second))
 	for _, r := range s.robots {
-		require.Equal(t, daemon, r.Run(running), r.Name)
+		shows(r, running, daemon)
 	}
 	unchanged()
 
