@@ -79,6 +79,7 @@ func encrypt(value string, to []envelope.Key) ([]byte, error) {
 	for i, key := range to {
 		public, err := ssh.NewPublicKey(ed25519.PublicKey(key[:]))
 		if err == nil {
+			//lint:ignore SA1019 Released secrets are encrypted to the Ed25519 keys of members, which have no other key.
 			recipients[i], err = agessh.NewEd25519Recipient(public)
 		}
 		if err != nil {
