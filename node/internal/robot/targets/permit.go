@@ -109,7 +109,10 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	}
 	sealed := pm.armRequest(v, component, release, empty)
 	catchUp := !empty && !plans.InOpenBatch(v, release)
-	rollback, needsLock := catchUp && courseOf(v, nil, pm.Programs, component).RollsBack(), voter.NeedsLock(v, v.Self, empty)
+	course := courseOf(v, nil, pm.Programs, component)
+	// The component keeps its previous target until it has the documents of a new one.
+	superseded := !release.IsZero() && !course.Release.IsZero() && course.Release != release
+	rollback, needsLock := catchUp && course.RollsBack() && !superseded, voter.NeedsLock(v, v.Self, empty)
 	request := func(to order.Voter) error {
 		if rollback && len(v.SignedRollbacks.Pending) > 0 && to.Member != v.Self { // or the voter would refuse the target
 			if err := pm.SignedRollbacks.Exchange(ctx, to.Key); err != nil {
