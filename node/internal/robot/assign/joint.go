@@ -86,7 +86,7 @@ func (j *joint) finishSwitch() {
 func (j *joint) keepRelease() {
 	c := j.program
 	_, leaves := j.Event.(update.Back)
-	keepsValues := c.RolledBackByHand && !j.goal.due // until the next settings
+	keepsValues := (c.RolledBackByHand || j.leftUnfinishedPair()) && !j.goal.due // until the next settings
 	to, staged := c.Values[j.goal.release]
 	if leaves || keepsValues || !staged {
 		return
@@ -107,6 +107,16 @@ func (j *joint) keepRelease() {
 	case masked: // otherwise it costs at most one retry, so it must not block a rollback on a full disk
 		j.Assignment = Assignment{Rule: PairsUnwritable}
 	}
+}
+
+// leftUnfinishedPair reports whether the program has fallen back from a release whose rollout has ended
+// early, while the robot still has the settings of that rollout. They were never meant for the old release.
+func (j *joint) leftUnfinishedPair() bool {
+	c, o := j.program, j.facts.Order
+	offered := c.Pairs.Offered
+	active := o.Component(j.facts.Settings.Name)
+	ahead := active == nil || active.Active.Counter < j.goal.release.Counter
+	return ahead && offered.Settings.Release == j.goal.release && c.hasFailed(offered.Release) && !o.Quarantined(offered.Release)
 }
 
 // changeRelease chooses the settings with which the program switches to w.
