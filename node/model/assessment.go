@@ -64,7 +64,8 @@ var Absences = []Presence{PresenceOffline, PresenceNotSeen, PresenceNotRespondin
 // offline: r3".
 func (a *Assessment) DescribePresence() string {
 	all := len(a.names(func(m *MemberHealth) bool { return m.Robot }))
-	text := fmt.Sprintf("%d of %d online", all-len(a.Robots(HealthOffline)), all)
+	online := len(a.names(func(m *MemberHealth) bool { return m.Robot && m.Presence == PresenceOnline }))
+	text := fmt.Sprintf("%d of %d online", online, all)
 	for _, p := range Absences {
 		if names := a.names(func(m *MemberHealth) bool { return m.Robot && m.Presence == p }); len(names) > 0 {
 			text += fmt.Sprintf("; %s: %s", p, human.JoinFirst(names, wording.MaxNamed, ", "))

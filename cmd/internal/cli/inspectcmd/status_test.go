@@ -57,6 +57,12 @@ func (s *swarm) output(c *cli.Env) string {
 	return out.String()
 }
 
+func TestARobotThatIsNotSeenYetIsNotCountedAsOnline(t *testing.T) {
+	s := healthySwarm()
+	s.Starting, s.nodes[2].State = true, "unheard"
+	require.Contains(t, s.output(&cli.Env{}), "2 of 3 online; not seen yet: r2")
+}
+
 func TestStatusHeadline(t *testing.T) {
 	const all, oneProblem = "3 of 3 robots online", "Swarm orchard needs attention: 1 problem"
 	program := func(state member.ProgramState) func(*swarm) {

@@ -140,7 +140,7 @@ func (a *assessor) caveats(s *model.Status) (out []string) {
 
 func (a *assessor) headline(s *model.Status) (string, model.Verdict) {
 	all := len(a.names(func(m *assessedMember) bool { return m.Robot }))
-	online := all - len(a.Robots(model.HealthOffline))
+	online := len(a.names(func(m *assessedMember) bool { return m.Robot && m.Presence == model.PresenceOnline }))
 	swarm, robots := "Swarm "+s.Swarm, fmt.Sprintf("%d of %s online", online, human.Count(all, "robot"))
 	if all == 0 {
 		robots = "no robots have joined"
@@ -155,8 +155,7 @@ func (a *assessor) headline(s *model.Status) (string, model.Verdict) {
 	case s.Halted:
 		return swarm + " is frozen: no updates are installed" + a.problemsOtherThan("halted"), model.VerdictCaveat
 	case s.Starting && len(a.Problems) == 0 && len(a.names(func(m *assessedMember) bool { return m.Robot && m.Presence == model.PresenceNotSeen })) > 0:
-		seen := len(a.names(func(m *assessedMember) bool { return m.Robot && m.Presence == model.PresenceOnline }))
-		return fmt.Sprintf("%s: this node has just started, and has found %d of %s so far", swarm, seen, human.Count(all, "robot")), model.VerdictCaveat
+		return fmt.Sprintf("%s: this node has just started, and has found %d of %s so far", swarm, online, human.Count(all, "robot")), model.VerdictCaveat
 	case s.Order == nil:
 		return swarm + " is not bootstrapped yet: " + robots + a.problemsOtherThan("no_voters"), model.VerdictCaveat
 	case len(a.Problems) > 0:

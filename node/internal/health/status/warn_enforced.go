@@ -57,7 +57,7 @@ func findUnknownRelease(c *check) {
 	})
 }
 
-const unlistedHint = "if another operator has shipped it, switch on that laptop; otherwise ship a release; if a key may have been stolen, see: starling key rotate --help"
+const unlistedHint = "if another operator has shipped it, switch on that laptop, and run starling key merge if another warning suggests it; otherwise ship a release; if a key may have been stolen, see: starling key rotate --help"
 
 func describeUnlisted(robot string, r *model.ReportView) string {
 	return fmt.Sprintf("%s runs a release of %s (%s) that is not in this node's list of signed releases", robot, r.Component, r.Running)
