@@ -12,6 +12,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"runtime"
 	"slices"
 	"strconv"
@@ -297,4 +298,15 @@ func TestVersionArgumentBuildsAPackageWithoutGitOrGate(t *testing.T) {
 	require.NoError(t, os.Remove(p.path("library/LICENSE")))
 	require.NoError(t, os.Remove(p.path("library/inner/NOTICE.txt")))
 	require.Contains(t, p.build(exitFailed, "2.2", "amd64"), "example.com/library has no licence file")
+}
+
+// The manual may promise only the steps that the gate enforces.
+func TestManualListsTheRequiredSteps(t *testing.T) {
+	page, err := os.ReadFile("../../docs/testing.md")
+	require.NoError(t, err)
+	var listed []string
+	for _, row := range regexp.MustCompile("(?m)^\\| `(\\w+)` \\|").FindAllSubmatch(page, -1) {
+		listed = append(listed, string(row[1]))
+	}
+	require.ElementsMatch(t, requiredSteps, listed)
 }
