@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -159,9 +158,6 @@ func UnknownCommand(cmd *cobra.Command, name string) error {
 	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: fmt.Sprintf("unknown command %q for %q", name, cmd.CommandPath()), Next: next}
 }
 
-// NotANumber matches the part of an error that comes from package strconv.
-var NotANumber = regexp.MustCompile(`: strconv\.\w+: .*`)
-
 // usageError converts one of cobra's errors about arguments into a usage problem.
 func usageError(err error, root *cobra.Command, args []string) error {
 	cmd, _, findErr := root.Find(args)
@@ -178,7 +174,6 @@ func usageError(err error, root *cobra.Command, args []string) error {
 	if strings.Contains(text, "arg(s)") { // the usage line is more helpful than a count of arguments
 		text = "wrong number of arguments, usage: " + strings.TrimSuffix(cmd.UseLine(), " [flags]")
 	}
-	text = NotANumber.ReplaceAllString(text, ": expected a number") // external text: strconv
 	return &api.Problem{Schema: api.ProblemSchema, Code: api.Usage, Reason: text + suggestFlag(cmd, err), Next: cmd.CommandPath() + " --help"}
 }
 

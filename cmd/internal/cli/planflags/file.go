@@ -84,8 +84,7 @@ func (k *Flags) LoadFile(path string) error {
 				v = fmt.Sprint(is)
 			}
 			if err := f.Set(flag.Name, v); err != nil {
-				// external text: strconv
-				return problem.New(api.Usage, "correct the file", "%s: %s", line, cli.NotANumber.ReplaceAllString(err.Error(), ": expected a number"))
+				return problem.New(api.Usage, "correct the file", "%s: %s", line, err)
 			}
 		}
 	}

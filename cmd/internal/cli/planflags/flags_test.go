@@ -211,7 +211,7 @@ func TestAPlanMayBeAFile(t *testing.T) {
 	for text, says := range map[string]string{
 		"canray: 5%":             `unknown key "canray"`,
 		"version: 1.2":           `unknown key "version"`,
-		"max-failures: no":       "expected a number",
+		"max-failures: no":       "must be a non-negative integer",
 		"canary: 5%\n- x":        "field.yaml:2:",
 		"watch: 1h\nsoak: 2h":    "field.yaml:2: soak appears twice",
 		"sim: no\n---\nbatch: 1": "a second document",
