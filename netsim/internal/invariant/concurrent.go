@@ -81,7 +81,7 @@ func (b *orders) underWay(o *order.Order) (list []*rolloutHistory) {
 
 // mayKeep reports whether a robot may permanently run a release that is not the active release.
 // There are two such cases. In the first, an operator has pinned the robot or rolled it back. In the second, the
-// release is not quarantined and came from the robot's last completed rollout, or from a later one
+// release is not quarantined and came from the last completed rollout that has not failed on the robot, or from a later one
 // that expired, was replaced, or was ended or discarded by a re-bootstrap. Settings count as a release of the
 // rollout that shipped them. The caller holds mu.
 func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
@@ -113,7 +113,8 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		if !included {
 			continue
 		}
-		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) && !discarded {
+		failedHere := r.Release != runs && h.release(r.Release.Digest).reverted // the robot is back on its previous release
+		if r.Status == order.Finished && !o.Quarantined(r.Release.Digest) && !discarded && !failedHere {
 			completed = max(completed, x.id)
 		}
 		if (r.Release == runs || plan.plan.Settings == runs) && (r.Status == order.Finished || r.Status == order.Expired || r.Status == order.Superseded || c.orders.wasReplaced(x) || !r.Status.Final() && x.last.Generation < o.Generation) {
