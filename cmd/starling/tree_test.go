@@ -144,7 +144,7 @@ func TestReadmeParses(t *testing.T) {
 			typed++
 		}
 	}
-	require.Equal(t, 6, typed)
+	require.Equal(t, 8, typed)
 }
 
 // Chat programs turn the two hyphens of a flag into a long dash, which would be parsed as a file
