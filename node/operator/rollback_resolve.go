@@ -116,10 +116,10 @@ func (f *rollbackFacts) checkHasDefaultTarget() error {
 	if !r.Final || kept || !f.isFirstRelease(r.Component) {
 		return nil
 	}
-	next := "ship a fixed release, or restore the previous program by running this on each robot: starling rollback --local"
+	next := "ship a fixed release, or restore an adopted program by running this on each robot that has one: sudo starling rollback --local"
 	switch r.Component {
 	case manifest.AgentComponent:
-		next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: starling rollback --local --component agent"
+		next = "ship the older package: starling ship --component agent FILE.deb --version V; or run on each robot: sudo starling rollback --local --component agent"
 	case fleetconfig.Component:
 		next = "remove the values with starling config unset, then run: starling config apply"
 	case manifest.DefaultComponent:

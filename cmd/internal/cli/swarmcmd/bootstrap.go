@@ -5,7 +5,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/starling-swarm/starling/artifacts/lists"
 	"github.com/starling-swarm/starling/cmd/internal/cli"
+	"github.com/starling-swarm/starling/gossip/member"
+	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/api"
 )
 
@@ -14,7 +17,8 @@ func NewBootstrap(c *cli.Env) *cobra.Command {
 	var voters int
 	var after uint32
 	var renew bool
-	cmd := &cobra.Command{
+	var cmd *cobra.Command
+	cmd = &cobra.Command{
 		Use:     "bootstrap",
 		Aliases: []string{"begin"},
 		Short:   "Bootstrap a swarm of fewer than four robots, or re-bootstrap",
@@ -52,7 +56,7 @@ stay in the member list until the next generation. Nothing else changes.`,
 				}
 				out, err = cl.BeginAnew(ctx, after, voters)
 			} else {
-				out, err = cl.Begin(ctx, voters)
+				out, err = begin(ctx, cl, voters, cmd.Flags().Changed("voters"))
 			}
 			if err != nil {
 				return err
@@ -60,7 +64,7 @@ stay in the member list until the next generation. Nothing else changes.`,
 			return c.Result(out, func() { c.Print("%s", out.Text); c.Hint("starling status") })
 		}),
 	}
-	cmd.Flags().IntVar(&voters, "voters", 3, "`number` of voters, 1 to 7")
+	cmd.Flags().IntVar(&voters, "voters", 3, "`number` of voters, 1 to 7; a swarm of one robot gets one voter unless you set this")
 	cmd.Flags().Uint32Var(&after, "after", 0, "re-bootstrap the swarm, replacing the `generation` with this number")
 	cmd.Flags().BoolVar(&renew, "renew", false, "re-bootstrap the swarm with the same voters")
 	cmd.MarkFlagsMutuallyExclusive("renew", "after")
@@ -84,4 +88,19 @@ func confirmNeedlessRebootstrap(ctx context.Context, c *cli.Env, cl *api.Client)
 		return nil
 	}
 	return c.Confirm("The swarm has a quorum and does not need a re-bootstrap. Re-bootstrap anyway, and end any rollout in progress?")
+}
+
+// begin bootstraps the first generation. Unless the number of voters was given, a single robot becomes
+// the only voter, because the default number cannot be reached with it and the operator's node.
+func begin(ctx context.Context, cl *api.Client, voters int, given bool) (*api.Outcome, error) {
+	if !given {
+		all, err := cl.Nodes(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if lists.Count(all.Nodes, func(n node.NodeView) bool { return !n.Revoked && n.RoleValue() != member.Operator }) == 1 {
+			voters = 1
+		}
+	}
+	return cl.Begin(ctx, voters)
 }
