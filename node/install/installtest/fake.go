@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/async"
@@ -40,6 +41,8 @@ type Behaviour struct {
 // outlives the node that uses it, so a restarted node can recover that state with Find. It is safe
 // for concurrent use.
 type Driver struct {
+	powerCuts atomic.Int64 // counts the calls of PowerOff
+
 	root string
 	// behaves returns a release's Behaviour. It is called with no lock held.
 	behaves func(manifest.Ref) Behaviour
@@ -135,8 +138,12 @@ func (d *Driver) Start(ctx context.Context, p install.Payload) error {
 	if err := d.Stop(ctx); err != nil {
 		return err
 	}
+	boot := d.powerCuts.Load()
 	if err := wait(ctx, b.StartTakes); err != nil {
 		return err
+	}
+	if d.powerCuts.Load() != boot {
+		return errors.New("installtest: the power failed during the start")
 	}
 	if err := scripted(b.FailStart); err != nil {
 		return err
@@ -171,6 +178,7 @@ func (d *Driver) Commit(_ context.Context, p install.Payload) error {
 
 // PowerOff simulates a power cut. The payload ends without an Exit, and the links stay.
 func (d *Driver) PowerOff() {
+	d.powerCuts.Add(1)
 	_ = d.Stop(context.Background()) // it cannot fail
 	d.mu.Lock()
 	defer d.mu.Unlock()
