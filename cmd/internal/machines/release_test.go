@@ -101,8 +101,13 @@ func TestUpdateFromReleasedPackage(t *testing.T) {
 	shows(r, running, daemon)
 	s.wholeAgain("after a power cut")
 	s.laptop.Run(unlocked + "starling rollback --to app/1.0 --yes --timeout 10m")
-	s.arrives("1.0")
+	programsAre := func(version string) {
+		for _, r := range s.robots {
+			shows(r, programPid+" | cut -d' ' -f4", version)
+		}
+	}
+	programsAre("1.0")
 	s.ship("1.2", quickly)
 	s.over("1.2", "done")
-	s.arrives("1.2")
+	programsAre("1.2")
 }
