@@ -197,6 +197,7 @@ func (n *Net) AddHost(name string, r Radio, at Point) (*Host, error) {
 		net: n, index: i, name: name, ip: net.IPv4(ip[0], ip[1], ip[2], ip[3]).To4(), backboneIP: ip,
 		radio: r, at: at, running: true, powered: true, ports: newPorts(), counts: portCounts{},
 	}
+	h.tx.host, h.urgentTx.host = h, h
 	n.hosts = append(n.hosts, h)
 	n.named[name], n.byIP[ip] = h, h
 	n.invalidatePaths()

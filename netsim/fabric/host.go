@@ -37,6 +37,7 @@ type Host struct {
 	counts   portCounts
 	ports    ports
 	tx       transmitter
+	urgentTx transmitter // see sendQueue
 
 	paused time.Duration // end of the current pause; zero if not paused
 	held   fifo[task]    // events that arrived during the pause
@@ -125,6 +126,7 @@ func (h *Host) crash() {
 	h.boot++
 	h.fail(errCrashed)
 	h.tx.clear()
+	h.urgentTx.clear()
 	if h.paused != 0 {
 		h.resume(h.net.now())
 	}
@@ -175,7 +177,8 @@ func (h *Host) resume(now time.Duration) {
 		t := h.held.pop()
 		t.run(h.net, now)
 	}
-	h.transmit(now)
+	h.urgentTx.transmit(now)
+	h.tx.transmit(now)
 }
 
 // deferIfPaused queues t until the end of the current pause. It reports false if the host is not

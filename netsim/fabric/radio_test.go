@@ -254,3 +254,37 @@ func TestUrgentPacketsBypassTheQueue(t *testing.T) {
 	}
 	require.Less(t, 5*took[true], took[false])
 }
+
+// On a saturated channel, a host waits long for its next turn. Its urgent packets do not wait for that turn.
+func TestUrgentPacketsBypassTheSendersOwnTransfer(t *testing.T) {
+	const pairs, size = 32, 256 << 10
+	bubble(t, Config{}, func(t *testing.T, w world) {
+		r := channel
+		r.Classes = true
+		a, b := w.host(r), w.host(r, 10)
+		l, err := b.Urgent().Listen(t.Context(), b.IP()+":7948")
+		require.NoError(t, err)
+		c, err := a.Urgent().Dial(t.Context(), b.IP()+":7948")
+		require.NoError(t, err)
+		s, err := l.Accept()
+		require.NoError(t, err)
+		var ends [pairs][2]net.Conn
+		ends[0][0], ends[0][1] = w.stream(a, b)
+		for i := 1; i < pairs; i++ {
+			ends[i][0], ends[i][1] = w.stream(w.host(r), w.host(r, 10))
+		}
+		done := make(chan time.Duration, pairs)
+		for _, e := range ends {
+			go func() { done <- w.transfer(e[0], e[1], size) }()
+		}
+		var slowest time.Duration
+		for range 10 {
+			time.Sleep(100 * time.Millisecond)
+			slowest = max(slowest, w.transfer(c, s, 100))
+		}
+		for range pairs {
+			<-done
+		}
+		require.Less(t, slowest, 20*time.Millisecond, "one round of all senders takes about 140 ms")
+	})
+}

@@ -130,12 +130,13 @@ func (h *halfStream) trySend(now time.Duration) {
 		return
 	}
 	h.queued = true
+	t := host.sendQueue(h.from.urgent)
 	if h.inFlight == 0 {
-		host.tx.fresh.push(h)
+		t.fresh.push(h)
 	} else {
-		host.tx.flows.push(h)
+		t.flows.push(h)
 	}
-	host.transmit(now)
+	t.transmit(now)
 }
 
 // rtt returns the round-trip time over the forward path p and the return path q, excluding
@@ -196,7 +197,7 @@ func (h *halfStream) send(now time.Duration) {
 	h.sent.sent(packets, bytes)
 	h.from.host.net.meter(p, h.port, packets, bytes, s.acks())
 	done := p.serve(now, packets, bytes, s.acks(), h.from.urgent)
-	h.from.host.tx.free = max(h.from.host.tx.free, done.firstHop)
+	h.from.host.sendQueue(h.from.urgent).occupy(done.firstHop)
 	h.inFlight += s.size
 	h.info.Packets, h.info.Retransmitted = h.info.Packets+int64(packets), h.info.Retransmitted+int64(resent)
 	due := done.lastHop + p.delay(h.dataPath.nextSegment())

@@ -5,11 +5,12 @@ import (
 	"time"
 )
 
-// A transmitter is the send queue of a host. Like fq_codel, the Linux default, it serves its flows
+// A transmitter is a send queue of a host. Like fq_codel, the Linux default, it serves its flows
 // round-robin, one packet or segment at a time. All datagrams form one flow, and each direction of
 // a stream is another. A stream that was idle goes before bulk streams (RFC 8290, 4.2). Large
 // transfers therefore do not delay a heartbeat, and only datagrams can fill the queue.
 type transmitter struct {
+	host    *Host
 	packets fifo[*packet]
 	bytes   int               // total size of packets
 	flows   fifo[*halfStream] // streams that are ready to send
@@ -28,8 +29,20 @@ func (t *transmitter) clear() {
 	for t.waiting() > 0 {
 		t.nextStream().queued = false
 	}
-	*t = transmitter{free: t.free, due: t.due}
+	*t = transmitter{host: t.host, free: t.free, due: t.due}
 }
+
+// sendQueue returns the queue for urgent or for ordinary traffic. A radio with traffic classes has one
+// queue per class, as Linux's mac80211 has, so urgent packets do not wait for the host's own transfers.
+func (h *Host) sendQueue(urgent bool) *transmitter {
+	if urgent && h.radio.Classes {
+		return &h.urgentTx
+	}
+	return &h.tx
+}
+
+// occupy records that a transmission lasts until end.
+func (t *transmitter) occupy(end time.Duration) { t.free = max(t.free, end) }
 
 // waiting returns the number of queued streams.
 func (t *transmitter) waiting() int { return t.flows.len() + t.fresh.len() }
@@ -43,24 +56,24 @@ func (t *transmitter) nextStream() *halfStream {
 }
 
 // sendTimer is the task that resumes transmission when the channel becomes free.
-type sendTimer Host
+type sendTimer transmitter
 
 func (p *sendTimer) run(_ *Net, now time.Duration) {
-	h := (*Host)(p)
-	if now >= h.tx.due {
-		h.tx.due = 0
+	t := (*transmitter)(p)
+	if now >= t.due {
+		t.due = 0
 	}
-	h.transmit(now)
+	t.transmit(now)
 }
 
 // transmit sends as much of the queued data as the channel currently allows.
-func (h *Host) transmit(now time.Duration) {
-	t := &h.tx
+func (t *transmitter) transmit(now time.Duration) {
+	h := t.host
 	for h.paused == 0 && t.packets.len()+t.waiting() > 0 {
 		if at := t.free - txRingTime; at > now {
 			if t.due == 0 || at < t.due {
 				t.due = at
-				h.net.schedule(at, (*sendTimer)(h))
+				h.net.schedule(at, (*sendTimer)(t))
 			}
 			return
 		}
@@ -96,14 +109,14 @@ func (h *Host) queue(now time.Duration, p *packet) {
 	if h.paused != 0 {
 		capacity = max(capacity, pausedQueue)
 	}
-	t := &h.tx
+	t := h.sendQueue(p.from.urgent)
 	if t.bytes+len(p.data) > capacity {
 		p.drop(now, QueueFull)
 		return
 	}
 	t.bytes += len(p.data)
 	t.packets.push(p)
-	h.transmit(now)
+	t.transmit(now)
 }
 
 // A packet is one datagram.
@@ -142,7 +155,7 @@ func (h *Host) send(now time.Duration, p *packet) {
 	h.count(p.toPort).sent(1, size)
 	h.net.meter(path, p.toPort, 1, size, 0)
 	served := path.serve(now, 1, size, 0, p.from.urgent)
-	h.tx.free = max(h.tx.free, served.firstHop)
+	h.sendQueue(p.from.urgent).occupy(served.firstHop)
 	done := served.lastHop
 	k := p.link.nextPacket()
 	if p.link.lost(path, k) {
