@@ -3,6 +3,7 @@ package metadata
 import (
 	"bytes"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/starling-swarm/starling/artifacts/async"
 	"github.com/starling-swarm/starling/artifacts/manifest"
+	"github.com/starling-swarm/starling/artifacts/p2p"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/gossip"
 	"github.com/starling-swarm/starling/node/internal/peers/rpc"
@@ -102,9 +104,17 @@ func (sy *Syncer) pullPointer(ctx context.Context, h gossip.Heard) {
 	}
 	missing := func() bool { return sy.Cluster.View().Pointer().Before(h.Pointer.Pointer) }
 	err := sy.RPC.Redial(ctx, key, missing, func() error { return sy.pullSince(ctx, key, "", since) })
+	if isUnanswered(err) && ctx.Err() == nil && missing() {
+		err = errors.Join(err, sy.pullNewestOrder(ctx, key))
+	}
 	if err != nil && ctx.Err() == nil {
 		sy.Log.Debug("cannot pull the swarm state", "peer", v.NameOf(h.From), "err", err)
 	}
+}
+
+// isUnanswered reports whether a pull has failed without a response, which congestion can cause.
+func isUnanswered(err error) bool {
+	return err != nil && !errors.Is(err, errRejected) && !errors.Is(err, p2p.ErrRefused)
 }
 
 // PullPeriodically pulls from a member at regular intervals, in case an announcement was missed.

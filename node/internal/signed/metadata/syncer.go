@@ -56,6 +56,7 @@ func NewSyncer(cfg Config) *Syncer {
 func (sy *Syncer) Protocols() []rpc.Protocol {
 	return []rpc.Protocol{
 		{Name: join.MetaProtocol, Bulk: true, MaxRequest: join.MaxMetaRequestBytes, Handler: sy.handlePull},
+		newestOrderProtocol.Serve(sy.handleOrderRequest),
 		{Name: PushProtocol, Idempotent: true, MaxRequest: maxOrderPushBytes, Handler: sy.handlePush},
 		{Name: introduceProtocol, Bulk: true, Public: true, MaxRequest: join.MaxMetaReplyBytes, Handler: sy.handleIntroduction},
 	}
