@@ -25,7 +25,8 @@ type Config struct {
 	// "starling join" created the directory, the state is in the subdirectory "node". All relative
 	// paths in the configuration are resolved against the directory of the configuration file.
 	Dir string `yaml:"dir"`
-	// Swarm is the name of the swarm. If it is set, it must match the invite.
+	// Swarm is the name of the swarm, with or without its random suffix. If it is set, it must match
+	// the invite.
 	Swarm string `yaml:"swarm"`
 	// Name is the name that the robot requests when it joins. The default is the host name. The
 	// operator's node appends a number if the name is taken.

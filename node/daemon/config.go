@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"maps"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,7 +86,7 @@ func Config(c *config.Config, log *slog.Logger) (node.Config, error) {
 func Invite(c *config.Config) (*join.Invite, error) {
 	swarm, err := node.SwarmOf(c.Dir)
 	switch {
-	case err == nil && c.Swarm != "" && c.Swarm != swarm:
+	case err == nil && !allowsSwarm(c, swarm):
 		return nil, fmt.Errorf("%w: %s belongs to swarm %q, but the configuration specifies swarm %q", config.ErrConfig, c.Dir, swarm, c.Swarm)
 	case err == nil:
 		return nil, nil
@@ -115,10 +116,16 @@ func Invite(c *config.Config) (*join.Invite, error) {
 
 // checkSwarm returns an error if the configuration and the invite name different swarms.
 func checkSwarm(c *config.Config, i *join.Invite) error {
-	if c.Swarm == "" || i.Swarm == c.Swarm {
+	if allowsSwarm(c, i.Swarm) {
 		return nil
 	}
 	return fmt.Errorf("%w: the invite %s is for swarm %q, but the configuration specifies swarm %q", config.ErrConfig, cmp.Or(c.Join, i.ID), i.Swarm, c.Swarm)
+}
+
+// allowsSwarm reports whether the configuration names no swarm, or the one with this ID. It may omit
+// the ID's random suffix, as --swarm and $STARLING_SWARM on a laptop do.
+func allowsSwarm(c *config.Config, id string) bool {
+	return c.Swarm == "" || c.Swarm == id || c.Swarm == strings.TrimSuffix(id, path.Ext(id))
 }
 
 // name returns the member name that the robot requests. If no name is configured, it returns the

@@ -180,3 +180,10 @@ func TestLogger(t *testing.T) {
 		require.ErrorIs(t, err, config.ErrConfig)
 	}
 }
+
+func TestTheConfigurationMayNameTheSwarmWithoutItsSuffix(t *testing.T) {
+	for name, want := range map[string]error{"lab": nil, "lab.2xgz46": nil, "la": config.ErrConfig, "lab.aaaaaa": config.ErrConfig} {
+		c := load(t, t.TempDir(), "dir: state\nswarm: "+name+"\n")
+		require.ErrorIs(t, checkSwarm(c, &join.Invite{Swarm: "lab.2xgz46"}), want, name)
+	}
+}
