@@ -82,7 +82,7 @@ var causes = []struct {
 	{bounded.ErrTooLarge, api.Usage, ""},
 	{fs.ErrNotExist, api.Usage, "check the path"},
 	{syscall.ENOSPC, api.Failed, "free some disk space, or write to another disk"},
-	{syscall.EFBIG, api.Failed, "a FAT drive cannot hold files of 4 GiB or more; write the file to a local disk, then run: split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},
+	{syscall.EFBIG, api.Failed, "a FAT drive cannot hold files of 4 GiB or more; write the file to a local disk, then run (with gsplit from GNU coreutils on macOS): split -b 4000M -d -a 1 --numeric-suffixes=1 FILE.star /media/stick/FILE.star."},
 	{fs.ErrPermission, api.Failed, "check the file's owner and permissions"},
 }
 
