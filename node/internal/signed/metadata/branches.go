@@ -20,7 +20,11 @@ import (
 	"github.com/starling-swarm/starling/node/join"
 )
 
-const branchFormat = 1
+const (
+	branchFormat = 1
+	// maxOfferedDigests bounds the documents that an offer names. A longer offer is refused.
+	maxOfferedDigests = 2*verified.MaxBranches + 1
+)
 
 // branchProtocol passes on branches and discarded decisions. The first request names the documents, and
 // one further request follows for each document that the member lacks.
@@ -43,8 +47,8 @@ type branchResponse struct {
 	Repeat bool              `cbor:"2,keyasint"` // the discarded decisions came too early
 }
 
-// Branches spreads what remains of other histories; see ../DESIGN.md. Only a member that holds some
-// sends requests.
+// Branches spreads what remains of other histories, and on metered links also a roster that the voters
+// have not published; see ../DESIGN.md. Only a member that holds such documents sends requests.
 type Branches struct {
 	Syncer  *Syncer
 	History *history.Log
@@ -63,6 +67,9 @@ func (bs *Branches) Spread(ctx context.Context) error {
 			own := v.Trust.Ref().Digest
 			d = manifest.Sum(append(d[:], own[:]...))
 		}
+		if hasUnpublishedRoster(v) {
+			d = manifest.Sum(append(d[:], v.RosterRef.Digest[:]...))
+		}
 		return d, len(branchDigests(v)) > 0
 	}}
 	return s.run(ctx)
@@ -77,6 +84,12 @@ func offeredTrust(v *verified.View) []*trust.Set {
 	return v.Split.Trusts
 }
 
+// hasUnpublishedRoster reports whether this node's roster is newer than the one that the order names.
+// That lasts for as long as the voters have no quorum.
+func hasUnpublishedRoster(v *verified.View) bool {
+	return v.Order != nil && v.RosterRef.Epoch > v.Order.Roster.Epoch
+}
+
 func branchDigests(v *verified.View) (all []manifest.Digest) {
 	all = lists.Map(offeredTrust(v), func(s *trust.Set) manifest.Digest { return s.Ref().Digest })
 	for _, r := range v.Split.Rosters {
@@ -89,6 +102,11 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	c := bs.Syncer.Cluster
 	v := c.View()
 	q := branchOffer{Format: branchFormat, Digests: branchDigests(v), Genesis: v.GenesisRef}
+	// On other links, the periodic pulls spread the roster.
+	metered := c.Metered.Load() || c.IsMetered(to)
+	if metered && hasUnpublishedRoster(v) && len(q.Digests) < maxOfferedDigests {
+		q.Digests = append(q.Digests, v.RosterRef.Digest)
+	}
 	for _, d := range v.Split.Discarded {
 		// Laptops that passed on each other's reports would keep them alive.
 		own := !c.OperatorNode || d.Kind == verified.RosterDecision && slices.Equal(d.Members, []member.ID{v.ID})
@@ -118,6 +136,7 @@ func (bs *Branches) offer(ctx context.Context, to envelope.Key) error {
 	for _, r := range v.Split.Rosters {
 		send(r.Ref.Digest, branchOffer{Roster: r.Sealed})
 	}
+	send(v.RosterRef.Digest, branchOffer{Roster: v.SealedRoster})
 	if len(v.Split.Rosters) > 0 && c.IsPerson(to) && async.Sleep(ctx, c.Timing.HedgeDelay()) {
 		bs.Syncer.schedulePull(to) // the merge may have a gossip key that this node lacks
 	}
@@ -129,7 +148,7 @@ func (bs *Branches) handle(ctx context.Context, peer envelope.Key, q *branchOffe
 	switch {
 	case cluster.IsJob(c.View().Member(peer)):
 		return nil, errors.New("node: a CI job must publish through the voters")
-	case len(q.Digests) > 2*verified.MaxBranches+1 || len(q.Discarded) > verified.MaxDiscarded:
+	case len(q.Digests) > maxOfferedDigests || len(q.Discarded) > verified.MaxDiscarded:
 		return nil, fmt.Errorf("branches: %w: too many entries", canonical.ErrMalformed)
 	}
 	err := c.Keeper.OfferDecided(ctx, &join.MetaReply{Trust: q.Trust, Roster: q.Roster})
