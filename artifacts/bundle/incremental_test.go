@@ -108,9 +108,8 @@ func TestCachedBuildMovesAChunkEndAtAFileEnd(t *testing.T) {
 	m, err := bundle.BuildImage(t.Context(), writeTree(t, map[string]string{"big": string(data)}), nil)
 	require.NoError(t, err)
 	end := manifest.NewLayout(m).Offset(len(m.Chunks) - 2)
-	w.dir = writeTree(t, map[string]string{"a": string(data[:end]), "b": string(data[end:])})
-	s := spec(w.dir)
-	s.Cache = w.cache
+	w.dir = dirWithStamps(t)
+	require.NoError(t, os.CopyFS(w.dir, os.DirFS(writeTree(t, map[string]string{"a": string(data[:end]), "b": string(data[end:])}))))
 	w.ship("")
 	data[end]++
 	require.NoError(t, os.WriteFile(filepath.Join(w.dir, "b"), data[end:], 0o644))

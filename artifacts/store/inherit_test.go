@@ -116,6 +116,7 @@ func TestUpdateInPlaceReplacesWhatAProgramHasChanged(t *testing.T) {
 }
 
 func TestSealReadsAFileThatChangedDuringTheUpdate(t *testing.T) {
+	assumeDisk(t)
 	old := storetest.NewSample(1)
 	s, next := installed(t, old), edited(old, "bin/app", 0)
 	img, err := Open(s.indexed(next.Manifest))
