@@ -1,6 +1,7 @@
 package assign
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/starling-swarm/starling/artifacts/cause"
@@ -33,7 +34,7 @@ func (f *Facts) join(c *Component, settings update.Event) joint {
 	switch {
 	case c.switching():
 		j.finishSwitch()
-	case !due:
+	case !due, j.settlesForActivePair(w):
 		j.keepRelease()
 	case c.refusesByHand(w): // the technician's choice stays, and new settings apply to it
 	default:
@@ -66,6 +67,20 @@ func (j *joint) nextRelease() (w update.Wanted, due bool) {
 // refusesByHand reports whether a technician has rolled back the target, and no rollout lifts its ban.
 func (c *Component) refusesByHand(w update.Wanted) bool {
 	return c.RolledBackByHand && c.hasFailed(w.Release.Digest) && w.Kind != update.Rollout
+}
+
+// settlesForActivePair reports whether the target of a completed partial rollout has failed with the
+// active settings, while the program still runs the active release. That pair was rolled out, so the
+// program need not keep its old values.
+func (j *joint) settlesForActivePair(w update.Wanted) bool {
+	c, o := j.program, j.facts.Order
+	program, settings := o.Component(c.Name), o.Component(j.facts.Settings.Name)
+	if w.Kind == update.Rollout || program == nil || settings == nil {
+		return false
+	}
+	offered := c.hasFailed(w.Release.Digest) && c.Pairs.Offered.Release == w.Release.Digest
+	failed := offered && slices.Contains(c.Pairs.Failed, c.Values[j.goal.release].Values)
+	return failed && program.Active == c.Committed && settings.Active == j.goal.release
 }
 
 // finishSwitch leaves the stored pairs alone, because a program's values must not change in a switch.
