@@ -109,10 +109,11 @@ func (d *delegate) recordAlive(n *memberlist.Node, report func(member.Index)) {
 	})
 }
 
-// NotifyLeave is called when a member is dead or has left.
+// NotifyLeave is called when a member is dead or has left. This node also leaves its memberlist in
+// order to replace it, and then stays alive in its own table.
 func (d *delegate) NotifyLeave(n *memberlist.Node) {
 	i, err := indexOf(n.Name)
-	if err != nil {
+	if err != nil || i == d.m.self() && !d.m.left.Load() {
 		return
 	}
 	d.ifCurrent(func() {

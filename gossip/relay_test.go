@@ -272,3 +272,22 @@ func TestRelayedMemberDropsARecordThatItsRelaysHaveForgotten(t *testing.T) {
 		s.within(settle, "all are online again", func() bool { return allAlive(nodes) })
 	})
 }
+
+// Only the other members of memberlist must see a moving member as dead, or they would refuse its new
+// address. A relayed member would lose the only member that it can reach.
+func TestMovingRelayStaysOnlineForItsSessions(t *testing.T) {
+	inBubble(t, func(t *testing.T, s *swarm) {
+		nodes, sessions := s.relayedSwarm()
+		sessions[1].stop()
+		s.within(settle, "one relay is left", func() bool { return len(nodes[4].Relays(4)) == 1 })
+		s.changeAddress(nodes[0], "10.0.0.77:7946")
+		require.NoError(t, nodes[0].Move("10.0.0.77:7946"))
+		for range 500 { // the departure takes a fraction of a second
+			time.Sleep(10 * time.Millisecond)
+			require.True(t, nodes[0].sees(0, Alive), "on the relay")
+			require.True(t, nodes[4].sees(0, Alive), "on the relayed member")
+		}
+		m, _ := nodes[4].Lookup(0)
+		require.Equal(t, "10.0.0.77:7946", m.Addr())
+	})
+}
