@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -74,6 +75,18 @@ func TestShipFromCI(t *testing.T) {
 	farm := l.NAT(s.yard, "10.77.0.253/24")
 	farm.Hide(s.robots...)
 	farm.ForwardPorts(s.robots[0], "7947", "7948")
+	s.Until(5*time.Minute, "r1 knows the new addresses", func() error { // until then, its status shows the old quorum
+		all, err := ask[node.Nodes](s.robots[0], "node ls")
+		if err != nil {
+			return err
+		}
+		for _, r := range s.robots {
+			if !slices.ContainsFunc(all.Nodes, func(n node.NodeView) bool { return n.Host == r.IP() }) {
+				return fmt.Errorf("no member has the address %s of %s", r.IP(), r.Name)
+			}
+		}
+		return nil
+	})
 	s.Until(5*time.Minute, "the robots have a quorum again", func() error {
 		st, err := status(s.robots[0])
 		if err == nil && (st.Members.Alive != len(s.robots) || !st.Quorum.OK || st.Quorum.Leader == "") {
