@@ -270,6 +270,8 @@ func (c *rolloutHistory) enterStage(r *order.Rollout) (over []stageRecord) {
 	}
 	if n > 0 {
 		over = []stageRecord{c.stages[n-1]}
+	}
+	if n > 0 && c.stages[n-1].stage >= order.Canary { // the earlier stages have no robots
 		c.stages[n-1].opened = c.stages[n-1].opened.Union(r.Opened.Minus(r.Open)) // its offline robots are deferred when it ends
 	}
 	c.stages = append(c.stages, stageRecord{r.Stage, r.Wave, r.Opened})

@@ -202,3 +202,14 @@ func TestCompletedStagesAreRecorded(t *testing.T) {
 	require.Equal(t, []int{7, 8}, b.rollouts[keyOf(b.newest.Rollout)].openedBefore(order.Wave, 1).All())
 	require.Len(t, see(9, order.Wave, 2, 7, 8, 9, 10), 1, "wave 1 is over")
 }
+
+// The canaries may all be deferred in the order that ends the verification.
+func TestDeferredCanariesBelongToTheCanaryStage(t *testing.T) {
+	var h rolloutHistory
+	canaries := member.Set{}.With(1).With(2)
+	h.enterStage(&order.Rollout{Stage: order.Verify})
+	h.enterStage(&order.Rollout{Stage: order.Canary, Opened: canaries})
+	require.Zero(t, h.openedBefore(order.Canary, 0).Count())
+	h.enterStage(&order.Rollout{Stage: order.Wave, Opened: canaries.With(3), Open: member.Set{}.With(3)})
+	require.Equal(t, canaries, h.openedBefore(order.Wave, 0))
+}
