@@ -205,6 +205,9 @@ func (u *Updater) arm(w *Wanted) {
 		u.recordFailure(u.rec.Target.Digest)
 		u.rec.Result = member.Failed
 		u.abandon(textf("started %d times without passing the trial", MaxAttempts))
+		if w.Kind == Revert { // the target may never have run, and the running release must go
+			u.markFailing()
+		}
 		return
 	}
 	u.move(member.Armed, cause.Cause{})
