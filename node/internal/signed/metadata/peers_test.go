@@ -149,8 +149,30 @@ func TestOnlyTheFounderPushesTheFirstOrder(t *testing.T) {
 	require.False(t, pushes(1, true))
 }
 
+func TestAnUnpublishedRosterIsOfferedOnlyOnAMeteredLink(t *testing.T) {
+	c := clustertest.Mixed(t)
+	withOnline(t, c)
+	received := make(chan []manifest.Digest, 1)
+	bs := Branches{Syncer: connectedToPerson(t, c, branchProtocol.Serve(func(_ context.Context, _ envelope.Key, q *branchOffer) (*branchResponse, error) {
+		received <- q.Digests
+		return &branchResponse{Format: branchFormat}, nil
+	}))}
+	offers := func(epochsAhead uint64, metered bool) bool {
+		v := *c.View()
+		v.RosterRef = order.RosterRef{Epoch: v.Order.Roster.Epoch + epochsAhead, Digest: manifest.Digest{7}}
+		c.Keeper.SetView(v)
+		c.Metered.Store(metered)
+		require.NoError(t, bs.offer(t.Context(), clustertest.Person))
+		return len(received) > 0 && slices.Contains(<-received, v.RosterRef.Digest) // an empty offer is not sent
+	}
+	require.True(t, offers(1, true))
+	require.False(t, offers(1, false), "the periodic pulls spread the roster")
+	require.False(t, offers(0, true), "the order names the roster")
+}
+
 func TestALaptopReportsOnlyItsOwnMergesAndRollbacks(t *testing.T) {
 	c := clustertest.Mixed(t)
+	withOnline(t, c)
 	v := *c.View()
 	v.Split.Discarded = []verified.Discarded{
 		{Kind: verified.RosterDecision, Members: []member.ID{v.ID}},
