@@ -99,8 +99,8 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 	}
 	var rollouts []*order.Rollout
 	for _, o := range append(slices.Clip(c.orders.history), v.Effective()) {
-		if r := o.Rollout; r != nil {
-			rollouts = append(slices.DeleteFunc(rollouts, func(x *order.Rollout) bool { return x.ID == r.ID && x.Plan == r.Plan }), r)
+		if o.Rollout != nil {
+			rollouts = withState(rollouts, *o.Rollout)
 		}
 		all := append(c.offersOf(o, rollouts, v.Self), pinned...)
 		if active := c.release(activeIn(o, p.Component).Digest); active != nil && (!active.fits(p.Robot.Model) || c.changes.Refusal(p.Robot.Name, active.ref()) != nil) {
@@ -111,6 +111,18 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 		}
 	}
 	return false
+}
+
+// withState replaces the last known state of a rollout with r. A skip removes a robot from the opened
+// batches, but the rollout has still reached that robot.
+func withState(rollouts []*order.Rollout, r order.Rollout) []*order.Rollout {
+	i := slices.IndexFunc(rollouts, func(x *order.Rollout) bool { return keyOf(x) == keyOf(&r) })
+	if i < 0 {
+		return append(rollouts, &r)
+	}
+	r.Opened = r.Opened.Union(rollouts[i].Opened)
+	rollouts[i] = &r
+	return rollouts
 }
 
 // isPinned reports whether a robot is pinned to a release.
