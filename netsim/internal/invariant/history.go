@@ -107,6 +107,13 @@ func (b *orders) discarded(p Position) bool {
 	return false
 }
 
+// isOverruled reports whether the rollout's last order is from a history that outranks the swarm's order o.
+// The swarm ignores that history, because its signer was removed. v is the view of a robot.
+func (x *rolloutHistory) isOverruled(o *order.Order, v *node.View) bool {
+	at := PositionOf(v)
+	return x.last.Generation > o.Generation || at.pointer == o.Pointer() && at.genesis != x.position.genesis && at.Before(x.position)
+}
+
 // OnReinstall records that a machine has lost its state, and is now the given member.
 func (c *Checker) OnReinstall(m *Machine, id member.ID) {
 	c.registry.Lock()
