@@ -159,17 +159,17 @@ func (p *presence) scan(s *rollout.State) (e rollout.Presence, ok bool) {
 	return rollout.Presence{Offline: p.offline(s.Offline)}, true
 }
 
-// offline returns the robots that have announced a shutdown, and those that are not alive in gossip
-// and whose reports have stopped. Either sign alone is common on a lossy link. This node may have just
-// started, so it gives the robots time to report, except for those that are known to be offline.
+// offline returns the robots that are revoked or have announced a shutdown, and those that are not alive in
+// gossip and whose reports have stopped. Either sign alone is common on a lossy link. This node may have
+// just started, so it gives the robots time to report, except for those that are known to be offline.
 func (p *presence) offline(known member.Set) (out member.Set) {
 	members, timeout := p.Cluster.Members(), p.Cluster.Timing.OfflineAfter()
 	for _, m := range p.Cluster.View().Roster.Members {
 		g, heard := members[m.Index]
 		leaving, at := p.Health.LastHeard(m.Index)
-		unreachable := m.Revoked || !heard || g.State != gossip.Alive
+		unreachable := !heard || g.State != gossip.Alive
 		silent := time.Since(at) >= timeout && (time.Since(p.since) >= timeout || known.Has(int(m.Index)))
-		if m.Role == member.Robot && (leaving || unreachable && silent) {
+		if m.Role == member.Robot && (m.Revoked || leaving || unreachable && silent) {
 			out = out.With(int(m.Index))
 		}
 	}

@@ -27,5 +27,9 @@ func TestARobotIsOfflineOnceItLeavesOrItsReportsStop(t *testing.T) {
 		require.True(t, vt.Health.Merge(&member.Health{Robot: 1, Sequence: 1, Component: "app"}, nil))
 		require.True(t, vt.Health.Merge(&member.Health{Robot: 2, Sequence: 1, Component: "app", Leaving: true}, nil))
 		require.Equal(t, []int{2, 3, 4}, p.offline(nil).All())
+
+		v.Roster.Members[1].Revoked = true
+		vt.Cluster.Keeper.SetView(*v)
+		require.Equal(t, []int{1, 2, 3, 4}, p.offline(nil).All(), "a revoked robot cannot report again")
 	})
 }
