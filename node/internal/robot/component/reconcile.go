@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/membership/policy"
@@ -16,8 +17,12 @@ import (
 // changed. It derives the state from the swarm's newest decided state (the order).
 func (r *Runner) reconcile(ctx context.Context) error {
 	good := r.loadKnownGood()
+	var last sentTarget
 	for {
 		v := r.node.Swarm.View()
+		if w, outdated := last.withoutSettings(v); outdated && r.Status().Committed.IsZero() {
+			r.send(ctx, w) // the next decision may wait for documents, and the first start needs the settings
+		}
 		e, err := r.desired(ctx, v)
 		good = r.refreshKnownGood(good)
 		e, valid := r.withWindow(v, r.markModified(ctx, e))
@@ -26,7 +31,8 @@ func (r *Runner) reconcile(ctx context.Context) error {
 			r.log.Debug("cannot determine the target release yet", "err", err)
 			retry.Reset(r.env.RetryDelay)
 		} else if e != nil {
-			r.send(ctx, r.markKnownGood(good, e))
+			last = sentTarget{r.markKnownGood(good, e), activeSettings(v)}
+			r.send(ctx, last.event)
 		}
 		select {
 		case <-ctx.Done():
@@ -38,6 +44,30 @@ func (r *Runner) reconcile(ctx context.Context) error {
 		}
 		retry.Stop()
 	}
+}
+
+// A sentTarget is an event for the state machine, with the settings that were active when it was chosen.
+type sentTarget struct {
+	event    update.Event
+	settings manifest.Ref
+}
+
+// withoutSettings returns the target as unconfigured. It reports whether there is a target,
+// and v has other active settings.
+func (s sentTarget) withoutSettings(v *verified.View) (w update.Wanted, outdated bool) {
+	w, wanted := s.event.(update.Wanted)
+	w.Unconfigured = true
+	return w, wanted && s.settings != activeSettings(v)
+}
+
+// activeSettings returns the swarm's active settings, or zero.
+func activeSettings(v *verified.View) manifest.Ref {
+	if v.Order != nil {
+		if c := v.Order.Component(fleetconfig.Component); c != nil {
+			return c.Active
+		}
+	}
+	return manifest.Ref{}
 }
 
 // desired returns the event that passes the component's desired state, according to v, to the state

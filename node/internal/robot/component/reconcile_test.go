@@ -2,11 +2,13 @@ package component
 
 import (
 	"context"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/node/internal/signed/verified"
@@ -44,6 +46,49 @@ func TestFreezeAndRollbackCancelAFetch(t *testing.T) {
 			close(v.Superseded)
 			synctest.Wait()
 			require.Equal(t, c.cancels, len(done) == 1, name)
+		})
+	}
+}
+
+// changingSwarm has one view after another. Only the first has a target, because the documents of the
+// others never arrive.
+type changingSwarm struct {
+	*loneNode
+	first  *verified.View
+	now    atomic.Pointer[verified.View]
+	target update.Wanted
+}
+
+func (s *changingSwarm) View() *verified.View { return s.now.Load() }
+
+func (s *changingSwarm) Wanted(ctx context.Context, v *verified.View, name string) (update.Event, error) {
+	if v != s.first {
+		return stalledTargets{}.Wanted(ctx, v, name)
+	}
+	return s.target, nil
+}
+
+func TestAFirstInstallationWaitsOnceSettingsAreActive(t *testing.T) {
+	release := manifest.Ref{Version: "1.0", Digest: manifest.Sum([]byte("1.0"))}
+	for component, waits := range map[string]bool{fleetconfig.Component: true, "nav": false} {
+		r, n := newLone(t)
+		synctest.Test(t, func(t *testing.T) {
+			s := &changingSwarm{loneNode: n, first: &verified.View{Order: &order.Order{}, Superseded: make(chan struct{})}}
+			s.target = update.Wanted{Release: release, MayArm: true}
+			s.now.Store(s.first)
+			r.node.Swarm, r.node.Targets = s, s
+			r.events, r.reconcileNow = make(chan update.Event, 2), nil
+			ctx, cancel := context.WithCancel(t.Context())
+			done := make(chan error)
+			go func() { done <- r.reconcile(ctx) }()
+			require.False(t, (<-r.events).(update.Wanted).Unconfigured)
+
+			s.now.Store(&verified.View{Order: &order.Order{Components: []order.Component{{Name: component, Active: release}}}})
+			close(s.first.Superseded)
+			synctest.Wait()
+			require.Equal(t, waits, len(r.events) == 1 && (<-r.events).(update.Wanted).Unconfigured, component)
+			cancel()
+			require.NoError(t, <-done)
 		})
 	}
 }
