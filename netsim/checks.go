@@ -103,6 +103,7 @@ func (c checkedProcess) View() *node.View           { return c.m.view() }
 func (c checkedProcess) LastView() *node.View       { return c.m.lastView() }
 func (c checkedProcess) Starts() int                { return c.m.startCount() }
 func (c checkedProcess) StartedAt() time.Time       { return c.m.lastRun().since }
+func (c checkedProcess) Returned() bool             { return c.m.lastRun().returned }
 func (c checkedProcess) WasOn(d time.Duration) bool { return c.m.wasOn(d) }
 func (c checkedProcess) Up() bool                   { return c.m.isUp() }
 

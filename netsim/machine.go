@@ -47,6 +47,8 @@ type nodeRun struct {
 	done    chan struct{} // closed after the node has stopped and been closed
 	err     error         // the result of Run and Close; valid once done is closed
 	leaving atomic.Bool   // a clean shutdown is in progress
+	// returned is set if the previous run has ended with a clean shutdown.
+	returned bool
 }
 
 // address returns the machine's current address for a listen address of the form ":port".
@@ -77,7 +79,7 @@ func (m *machine) start(ctx context.Context) error {
 		return fmt.Errorf("start %s: %w", m.name, err)
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	l := &nodeRun{node: n, ctx: ctx, stop: cancel, since: time.Now(), done: make(chan struct{})}
+	l := &nodeRun{node: n, ctx: ctx, stop: cancel, since: time.Now(), done: make(chan struct{}), returned: last != nil && last.leaving.Load()}
 	for _, e := range n.Events(0) {
 		l.loaded = e.Number
 	}

@@ -40,6 +40,7 @@ func (*fakeRobot) View() *node.View               { return nil }
 func (*fakeRobot) LastView() *node.View           { return nil }
 func (*fakeRobot) Starts() int                    { return 1 }
 func (*fakeRobot) StartedAt() time.Time           { return time.Time{} }
+func (*fakeRobot) Returned() bool                 { return false }
 func (*fakeRobot) Left() bool                     { return false }
 func (*fakeRobot) WasOn(time.Duration) bool       { return true }
 func (*fakeRobot) Up() bool                       { return true }

@@ -170,8 +170,10 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
-			leavesByHand := h.leftByHand == r.Release && !h.trying.IsZero() && h.trying != r.Release                      // that trial has not ended yet
-			justStarted := plan.plan.HoldsOnSilence() && time.Since(robot.StartedAt()) < limitsOf(c.cfg.Profile, 1).order // the leader may still list it as offline
+			leavesByHand := h.leftByHand == r.Release && !h.trying.IsZero() && h.trying != r.Release // that trial has not ended yet
+			up := time.Since(robot.StartedAt())
+			// The leader may still list the robot as offline, or as shut down.
+			justStarted := plan.plan.HoldsOnSilence() && up < limitsOf(c.cfg.Profile, 1).order || robot.Returned() && up < reportDelay
 			results = append(results, robotResult{
 				robot: name, held: t.longest(c.now()), activated: t.activated, reverted: t.reverted || leavesByHand,
 				present: robot.Up() && !justStarted && v.Roster.At(member.Index(i)) != nil, late: deferred || c.orders.rollouts[keyOf(r)].late.Has(i),

@@ -92,6 +92,8 @@ type Process interface {
 	WasOn(d time.Duration) bool
 	// Left reports whether the node has announced its shutdown and has not been started since.
 	Left() bool
+	// Returned reports whether the node had announced its shutdown before its last start. There must have been a start.
+	Returned() bool
 	// Up reports whether the node is running and not shutting down.
 	Up() bool
 }
