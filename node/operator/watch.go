@@ -185,7 +185,15 @@ func settle(ctx context.Context, cl *api.Client, r *node.RolloutView, show func(
 		if !shown {
 			return nil
 		}
-		if r = s.Rollout; show == nil {
+		// While a robot that has just joined has not reported, the status has no list. That is not an empty list.
+		now, err := pollFirstReports(ctx, cl, s, s.Rollout)
+		if err != nil {
+			return err
+		}
+		if now.Missing == nil {
+			now.Missing = slices.DeleteFunc(r.Missing, func(id string) bool { return arrived[id] })
+		}
+		if r = now; show == nil {
 			return nil
 		}
 		return show(s, r)
