@@ -125,6 +125,7 @@ func (x *Exchange) count(peer envelope.Key) (ok, flood bool) {
 	}
 	x.served++
 	x.perPeer[peer]++
+	x.upShaper.served.Store(int32(len(x.perPeer)))
 	return true, false
 }
 
@@ -136,6 +137,7 @@ func (x *Exchange) releaseStream(peer envelope.Key) {
 	if last {
 		delete(x.perPeer, peer)
 	}
+	x.upShaper.served.Store(int32(len(x.perPeer)))
 	x.mu.Unlock()
 	if last {
 		x.upShaper.forget(string(peerOf(peer)))

@@ -40,7 +40,8 @@ func (x *Exchange) SetLimits(l Limits) {
 // shaper wraps a pace.Shaper with a clock and a mutex, so that all streams can share it.
 type shaper struct {
 	health    func() pace.Look
-	unlimited atomic.Bool // fast path: no limit applies until the next setLimits
+	unlimited atomic.Bool  // fast path: no limit applies until the next setLimits
+	served    atomic.Int32 // the members that have a stream to this node
 
 	mu         sync.Mutex // guards the fields below; not held while waiting or calling health
 	s          *pace.Shaper
@@ -129,8 +130,15 @@ func (p *shaper) refreshHealth() {
 	if queue, known := p.delay.Queue(now); known && queue < congestedQueue {
 		l.Strain = pace.Strain{Score: min(l.Strain.Score, p.score)}
 	}
-	p.score = l.Strain.Score
+	p.score, p.delay.Downloaders = l.Strain.Score, estimateDownloaders(l.Members, int(p.served.Load()))
 	p.s.Look(now, l)
+}
+
+// estimateDownloaders estimates how many of the members are downloading, from the number that this
+// node serves. Each downloader connects to MaxSessions members. The first one does not count, so that
+// a single late robot is no crowd.
+func estimateDownloaders(members, served int) int {
+	return min(members, max(0, served-1)*members/MaxSessions)
 }
 
 // wait blocks until n bytes of class c may be sent to peer, or returns ctx's error. If the delay

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/pace"
 	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
@@ -107,3 +108,26 @@ func TestFullWindowDelaysChunksButNotAnnouncements(t *testing.T) {
 		require.Equal(t, shortFrameBytes+len(chunk), s.left.Len())
 	})
 }
+
+func TestDownloadersAreEstimatedFromTheServedMembers(t *testing.T) {
+	x, err := New(Config{Peers: noPeers{}, Look: func() pace.Look { return pace.Look{Members: 70} }})
+	require.NoError(t, err)
+	estimate := func() int {
+		x.upShaper.lastHealth = time.Time{}
+		x.upShaper.refreshHealth()
+		return x.upShaper.delay.Downloaders
+	}
+	require.True(t, x.admitStream(envelope.Key{0}))
+	require.True(t, x.admitStream(envelope.Key{0}))
+	require.Zero(t, estimate(), "one late robot is no crowd")
+	for i := range byte(2 * MaxSessions) {
+		require.True(t, x.admitStream(envelope.Key{1 + i}))
+	}
+	require.Equal(t, 70, estimate())
+	for i := range byte(2*MaxSessions - 2) {
+		x.releaseStream(envelope.Key{1 + i})
+	}
+	require.Equal(t, 14, estimate())
+}
+
+type noPeers struct{ Peers }

@@ -66,6 +66,8 @@ type Look struct {
 	// Floor is true if the robot must conserve resources. Bulk traffic then continues at a tenth of
 	// the node's rate.
 	Floor bool
+	// Members is the number of members that are online. Zero means unknown.
+	Members int
 }
 
 // A Shaper computes how long to wait before sending. Create it with NewShaper.

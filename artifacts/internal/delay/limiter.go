@@ -11,6 +11,9 @@
 // Jitter and other applications' queues raise the round trip too. Delay that remains although the
 // window has fallen far becomes the baseline, and only the delay above it is regulated.
 //
+// When a crowd downloads over one channel, even the smallest windows saturate it together. Each
+// sender then also pauses between its writes; see crowd.
+//
 // A Limiter is a state machine without a clock or I/O. It is not safe for concurrent use.
 package delay
 
@@ -82,6 +85,8 @@ type Limiter struct {
 	// Shared means that all members use one channel. Delay at the smallest window then comes from the
 	// others, and must not become the baseline.
 	Shared bool
+	// Downloaders is how many members are downloading. The caller may change it at any time.
+	Downloaders int
 
 	nearest time.Duration // the lowest round trip to a local peer; see Local
 
@@ -99,6 +104,7 @@ type Limiter struct {
 	calm      time.Time     // when it was last below the trigger
 	congested bool
 	episode   episode
+	crowd     crowd
 }
 
 type stream struct {
@@ -133,7 +139,7 @@ func (l *Limiter) Observe(now time.Time, name string, s tcpinfo.Stats) {
 		return
 	}
 	if now.Sub(l.updated) >= idleTime {
-		if *l = (Limiter{Strict: l.Strict, Shared: l.Shared, nearest: l.nearest, updated: now, calm: now, rtt: s.RTT}); l.Strict {
+		if *l = (Limiter{Strict: l.Strict, Shared: l.Shared, Downloaders: l.Downloaders, nearest: l.nearest, updated: now, calm: now, rtt: s.RTT}); l.Strict {
 			l.window = max(2*minWindow, startRate*s.MinRTT.Seconds())
 		}
 	}
@@ -185,7 +191,7 @@ func (l *Limiter) update(now time.Time, t *stream) {
 			s = other.Stats
 		}
 	}
-	if l.Strict && s.MinRTT < localRTT {
+	if l.crowded() || l.Strict && s.MinRTT < localRTT {
 		goal, threshold = localTarget, localTrigger
 	}
 	if threshold += s.MinRTT / 4; strict {
@@ -205,10 +211,20 @@ func (l *Limiter) update(now time.Time, t *stream) {
 	if !l.congested {
 		goal = threshold
 	}
-	l.scale(float64(s.MinRTT+l.baseline+goal)/float64(s.RTT), unsent, min(now.Sub(l.updated), s.RTT+Interval))
+	if l.crowded() && l.window == minWindow {
+		l.crowd.update(s, l.Downloaders)
+	} else {
+		l.crowd = crowd{}
+	}
+	if !l.crowd.pauses() {
+		l.scale(float64(s.MinRTT+l.baseline+goal)/float64(s.RTT), unsent, min(now.Sub(l.updated), s.RTT+Interval))
+	}
 	l.checkBaseline(now)
 	l.updated, l.waited, l.peak = now, false, 0
 }
+
+// crowded reports whether many members download, and this node shares a channel with local peers.
+func (l *Limiter) crowded() bool { return l.Shared && l.nearest > 0 && l.Downloaders > crowdWindows }
 
 // scale moves the window towards the given multiple of itself. unsent is the part of the window that
 // TCP holds back, and elapsed is the length of the round.
@@ -234,6 +250,10 @@ func (l *Limiter) scale(ratio float64, unsent int64, elapsed time.Duration) {
 // that keeps the queue full would starve the image transfer.
 func (l *Limiter) checkBaseline(now time.Time) {
 	e := &l.episode
+	if l.crowded() { // one sender's smaller window does not shorten the queue of a crowd
+		l.baseline, *e = 0, episode{}
+		return
+	}
 	if !l.congested || !l.late.Equal(now) || float64(l.peak) > 3*l.window {
 		*e = episode{}
 		return
@@ -257,6 +277,9 @@ func (l *Limiter) Admit(now time.Time, name string, n int) (wait time.Duration) 
 	if t == nil {
 		return 0
 	}
+	if now.Before(l.crowd.next) {
+		return l.crowd.next.Sub(now)
+	}
 	used := l.used(now, t)
 	if l.limits(now) && (used > 0 && float64(used+int64(n)) > l.window) {
 		// A stream that has waited for long retries less often, so that pieces are sent one by one.
@@ -264,6 +287,7 @@ func (l *Limiter) Admit(now time.Time, name string, n int) (wait time.Duration) 
 		return max(minPoll, l.rtt/8, min(now.Sub(t.active)/4, l.rtt+Interval))
 	}
 	t.Unacked, t.active = t.Unacked+int64(n), now
+	l.crowd.wrote(now, n, l.rtt)
 	l.peak = max(l.peak, used+int64(n))
 	return 0
 }
@@ -291,7 +315,7 @@ func (l *Limiter) Limit(now time.Time) int64 {
 	if !l.congested || !l.limits(now) {
 		return 0
 	}
-	return int64(l.window / l.rtt.Seconds())
+	return int64(l.window / l.crowd.stretch(l.rtt).Seconds())
 }
 
 // Queue returns the queueing delay, which is the round-trip time above its minimum. known is false

@@ -61,9 +61,9 @@ func (s *sender) write(at time.Duration, room float64) {
 	}
 }
 
-// run sends for a minute. It returns the share of the capacity that was used, and the 95th
-// percentile of the first sender's queueing delay, both from second 10 on.
-func (k link) run(strict bool) (used float64, p95 time.Duration) {
+// run sends for a minute. It returns the share of the capacity that was used, the 95th percentile of
+// the first sender's queueing delay, and the mean number of senders with a queue, all from second 10 on.
+func (k link) run(l Limiter) (used float64, p95 time.Duration, waiting float64) {
 	const warmUp = 10 * time.Second
 	var senders []*sender
 	var sent, possible float64 // bytes
@@ -71,10 +71,10 @@ func (k link) run(strict bool) (used float64, p95 time.Duration) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for at := time.Duration(0); at < time.Minute; at += ms {
 		if len(senders) < k.senders && at%(100*ms) == 0 {
-			senders = append(senders, &sender{Limiter: Limiter{Strict: strict}, stats: tcpinfo.Stats{RTT: k.rtt, MinRTT: k.rtt}})
+			senders = append(senders, &sender{Limiter: l, stats: tcpinfo.Stats{RTT: k.rtt, MinRTT: k.rtt}})
 		}
 		if at == warmUp {
-			sent, possible, delays = 0, 0, nil
+			sent, possible, delays, waiting = 0, 0, nil, 0
 		}
 		capacity, busy := k.capacity(at), 0.0
 		for _, s := range senders {
@@ -92,10 +92,10 @@ func (k link) run(strict bool) (used float64, p95 time.Duration) {
 				delays = append(delays, delay)
 			}
 		}
-		possible += capacity * ms.Seconds()
+		possible, waiting = possible+capacity*ms.Seconds(), waiting+busy
 	}
 	slices.Sort(delays)
-	return sent / possible, delays[len(delays)*95/100]
+	return sent / possible, delays[len(delays)*95/100], waiting / float64(len(delays))
 }
 
 func constant(mbits float64) func(time.Duration) float64 {
@@ -123,7 +123,7 @@ func TestLimiterKeepsTheQueueShortAndTheLinkFull(t *testing.T) {
 		"shared channel":    {link{constant(20), 6 * ms, 100 * ms, 0, 13}, 0.95, 50 * ms},
 	} {
 		for _, strict := range []bool{false, true} {
-			used, p95 := c.run(strict)
+			used, p95, _ := c.run(Limiter{Strict: strict})
 			require.GreaterOrEqual(t, used, c.used, "%s, strict: %t", name, strict)
 			require.LessOrEqual(t, p95, c.p95, "%s, strict: %t", name, strict)
 		}
@@ -206,7 +206,7 @@ func TestStrictLimiterYieldsSoonerOnShortPaths(t *testing.T) {
 
 // A lossy channel's round trip is too noisy for the strictest limit, but its other traffic needs a short queue too.
 func TestStrictLimiterKeepsALocalChannelsQueueShort(t *testing.T) {
-	used, p95 := link{capacity: func(time.Duration) float64 { return 2.5e6 }, rtt: 6 * ms, maxQueue: time.Second, senders: 8}.run(true)
+	used, p95, _ := link{capacity: func(time.Duration) float64 { return 2.5e6 }, rtt: 6 * ms, maxQueue: time.Second, senders: 8}.run(Limiter{Strict: true})
 	require.Greater(t, used, 0.95)
 	require.Less(t, p95, target)
 }
