@@ -29,6 +29,7 @@ type machine struct {
 	disk        *disk.Disk         // nil if the machine uses the host's file system directly
 	switchedOff atomic.Int32       // number of active switch_off faults; while positive, nothing boots the machine
 	slow        atomic.Int64       // slowdown factor set by a fault; 0 means none
+	follow      func(*nodeRun)     // if not nil, runs beside each run of the node
 
 	mu       sync.Mutex
 	current  *nodeRun  // guarded by mu: nil while the machine is off
@@ -94,6 +95,9 @@ func (m *machine) start(ctx context.Context) error {
 			cancel()
 		}()
 	})
+	if m.follow != nil {
+		exact.As(0, func() { go m.follow(l) })
+	}
 	return nil
 }
 

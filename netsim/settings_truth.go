@@ -45,11 +45,29 @@ type givenValues struct {
 
 // addSettings gives the robot a payload for the settings, if the scenario has any.
 func (w *World) addSettings(r *robot) {
-	if !slices.ContainsFunc(w.scenario.Releases, func(s scenario.Release) bool { return s.IsSettings() }) {
+	if !w.hasSettings() {
 		return
 	}
 	p := &payload{Driver: installtest.New(filepath.Join(r.cfg.Dir, "slots", fleetconfig.Component), nil), r: r, w: w, component: fleetconfig.Component}
 	r.payloads, r.settings = append(r.payloads, p), &robotSettings{p: p, programs: map[*payload]givenValues{}}
+}
+
+func (w *World) hasSettings() bool {
+	return slices.ContainsFunc(w.scenario.Releases, func(s scenario.Release) bool { return s.IsSettings() })
+}
+
+// followOrders passes each order of a node to the checker until the node stops. The checker needs them
+// to know which settings were rolled out.
+func (w *World) followOrders(l *nodeRun) {
+	for {
+		changed := l.node.Changed()
+		w.checks.OnOrder(l.node.View())
+		select {
+		case <-changed:
+		case <-l.ctx.Done():
+			return
+		}
+	}
 }
 
 func (p *payload) isSettings() bool { return p.component == fleetconfig.Component }

@@ -152,6 +152,9 @@ func (w *World) machine(m *machine, name string, a attachment) error {
 		return err
 	}
 	m.name, m.host = name, host
+	if w.hasSettings() {
+		m.follow = w.followOrders
+	}
 	if w.disks != nil {
 		m.disk = w.disks.Add(name)
 	}

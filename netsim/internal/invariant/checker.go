@@ -78,6 +78,16 @@ func (c *Checker) now() time.Duration { return time.Since(c.cfg.Start) }
 // OnVerified checks a new view of a node against everything that any node has verified before.
 func (c *Checker) OnVerified(m *Machine, v *node.View) { c.report(c.verifiedProblems(m, v)) }
 
+// OnOrder records the order of a view as one that robots may have acted on. OnVerified receives only one
+// view per second, but concurrent rollouts can replace an order within a millisecond.
+func (c *Checker) OnOrder(v *node.View) {
+	if at := PositionOf(v); at != (Position{}) {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.orders.remember(v.Order, at)
+	}
+}
+
 // OnEvent checks an event from the history of a node.
 func (c *Checker) OnEvent(m *Machine, e node.Event) {
 	c.report(c.checkBlame(m, e))

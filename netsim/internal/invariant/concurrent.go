@@ -105,7 +105,7 @@ func (c *Checker) mayKeep(o *order.Order, p *Payload, runs manifest.Ref) bool {
 		}
 		included := plan.eligible.Has(int(v.Self))
 		offered := included || activeIn(x.last, p.Component) == runs // a later member catches up with the active release
-		discarded := c.orders.discarded(x.position) || x.isOverruled(o, v)
+		discarded := c.orders.discarded(x.position) || c.isOverruled(x, v)
 		lostResult := x.completedAt != (Position{}) && c.orders.discarded(x.completedAt)
 		if offered && (discarded || lostResult) && r.Release == runs && runs.Counter > activeIn(o, p.Component).Counter {
 			return !o.Quarantined(runs.Digest)

@@ -101,6 +101,9 @@ func (c *Checker) verifiedProblems(m *Machine, v *node.View) (list []finding) {
 		list = append(list, overLimit(m.Name, sizesOf(v))...)
 	}
 	c.reachIf(known && v.Order.Index > 0, "one-order")
+	if _, seen := c.orders.genesis[p.digest]; !seen {
+		p.signer = GenesisSigner(v)
+	}
 	more, over := c.orders.learn(m.Name, p, c.now())
 	list = append(list, more...)
 	r := v.Order.Rollout

@@ -92,9 +92,10 @@ func keyOf(r *order.Rollout) rolloutKey { return rolloutKey{r.ID, r.Plan.String(
 
 // A generationStart is a genesis, and the first machine that was seen with it.
 type generationStart struct {
-	at    Position
-	after order.Pointer // the newest order that its signer had
-	who   string
+	at     Position
+	after  order.Pointer // the newest order that its signer had
+	who    string
+	signer envelope.Key
 }
 
 // discarded reports whether a later genesis was signed without knowledge of the order at p.
@@ -107,11 +108,10 @@ func (b *orders) discarded(p Position) bool {
 	return false
 }
 
-// isOverruled reports whether the rollout's last order is from a history that outranks the swarm's order o.
-// The swarm ignores that history, because its signer was removed. v is the view of a robot.
-func (x *rolloutHistory) isOverruled(o *order.Order, v *node.View) bool {
-	at := PositionOf(v)
-	return x.last.Generation > o.Generation || at.pointer == o.Pointer() && at.genesis != x.position.genesis && at.Before(x.position)
+// isOverruled reports whether a robot with the view v ignores the history of the rollout's last order,
+// because the signer of that history was removed. The caller holds mu.
+func (c *Checker) isOverruled(x *rolloutHistory, v *node.View) bool {
+	return x.position.genesis != v.GenesisRef && PositionOf(v).Before(x.position) && c.hasDismissed(v, c.orders.genesis[x.position.genesis].signer)
 }
 
 // OnReinstall records that a machine has lost its state, and is now the given member.

@@ -100,7 +100,7 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 	var rollouts []*order.Rollout
 	for _, o := range append(slices.Clip(c.orders.history), v.Effective()) {
 		if o.Rollout != nil {
-			rollouts = withState(rollouts, *o.Rollout)
+			rollouts = withState(rollouts, *o.Rollout, p.Robot.hasRun(o.Rollout))
 		}
 		all := append(c.offersOf(o, rollouts, v.Self), pinned...)
 		if active := c.release(activeIn(o, p.Component).Digest); active != nil && (!active.fits(p.Robot.Model) || c.changes.Refusal(p.Robot.Name, active.ref()) != nil) {
@@ -114,15 +114,23 @@ func (c *Checker) wasRolledOut(p *Payload, release manifest.Ref, settings []mani
 }
 
 // withState replaces the last known state of a rollout with r. A skip removes a robot from the opened
-// batches, but the rollout has still reached that robot.
-func withState(rollouts []*order.Rollout, r order.Rollout) []*order.Rollout {
+// batches, but the rollout has still reached that robot if it has switched.
+func withState(rollouts []*order.Rollout, r order.Rollout, switched bool) []*order.Rollout {
 	i := slices.IndexFunc(rollouts, func(x *order.Rollout) bool { return keyOf(x) == keyOf(&r) })
 	if i < 0 {
 		return append(rollouts, &r)
 	}
-	r.Opened = r.Opened.Union(rollouts[i].Opened)
+	if switched {
+		r.Opened = r.Opened.Union(rollouts[i].Opened)
+	}
 	rollouts[i] = &r
 	return rollouts
+}
+
+// hasRun reports whether the robot has ever run the release of a rollout.
+func (m *Machine) hasRun(r *order.Rollout) bool {
+	p := m.payload(r.Component)
+	return p != nil && slices.Contains(p.State().Ran, r.Release.Digest)
 }
 
 // isPinned reports whether a robot is pinned to a release.

@@ -15,19 +15,20 @@ import (
 
 // orders is the union of all orders that any node has verified.
 type orders struct {
-	at       map[Position]decided
-	genesis  map[manifest.Digest]generationStart
-	rollouts map[rolloutKey]*rolloutHistory
-	active   map[manifest.Digest]bool
-	expires  map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
-	replaces map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
-	partial  map[manifest.Digest]bool   // the plans for selected robots
-	links    checkedLinks
-	history  []*order.Order // oldest first
-	newest   *order.Order
-	since    time.Duration // when newest was first seen
-	position Position      // of newest
-	maySplit bool          // see Config
+	at        map[Position]decided
+	genesis   map[manifest.Digest]generationStart
+	rollouts  map[rolloutKey]*rolloutHistory
+	active    map[manifest.Digest]bool
+	expires   map[manifest.Digest]int64  // expiry of each plan, in Unix seconds
+	replaces  map[manifest.Digest]uint64 // the rollout that each plan replaces, or 0
+	partial   map[manifest.Digest]bool   // the plans for selected robots
+	links     checkedLinks
+	history   []*order.Order // oldest first
+	inHistory map[Position]bool
+	newest    *order.Order
+	since     time.Duration // when newest was first seen
+	position  Position      // of newest
+	maySplit  bool          // see Config
 }
 
 // decided is what was certified at one index, and the first machine that was seen with it.
@@ -69,7 +70,7 @@ func newOrders() *orders {
 	return &orders{
 		at: map[Position]decided{}, genesis: map[manifest.Digest]generationStart{}, rollouts: map[rolloutKey]*rolloutHistory{},
 		active: map[manifest.Digest]bool{}, expires: map[manifest.Digest]int64{}, replaces: map[manifest.Digest]uint64{}, partial: map[manifest.Digest]bool{},
-		links: checkedLinks{},
+		links: checkedLinks{}, inHistory: map[Position]bool{},
 	}
 }
 
@@ -81,6 +82,7 @@ type checkedLinks map[order.Statement]bool
 type proof struct {
 	genesis *order.Genesis
 	digest  manifest.Digest // of the genesis envelope
+	signer  envelope.Key    // of the genesis; needed only for a genesis that is new
 	chain   []order.Proven
 	newest  order.Proven
 }
@@ -173,11 +175,7 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 		return nil, nil
 	}
 	b.at[p.position()] = d
-	i := len(b.history)
-	for i > 0 && at.Before(b.history[i-1].Pointer()) {
-		i--
-	}
-	b.history = slices.Insert(b.history, i, o)
+	b.remember(o, p.position())
 	if err := p.check(b.links); err != nil {
 		findings = append(findings, newFinding("one-order", "%s accepted a state that is not certified: %v", who, err))
 	}
@@ -198,6 +196,18 @@ func (b *orders) learn(who string, p *proof, now time.Duration) (findings []find
 	return append(findings, more...), over
 }
 
+// remember adds the order at a position to the history, unless it is there.
+func (b *orders) remember(o *order.Order, at Position) {
+	if b.inHistory[at] {
+		return
+	}
+	i := len(b.history)
+	for i > 0 && o.Pointer().Before(b.history[i-1].Pointer()) {
+		i--
+	}
+	b.history, b.inHistory[at] = slices.Insert(b.history, i, o), true
+}
+
 // checkGenesis records a genesis. Only operators who are apart may start one generation twice.
 func (b *orders) checkGenesis(who string, p *proof) (list []finding) {
 	if _, known := b.genesis[p.digest]; known {
@@ -209,7 +219,7 @@ func (b *orders) checkGenesis(who string, p *proof) (list []finding) {
 			list = append(list, newFinding("one-generation", "generation %d has two bootstraps: %s on %s and %s on %s", g, digest.Short(), was.who, p.digest.Short(), who))
 		}
 	}
-	b.genesis[p.digest] = generationStart{p.position(), p.genesis.After, who}
+	b.genesis[p.digest] = generationStart{p.position(), p.genesis.After, who, p.signer}
 	return list
 }
 
