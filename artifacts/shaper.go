@@ -130,15 +130,16 @@ func (p *shaper) refreshHealth() {
 	if queue, known := p.delay.Queue(now); known && queue < congestedQueue {
 		l.Strain = pace.Strain{Score: min(l.Strain.Score, p.score)}
 	}
-	p.score, p.delay.Downloaders = l.Strain.Score, estimateDownloaders(l.Members, int(p.served.Load()))
+	p.score = l.Strain.Score
+	p.delay.Channel = delay.Channel{Senders: estimateSenders(l.Members, int(p.served.Load())), UsualRTT: l.UsualRTT}
 	p.s.Look(now, l)
 }
 
-// estimateDownloaders estimates how many of the members are downloading, from the number that this
-// node serves. Each downloader connects to MaxSessions members. The first one does not count, so that
-// a single late robot is no crowd.
-func estimateDownloaders(members, served int) int {
-	return min(members, max(0, served-1)*members/MaxSessions)
+// estimateSenders estimates how many of the members are uploading, from the number that this node serves.
+// Each downloader connects to MaxSessions members, so all of them are busy once each serves a few. The first
+// does not count, so that a single late robot causes no crowd.
+func estimateSenders(members, served int) int {
+	return min(members, max(0, served-1)*members/2)
 }
 
 // wait blocks until n bytes of class c may be sent to peer, or returns ctx's error. If the delay

@@ -109,13 +109,13 @@ func TestFullWindowDelaysChunksButNotAnnouncements(t *testing.T) {
 	})
 }
 
-func TestDownloadersAreEstimatedFromTheServedMembers(t *testing.T) {
+func TestSendersAreEstimatedFromTheServedMembers(t *testing.T) {
 	x, err := New(Config{Peers: noPeers{}, Look: func() pace.Look { return pace.Look{Members: 70} }})
 	require.NoError(t, err)
 	estimate := func() int {
 		x.upShaper.lastHealth = time.Time{}
 		x.upShaper.refreshHealth()
-		return x.upShaper.delay.Downloaders
+		return x.upShaper.delay.Channel.Senders
 	}
 	require.True(t, x.admitStream(envelope.Key{0}))
 	require.True(t, x.admitStream(envelope.Key{0}))
@@ -124,10 +124,10 @@ func TestDownloadersAreEstimatedFromTheServedMembers(t *testing.T) {
 		require.True(t, x.admitStream(envelope.Key{1 + i}))
 	}
 	require.Equal(t, 70, estimate())
-	for i := range byte(2*MaxSessions - 2) {
+	for i := range byte(2*MaxSessions - 1) {
 		x.releaseStream(envelope.Key{1 + i})
 	}
-	require.Equal(t, 14, estimate())
+	require.Equal(t, 35, estimate())
 }
 
 type noPeers struct{ Peers }

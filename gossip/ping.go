@@ -77,6 +77,7 @@ type roundTrips struct {
 	mu     sync.Mutex
 	of     [member.MaxMembers]time.Duration // zero is unknown
 	newest Probe
+	mean   time.Duration // of the recent probes of all members
 }
 
 // A Probe describes the latest successful probe. Count is the total so far, so an unchanged Count
@@ -85,7 +86,17 @@ type roundTrips struct {
 type Probe struct {
 	Count       uint64
 	Trip, Least time.Duration
+	// Usual is the mean round-trip time to all members at quiet times. Unlike Least, it includes jitter
+	// and the queues of lasting traffic.
+	Usual time.Duration
 }
+
+// The mean round trip covers about meanProbes probes. Probe.Usual follows a lower mean at once, and a higher
+// one within about usualProbes probes, which take longer than most downloads.
+const (
+	meanProbes  = 4
+	usualProbes = 512
+)
 
 // Probe returns the latest successful probe.
 func (m *Membership) Probe() Probe {
@@ -99,7 +110,12 @@ func (m *Membership) Probe() Probe {
 func (t *roundTrips) record(i member.Index, rtt time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.newest = Probe{t.newest.Count + 1, rtt, t.of[i]}
+	if t.newest.Count == 0 {
+		t.mean, t.newest.Usual = rtt, rtt
+	}
+	t.mean += (rtt - t.mean) / meanProbes
+	usual := min(t.mean, t.newest.Usual+(t.mean-t.newest.Usual)/usualProbes)
+	t.newest = Probe{Count: t.newest.Count + 1, Trip: rtt, Least: t.of[i], Usual: usual}
 	if old := t.of[i]; old > 0 {
 		rtt = min(rtt, old+old/8)
 	}

@@ -68,6 +68,8 @@ type Look struct {
 	Floor bool
 	// Members is the number of members that are online. Zero means unknown.
 	Members int
+	// UsualRTT is the mean round-trip time to the members at quiet times. Zero means unknown.
+	UsualRTT time.Duration
 }
 
 // A Shaper computes how long to wait before sending. Create it with NewShaper.

@@ -7,9 +7,20 @@ import (
 	"github.com/starling-swarm/starling/artifacts/tcpinfo"
 )
 
-// crowdWindows is how many of the smallest windows all senders of a crowd keep together, whatever
-// the delay. That bounds the slowdown if the delay comes from jitter or from other applications.
-const crowdWindows = 8
+const (
+	// crowdSize is the number of senders above which they are a crowd.
+	crowdSize = 8
+	// crowdWindows is how many of the smallest windows all senders of a crowd keep together, whatever
+	// the delay. That bounds the slowdown if another application starts to fill the channel.
+	crowdWindows = 4
+)
+
+// Channel describes what the members share.
+type Channel struct {
+	Senders int // how many members are uploading
+	// UsualRTT is the round-trip time without image transfers. A crowd regulates only the delay above it.
+	UsualRTT time.Duration
+}
 
 // A crowd limits a sender to a fraction of minWindow by pauses between its writes, as in Swift
 // (Kumar et al. 2020). Its zero value makes no pauses.
@@ -23,11 +34,11 @@ type crowd struct {
 }
 
 // update scales the pause after a new round-trip sample.
-func (c *crowd) update(s tcpinfo.Stats, downloaders int) {
-	// On a narrow channel, a single sender's window of four packets causes more delay than target.
-	wanted := s.MinRTT + max(target, s.MinRTT)
+func (c *crowd) update(s tcpinfo.Stats, baseline time.Duration, senders int) {
+	// On a narrow channel, a single sender's window of four packets causes more delay than localTarget.
+	wanted := s.MinRTT + baseline + max(localTarget, s.MinRTT)
 	period := (1 + c.pause) * math.Sqrt(float64(s.RTT)/float64(wanted))
-	c.pause = max(0, min(period, float64(downloaders)/crowdWindows)-1)
+	c.pause = max(0, min(period, float64(senders)/crowdWindows)-1)
 }
 
 func (c *crowd) pauses() bool { return c.pause > 0 }

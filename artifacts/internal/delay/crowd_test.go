@@ -10,8 +10,8 @@ import (
 )
 
 // onMesh returns the limiter of a robot that has local peers on a shared channel.
-func onMesh(downloaders int, rtt time.Duration) Limiter {
-	l := Limiter{Strict: true, Shared: true, Downloaders: downloaders}
+func onMesh(senders int, rtt time.Duration) Limiter {
+	l := Limiter{Strict: true, Shared: true, Channel: Channel{Senders: senders}}
 	l.Local(tcpinfo.Stats{MinRTT: rtt})
 	return l
 }
@@ -24,23 +24,28 @@ func TestACrowdFillsTheChannelWithFewerWaitingSenders(t *testing.T) {
 	require.Less(t, waiting, 0.8*unaware)
 }
 
-// Pauses cannot remove jitter, so they must have a limit.
-func TestACrowdKeepsItsSmallestWindowsDespiteJitter(t *testing.T) {
+// Pauses cannot remove jitter. The crowd ignores jitter that it knows, and otherwise limits its pauses.
+func TestACrowdCrossesAChannelWithJitter(t *testing.T) {
 	channel := link{capacity: constant(10), rtt: 24 * ms, maxQueue: 100 * ms, jitter: 150 * ms, senders: 70}
 	used, _, _ := channel.run(onMesh(70, channel.rtt))
 	least := crowdWindows * minWindow / (channel.rtt + channel.jitter).Seconds()
 	require.Greater(t, used*channel.capacity(0), least)
+
+	l := onMesh(70, channel.rtt)
+	l.Channel.UsualRTT = channel.rtt + 120*ms
+	used, _, _ = channel.run(l)
+	require.Greater(t, used, 0.9)
 }
 
 func TestOnlyALocalCrowdOnASharedChannelPauses(t *testing.T) {
-	own, distant := onMesh(70, 24*ms), Limiter{Strict: true, Shared: true, Downloaders: 70}
+	own, distant := onMesh(70, 24*ms), Limiter{Strict: true, Shared: true, Channel: Channel{Senders: 70}}
 	own.Shared = false
 	for name, c := range map[string]struct {
 		Limiter
 		pauses bool
 	}{
 		"crowd":           {onMesh(70, 24*ms), true},
-		"few downloaders": {onMesh(crowdWindows, 24*ms), false},
+		"few senders": {onMesh(crowdSize, 24*ms), false},
 		"own link":        {own, false},
 		"distant peers":   {distant, false},
 	} {

@@ -85,8 +85,8 @@ type Limiter struct {
 	// Shared means that all members use one channel. Delay at the smallest window then comes from the
 	// others, and must not become the baseline.
 	Shared bool
-	// Downloaders is how many members are downloading. The caller may change it at any time.
-	Downloaders int
+	// Channel may be changed at any time.
+	Channel Channel
 
 	nearest time.Duration // the lowest round trip to a local peer; see Local
 
@@ -139,7 +139,7 @@ func (l *Limiter) Observe(now time.Time, name string, s tcpinfo.Stats) {
 		return
 	}
 	if now.Sub(l.updated) >= idleTime {
-		if *l = (Limiter{Strict: l.Strict, Shared: l.Shared, Downloaders: l.Downloaders, nearest: l.nearest, updated: now, calm: now, rtt: s.RTT}); l.Strict {
+		if *l = (Limiter{Strict: l.Strict, Shared: l.Shared, Channel: l.Channel, nearest: l.nearest, updated: now, calm: now, rtt: s.RTT}); l.Strict {
 			l.window = max(2*minWindow, startRate*s.MinRTT.Seconds())
 		}
 	}
@@ -198,7 +198,9 @@ func (l *Limiter) update(now time.Time, t *stream) {
 		goal, threshold = strictTarget, strictTrigger
 	}
 	l.rtt, l.queue = s.RTT, max(0, s.RTT-s.MinRTT)
-	if l.queue < l.baseline {
+	if l.crowded() { // one sender's smaller window does not shorten a crowd's queue, so checkBaseline cannot work
+		l.baseline = max(0, l.Channel.UsualRTT-s.MinRTT)
+	} else if l.queue < l.baseline {
 		l.baseline += time.Duration(float64(l.baseline-l.queue) * math.Expm1(-float64(now.Sub(l.updated))/float64(baselineTime)))
 	}
 	if l.queue-l.baseline > goal {
@@ -212,7 +214,7 @@ func (l *Limiter) update(now time.Time, t *stream) {
 		goal = threshold
 	}
 	if l.crowded() && l.window == minWindow {
-		l.crowd.update(s, l.Downloaders)
+		l.crowd.update(s, l.baseline, l.Channel.Senders)
 	} else {
 		l.crowd = crowd{}
 	}
@@ -223,8 +225,8 @@ func (l *Limiter) update(now time.Time, t *stream) {
 	l.updated, l.waited, l.peak = now, false, 0
 }
 
-// crowded reports whether many members download, and this node shares a channel with local peers.
-func (l *Limiter) crowded() bool { return l.Shared && l.nearest > 0 && l.Downloaders > crowdWindows }
+// crowded reports whether many members upload, and this node shares a channel with local peers.
+func (l *Limiter) crowded() bool { return l.Shared && l.nearest > 0 && l.Channel.Senders > crowdSize }
 
 // scale moves the window towards the given multiple of itself. unsent is the part of the window that
 // TCP holds back, and elapsed is the length of the round.
@@ -250,11 +252,7 @@ func (l *Limiter) scale(ratio float64, unsent int64, elapsed time.Duration) {
 // that keeps the queue full would starve the image transfer.
 func (l *Limiter) checkBaseline(now time.Time) {
 	e := &l.episode
-	if l.crowded() { // one sender's smaller window does not shorten the queue of a crowd
-		l.baseline, *e = 0, episode{}
-		return
-	}
-	if !l.congested || !l.late.Equal(now) || float64(l.peak) > 3*l.window {
+	if l.crowded() || !l.congested || !l.late.Equal(now) || float64(l.peak) > 3*l.window {
 		*e = episode{}
 		return
 	}

@@ -140,7 +140,7 @@ func (ts *Service) linkLoad() pace.Look {
 	}
 	p, s := ts.Cluster.Gossip.Probe(), ts.Cluster.Gossip.Stats()
 	l.Strain = pace.Strain{Probes: p.Count, Trip: p.Trip, Least: p.Least, Score: s.Health}
-	l.Members = s.Alive
+	l.Members, l.UsualRTT = s.Alive, p.Usual
 	if fresh := s.SentBytes - ts.gossipBytes.Swap(s.SentBytes); fresh > 0 {
 		ts.RPC.Charge(int(fresh))
 	}
