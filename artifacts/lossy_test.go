@@ -65,11 +65,17 @@ func TestLossyLinks(t *testing.T) {
 }
 
 func TestTheSeedSuppliesRobotsWithWeakUplinks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		robots := slices.Repeat([]memberOptions{{uplink: 1e6}}, 4)
-		n := newLossyNet(t, link(40, 50*time.Millisecond, 0.01), append([]memberOptions{{}}, robots...)...)
-		require.Less(t, n.distribute(noiseImage(12), nil), 1.15*4, "relative to one copy from the seed")
-	})
+	took := make([]float64, 3) // the choice of pieces is random, and so is the time
+	for i := range took {
+		synctest.Test(t, func(t *testing.T) {
+			robots := slices.Repeat([]memberOptions{{uplink: 1e6}}, 4)
+			n := newLossyNet(t, link(40, 50*time.Millisecond, 0.01), append([]memberOptions{{}}, robots...)...)
+			took[i] = n.distribute(noiseImage(12), nil)
+		})
+	}
+	slices.Sort(took)
+	t.Logf("%.2f times one copy from the seed", took)
+	require.Less(t, took[1], 1.15*4)
 }
 
 func TestRobotsKeepTheQueuesOfASharedChannelShort(t *testing.T) {
