@@ -61,7 +61,7 @@ func (u *Updater) onActivated(e Activated) {
 	}
 	if u.act == actSwitch {
 		u.save = u.save || u.rec.Current != u.actTo
-		u.rec.Current = u.actTo
+		u.rec.Current, u.unswitched = u.actTo, false
 	}
 	u.act, u.up, u.upAt, u.healthyAt, u.healthyFor, u.blocked = actNone, !u.stopped(), u.now, noTime, 0, cause.Cause{}
 	if u.rec.Phase == member.Reverting && u.rec.HasCommitted && u.actTo == u.rec.Committed {
@@ -81,7 +81,7 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 	was := u.act
 	u.act, u.earlyExit = actNone, nil
 	if u.rec.Phase == member.Trial {
-		if e.Later && was == actSwitch && u.rec.Current != u.rec.Into {
+		if e.Later && was == actSwitch && u.rec.Current != u.rec.Into && !u.unswitched {
 			u.refund() // the new slot never started
 			if u.rec.OnManualTrial() {
 				u.abandon(u.failManualTrial(eventCause(e.Code, e.Err)))
@@ -92,6 +92,7 @@ func (u *Updater) onActivateFailed(e ActivateFailed) {
 			return
 		}
 		if e.Later || e.Unable {
+			u.unswitched = was == actSwitch
 			u.block(eventCause(e.Code, e.Err))
 			return
 		}

@@ -21,7 +21,7 @@ func (u *Updater) beginTrial() {
 		u.markManualTrial()
 	}
 	u.trialEnd = u.now.Add(time.Duration(u.rec.HealthyDeadline) * time.Second)
-	u.restarts, u.resumed, u.healthyAt, u.watch = 0, false, noTime, failureWatch{}
+	u.restarts, u.resumed, u.unswitched, u.healthyAt, u.watch = 0, false, false, noTime, failureWatch{}
 	u.switchTo(u.rec.Into, false)
 }
 
@@ -30,7 +30,7 @@ func (u *Updater) checkTrial() {
 	if u.act != actNone || u.stopped() || u.ended != nil {
 		return
 	}
-	if !u.up {
+	if !u.up || u.unswitched {
 		u.restartTrial()
 		return
 	}
@@ -66,7 +66,8 @@ func (u *Updater) commitTime() time.Time {
 }
 
 // restartTrial starts the payload of the release on trial. This is needed if an earlier start was
-// not possible, or if the payload was started externally from the other slot.
+// not possible, or if the payload was started externally from the other slot. It repeats a switch that
+// has failed, because a start alone does not move the link.
 func (u *Updater) restartTrial() {
 	switch {
 	case u.now.Before(u.actAt):
@@ -75,7 +76,7 @@ func (u *Updater) restartTrial() {
 	default:
 		u.rec.Attempts--
 		u.charged.attempts, u.save = 1, true
-		u.startPayload(u.rec.Into)
+		u.launchTrial()
 	}
 }
 
@@ -129,6 +130,14 @@ func (u *Updater) exitedOnTrial(e PayloadExited) {
 	u.rec.Attempts--
 	u.save = true
 	if !e.Again {
+		u.launchTrial()
+	}
+}
+
+func (u *Updater) launchTrial() {
+	if u.unswitched {
+		u.switchTo(u.rec.Into, false)
+	} else {
 		u.startPayload(u.rec.Into)
 	}
 }

@@ -150,6 +150,7 @@ type Updater struct {
 	upAt        time.Time     // when it started
 	exits       []time.Time   // recent exits of the committed payload, at most Config.CrashLoopExits
 	restarts    int           // during this trial
+	unswitched  bool          // the switch of this trial has failed, so the link may still point to the old slot
 	resumed     bool          // this trial was interrupted, and its batch goes on without it
 	healthyAt   time.Time     // start of the current healthy period; zero if not healthy
 	healthyFor  time.Duration // earlier healthy time of the committed payload, before clean stops
