@@ -81,18 +81,27 @@ func (d *driver) Activate(ctx context.Context, p install.Payload, back bool) err
 			return err
 		}
 	}
+	before := map[string]start{}
 	for _, r := range d.sv.Programs.Components() {
 		d.sv.started.update(r.Name(), func(s *start) {
+			before[r.Name()] = *s
 			*s = start{Values: s.Values, Cleared: back && (!s.Changed || r.Uptime() > 0 && r.Lasted() == 0)}
 			if slices.Contains(affected, r) {
 				s.Changed, s.Release, s.Before = true, r.Status().Running.Digest, r.Uptime()
 			}
 		})
 	}
-	if err := d.Switch(p.Slot); err != nil {
+	err = d.Switch(p.Slot)
+	if err == nil {
+		return d.apply(ctx, p, v, affected, back)
+	}
+	if linked, _ := d.sv.linked("current"); back || linked == p.Slot {
 		return err
 	}
-	return d.apply(ctx, p, v, affected, back)
+	for name, was := range before { // nothing has changed, so the switch can wait for another turn
+		d.sv.started.update(name, func(s *start) { *s = was })
+	}
+	return deferral(err.Error())
 }
 
 // Move rolls back while a program is stopped. The other programs restart as usual.
