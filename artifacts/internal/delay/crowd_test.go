@@ -44,10 +44,10 @@ func TestOnlyALocalCrowdOnASharedChannelPauses(t *testing.T) {
 		Limiter
 		pauses bool
 	}{
-		"crowd":           {onMesh(70, 24*ms), true},
-		"few senders": {onMesh(crowdSize, 24*ms), false},
-		"own link":        {own, false},
-		"distant peers":   {distant, false},
+		"crowd":         {onMesh(70, 24*ms), true},
+		"few senders":   {onMesh(crowdSize, 24*ms), false},
+		"own link":      {own, false},
+		"distant peers": {distant, false},
 	} {
 		now := report(time.Unix(1000, 0), func(now time.Time, s tcpinfo.Stats) {
 			s.Unacked = minWindow
