@@ -124,6 +124,8 @@ func repeatHint(v *verified.View, d verified.Discarded, inUse bool) string {
 		next := "starling rollback"
 		if c.Active == d.Release && !c.Previous.IsZero() {
 			next += " --to " + c.Name + "/" + c.Previous.Version
+		} else if r := v.Order.Rollout; r != nil && r.Release != d.Release && d.Release.Counter > c.Active.Counter && !c.Active.IsZero() {
+			next += " --to " + c.Name + "/" + c.Active.Version // it is the release of an earlier partial rollout
 		}
 		return "to roll back all robots, run: " + next + "; or " + wording.FixHint(d.Component)
 	}

@@ -58,14 +58,18 @@ func (rm refusalMerger) refusals(v *verified.View, blocksHold bool) func(string,
 	}
 }
 
-// leaveInstalled returns the rollback of a release that a robot runs although another history has blocked
-// it, or nil. The order does not name such a release: it came from a partial rollout or a manual rollback.
+// leaveInstalled returns the rollback of a release that a robot runs or is selected for, although another history
+// has blocked it, or nil. The order does not name such a release: it came from a partial rollout or a manual rollback.
 func (rm refusalMerger) leaveInstalled(v *verified.View) *rollout.Withdrawal {
 	if v.Refusals == nil || len(v.Refusals.Blocks) == 0 {
 		return nil
 	}
+	used := lists.Map(rm.ad.StateCopy.Selections(), func(s rollout.Selection) manifest.Digest { return s.Release.Digest })
 	for _, r := range rm.ad.Reports() {
-		b, blocked := v.Refusals.BlockOf(r.Running)
+		used = append(used, r.Running)
+	}
+	for _, digest := range used {
+		b, blocked := v.Refusals.BlockOf(digest)
 		if !blocked || b.Genesis == v.GenesisRef || slices.Contains(v.Order.Quarantine, b.Release) {
 			continue
 		}

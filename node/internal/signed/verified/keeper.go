@@ -20,6 +20,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/halt"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
@@ -72,8 +73,9 @@ type offer struct {
 	decided   bool // see OfferDecided
 	discarded []Discarded
 	// blocked is a release that the voters have blocked as of the order blockedAt; see OfferBlock.
-	blocked   manifest.Digest
-	blockedAt *order.Order
+	blocked    manifest.Digest
+	blockedAt  *order.Order
+	selections *rollout.Selections // see OfferSelections
 }
 
 // alarm is the content of the file "alarm": why this robot has suspended updates, and in which
@@ -179,6 +181,9 @@ func (k *Keeper) process(o offer) error {
 	defer k.publish()
 	k.own, k.decided = o.own, o.decided
 	k.split.discard(&k.state, o.discarded...)
+	if o.selections != nil {
+		k.refusals.selections = *o.selections
+	}
 	if o.blockedAt != nil {
 		if o.blockedAt != k.newestOrder() {
 			return ErrOvertaken

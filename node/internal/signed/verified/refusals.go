@@ -10,6 +10,7 @@ import (
 	"github.com/starling-swarm/starling/artifacts/trust"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
+	"github.com/starling-swarm/starling/consensus/rollout"
 	"github.com/starling-swarm/starling/gossip/member"
 	"github.com/starling-swarm/starling/node/internal/machine/statedir"
 	"github.com/starling-swarm/starling/node/internal/signed/refusal"
@@ -23,6 +24,7 @@ const refusalsFile = "refusals"
 type refusalTable struct {
 	set, saved *refusal.Set
 	path       string
+	selections rollout.Selections // see OfferSelections
 }
 
 // load reads the table. Without the file, it takes the blocks that older builds kept among the
@@ -136,6 +138,12 @@ func (k *Keeper) OfferBlock(ctx context.Context, v *View, release manifest.Diges
 	return k.put(ctx, offer{reply: &join.MetaReply{}, blocked: release, blockedAt: v.Proven.Order})
 }
 
+// OfferSelections passes the partial rollouts that are still in force, which no order shows. The node
+// reports its blocks of their releases.
+func (k *Keeper) OfferSelections(ctx context.Context, all rollout.Selections) error {
+	return k.put(ctx, offer{reply: &join.MetaReply{}, selections: &all})
+}
+
 // isReinstated reports whether an operator has overridden the block of a release after the given rollout.
 // Below feature.SignedRollbacks, operators may sign no document for that, and only the rollout shows it.
 func (v *View) isReinstated(release manifest.Digest, rollouts uint64) bool {
@@ -155,7 +163,7 @@ func (k *Keeper) settleBlocks(v *View) (reports []Discarded) {
 			return true
 		}
 		void := b.Signer.IsZero() || v.Trust.Stolen(b.Signer)
-		if component, release := usedRelease(v.Order, b.Release); !release.IsZero() {
+		if component, release := usedRelease(v.Order, k.refusals.selections, b.Release); !release.IsZero() {
 			reports = append(reports, Discarded{
 				Kind: RollbackDecision, Component: component, Release: release, Members: []member.ID{v.name()}, Rollouts: b.Rollouts, Enforced: !void,
 			})
@@ -165,8 +173,8 @@ func (k *Keeper) settleBlocks(v *View) (reports []Discarded) {
 	return reports
 }
 
-// usedRelease returns the release with digest d if o leads robots to it, and otherwise zero.
-func usedRelease(o *order.Order, d manifest.Digest) (component string, release manifest.Ref) {
+// usedRelease returns the release with digest d if o or a selection leads robots to it, and otherwise zero.
+func usedRelease(o *order.Order, selections rollout.Selections, d manifest.Digest) (component string, release manifest.Ref) {
 	if o.Quarantined(d) {
 		return "", release
 	}
@@ -177,6 +185,11 @@ func usedRelease(o *order.Order, d manifest.Digest) (component string, release m
 	}
 	if r := o.Rollout; r != nil && r.Release.Digest == d && r.Status != order.RollingOff && r.Status <= order.Finished {
 		return r.Component, r.Release
+	}
+	for _, s := range selections {
+		if c := o.Component(s.Component); s.Release.Digest == d && c != nil && c.Active.Counter < s.Release.Counter {
+			return s.Component, s.Release
+		}
 	}
 	return "", release
 }

@@ -3,6 +3,7 @@ package verified
 import (
 	"crypto/ed25519"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -63,6 +64,22 @@ func failedTries() (digests []manifest.Digest) {
 		digests = append(digests, appRelease(100+i).Digest)
 	}
 	return digests
+}
+
+func TestABlockIsReportedWhileASelectionUsesItsRelease(t *testing.T) {
+	l := newLaptop(t)
+	require.NoError(t, l.pulls(l.activates(2)))
+	bad := appRelease(2)
+	l.blocks(2, bad.Digest)
+	l.blocks(30, failedTries()...)
+	require.NoError(t, l.pulls(&join.MetaReply{Genesis: l.rebootstrap(l.View(), func(o *order.Order) { o.Level = feature.SignedRollbacks })}))
+	reported := func(selections ...rollout.Selection) bool {
+		require.NoError(t, l.process(offer{reply: &join.MetaReply{}, selections: new(rollout.Selections(selections))}))
+		return slices.ContainsFunc(l.View().Split.Discarded, func(d Discarded) bool { return d.Enforced && d.Release == bad })
+	}
+	require.False(t, reported())
+	require.True(t, reported(rollout.Selection{Component: "app", Release: bad}))
+	require.False(t, reported())
 }
 
 func TestABlockOutlastsTheListOfTheOrderAndItsGeneration(t *testing.T) {

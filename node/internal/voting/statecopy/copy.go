@@ -88,6 +88,7 @@ func (c *Copy) Selections() rollout.Selections {
 // Run keeps the copy as current as this node's role requires, until ctx ends.
 func (c *Copy) Run(ctx context.Context) error {
 	var robot selectionCheck
+	var offered rollout.Selections
 	for failures := 0; ; {
 		v, t := c.Cluster.View(), c.Cluster.Timing
 		var err error
@@ -105,6 +106,9 @@ func (c *Copy) Run(ctx context.Context) error {
 			if err = c.Refresh(ctx, v); err == nil {
 				async.Sleep(ctx, t.Report) // a large rollout has many orders, and its state is large
 			}
+		}
+		if now := c.Selections(); !reflect.DeepEqual(now, offered) {
+			offered, err = now, errors.Join(err, c.Cluster.Keeper.OfferSelections(ctx, now))
 		}
 		var again <-chan time.Time
 		if failures++; err == nil {
