@@ -36,6 +36,7 @@ func (f *Facts) join(c *Component, settings update.Event) joint {
 		j.finishSwitch()
 	case !due, j.settlesForActivePair(w):
 		j.keepRelease()
+	case j.returnsToEarlierPair(w): // the stored override supplies its values
 	case c.refusesByHand(w): // the technician's choice stays, and new settings apply to it
 	default:
 		j.changeRelease(w, settings)
@@ -62,6 +63,13 @@ func (j *joint) nextRelease() (w update.Wanted, due bool) {
 	}
 	j.goal = goal{release: carried, due: carried != j.facts.Settings.Committed, allowed: true, carried: true}
 	return w, true
+}
+
+// returnsToEarlierPair reports whether w is a manual rollback to a release that the program has left together
+// with its settings. That release may be unable to run with the present ones.
+func (j *joint) returnsToEarlierPair(w update.Wanted) bool {
+	_, stored := j.program.Pairs.Overrides.Lookup(w.Release.Digest, j.facts.Settings.Linked)
+	return w.ByHand && stored && !j.goal.due
 }
 
 // refusesByHand reports whether a technician has rolled back the target, and no rollout lifts its ban.

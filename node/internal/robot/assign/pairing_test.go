@@ -28,6 +28,7 @@ func (w *world) readSettings(l line) {
 //
 //	with=V           the committed release runs with V in place of the linked settings
 //	next-with=V      so does the release of the current or last update
+//	before-with=V    so does the previous release
 //	after=V/W        once W is linked, the committed release runs with V
 //	offered=R/V      the last offer was release R with V, which is "none" for no settings
 //	failed-with=V,V  that release has failed with these values
@@ -62,6 +63,9 @@ func (w *world) readPairing(c *Component, l line) {
 	if l.has("with") {
 		override(c.Committed, l.args["with"], s.Linked)
 		s.Ahead = append(s.Ahead, ref(s.Name, l.args["with"]))
+	}
+	if l.has("before-with") {
+		override(c.Before, l.args["before-with"], s.Linked)
 	}
 	if l.has("next-with") {
 		override(c.Release, l.args["next-with"], s.Linked)
