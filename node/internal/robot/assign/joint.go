@@ -68,8 +68,10 @@ func (j *joint) nextRelease() (w update.Wanted, due bool) {
 // returnsToEarlierPair reports whether w is a manual rollback to a release that the program has left together
 // with its settings. That release may be unable to run with the present ones.
 func (j *joint) returnsToEarlierPair(w update.Wanted) bool {
-	_, stored := j.program.Pairs.Overrides.Lookup(w.Release.Digest, j.facts.Settings.Linked)
-	return w.ByHand && stored && !j.goal.due
+	s := j.facts.Settings
+	had, stored := j.program.Pairs.Overrides.Lookup(w.Release.Digest, s.Linked)
+	usable := stored && had.Release.Counter < s.Runs.Counter && !j.facts.Order.Quarantined(had.Release.Digest)
+	return w.ByHand && usable && !j.goal.due
 }
 
 // refusesByHand reports whether a technician has rolled back the target, and no rollout lifts its ban.
