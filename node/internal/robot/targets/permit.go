@@ -122,7 +122,7 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 		if catchUp || needsLock {
 			return pm.requestQueued(ctx, v, to, sealed)
 		}
-		return pm.requestAck(ctx, v, to, sealed)
+		return pm.requestSingleAck(ctx, v, to, sealed)
 	}
 	switch {
 	case needsLock:
@@ -145,10 +145,8 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 			others = append(others, voters[i])
 		}
 	}
-	// A robot without any program must not wait for the other voters. A working robot does, even to add a
-	// component, because its own order may be outdated.
 	self := slices.IndexFunc(voters, func(s order.Voter) bool { return s.Member == v.Self })
-	if self >= 0 && (len(others) == 0 || !pm.Programs.AnyInstalled()) {
+	if self >= 0 && pm.mayPermitItself(v) {
 		others = append(others, voters[self])
 	}
 	if pm.Cluster.IsEager(v) {
@@ -168,13 +166,27 @@ func (pm *Permits) requestOnce(ctx context.Context, component string, release ma
 	return noAck{errors.Join(errs...)}
 }
 
+// mayPermitItself reports whether this voter needs no other one. A robot without any program must not wait for
+// them. A working robot does, even to add a component, because its own order may be outdated.
+func (pm *Permits) mayPermitItself(v *verified.View) bool {
+	return len(v.Electorate.Voters) == 1 || !pm.Programs.AnyInstalled()
+}
+
+// requestSingleAck requests an acknowledgement that suffices by itself.
+func (pm *Permits) requestSingleAck(ctx context.Context, v *verified.View, to order.Voter, sealed *envelope.Envelope) error {
+	if to.Member == v.Self && !pm.mayPermitItself(v) { // a program was installed while the other voters were tried
+		return errors.New("a working robot needs another voter")
+	}
+	return pm.requestAck(ctx, v, to, sealed)
+}
+
 // requestAnyAck sends the signed request to the voters, and returns nil as soon as one of them
 // acknowledges it. It tries the next voter without waiting for an unreachable one to time out, so
 // several voters may acknowledge. Use it only for requests that voters do not count against a
 // limit.
 func (pm *Permits) requestAnyAck(ctx context.Context, v *verified.View, voters []order.Voter, sealed *envelope.Envelope) error {
 	_, err := rpc.Hedge(ctx, voters, pm.Cluster.Timing.HedgeDelay(), func(ctx context.Context, to order.Voter) ([]byte, error) {
-		if err := pm.requestAck(ctx, v, to, sealed); err != nil {
+		if err := pm.requestSingleAck(ctx, v, to, sealed); err != nil {
 			return nil, fmt.Errorf("%s: %w", v.NameOf(to.Member), err)
 		}
 		return nil, nil
