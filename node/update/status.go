@@ -82,8 +82,8 @@ func (u *Updater) status() (Status, cause.Cause) {
 	case r.Phase == member.Idle || r.Phase == member.Committed:
 		s.Release = r.Slots[r.Committed].Release
 	}
-	unchecked := !u.began && r.Phase == member.Trial && r.HasCommitted // the link has not been read since the start
-	if slot, ok := u.allowedSlot(); unchecked || u.up && (r.Phase == member.Trial || r.Phase == member.Reverting) {
+	replacing := r.Phase == member.Trial && r.HasCommitted
+	if slot, ok := u.allowedSlot(); replacing || u.up && (r.Phase == member.Trial || r.Phase == member.Reverting) {
 		s.Slot, s.Running = r.Current, r.Slots[r.Current].Release // the switch may not have happened yet
 	} else if ok {
 		s.Slot, s.Running = slot, r.Slots[slot].Release
