@@ -121,7 +121,7 @@ func (r *Replica) knownLedger() *order.Ledger {
 
 // open locks the directory and loads the signing log and the certificates.
 func (r *Replica) open() error {
-	if err := os.MkdirAll(r.cfg.Dir, 0o700); err != nil {
+	if err := durable.MkdirAll(r.cfg.Dir, 0o700); err != nil {
 		return fmt.Errorf("%w: %v", ErrDamaged, err)
 	}
 	r.lock = flock.New(filepath.Join(r.cfg.Dir, lockFile))

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/starling-swarm/starling/artifacts/canonical"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/consensus/feature"
 	"github.com/starling-swarm/starling/consensus/order"
 	"github.com/starling-swarm/starling/consensus/rollout"
@@ -149,35 +150,39 @@ func openSnapshot(data []byte, known func() *order.Ledger) (*rollout.State, *ord
 	return state, l, nil
 }
 
+// partialSuffix ends the name of a snapshot's directory while Raft writes the snapshot.
+const partialSuffix = ".tmp"
+
 // store is a file snapshot store that accepts only verified snapshots. Raft's own store would keep
 // a snapshot that Restore rejects, and then fail on it at the next start.
 type store struct {
 	raft.SnapshotStore
+	dir   string // Raft keeps a subdirectory here for each snapshot
 	known func() *order.Ledger
 	fits  func(raft.Configuration, *order.Ledger) error
 }
 
 func openStore(dir string, log hclog.Logger, known func() *order.Ledger, fits func(raft.Configuration, *order.Ledger) error) (*store, error) {
-	if err := sweepSnapshots(dir); err != nil {
+	snapshots := filepath.Join(dir, "snapshots")
+	if err := durable.MkdirAll(snapshots, 0o755); err != nil {
+		return nil, fmt.Errorf("%w: open snapshots: %v", ErrDamaged, err)
+	}
+	if err := sweepSnapshots(snapshots); err != nil {
 		log.Warn("cannot remove incomplete snapshots", "err", err)
 	}
 	files, err := raft.NewFileSnapshotStoreWithLogger(dir, snapshotsKept, log)
 	if err != nil {
 		return nil, fmt.Errorf("%w: open snapshots: %v", ErrDamaged, err)
 	}
-	return &store{SnapshotStore: files, known: known, fits: fits}, nil
+	return &store{SnapshotStore: files, dir: snapshots, known: known, fits: fits}, nil
 }
 
 // sweepSnapshots removes partial snapshots left by a power failure. Raft ignores them but never
 // deletes them.
 func sweepSnapshots(dir string) error {
-	dir = filepath.Join(dir, "snapshots")
 	entries, err := os.ReadDir(dir)
-	if errors.Is(err, os.ErrNotExist) {
-		return nil
-	}
 	for _, e := range entries {
-		if e.IsDir() && strings.HasSuffix(e.Name(), ".tmp") {
+		if e.IsDir() && strings.HasSuffix(e.Name(), partialSuffix) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
 		}
 	}
@@ -192,6 +197,11 @@ func (s *store) Create(v raft.SnapshotVersion, index, term uint64, c raft.Config
 	sink, err := s.SnapshotStore.Create(v, index, term, c, ci, t)
 	if err != nil {
 		return nil, err
+	}
+	// Raft syncs the snapshot's files, but not their names. A power cut after the compaction of the log
+	// could then leave an empty snapshot.
+	if err := durable.SyncDir(filepath.Join(s.dir, sink.ID()+partialSuffix)); err != nil {
+		return nil, errors.Join(err, sink.Cancel())
 	}
 	return &checkedSink{SnapshotSink: sink, store: s, index: index, configuration: c}, nil
 }

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/require"
 
@@ -30,4 +31,24 @@ func TestRaftEntriesAndVotesAreSynced(t *testing.T) {
 	}))
 	require.Equal(t, []string{logFile}, durabletest.Syncs(t, dir, func() error { return j.write(appendEntry(nil, &raft.Log{Index: 1, Term: 1})) }))
 	require.NoError(t, j.file.Close())
+}
+
+// Raft compacts the log after a snapshot, so a voter cannot start if a power cut has emptied the snapshot.
+func TestTheNamesOfASnapshotsFilesAreSynced(t *testing.T) {
+	dir := t.TempDir()
+	var s *store
+	require.Equal(t, []string{"."}, durabletest.Syncs(t, dir, func() (err error) {
+		s, err = openStore(dir, hclog.NewNullLogger(), nil, nil)
+		return err
+	}))
+	var sink raft.SnapshotSink
+	synced := durabletest.Syncs(t, dir, func() (err error) {
+		sink, err = s.Create(1, 2, 1, raft.Configuration{}, 1, nil)
+		return err
+	})
+	partial := filepath.Join("snapshots", sink.ID()+partialSuffix)
+	require.Contains(t, synced, partial)
+	require.FileExists(t, filepath.Join(dir, partial, "meta.json"), "Raft has created both files by then")
+	require.FileExists(t, filepath.Join(dir, partial, "state.bin"))
+	require.NoError(t, sink.Cancel())
 }
