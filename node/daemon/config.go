@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bounded"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node"
 	"github.com/starling-swarm/starling/node/config"
@@ -238,7 +239,7 @@ func gate(c *config.Config, name, mode string, log *slog.Logger) (*install.Gate,
 	case manifest.NoLock:
 		return install.NewGate(install.GateNone, "")
 	case string(install.GateHold):
-		if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil { // the installed release must run regardless
+		if err := durable.MkdirAll(filepath.Dir(path), 0o700); err != nil { // the installed release must run regardless
 			log.Warn("cannot store the update lock; it will be lost at a restart", "component", name, "err", err)
 		}
 	}

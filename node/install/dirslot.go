@@ -5,13 +5,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
 	"github.com/starling-swarm/starling/node/install/internal/container"
@@ -126,7 +126,7 @@ func NewDirSlot(cfg DirSlotConfig) (*DirSlot, error) {
 	}
 	d.backups = d.newBackups()
 	for _, dir := range []string{cfg.Cache, cfg.Data} {
-		if err := os.MkdirAll(dir, 0o755); err != nil { // on a full or read-only disk, the installed release may still run
+		if err := durable.MkdirAll(dir, 0o755); err != nil { // on a full or read-only disk, the installed release may still run
 			cfg.Logger.Warn("cannot create the program's directory", "component", cfg.Component, "err", err)
 		}
 	}

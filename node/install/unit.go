@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/human"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/node/install/internal/command"
@@ -252,7 +253,7 @@ func (d *Unit) Folders() (data, cache string) {
 // and limits.
 func (d *Unit) environment(ctx context.Context, p *Payload) error {
 	data, cache := d.Folders()
-	uncreated := errors.Join(os.MkdirAll(data, 0o755), os.MkdirAll(cache, 0o755))
+	uncreated := errors.Join(durable.MkdirAll(data, 0o755), os.MkdirAll(cache, 0o755))
 	if p == nil {
 		return uncreated
 	}

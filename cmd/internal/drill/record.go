@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/artifacts/trust"
@@ -62,7 +63,7 @@ func (d *Record) Save(h swarmdir.Dir, key ed25519.PrivateKey) (string, error) {
 	}
 	data = append(data, '\n')
 	path := h.Path("drills", fmt.Sprintf("%s-%s-%.4s.json", d.Time.Format(TimeLayout), d.Drill, manifest.Sum(data)))
-	if err := errors.Join(os.MkdirAll(h.Path("drills"), 0o700), safefile.Write(path+".sig", ed25519.Sign(key, signedBytes(data)), 0o644)); err != nil {
+	if err := errors.Join(durable.MkdirAll(h.Path("drills"), 0o700), safefile.Write(path+".sig", ed25519.Sign(key, signedBytes(data)), 0o644)); err != nil {
 		return "", err
 	}
 	return path, safefile.Write(path, data, 0o644)

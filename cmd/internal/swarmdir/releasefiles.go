@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/starling-swarm/starling/artifacts/bundle"
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/filetime"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -64,7 +65,7 @@ func (h Dir) DefaultReleaseFile(component, version string) (path string, record 
 		if err != nil {
 			return err
 		}
-		if err := os.MkdirAll(h.Path(receiptDir), 0o700); err != nil {
+		if err := durable.MkdirAll(h.Path(receiptDir), 0o700); err != nil {
 			return err
 		}
 		return safefile.Write(h.Path(receiptDir, name), []byte(receiptOf(info)), 0o600)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/manifest"
 	"github.com/starling-swarm/starling/cmd/internal/safefile"
@@ -81,7 +82,7 @@ func (s *Source) storeBase(version manifest.Ref, entries []fleetconfig.Entry, ap
 		return
 	}
 	data, err := json.Marshal(base{version.Digest, appliedFrom, entries})
-	if err = cmp.Or(err, os.MkdirAll(s.home.Path(basesDir), 0o700)); err == nil {
+	if err = cmp.Or(err, durable.MkdirAll(s.home.Path(basesDir), 0o700)); err == nil {
 		err = errors.Join(safefile.Write(s.basePath(version.Counter), data, 0o600), s.pruneBases())
 	}
 	if err != nil {

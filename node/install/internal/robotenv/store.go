@@ -189,7 +189,7 @@ func (f file) write(dir string, data []byte) error {
 			return err
 		}
 		if sub := filepath.Dir(path); sub != dir {
-			if err := errors.Join(os.MkdirAll(sub, 0o700), os.Chmod(sub, 0o700)); err != nil {
+			if err := errors.Join(durable.MkdirAll(sub, 0o700), os.Chmod(sub, 0o700)); err != nil {
 				return err
 			}
 		}

@@ -102,7 +102,7 @@ func unitName(unit string) string {
 func writeAll(dir string, files [][2]string, mode fs.FileMode) (changed bool, err error) {
 	for _, f := range files {
 		path := filepath.Join(dir, f[0])
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		if err := durable.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return changed, err
 		}
 		was, err := os.ReadFile(path)

@@ -62,7 +62,7 @@ func (d Dir) FinishLeaving() error {
 	if err != nil || !filepath.IsLocal(into) { // the marker is damaged, but some files may have moved already
 		into = newFormer()
 	}
-	if err := os.MkdirAll(d.Path(into), 0o700); err != nil {
+	if err := durable.MkdirAll(d.Path(into), 0o700); err != nil {
 		return fmt.Errorf("leave the swarm: %w", err)
 	}
 	for _, name := range identityFiles {

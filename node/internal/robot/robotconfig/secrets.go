@@ -3,10 +3,10 @@ package robotconfig
 import (
 	"crypto/ed25519"
 	"errors"
-	"os"
 	"path/filepath"
 	"slices"
 
+	"github.com/starling-swarm/starling/artifacts/durable"
 	"github.com/starling-swarm/starling/artifacts/envelope"
 	"github.com/starling-swarm/starling/artifacts/fleetconfig"
 	"github.com/starling-swarm/starling/artifacts/lists"
@@ -105,7 +105,7 @@ func loadSecrets(path string, key ed25519.PrivateKey) (all []storedSecret, err e
 // saveSecrets encrypts the entries that are not sealed yet, and writes the file.
 func saveSecrets(path string, all []storedSecret, key ed25519.PrivateKey) error {
 	sealed := make([]*fleetconfig.Secret, len(all))
-	errs := []error{os.MkdirAll(filepath.Dir(path), 0o700)}
+	errs := []error{durable.MkdirAll(filepath.Dir(path), 0o700)}
 	for i := range all {
 		if s := &all[i]; s.sealed == nil {
 			var err error

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -88,7 +87,7 @@ func New(cfg Config) (*Driver, error) {
 	}
 	first := update.Baseline(cfg.component(), update.A, update.SlotRecord{Release: update.Packaged})
 	if err := errors.Join(
-		store.Remove(d.SlotDir(update.A)), os.MkdirAll(d.SlotDir(update.A), 0o755), durable.WriteFile(filepath.Join(d.SlotDir(update.A), installedFile), nil, 0o644),
+		store.Remove(d.SlotDir(update.A)), durable.MkdirAll(d.SlotDir(update.A), 0o755), durable.WriteFile(filepath.Join(d.SlotDir(update.A), installedFile), nil, 0o644),
 		statedir.Remove(filepath.Join(state, "journal-a")), statedir.Remove(filepath.Join(state, "journal-b")),
 		recordfile.New(filepath.Join(state, "record"), cfg.component()).Save(first),
 	); err != nil {
