@@ -170,6 +170,7 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			t := h.release(r.Release.Digest)
 			// A robot reports itself as deferred while it continues an interrupted trial.
 			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand()) && t.longest(c.now()) < reportDelay
+			deferred = deferred || h.trying == r.Release && h.outsideBatch
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
@@ -280,6 +281,7 @@ func (c *Checker) checkSwitch(p *Payload, h *payloadHistory, v *node.View, was P
 		h.out = p.Robot.Starts()
 	}
 	s := &switching{robot: p.Robot.Name, me: v.Self, component: p.Component, from: was.Committed, to: to, order: v.Effective(), stopped: haltReason(v), follows: follows}
+	h.outsideBatch = follows && s.rollout() != nil && !s.rollout().Open.Has(int(v.Self))
 	permitsItself := !installed && v.Electorate.Has(v.Self) // any voter may permit a first install
 	if !s.leavesBlocked() && !follows && !permitsItself {   // a rollback needs no voter
 		s.noVoter = c.noVoterReachable(p.Robot, v)

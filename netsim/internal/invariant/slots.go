@@ -29,6 +29,9 @@ type payloadHistory struct {
 	// formality is set while a switch of the settings has changed no values, as after a joint switch. Its
 	// trial then has nothing to test.
 	formality bool
+	// outsideBatch is set if the settings have followed a joint switch after the robot's batch had closed.
+	// The robot reports a deferral during the program's trial, which closes the batch.
+	outsideBatch bool
 	// leftByHand is the release that an operator has rolled back on this robot only, until the robot commits
 	// it again or a newer one.
 	leftByHand manifest.Ref
