@@ -168,9 +168,9 @@ func (c *Checker) checkPassedStage(v *node.View, plan *signedPlan, r *order.Roll
 			}
 			h := c.historyOf(p)
 			t := h.release(r.Release.Digest)
-			// A robot reports itself as deferred while it continues an interrupted trial.
-			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand()) && t.longest(c.now()) < reportDelay
-			deferred = deferred || h.trying == r.Release && h.outsideBatch
+			// A robot that continues an interrupted trial, or whose settings follow without a batch, counts as
+			// deferred until the leader learns of its commit.
+			deferred := h.trying == r.Release && (h.interrupted || p.StoppedByHand() || h.outsideBatch) && t.longest(c.now()) < reportDelay
 			if t.reverted && p.isSettings() && c.failsByItself(robot) {
 				continue // the failure proves nothing about the settings, so the robot counts as deferred
 			}
