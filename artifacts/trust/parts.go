@@ -172,8 +172,8 @@ func recoverPanic(f func() error) (err error) {
 	return f()
 }
 
-// refuseNull rejects JSON that contains null, because go-tuf v2.4.2 dereferences a null role, key
-// or target.
+// refuseNull rejects JSON that contains null. go-tuf rejects only some nulls, and released nodes
+// reject all of them. Every node of a swarm must accept the same documents.
 func refuseNull(data []byte) error {
 	d := json.NewDecoder(bytes.NewReader(data))
 	d.UseNumber()
