@@ -182,7 +182,7 @@ func usage(w io.Writer, flags *flag.FlagSet) {
 // packageVersion is set at link time by package builds.
 var packageVersion string
 
-// describe returns a line such as "starlingd v1.2.3 (abcdef012345) go1.26 linux/arm64".
+// describe returns a line such as "starlingd v1.2.3 (abcdef012345) go1.27.5 linux/arm64".
 func describe() string {
 	version, commit := "(devel)", ""
 	if info, ok := debug.ReadBuildInfo(); ok {

@@ -20,7 +20,7 @@ import (
 // A toolchain identifies an installed Go release.
 type toolchain struct {
 	root    string // GOROOT
-	version string // such as go1.26.8
+	version string // such as go1.27.5
 	linked  bool   // root is a symlink to the toolchain that the go command has selected
 }
 

@@ -9,7 +9,7 @@ import (
 )
 
 // madeFor is the Go release with which the patches were tested: the toolchain in go.mod.
-const madeFor = "go1.27.3"
+const madeFor = "go1.27.5"
 
 // ErrUnfit is wrapped by the UnfitError that Overlay returns when a patch does not apply to the
 // installed toolchain, usually because of another Go version. The caller should build without the

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/charmbracelet/x/vt"
+	"charm.land/cvt"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
 )
@@ -29,7 +29,7 @@ type Terminal struct {
 	was    unix.Termios
 
 	mu       sync.Mutex
-	emulator *vt.Emulator
+	emulator *cvt.Emulator
 	written  []byte
 }
 
@@ -39,7 +39,7 @@ func New(t *testing.T, width, height int) *Terminal {
 	if err != nil {
 		t.Skipf("no pseudo terminals here: %v", err)
 	}
-	term := &Terminal{t: t, master: os.NewFile(uintptr(fd), "ptmx"), emulator: vt.NewEmulator(width, height)}
+	term := &Terminal{t: t, master: os.NewFile(uintptr(fd), "ptmx"), emulator: cvt.NewEmulator(width, height)}
 	require.NoError(t, unix.IoctlSetPointerInt(fd, unix.TIOCSPTLCK, 0))
 	n, err := unix.IoctlGetInt(fd, unix.TIOCGPTN)
 	require.NoError(t, err)
