@@ -53,8 +53,9 @@ var owners = map[string]string{
 	"github.com/theupdateframework/":  "artifacts/trust",
 	"github.com/PlakarKorp/":          "artifacts/bundle",
 	"github.com/spf13/cobra":          "cmd/internal/cli/... cmd/netsim",
-	"charm.land/":                     "cmd/internal/tree",
-	"github.com/charmbracelet/":       "cmd/internal/tree cmd/internal/tree/terminaltest",
+	"charm.land/bubbletea/":           "cmd/internal/tree",
+	"charm.land/cvt":                  "cmd/internal/tree/terminaltest",
+	"github.com/charmbracelet/":       "cmd/internal/tree",
 	"github.com/pelletier/":           "cmd/internal/lockfile",
 	"github.com/CycloneDX/":           "cmd/internal/sbom cmd/package/packager",
 	"github.com/package-url/":         "cmd/internal/sbom cmd/package/packager",
@@ -79,8 +80,7 @@ type goPackage struct {
 
 func packages(t *testing.T, args ...string) []goPackage {
 	out, err := exec.Command("go", append([]string{"list", "-json=ImportPath,Imports"}, args...)...).Output()
-	var exit *exec.ExitError
-	if errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok {
 		t.Fatalf("go list: %v\n%s", err, exit.Stderr)
 	}
 	require.NoError(t, err)
