@@ -15,19 +15,19 @@ func TestFaultsAreChecked(t *testing.T) {
 	bubble(t, Config{}, func(t *testing.T, w world) {
 		w.host(plain)
 		for want, f := range map[string]Fault{
-			"fabric: no fault":                                                                  nil,
-			`apply clog x->*: fabric: unknown host "x"`:                                         Clog{Links{From: []string{"x"}}},
-			`apply clog *<->x: fabric: unknown host "x"`:                                        Clog{Links{To: []string{"x"}, Both: true}},
-			"apply partition : fabric: a partition needs groups, each with at least one host":   Partition{},
-			`apply partition h0 | h0: fabric: host "h0" is in two groups`:                       Partition{Groups: [][]string{{"h0"}, {"h0"}}},
-			"apply loss *->* 1.5: fabric: invalid probability 1.5: expected 0 to 1":             Loss{Share: 1.5},
-			"apply duplicate *->* NaN: fabric: invalid probability NaN: expected 0 to 1":        Duplicate{Share: math.NaN()},
-			"apply bandwidth *->* x0: fabric: invalid bandwidth factor 0":                       Bandwidth{},
-			"apply delay *->* +-1s ~0s: fabric: invalid duration -1s: must not be negative":     Delay{Add: -time.Second},
-			"apply reorder *->* 0.5 by -1s: fabric: invalid duration -1s: must not be negative": Reorder{Share: 0.5, By: -time.Second},
-			"apply corrupt *->* -1: fabric: invalid probability -1: expected 0 to 1":            Corrupt{Share: -1},
-			"apply mtu *->* 20: fabric: the MTU must be at least 68 bytes (RFC 791), got 20":    MTU{Bytes: 20},
-			"apply partition one-way h0 | h1: fabric: unknown host \"h1\"":                      Partition{Groups: [][]string{{"h0"}, {"h1"}}, OneWay: true},
+			"fabric: no fault":                           nil,
+			`apply clog x->*: fabric: unknown host "x"`:  Clog{Links{From: []string{"x"}}},
+			`apply clog *<->x: fabric: unknown host "x"`: Clog{Links{To: []string{"x"}, Both: true}},
+			"apply partition : fabric: a partition needs groups, each with at least one host":                                                                             Partition{},
+			`apply partition h0 | h0: fabric: host "h0" is in two groups`:                                                                                                 Partition{Groups: [][]string{{"h0"}, {"h0"}}},
+			"apply loss *->* 1.5: fabric: invalid probability 1.5: expected 0 to 1":                                                                                       Loss{Share: 1.5},
+			"apply duplicate *->* NaN: fabric: invalid probability NaN: expected 0 to 1":                                                                                  Duplicate{Share: math.NaN()},
+			"apply bandwidth *->* x0: fabric: invalid bandwidth factor 0":                                                                                                 Bandwidth{},
+			"apply delay *->* +-1s ~0s: fabric: invalid duration -1s: must not be negative":                                                                               Delay{Add: -time.Second},
+			"apply reorder *->* 0.5 by -1s: fabric: invalid duration -1s: must not be negative":                                                                           Reorder{Share: 0.5, By: -time.Second},
+			"apply corrupt *->* -1: fabric: invalid probability -1: expected 0 to 1":                                                                                      Corrupt{Share: -1},
+			"apply mtu *->* 20: fabric: the MTU must be at least 68 bytes (RFC 791), got 20":                                                                              MTU{Bytes: 20},
+			"apply partition one-way h0 | h1: fabric: unknown host \"h1\"":                                                                                                Partition{Groups: [][]string{{"h0"}, {"h1"}}, OneWay: true},
 			"apply loss *->* 0 burst 0.1/0/1: fabric: invalid burst {Begin:0.1 End:0 Share:1}: expected three probabilities from 0 to 1, and a burst must be able to end": Loss{Burst: Burst{0.1, 0, 1}},
 		} {
 			_, err := w.Apply(f)
