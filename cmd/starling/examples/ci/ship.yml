@@ -24,7 +24,7 @@ jobs:
     environment: fleet # holds the secrets; restrict it to your release tags
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v6
         with:
           persist-credentials: false
 
